@@ -151,8 +151,8 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
     const lines = page.getByRole('list', { name: 'Log of quorate-1' }).getByRole('listitem');
     await expectPage(lines).toHaveText([/etcd exited unexpectedly/, /failed to copy a backup/]);
     played.replica().setAway('quorate-1');
-    await expectPage(page.getByRole('cell', { name: /^quorate-1 does not answer/ })).toBeVisible();
-    await expectPage(page.getByText(/On its host: journalctl/)).toBeVisible();
+    await expectPage(page.getByRole('cell', { name: /^quorate-1 is unreachable/ })).toBeVisible();
+    await expectPage(page.getByText(/journalctl -u quorated.* on the host of that replica/)).toBeVisible();
     await expectPage(lines).toHaveCount(2);
     await takePicture(page, 'diagnostics-away');
     const [download] = await Promise.all([page.waitForEvent('download'), press('Download debug bundle')]);

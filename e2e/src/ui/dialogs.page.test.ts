@@ -43,8 +43,8 @@ const ROWS: readonly Row[] = [
   { name: 'pool-add', path: '/storage?new=1', shows: 'such as NFS' },
   { name: 'pool-volumes', path: '/storage?pool=shared', shows: 'by-hand.qcow2' },
   { name: 'job-new', path: '/jobs', button: 'Create job', shows: 'runs on any available worker' },
-  { name: 'job-running', path: '/jobs?id=01jobofphase2runn', shows: 'halfway there' },
-  { name: 'job-failed', path: '/jobs?id=01jobofphase5fail', shows: 'answered 503' },
+  { name: 'job-running', path: '/jobs?id=01jobofphase2runn', shows: 'processed 31 of 50 records' },
+  { name: 'job-failed', path: '/jobs?id=01jobofphase5fail', shows: 'returned HTTP 503' },
   { name: 'job-hint', path: '/jobs?id=01jobofphase5fail', shows: 'Check that the receiver is running.' },
   { name: 'job-retrying', path: '/jobs?id=01jobofphase3retr', shows: 'The job will be retried at' },
   { name: 'job-succeeded', path: '/jobs?id=01jobofphase4succ', shows: 'Attempt 1 succeeded' },
@@ -67,7 +67,7 @@ const ROWS: readonly Row[] = [
     shows: '1 record will be created and 1 record will be updated.',
   },
   { name: 'invitation', path: '/join', button: 'Create invitation', shows: 'Shown only once' },
-  { name: 'upgrade', path: '/replicas', button: 'Plan upgrade', shows: 'a snapshot is taken and verified first' },
+  { name: 'upgrade', path: '/replicas', button: 'Plan upgrade', shows: 'a cluster backup will be created and verified first' },
   { name: 'ca-rotation', path: '/certificates', button: /^Rotate CA/, shows: /Type/ },
 ];
 

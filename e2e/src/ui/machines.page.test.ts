@@ -278,7 +278,7 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
     await page.getByLabel('Directory').fill('/mnt/away/');
     await page.getByRole('checkbox', { name: 'quorate-1' }).uncheck();
     await machines.press('Check and create');
-    await expectPage(page.getByRole('dialog').getByRole('alert')).toContainText('there is no directory /mnt/away');
+    await expectPage(page.getByRole('dialog').getByRole('alert')).toContainText('directory /mnt/away does not exist');
     expect(asked.at(-1)).toEqual({ name: 'fast', path: '/mnt/away', shared: false, nodes: ['quorate-0', 'quorate-2'] });
   });
 

@@ -1,7 +1,9 @@
-import { execFile } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text as readText } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
@@ -158,5 +160,24 @@ describe('the bundle of the daemon', () => {
   it('makes no more room for young objects after a burst, as a plain program does', { timeout: TIMEOUT_MS }, async () => {
     expect(await youngBytesAfterBurst('--eval', '0')).toBeGreaterThan(16 * MIB);
     expect(await youngBytesAfterBurst(bundled.program, 'version')).toBeLessThanOrEqual(16 * MIB);
+  });
+});
+
+describe('quorated with a closed standard output', { timeout: TIMEOUT_MS }, () => {
+  const runWithClosedStdout = async (...args: readonly string[]) => {
+    const child = spawn(process.execPath, [bundled.program, ...args], { env: {}, stdio: ['ignore', 'pipe', 'pipe'] });
+    child.stdout.destroy();
+    const [stderr, [status]] = await Promise.all([readText(child.stderr), once(child, 'close')]);
+    return { status, stderr };
+  };
+
+  it('exits quietly after printing the help', async () => {
+    expect(await runWithClosedStdout('join', '--help')).toEqual({ status: 0, stderr: '' });
+  });
+
+  it('keeps the exit status of a command that fails', async () => {
+    const { status, stderr } = await runWithClosedStdout('config', 'check', '--json', '--set', 'no.such.key=1');
+    expect(status).toBe(78);
+    expect(stderr).not.toContain('EPIPE');
   });
 });

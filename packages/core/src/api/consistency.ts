@@ -14,5 +14,5 @@ export const MaxAgeSchema = z
   .nullable()
   .optional()
   .describe(
-    'Maximum staleness of a local read, in milliseconds. The response includes all writes that were acknowledged before that. Null if the staleness is unknown.',
+    'Maximum staleness of a local read, in milliseconds. The response includes every acknowledged write that is older than this value. Null if the staleness is unknown.',
   );

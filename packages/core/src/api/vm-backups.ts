@@ -77,7 +77,7 @@ export type VmBackupTask = z.infer<typeof VmBackupTaskSchema>;
 /** Answered as creating a machine is. */
 export const RestoreVmBackupInputSchema = OneVmBackupSchema.extend({
   as: ComputeNameSchema.describe('Name of the new VM.'),
-  node: MemberNameSchema.optional().describe('Node for the new VM. Default: chosen by free capacity.'),
+  node: MemberNameSchema.optional().describe('Node for the new VM. Default: the node with the smallest share of its memory allocated.'),
   pool: ComputeNameSchema.optional().describe('Storage pool for the disks. Default: `local`.'),
   nics: z
     .array(NicWishSchema)
@@ -85,7 +85,7 @@ export const RestoreVmBackupInputSchema = OneVmBackupSchema.extend({
     .optional()
     .describe('NICs of the new VM. Default: the networks of the original VM, with new addresses and no port forwarding.'),
   start: z.boolean().default(false),
-  allowUnauthenticated: z.boolean().optional().describe('Restore the backup even if its manifest has no valid signature. Requires the role `admin`.'),
+  allowUnauthenticated: z.boolean().optional().describe('Restore the backup even if its manifest has no valid signature. Requires the admin role.'),
 });
 export type RestoreVmBackupInput = z.output<typeof RestoreVmBackupInputSchema>;
 /** The backup that a restore reads from. */

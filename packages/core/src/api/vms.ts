@@ -99,7 +99,7 @@ export const CreateVmInputSchema = z.object({
   diskBytes: DiskBytes.optional().describe('Disk size in bytes. Default: the size of the image, or 1 GiB without an image.'),
   cloudInit: CloudInitSchema.optional(),
   nics: Nics.optional().describe('NICs of the VM. Default: one NIC on the `default` network.'),
-  node: MemberNameSchema.optional().describe('Target node. Default: chosen by free capacity.'),
+  node: MemberNameSchema.optional().describe('Target node. Default: the node with the smallest share of its memory allocated.'),
   spread: z.array(ComputeNameSchema).max(32).default([]).describe('Names of VMs that should not run on the same node as this VM (anti-affinity).'),
   pool: ComputeNameSchema.optional().describe('Storage pool for the disk. Default: `local`, or for an HA VM the shared pool with the most free space.'),
   ha: z
@@ -141,7 +141,7 @@ export type VmSnapshotInput = z.output<typeof VmSnapshotInputSchema>;
 export const CloneVmInputSchema = NamedVmSchema.extend({ as: ComputeNameSchema.describe('Name of the new VM.'), start: z.boolean().default(false) });
 export type CloneVmInput = z.output<typeof CloneVmInputSchema>;
 export const MoveVmInputSchema = NamedVmSchema.extend({
-  node: MemberNameSchema.optional().describe('Target node. Default: chosen by free capacity.'),
+  node: MemberNameSchema.optional().describe('Target node. Default: the node with the smallest share of its memory allocated.'),
   pool: ComputeNameSchema.optional().describe('Target storage pool. Default: the current pool. The disks are copied unless they stay in the same shared pool.'),
 });
 export type MoveVmInput = z.output<typeof MoveVmInputSchema>;

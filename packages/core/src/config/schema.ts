@@ -41,7 +41,7 @@ export const EtcdConfigSchema = z.strictObject({
     .enum(['default', 'lan', 'fast', 'auto'])
     .default('default')
     .describe(
-      'Preset for the heartbeat interval and election timeout: default (100/1000 ms), lan (50/500 ms) or fast (20/250 ms). auto selects a preset from measured network and fsync latency. An unsafe preset is rejected at startup.',
+      'Preset for the heartbeat interval and election timeout: "default" (100/1000 ms), "lan" (50/500 ms) or "fast" (20/250 ms). "auto" selects a preset from measured network and fsync latency. An unsafe preset is rejected at startup.',
     ),
   heartbeat_interval: DurationSchema.optional().describe('Raft heartbeat interval. Overrides timer_profile and requires election_timeout.'),
   election_timeout: DurationSchema.optional().describe('Raft election timeout. Overrides timer_profile and must be more than 5 × heartbeat_interval.'),
@@ -96,16 +96,16 @@ export const ConfigSchema = z.strictObject({
           .enum(['auto', 'files', 'off'])
           .default('auto')
           .describe(
-            'TLS mode. auto uses a certificate from the cluster CA. files uses cert_file and key_file. off serves plain HTTP and is allowed only on a loopback address or behind a reverse proxy.',
+            'TLS mode. "auto" uses a certificate from the cluster CA. "files" uses cert_file and key_file. "off" serves plain HTTP and is allowed only on a loopback address or behind a reverse proxy.',
           ),
         cert_file: z
           .string()
           .min(1)
           .optional()
           .describe(
-            'Path of a PEM file with the server certificate, followed by any intermediate certificates. Used when tls is files. The file is reloaded automatically when it changes.',
+            'Path of a PEM file with the server certificate, followed by any intermediate certificates. Used when tls is "files". The file is reloaded automatically when it changes.',
           ),
-        key_file: z.string().min(1).optional().describe('Path of a PEM file with the private key for cert_file. Used when tls is files.'),
+        key_file: z.string().min(1).optional().describe('Path of a PEM file with the private key for cert_file. Used when tls is "files".'),
         behind_proxy: z.boolean().default(false).describe('Set to true if a reverse proxy on this host or network terminates TLS for the public listener.'),
         proxies: z
           .string()
@@ -232,7 +232,9 @@ export const ConfigSchema = z.strictObject({
       accel: z
         .enum(['auto', 'kvm', 'tcg'])
         .default('auto')
-        .describe('QEMU accelerator. kvm uses hardware virtualization, tcg uses much slower software emulation, and auto uses kvm if it works on this host.'),
+        .describe(
+          'QEMU accelerator. "kvm" uses hardware virtualization, "tcg" uses much slower software emulation, and "auto" uses KVM if it works on this host.',
+        ),
       forward_address: z.ipv4().default('0.0.0.0').describe('Host IP address on which forwarded VM ports listen. 0.0.0.0 means all addresses.'),
       forward_ports: z
         .string()
@@ -242,7 +244,9 @@ export const ConfigSchema = z.strictObject({
       allow_shared_user: z
         .boolean()
         .default(false)
-        .describe("Accept that VMs run as the daemon's user when the daemon is not root. This disables the NODE_SHARED_USER health check."),
+        .describe(
+          "Acknowledge that VMs run under the daemon's user account when the daemon does not run as root. This disables the NODE_SHARED_USER health check.",
+        ),
       heartbeat: duration('5s')
         .refine((ms) => ms >= 2_000 && ms <= 60_000, 'must be between 2s and 1m')
         .describe('Interval between node heartbeats. A node that misses two heartbeats is marked as not ready. Use the same value on all replicas.'),

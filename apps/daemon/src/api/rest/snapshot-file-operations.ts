@@ -17,7 +17,7 @@ const parameters = [
     name: 'ticket',
     in: 'query',
     required: false,
-    description: 'A download or upload ticket. Without a ticket, the request must be authenticated.',
+    description: 'Temporary ticket that authorizes the download or upload. Without a ticket, the request must be authenticated.',
     schema: { type: 'string' },
   },
 ];

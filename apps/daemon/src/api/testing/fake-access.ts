@@ -123,7 +123,7 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
   let needsSetup = false;
   const tickets: { readonly who: Actor; readonly purpose: string }[] = [];
   const usedTickets = new Set<string>();
-  const ended = (): AppError => new AppError('SESSION_EXPIRED', { message: 'the session has ended', data: { reason: 'session-ended' } });
+  const ended = (): AppError => new AppError('SESSION_EXPIRED', { message: 'the session has expired or was signed out', data: { reason: 'session-ended' } });
   return {
     endSession: () => {
       isEnded = true;
@@ -155,7 +155,7 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
       options: () => ({ needsSetup, oidc: null }),
       setup: async (input, origin) => record('setup', [input, origin], signedIn),
       signIn: async (input, origin) => {
-        if (input.password !== 'correct horse battery') throw new AppError('SIGN_IN_REFUSED', { message: 'name or password is wrong' });
+        if (input.password !== 'correct horse battery') throw new AppError('SIGN_IN_REFUSED', { message: 'the user name or password is incorrect' });
         return record('signIn', [input, origin], signedIn);
       },
       refresh: async (who) => record('refresh', [who], signedIn),
@@ -177,7 +177,7 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
     },
     account: {
       confirm: async (input) => {
-        if (input.password === 'a wrong password') throw new AppError('SIGN_IN_REFUSED', { message: 'the password is wrong' });
+        if (input.password === 'a wrong password') throw new AppError('SIGN_IN_REFUSED', { message: 'the password is incorrect' });
       },
       changePassword: async (input, { actor: who }) => record('changePassword', [input, who], { revoked: 2 }),
       beginSecondFactor: async () => ({ uri: 'otpauth://totp/x', secret: 'abcd efgh' }),
@@ -198,7 +198,7 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
       get: (id) => user({ id }),
       create: async (input, { actor: who }) => record('createUser', [input, who], { user: user({ userName: input.userName }), password: 'made-password' }),
       update: async (input, { actor: who }) => {
-        if (input.ifMatch !== undefined && input.ifMatch !== '7') throw new AppError('STALE_EDIT', { message: 'the user was changed meanwhile' });
+        if (input.ifMatch !== undefined && input.ifMatch !== '7') throw new AppError('STALE_EDIT', { message: 'the user was modified by another request' });
         return record('updateUser', [input, who], user({ id: input.id, etag: '8' }));
       },
       remove: async (input, { actor: who }) => record('removeUser', [input, who], user({ id: input.id })),

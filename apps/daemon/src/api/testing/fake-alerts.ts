@@ -28,11 +28,11 @@ const past = (): AlertsOutput => ({
       origin: 'smtp://mail.example.net:587',
       from: 'quorate@example.net',
       to: ['ops@example.net'],
-      failure: 'from quorate-0: mail.example.net:587 was not reached: no answer within 10 s',
+      failure: 'quorate-0 cannot reach mail.example.net:587: no response within 10 s',
     },
     { ...CHANNEL, name: 'pager', kind: 'webhook', origin: 'https://hooks.example.net', quiet: { from: '22:00', to: '07:00', timeZone: 'Europe/Berlin' } },
   ],
-  mutes: [{ code: 'RECOVERY_KIT_MISSING', subject: null, until: ago(-4_000), reason: 'after the move', by: 'ada' }],
+  mutes: [{ code: 'RECOVERY_KIT_MISSING', subject: null, until: ago(-4_000), reason: 'will be created after the data center migration', by: 'ada' }],
 });
 
 /** Channels and mutes in memory; nothing is sent. */
@@ -52,7 +52,7 @@ export const fakeAlerts = (hasPast = false): ApiServices['alerts'] => {
     },
     testChannel: async ({ name }) => {
       const channel = all.channels.find((one) => one.name === name);
-      if (channel === undefined) throw new AppError('NOT_FOUND', { message: `there is no channel ${name}` });
+      if (channel === undefined) throw new AppError('NOT_FOUND', { message: `channel ${name} does not exist` });
       if (channel.failure !== null) throw new AppError('HOST_UNREACHABLE', { message: channel.failure });
       return { channel };
     },

@@ -50,7 +50,7 @@ export const keyRotation = (part: Partial<KeyRotationStatus> = {}): KeyRotationS
 
 const fakeClusterKey = (record: <T>(name: string, args: unknown[], result: T) => T): ApiServices['clusterKey'] => ({
   rotation: async () => ({ rotation: keyRotation() }),
-  start: async ({ actor }) => record('keyRotationStart', [actor.name], { rotation: keyRotation({ phase: 'hand-out', now: 'waits for n1' }) }),
+  start: async ({ actor }) => record('keyRotationStart', [actor.name], { rotation: keyRotation({ phase: 'hand-out', now: 'waiting for n1' }) }),
 });
 
 /** Both together, as the services hold them. */

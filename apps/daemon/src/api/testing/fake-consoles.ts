@@ -14,7 +14,7 @@ export const fakeConsoles = (): FakeConsoles => {
       linked: () => ['n1'],
       open: async ({ stream }, input, signal) => {
         const { id } = input as { readonly id: string };
-        if (stream.name === 'vm.screen' && id === 'firmware') throw new AppError('VM_STATE', { message: 'it does not run' });
+        if (stream.name === 'vm.screen' && id === 'firmware') throw new AppError('VM_STATE', { message: 'the VM is not running' });
         const guest = stream.name === 'vm.serial' ? serial(id) : screen();
         signal.addEventListener('abort', () => guest.destroy(), { once: true });
         opened.push(guest);

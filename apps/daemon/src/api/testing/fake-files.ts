@@ -28,7 +28,7 @@ export const fakeFiles = (hasPast = false): ApiServices['files'] => {
   if (hasPast) for (const file of before) files.set(file.name, file);
   const shown = (name: string) => {
     const file = files.get(name);
-    if (file === undefined) throw new AppError('NOT_FOUND', { message: `there is no file ${name}` });
+    if (file === undefined) throw new AppError('NOT_FOUND', { message: `file ${name} does not exist` });
     return { file, content: `/v1/files/${name}/content?sha256=${file.sha256}&ticket=good` };
   };
   return {
@@ -36,7 +36,7 @@ export const fakeFiles = (hasPast = false): ApiServices['files'] => {
     get: async (name) => shown(name),
     upload: async (wanted) => {
       const there = files.get(wanted.name) ?? fileOf(wanted, 'uploading', ['nothing', 'nothing', 'nothing']);
-      if (there.sha256 !== wanted.sha256) throw new AppError('CONFLICT', { message: `there is a file ${wanted.name} with another content` });
+      if (there.sha256 !== wanted.sha256) throw new AppError('CONFLICT', { message: `file ${wanted.name} already exists with different content` });
       files.set(wanted.name, there);
       return { ...shown(wanted.name), offset: 0 };
     },
@@ -44,7 +44,7 @@ export const fakeFiles = (hasPast = false): ApiServices['files'] => {
       const body = Buffer.concat(await Readable.from({ [Symbol.asyncIterator]: () => content }).toArray());
       if (name === 'stuck.bin') await new Promise((resolve) => signal.addEventListener('abort', resolve));
       signal.throwIfAborted();
-      if (sumOf(body) !== sha256) throw new AppError('FILE_CORRUPT', { message: 'it has another SHA-256' });
+      if (sumOf(body) !== sha256) throw new AppError('FILE_CORRUPT', { message: 'the uploaded data does not match its SHA-256 checksum' });
       bodies.set(name, body);
       files.set(name, fileOf({ name, sha256, sizeBytes: body.length }, 'stored', ['all', 'all', 'all']));
       return shown(name).file;

@@ -60,14 +60,14 @@ type Given = {
 export const fakeJobs = ({ jobs = [job()], queues = [queue()], lines = [], record = () => undefined }: Given = {}): JobsService => {
   const find = (id: string): Job => {
     const found = jobs.find((one) => one.id === id);
-    if (found === undefined) throw new AppError('NOT_FOUND', { message: `there is no job ${id}`, data: { id } });
+    if (found === undefined) throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
     return found;
   };
   const change = async (verb: keyof typeof jobCan, id: string, phase: JobPhase): Promise<Job> => {
     record(verb, [id]);
     const found = find(id);
     if ((jobCan[verb] as readonly JobPhase[]).includes(found.phase)) return { ...found, phase };
-    throw new AppError('JOB_NOT_ALLOWED', { message: `the job ${id} is ${found.phase}` });
+    throw new AppError('JOB_NOT_ALLOWED', { message: `job ${id} is ${found.phase}` });
   };
   return {
     enqueue: async (inputs, { idempotencyKey }) => {

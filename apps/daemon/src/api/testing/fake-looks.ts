@@ -26,7 +26,7 @@ export const fakeKv = (hasPast = false, mustConfirm: () => void = () => undefine
   const below = (prefix = '') => [...entries.values()].filter(({ key }) => key.startsWith(prefix)).sort((one, other) => (one.key < other.key ? -1 : 1));
   if (hasPast) for (const [key, value] of Object.entries(PAST)) set(key, value, 'ada');
   return {
-    get: async ({ key }) => entries.get(key) ?? Promise.reject(new AppError('NOT_FOUND', { message: `there is no key ${key}` })),
+    get: async ({ key }) => entries.get(key) ?? Promise.reject(new AppError('NOT_FOUND', { message: `key ${key} does not exist` })),
     list: async ({ prefix, search, consistency }) => {
       if (consistency !== 'local') mustConfirm();
       const found = [...searched(below(prefix), search, ({ key, value }) => [key, value])];
@@ -81,7 +81,7 @@ export const fakeDiagnostics = (status: () => ClusterStatus): ApiServices['diagn
     hosts: async () => ({
       hosts: status().members.map(({ name: replica }) =>
         isAway(replica)
-          ? { replica, vitals: null, problem: `${replica} does not answer: the connection was refused` }
+          ? { replica, vitals: null, problem: `${replica} is unreachable: connection refused` }
           : { replica, vitals: vitalsOf(replica), problem: null },
       ),
     }),
@@ -91,13 +91,14 @@ export const fakeDiagnostics = (status: () => ClusterStatus): ApiServices['diagn
         Array.from({ length: count }, (_, step) => usual * (1 + place / 4 + Math.sin(place + (firstMinute + step * stepMinutes) / 900) / 8));
       const replicas = status().members.map(({ name: replica }, place) =>
         isAway(replica)
-          ? { replica, metrics: null, problem: `${replica} does not answer: the connection was refused` }
+          ? { replica, metrics: null, problem: `${replica} is unreachable: connection refused` }
           : { replica, metrics: Object.fromEntries(Object.entries(USUAL).map(([id, usual]) => [id, wave(usual, place)])), problem: null },
       );
       return { from: new Date(firstMinute * 60_000).toISOString(), stepSeconds: stepMinutes * 60, count, replicas };
     },
     log: async ({ replica, ...query }) => {
-      if (isAway(replica)) throw new AppError('HOST_UNREACHABLE', { message: `${replica} does not answer`, hint: 'On its host: journalctl -u quorated.' });
+      if (isAway(replica))
+        throw new AppError('HOST_UNREACHABLE', { message: `${replica} is unreachable`, hint: 'Run "journalctl -u quorated" on the host of that replica.' });
       return readLog(query.source === 'daemon' ? tail : null, query);
     },
   };

@@ -25,14 +25,14 @@ export const fakeNetworks = (hasPast = false): ApiServices['networks'] => {
   const networks = new Map((hasPast ? [shown(DEFAULT_NETWORK, [web]), shown(office, [db])] : [shown(DEFAULT_NETWORK)]).map((one) => [one.name, one]));
   const get = async (name: string): Promise<Network> => {
     const network = networks.get(name);
-    if (network === undefined) throw new AppError('NOT_FOUND', { message: `there is no network ${name}` });
+    if (network === undefined) throw new AppError('NOT_FOUND', { message: `network ${name} does not exist` });
     return network;
   };
   return {
     get,
     list: async () => ({ networks: [...networks.values()] }),
     create: async (input) => {
-      if (networks.has(input.name)) throw new AppError('IN_USE', { message: `there is a network ${input.name} already` });
+      if (networks.has(input.name)) throw new AppError('IN_USE', { message: `network ${input.name} already exists` });
       networks.set(input.name, shown(planNetwork(input, [...networks.values()])));
       return get(input.name);
     },
@@ -42,7 +42,7 @@ export const fakeNetworks = (hasPast = false): ApiServices['networks'] => {
     },
     remove: async ({ name }) => {
       const { vms } = await get(name);
-      if (vms.length > 0) throw new AppError('IN_USE', { message: `${name} has machines on it: ${vms.map((one) => one.name).join(', ')}` });
+      if (vms.length > 0) throw new AppError('IN_USE', { message: `network ${name} is used by these VMs: ${vms.map((one) => one.name).join(', ')}` });
       networks.delete(name);
       return { name };
     },

@@ -35,7 +35,7 @@ export const fakeNodes = (hasPast = false): ApiServices['nodes'] => {
   const nodes = new Map(all.map((node) => [node.name, node]));
   const get = (name: string): Node => {
     const node = nodes.get(name);
-    if (node === undefined) throw new AppError('NOT_FOUND', { message: `there is no node ${name}` });
+    if (node === undefined) throw new AppError('NOT_FOUND', { message: `node ${name} does not exist` });
     return node;
   };
   const set = (name: string, state: Node['state']): Node => nodes.set(name, { ...get(name), state }).get(name) ?? get(name);
@@ -46,8 +46,9 @@ export const fakeNodes = (hasPast = false): ApiServices['nodes'] => {
     cordon: async (name) => set(name, get(name).state === 'ready' ? 'cordoned' : get(name).state),
     uncordon: async (name) => set(name, get(name).isAlive ? 'ready' : 'not-ready'),
     remove: async ({ name, force, confirm }) => {
-      if (force && confirm !== name) throw new AppError('CONFIRMATION_REQUIRED', { message: `this forgets the machines on ${name}` });
-      if (get(name).used.vms > 0 && !force) throw new AppError('IN_USE', { message: `machines are on ${name}` });
+      if (force && confirm !== name)
+        throw new AppError('CONFIRMATION_REQUIRED', { message: `deleting node ${name} removes its VMs from the cluster, and requires confirmation` });
+      if (get(name).used.vms > 0 && !force) throw new AppError('IN_USE', { message: `node ${name} still has VMs` });
       nodes.delete(name);
       return { name, forgotten: [] };
     },

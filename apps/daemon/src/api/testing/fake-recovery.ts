@@ -51,7 +51,7 @@ export const recoveryStatus = (part: Partial<RecoveryStatus> = {}): RecoveryStat
   neededMs: 20_000,
   refusal: null,
   recovery: null,
-  undoRefusal: 'there is no recovery to take back',
+  undoRefusal: 'there is no recovery to undo',
   undoConfirmation: null,
   ...part,
 });
@@ -69,7 +69,7 @@ export const recovered = (part: Partial<NonNullable<RecoveryStatus['recovery']>>
   folder: '20260528T202741Z-g1',
   problem: null,
   isPast: false,
-  steps: [{ at: '2026-05-28T20:27:40.000Z', text: 'asked for by ada: this host goes on alone' }],
+  steps: [{ at: '2026-05-28T20:27:40.000Z', text: 'requested by ada: this replica becomes the only member of the cluster' }],
   ...part,
 });
 

@@ -102,7 +102,7 @@ const pullInState = (part: Partial<PullInState>): PullInState => ({
   phase: 'accepted',
   name: 'n4',
   url: null,
-  checks: [{ id: 'name', side: 'cluster', verdict: 'pass', detail: 'the name n4 is free', fix: null, code: null }],
+  checks: [{ id: 'name', side: 'cluster', verdict: 'pass', detail: 'the name n4 is available', fix: null, code: null }],
   join: null,
   error: null,
   startedAt: '2026-01-02T03:04:05.000Z',
@@ -194,8 +194,14 @@ export const fakeServices = (part: Partial<ApiServices> = {}): FakeServices => {
       members: () => ({ members: clusterStatus().members, quorum }),
       previewRemoval: (id) => {
         const found = clusterStatus().members.find((one) => one.id === id);
-        if (found === undefined) throw new AppError('MEMBER_NOT_FOUND', { message: `no other member uses the id ${id}`, data: { id } });
-        return { member: found, before: quorum, after: { ...quorum, voters: 2, toleranceNow: 0 }, verdict: 'unsafe', consequences: ['One voter fewer.'] };
+        if (found === undefined) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${id}`, data: { id } });
+        return {
+          member: found,
+          before: quorum,
+          after: { ...quorum, voters: 2, toleranceNow: 0 },
+          verdict: 'unsafe',
+          consequences: ['The cluster will have one fewer voter.'],
+        };
       },
       removeMember: async (input, actor) => record('removeMember', [input, actor], { removedId: input.id, ...REMOVED }),
       takeOver: async (by) => ({ ...record('takeOver', [by], { wasSuspended: true }), before: { hold: null, contested: null } }),
@@ -285,7 +291,7 @@ export const fakeServices = (part: Partial<ApiServices> = {}): FakeServices => {
 
 const noJob = async (wish: string | { readonly id: string }): Promise<never> => {
   const id = typeof wish === 'string' ? wish : wish.id;
-  throw new AppError('NOT_FOUND', { message: `there is no job ${id}` });
+  throw new AppError('NOT_FOUND', { message: `job ${id} does not exist` });
 };
 const noJobs: JobsService = {
   enqueue: async () => [],
@@ -306,7 +312,7 @@ const noJobs: JobsService = {
 };
 
 const noWorker = async (): Promise<never> => {
-  throw new AppError('WORKER_UNKNOWN', { message: 'there is no such worker' });
+  throw new AppError('WORKER_UNKNOWN', { message: 'the worker does not exist' });
 };
 const noWorkers: ExternalWorkers = {
   register: noWorker,
@@ -319,12 +325,12 @@ const noWorkers: ExternalWorkers = {
 };
 
 const noQueue = async (): Promise<never> => {
-  throw new AppError('NOT_FOUND', { message: 'there is no such queue' });
+  throw new AppError('NOT_FOUND', { message: 'the queue does not exist' });
 };
 const noQueues: QueueSettings = { change: noQueue, pause: noQueue, resume: noQueue, drain: noQueue };
 
 const noSchedule = async (): Promise<never> => {
-  throw new AppError('NOT_FOUND', { message: 'there is no such schedule' });
+  throw new AppError('NOT_FOUND', { message: 'the schedule does not exist' });
 };
 const noSchedules: Schedules = {
   put: noSchedule,
@@ -337,7 +343,7 @@ const noSchedules: Schedules = {
 };
 
 const noSnapshot = async (): Promise<never> => {
-  throw new AppError('NOT_FOUND', { message: 'there is no such snapshot' });
+  throw new AppError('NOT_FOUND', { message: 'the backup does not exist' });
 };
 const noBackups: ApiServices['backups'] = {
   list: async () => ({ snapshots: [], nextCursor: null }),

@@ -17,15 +17,15 @@ const onNodes = (nodes: readonly string[]): Pool['nodes'] =>
 
 const find = <T>(all: ReadonlyMap<string, T>, name: string): T => {
   const found = all.get(name);
-  if (found === undefined) throw new AppError('NOT_FOUND', { message: `there is no ${name}` });
+  if (found === undefined) throw new AppError('NOT_FOUND', { message: `${name} does not exist` });
   return found;
 };
 const requireNew = (all: ReadonlyMap<string, unknown>, name: string): void => {
-  if (all.has(name)) throw new AppError('CONFLICT', { message: `there is a ${name} already` });
+  if (all.has(name)) throw new AppError('CONFLICT', { message: `${name} already exists` });
 };
 const requireUnused = ({ name, vms }: Pool | Image, confirm: string | undefined): void => {
   if (vms.length > 0) throw new AppError('IN_USE', { message: `${name} is used by ${vms.join(', ')}` });
-  if (confirm !== name) throw new AppError('CONFIRMATION_REQUIRED', { message: `deleting ${name} takes its name once more` });
+  if (confirm !== name) throw new AppError('CONFIRMATION_REQUIRED', { message: `deleting ${name} requires its name as confirmation` });
 };
 
 const VOLUMES: PoolVolume[] = [
@@ -52,7 +52,7 @@ export const fakePools = (hasPast = false, job = anyJob): ApiServices['pools'] =
     get: async (name) => ({ pool: find(pools, name), volumes: name === 'shared' ? VOLUMES : [], isComplete: true }),
     create: async ({ name, path, nodes, shared }) => {
       requireNew(pools, name);
-      if (path.endsWith('/away')) throw new AppError('POOL_UNUSABLE', { message: `${nodes[0]}: there is no directory ${path}` });
+      if (path.endsWith('/away')) throw new AppError('POOL_UNUSABLE', { message: `${nodes[0]}: directory ${path} does not exist` });
       return save({ ...plain, ...born(), name, path, nodes: onNodes(nodes), isShared: shared, locksHold: shared && nodes.length > 1 ? true : null });
     },
     edit: async ({ name, nodes }) => save({ ...find(pools, name), nodes: onNodes(nodes) }),
@@ -128,7 +128,8 @@ export const fakeVmBackups = (hasPast = false, job = anyJob): ApiServices['vmBac
     },
     scan: async () => ({ jobId: await job('vm.backup-scan', {}) }),
     remove: async ({ id, confirm }) => {
-      if (confirm !== find(backups, id).vm) throw new AppError('CONFIRMATION_REQUIRED', { message: 'deleting a backup takes the name of its machine' });
+      if (confirm !== find(backups, id).vm)
+        throw new AppError('CONFIRMATION_REQUIRED', { message: 'deleting a VM backup requires the name of the VM as confirmation' });
       backups.delete(id);
       return { id, jobId: await job('vm.backup-delete', { id }) };
     },

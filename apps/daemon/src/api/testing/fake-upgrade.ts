@@ -19,7 +19,7 @@ export const upgradePlan = (part: Partial<UpgradePlan> = {}): UpgradePlan => ({
   missing: [],
   gates: [
     { gate: 'members', outcome: 'ok', detail: 'all 3 voters are reachable' },
-    { gate: 'snapshot', outcome: 'ok', detail: 'a snapshot is taken and verified first' },
+    { gate: 'snapshot', outcome: 'ok', detail: 'a cluster backup will be created and verified first' },
   ],
   notes: [],
   confirm: 'etcd 3.6.17',
@@ -55,7 +55,8 @@ export const fakeUpgrade = (record: <T>(name: string, args: unknown[], result: T
       const content = Buffer.from(archive, 'base64');
       return record('giveProgram', [content.toString(), actor.name], { program: { version: '0.9.0', sha256: 'ab'.repeat(32), sizeBytes: content.length } });
     },
-    start: async (input, { actor }) => record('upgradeStart', [input, actor.name], { upgrade: upgradeStatus({ now: 'a snapshot is taken', snapshot: null }) }),
+    start: async (input, { actor }) =>
+      record('upgradeStart', [input, actor.name], { upgrade: upgradeStatus({ now: 'creating the pre-upgrade backup', snapshot: null }) }),
     pause: async ({ actor }) => record('upgradePause', [actor.name], { upgrade: upgradeStatus({ state: 'paused', now: 'paused by ada' }) }),
     resume: async ({ actor }) => record('upgradeResume', [actor.name], { upgrade: upgradeStatus() }),
   },

@@ -46,7 +46,7 @@ export const fakeVms = (hasPast = false): ApiServices['vms'] => {
   const vms = new Map((hasPast ? pastVms() : []).map((vm) => [vm.name, vm]));
   const get = (name: string): Vm => {
     const vm = vms.get(name);
-    if (vm === undefined) throw new AppError('NOT_FOUND', { message: `there is no machine ${name}` });
+    if (vm === undefined) throw new AppError('NOT_FOUND', { message: `VM ${name} does not exist` });
     return vm;
   };
   const put = (vm: Vm): VmTask => {
@@ -59,7 +59,7 @@ export const fakeVms = (hasPast = false): ApiServices['vms'] => {
       put({ ...get(input.name), failure: null, ...to(get(input.name), input) });
   const [running, stopped] = [{ state: 'running', pid: 4_711, detail: null } as const, { state: 'stopped', pid: null, detail: null } as const];
   const add = (name: string, more: Partial<Vm>): VmTask => {
-    if (vms.has(name)) throw new AppError('CONFLICT', { message: `there is a machine ${name} already` });
+    if (vms.has(name)) throw new AppError('CONFLICT', { message: `VM ${name} already exists` });
     return put(vmOf(name, vms.size, more));
   };
   return {
@@ -103,7 +103,8 @@ export const fakeVms = (hasPast = false): ApiServices['vms'] => {
     revert: change(() => running),
     deleteSnapshot: change(({ snapshots }, { snapshot }) => ({ snapshots: snapshots.filter(({ name }) => name !== snapshot) })),
     remove: async ({ name, confirm }) => {
-      if (confirm !== name) throw new AppError('CONFIRMATION_REQUIRED', { message: `deleting ${name} destroys its disks and snapshots` });
+      if (confirm !== name)
+        throw new AppError('CONFIRMATION_REQUIRED', { message: `deleting VM ${name} destroys its disks and snapshots, and requires confirmation` });
       const task = put(get(name));
       vms.delete(name);
       return task;

@@ -218,7 +218,7 @@ const takeOver = adminProcedure
       method: 'POST',
       path: '/v1/cluster/take-over',
       status: 200,
-      summary: 'Let a restored or cloned cluster replace the original, resuming its suspended jobs, schedules, alerts and uploads',
+      summary: 'Replace the original cluster with this restored or cloned cluster, and resume suspended jobs, schedules, alerts and uploads',
       tag: 'cluster',
     },
   })

@@ -46,7 +46,7 @@ export const diagnosticsRouter = t.router({
       rest: {
         ...rest,
         path: '/v1/diagnostics/bundle',
-        summary: 'Collect a support bundle with status, settings, events and logs from all replicas, without secrets',
+        summary: 'Collect a debug bundle with status, settings, events and logs from all replicas, without secrets',
       },
     })
     .output(DebugBundleSchema)

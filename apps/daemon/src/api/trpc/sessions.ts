@@ -5,7 +5,13 @@ import { changeOf, selfProcedure } from './procedures';
 
 const list = selfProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/sessions', status: 200, summary: "List your sessions, or as an administrator all users' sessions", tag: 'access' },
+    rest: {
+      method: 'GET',
+      path: '/v1/sessions',
+      status: 200,
+      summary: 'List your sessions (administrators can list the sessions of all users)',
+      tag: 'access',
+    },
   })
   .input(ListSessionsInputSchema.strict())
   .output(ListSessionsOutputSchema)
@@ -17,7 +23,7 @@ const revoke = selfProcedure
       method: 'DELETE',
       path: '/v1/sessions/{id}',
       status: 200,
-      summary: "Revoke one of your sessions, or as an administrator any user's session",
+      summary: "Revoke one of your sessions (administrators can revoke any user's session)",
       tag: 'access',
     },
   })

@@ -42,7 +42,13 @@ const claimJobs = operatorProcedure
 /** Renews the lease. */
 const heartbeat = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/workers/{id}/heartbeat', status: 200, summary: "Renew a worker's lease and get its canceled jobs", tag: 'jobs' },
+    rest: {
+      method: 'POST',
+      path: '/v1/workers/{id}/heartbeat',
+      status: 200,
+      summary: "Renew a worker's lease and list which of its jobs were canceled",
+      tag: 'jobs',
+    },
     record: 'never',
     writes: () => 0,
   })

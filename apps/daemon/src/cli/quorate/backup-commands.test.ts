@@ -171,7 +171,7 @@ describe('quorate backup', () => {
 
   it('tells how backups stand, and that they are late', async () => {
     const { out } = await quorate(['status']);
-    for (const part of ['(OVERDUE)', 'latest on two hosts  none', 'every 6h', '7 latest, 14 daily', '5.0 GiB', 'DISK_FULL: the disk of /backups is full'])
+    for (const part of ['(OVERDUE)', 'latest off-host copy  none', 'every 6h', '7 latest, 14 daily', '5.0 GiB', 'DISK_FULL: the disk of /backups is full'])
       expect(out).toContain(part);
   });
 

@@ -104,7 +104,7 @@ describe('quorate recover apply', () => {
     const { out, status } = await recover(['apply', '--confirm', 'n1-g2']);
     expect(status).toBe(0);
     expect(asked).toEqual([['apply', { confirm: 'n1-g2', acceptLoss: false }, 'admin-socket', 'admin']]);
-    expect(out).toMatch(/only replica of cluster \w+ \(generation 1 → 2\)[\s\S]+asked for by ada[\s\S]+recovery +done \(done\)/);
+    expect(out).toMatch(/only replica of cluster \w+ \(generation 1 → 2\)[\s\S]+requested by ada[\s\S]+recovery +done\n/);
   });
 
   it('asks at a terminal, and changes nothing for another word', async () => {
@@ -139,6 +139,6 @@ describe('quorate recover undo', () => {
 
   it('is refused where there is nothing to take back', async () => {
     const { status, err } = await recover(['undo', '--confirm', 'n1-g2']);
-    expect([status, err, asked]).toEqual([errorRow('RECOVERY_REFUSED').exit, expect.stringContaining('there is no recovery to take back'), []]);
+    expect([status, err, asked]).toEqual([errorRow('RECOVERY_REFUSED').exit, expect.stringContaining('there is no recovery to undo'), []]);
   });
 });

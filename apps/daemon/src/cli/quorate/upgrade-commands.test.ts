@@ -35,7 +35,7 @@ describe('quorate upgrade plan', () => {
     expect(inputOf('upgradePlan')).toEqual({ etcd: ['/opt/a/etcd', '/opt/b/etcd'], downgrade: false, snapshot: true });
     expect(out).toMatch(/n2 +0\.1\.1 +0\.1\.1 +3\.5\.36 +3\.6\.17 \(\/usr\/bin\/etcd\)/);
     expect(out).toContain('1. etcd 3.6.17: n2, n3, n1 (transfers leadership first)');
-    expect(out).toMatch(/snapshot +ok +a snapshot is taken/);
+    expect(out).toMatch(/backup +ok +a cluster backup will be created/);
   });
 
   it('says what is missing, and that red refuses it', async () => {
@@ -61,7 +61,7 @@ describe('quorate upgrade start', () => {
     expect(inputOf('upgradeStart')).toBeUndefined();
     const { status: code, out } = await quorate(['start', '--no-snapshot'], { answer: 'upgrade' });
     expect(inputOf('upgradeStart')).toEqual({ etcd: [], downgrade: false, snapshot: false, confirm: 'etcd 3.6.17' });
-    expect(out).toMatch(/1 of 1, etcd 3\.6\.17: a snapshot is taken\nround 1 of 1, etcd 3\.6\.17: n3 is restarting with etcd 3\.6\.17\ndone\n/);
+    expect(out).toMatch(/1 of 1, etcd 3\.6\.17: creating the pre-upgrade backup\nround 1 of 1, etcd 3\.6\.17: n3 is restarting with etcd 3\.6\.17\ndone\n/);
     expect(code).toBe(0);
   });
 

@@ -25,10 +25,10 @@ type VerifyOptions = KeyOption & { readonly scratch?: string; readonly json?: bo
 export const backupVerifyCommand = (): Command =>
   withKeyOption(
     new Command('verify')
-      .description('Verify an etcd snapshot by restoring it into a temporary etcd and checking its contents. Also accepts files from "etcdctl snapshot save".')
-      .argument('<file>', 'snapshot file; a manifest in the same directory is used if present'),
+      .description('Verify a cluster backup by restoring it into a temporary etcd and checking its contents. Also accepts files from "etcdctl snapshot save".')
+      .argument('<file>', 'cluster backup or etcd snapshot file; a manifest in the same directory is used if present'),
   )
-    .option('--scratch <dir>', "directory for the temporary restore (default: the snapshot's directory, or else the system's temporary directory)")
+    .option('--scratch <dir>', "directory for the temporary restore (default: the directory of the backup file, or else the system's temporary directory)")
     .option('--json', 'print the result as JSON')
     .addHelpText('after', '\nExit status: 0 if all checks passed, 65 if a check failed, or another value if verification could not run.')
     .action((file: string, options: VerifyOptions) => runCommand(() => verify(resolve(file), options)));
@@ -75,9 +75,9 @@ const lineOf = ({ check, outcome, tookMs, detail }: CheckResult): string =>
   `${check.padEnd(10)} ${outcome.padEnd(8)} ${`${Math.round(tookMs)} ms`.padStart(9)}  ${detail}`;
 
 const verdictOf = (verification: Verification): string => {
-  if (isVerified(verification)) return `\nverified: the snapshot was restored and served requests after ${verification.restoreMs} ms`;
+  if (isVerified(verification)) return `\nverified: the backup was restored and served requests after ${verification.restoreMs} ms`;
   const failed = verification.checks.find(({ outcome }) => outcome === 'failed');
-  return `\nFAILED: the snapshot did not pass the "${failed?.check ?? 'restore'}" check. Use a different snapshot.`;
+  return `\nFAILED: the backup did not pass the "${failed?.check ?? 'restore'}" check. Use a different backup.`;
 };
 
 const scratchFor = async (file: string, named: string | undefined): Promise<string> => {

@@ -74,5 +74,5 @@ const forceUndone = async (input: EarlierJoinInput, found: JoinerState, what: st
   await reapOrphan(paths.etcdDataDir);
   const restored = await undoLocally(toInstallPaths(paths));
   say(`rolled back ${what}${restored ? ' and restored the previous local data' : ''}`);
-  if (told === 'untold') say('  failed to notify that cluster; it will remove the learner and refund the token use after membership.evict_after');
+  if (told === 'untold') say('  failed to notify that cluster; after membership.evict_after, it will remove the learner and the join token can be used again');
 };

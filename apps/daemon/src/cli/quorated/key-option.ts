@@ -9,7 +9,7 @@ export type KeyOption = ConfigOptions & { readonly key?: string };
 
 /** For a command on files of snapshots: what opens those that are encrypted. */
 export const withKeyOption = (command: Command): Command =>
-  withConfigOptions(command).option('--key <file>', 'cluster.key file of the cluster that encrypted the snapshot (default: the configured cluster key)');
+  withConfigOptions(command).option('--key <file>', 'cluster.key file of the cluster that encrypted the backup (default: the configured cluster key)');
 
 /** The keys that the options name. Throws CONFIG_INVALID when they name none and the configuration cannot be read. */
 export const keysOf = async (options: KeyOption): Promise<SnapshotKeys> => {

@@ -119,7 +119,7 @@ const enableReplica = async (ask: AskLocal): Promise<void> => {
     node = await retry(() => findReadyNode(ask, name), { timeoutMs: READY_TIMEOUT_MS });
   }
   const speed = node.accel === 'kvm' ? 'with KVM' : 'without KVM, so VMs are emulated and slow';
-  if (node.state === 'maintenance') say(`node ${name} is enabled but cordoned. To allow VMs on it, run "quorate node uncordon ${name}".`);
+  if (node.state === 'maintenance') say(`node ${name} is enabled but in maintenance mode. To place VMs on it, run "quorate node uncordon ${name}".`);
   else if (node.state === 'cordoned') say(`node ${name} is enabled but cordoned. To place VMs on it, run "quorate node uncordon ${name}".`);
   else say(`node ${name} is ready (${speed})`);
 };
@@ -133,7 +133,7 @@ const findReadyNode = async (ask: AskLocal, name: string): Promise<Node> => {
   if (node?.isAlive && node.freeMemoryBytes !== null && node.qemuVersion !== null) return node;
   throw new AppError('TIMEOUT', {
     message: `node ${name} is not ready: ${node?.isAlive && node.qemuVersion === null ? 'quorated cannot find QEMU on its PATH' : 'no heartbeats were received'}`,
-    hint: 'Read "journalctl -u quorated -n 50". Check that the service does not override node.enabled or PATH in its environment.',
+    hint: 'Check the log with "journalctl -u quorated -n 50". Make sure that the environment of the service does not override node.enabled or PATH.',
   });
 };
 

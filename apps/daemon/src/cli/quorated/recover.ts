@@ -16,6 +16,7 @@ import { type RecoveryState, readRecoveryState } from '../../services/recovery/r
 import { confirmed } from './confirmed';
 import { type ConfigOptions, loadFrom, withConfigOptions } from './options';
 import { runCommand } from './print-error';
+import { RECOVERY_PHASE_TEXT } from '../phase-text';
 
 type Options = ConfigOptions & { readonly json?: boolean; readonly report?: readonly string[]; readonly confirm?: string; readonly acceptLoss?: boolean };
 
@@ -174,7 +175,7 @@ Next steps:
   2. Create a join token: quorate cluster join-token create
   3. On each new or wiped host, run: quorated join --invite qri_… --name NAME
 
-Replicas from before the recovery exit with an error when they start. Rejoin them with --force.
+Replicas from before the recovery exit with an error when they start. Rejoin them with "quorated join … --force".
 To undo the recovery, stop quorated and run: quorated recover undo --confirm ${state.memberName}-g${state.toGeneration}
 The previous data is stored in ${join(paths.dataDir, 'set-aside', state.folder ?? '')}
 `;
@@ -209,7 +210,7 @@ const describePlan = (plan: RecoveryPlan): string =>
   ].join('\n');
 
 const describeState = (state: RecoveryState): string => {
-  const lines = [`recovery    ${state.memberName}, generation ${state.fromGeneration} to ${state.toGeneration}: ${state.phase}`];
+  const lines = [`recovery    ${state.memberName}, generation ${state.fromGeneration} to ${state.toGeneration}: ${RECOVERY_PHASE_TEXT[state.phase]}`];
   if (state.proof !== null) lines.push(`data        ${state.proof.keys} keys, replayed to revision ${state.proof.revision}`);
   if (state.folder !== null) lines.push(`old data    set-aside/${state.folder}`);
   for (const loss of state.losses) lines.push(`may be lost ${loss}`);

@@ -13,6 +13,7 @@ import { planUndoHere, undoHere } from '../../services/restore/undo-here';
 import { confirmed } from './confirmed';
 import { type ConfigOptions, loadFrom, withConfigOptions } from './options';
 import { runCommand } from './print-error';
+import { restorePhaseText } from '../phase-text';
 
 type Options = ConfigOptions & { readonly json?: boolean; readonly confirm?: string };
 
@@ -94,10 +95,10 @@ const describeRecord = ({ operation, phase, reason, steps }: RestoreRecord): str
   const { id, kind, source, undoes, by, coordinator, fromGeneration, toGeneration } = operation;
   const rows = [
     [kind, id],
-    kind === 'undo' ? ['undoes', undoes] : ['snapshot', source?.name],
+    kind === 'undo' ? ['undoes', undoes] : ['backup', source?.name],
     ['started by', `${by} on ${coordinator}`],
     ['generation', `${fromGeneration} to ${toGeneration}`],
-    ['local phase', phase],
+    ['local phase', restorePhaseText(phase)],
     ...(reason === null ? [] : [['reason', reason]]),
   ];
   const told = steps.map(({ atMs, text }) => `  ${new Date(atMs).toISOString()}  ${text}`);

@@ -60,7 +60,7 @@ describe('quorated backup verify', () => {
     expect([code, stdout]).toEqual([
       0,
       expect.stringMatching(
-        /footer +passed[\s\S]*restore +passed[\s\S]*records +passed[\s\S]*\nverified: the snapshot was restored and served requests after \d+ ms\n$/,
+        /footer +passed[\s\S]*restore +passed[\s\S]*records +passed[\s\S]*\nverified: the backup was restored and served requests after \d+ ms\n$/,
       ),
     ]);
     const json = JSON.parse((await runInside('backup', 'verify', snapshot, '--json', '--config', configFile)).stdout);
@@ -74,7 +74,7 @@ describe('quorated backup verify', () => {
     bytes[9_000] = (bytes[9_000] ?? 0) ^ 1;
     await writeFile(broken, bytes);
     const result = await runInside('backup', 'verify', broken);
-    expect([result.code, result.stdout]).toEqual([65, expect.stringContaining('FAILED: the snapshot did not pass the "footer" check')]);
+    expect([result.code, result.stdout]).toEqual([65, expect.stringContaining('FAILED: the backup did not pass the "footer" check')]);
     expect((await runInside('backup', 'verify', join(quorated.directory, 'none.db'))).code).toBe(errorRow('NOT_FOUND').exit);
   });
 });

@@ -45,16 +45,16 @@ export const restoreCommand = (): Command =>
       ),
     ),
   )
-    .option('--from <file>', 'etcd snapshot file to restore')
+    .option('--from <file>', 'cluster backup or etcd snapshot file to restore')
     .option(
       '--from-bucket',
-      'restore from the object store (S3) in workers.backup.s3, using the latest snapshot or the one named by --from, then replay the continuous backup',
+      'restore from the object store (S3) in workers.backup.s3, using the latest backup or the one named by --from, then replay the continuous backup',
     )
     .option('--kit <file>', 'recovery kit that contains the cluster CA and cluster key')
     .option('--force', 'move existing data to set-aside/ in the data directory before restoring (the latest three copies are kept)')
-    .option('--drop-encrypted', 'restore an unencrypted snapshot without its cluster key, discarding data encrypted with that key, such as 2FA secrets')
+    .option('--drop-encrypted', 'restore an unencrypted backup without its cluster key, discarding data encrypted with that key, such as 2FA secrets')
     .option('--take-over', 'replace the original cluster, which must be permanently down; jobs, schedules and uploads resume immediately')
-    .addOption(new Option('--drill', 'restore as a suspended clone for testing, even though the original cluster is still running').conflicts('takeOver'))
+    .addOption(new Option('--drill', 'restore as a suspended clone, to test a backup while the original cluster is still running').conflicts('takeOver'))
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
@@ -86,7 +86,7 @@ const restore = async (options: RestoreOptions): Promise<void> => {
   const { from } = options;
   if (from === undefined && options.fromBucket !== true)
     throw new AppError('INVALID_INPUT', {
-      message: 'no snapshot was specified',
+      message: 'no backup was specified',
       hint: 'Use --from FILE or --from-bucket. To undo a full-cluster restore, run "quorated restore undo".',
     });
   const { config } = await loadFrom(options);

@@ -58,7 +58,7 @@ export const playBrowse = (others: Pick<ApiServices, 'browse' | 'recordRestore'>
     },
     show: async ({ name, path }) => {
       const record = recordOf(path, name);
-      if (record === null) throw new AppError('NOT_FOUND', { message: `the snapshot has no record ${path}` });
+      if (record === null) throw new AppError('NOT_FOUND', { message: `the backup does not contain the record ${path}` });
       return { snapshot: side(name), record };
     },
     diff: async ({ name, against, prefix, change }) => ({

@@ -82,7 +82,7 @@ export const playCluster = ({ voters, hasDiedJoin, publicUrlOf }: ClusterWishes)
       previewLeadership: (to) => previewLeadership(present(), to),
       transferLeadership: async ({ to }) => {
         const { successor } = previewLeadership(present(), to ?? null);
-        if (successor === null) throw new AppError('CONFLICT', { message: 'nobody else can lead' });
+        if (successor === null) throw new AppError('CONFLICT', { message: 'cannot transfer leadership, because no other voter is reachable' });
         leaderId = successor.id;
         feed.set(draw());
         return { leaderId, name: successor.name, tookMs: 12 };

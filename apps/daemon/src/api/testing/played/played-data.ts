@@ -28,7 +28,7 @@ export const playData = (others: Played, status: () => ClusterStatus): Played =>
   const snapshots = pastSnapshots();
   const find = (name: string): Snapshot => {
     const found = snapshots.find((snapshot) => snapshot.name === name);
-    if (found === undefined) throw new AppError('NOT_FOUND', { message: `there is no snapshot ${name}` });
+    if (found === undefined) throw new AppError('NOT_FOUND', { message: `backup ${name} does not exist` });
     return found;
   };
   const rules = rulesTextOf(BackupConfigSchema.parse({ enabled: true, dir: DIR }));
@@ -71,7 +71,7 @@ export const playData = (others: Played, status: () => ClusterStatus): Played =>
       ...others.recovery,
       status: async () =>
         status().quorum.hasQuorum
-          ? recoveryStatus({ name: 'quorate-0', lostForMs: null, refusal: 'a majority of the voters answers' })
+          ? recoveryStatus({ name: 'quorate-0', lostForMs: null, refusal: 'the cluster has quorum' })
           : recoveryStatus({ name: 'quorate-0' }),
       plan: async () => planOf(status()),
     },
@@ -85,7 +85,7 @@ const fitsRestore = (replica: string): RestorePlan['checks'][number] => ({
   check: 'replica',
   replica,
   outcome: 'passed',
-  detail: 'reachable, same CA, keys and versions, 10240 MiB free',
+  detail: 'the replica is reachable, has matching keys and versions, and has 10 GiB free',
   fix: null,
 });
 
@@ -132,7 +132,7 @@ const pastSnapshots = (): Snapshot[] =>
       verification: {
         state: isGood ? 'verified' : 'failed',
         at: new Date(takenAtMs + 60_000).toISOString(),
-        checks: CHECKS.map((check) => ({ check, outcome: !isGood && check === 'sha256' ? 'failed' : 'passed', detail: 'as it was taken' })),
+        checks: CHECKS.map((check) => ({ check, outcome: !isGood && check === 'sha256' ? 'failed' : 'passed', detail: 'matches the manifest' })),
         restoreMs: isGood ? 1_240 : null,
       },
     });

@@ -76,7 +76,7 @@ const past = (clusterId: string): readonly QuorateEvent[] =>
       [167, 'member.promoted', 'quorate-1', 'Member 8e9e05c57e8fa49a was promoted to voter'],
       [160, 'join.admitted', 'quorate-2', 'from 10.4.0.13, token k7f2m9x4qa'],
       [159, 'member.promoted', 'quorate-2', 'Member 8e9e05c598bae0e7 was promoted to voter'],
-      [62, 'backup.created', 'quorate-20261121T031500Z.db', '3145760 bytes in 84 ms, by quorate-1'],
+      [62, 'backup.created', 'quorate-20261121T031500Z.db', 'Created on quorate-1 in 84 ms (3 MiB)'],
       [31, 'leader.transferred', 'quorate-0', 'from quorate-1; by ada'],
     ] as const
   ).map(([minutesAgo, type, subject, detail]) => {

@@ -22,7 +22,7 @@ export const playWork = (others: Pick<ApiServices, 'jobs' | 'schedules' | 'worke
       list: async ({ search }) => ({ schedules: [...searched(schedules, search, ({ name }) => [name])], unreadable: [], nextCursor: null }),
       get: async (name) => {
         const found = schedules.find((schedule) => schedule.name === name);
-        if (found === undefined) throw new AppError('NOT_FOUND', { message: `there is no schedule ${name}` });
+        if (found === undefined) throw new AppError('NOT_FOUND', { message: `schedule ${name} does not exist` });
         return found;
       },
     },
@@ -74,7 +74,7 @@ const attempt = (number: number, outcome: Job['history'][number]['outcome'], err
 });
 
 const pastJobs = (): readonly Job[] => {
-  const refused = { code: 'HTTP_STATUS', message: 'https://hooks.example/build answered 503', hint: 'Check that the receiver is running.' };
+  const refused = { code: 'HTTP_STATUS', message: 'https://hooks.example/build returned HTTP 503', hint: 'Check that the receiver is running.' };
   const made: Readonly<Record<JobPhase, Partial<Job>>> = {
     scheduled: { kind: 'http.request', runAt: new Date(Date.now() + 30 * MINUTE_MS).toISOString() },
     queued: { kind: 'thumbnail.make', queue: 'images', payload: { file: 'harbour.jpg' } },
@@ -83,7 +83,7 @@ const pastJobs = (): readonly Job[] => {
       attempts: 1,
       payload: { command: 'reindex' },
       startedAt: ago(1),
-      progress: { percent: 62, message: '31 of 50 shelves' },
+      progress: { percent: 62, message: '31 of 50 records' },
       history: [attempt(1, 'running')],
     },
     retrying: {
@@ -116,7 +116,7 @@ const pastJobs = (): readonly Job[] => {
       payload: { command: 'resize' },
       attempts: 3,
       endedAt: ago(50),
-      error: { code: 'WORKER_LOST', message: 'its process ended three times' },
+      error: { code: 'WORKER_LOST', message: "the worker's lease expired while it was running this job" },
     },
   };
   return JOB_PHASES.map((phase, at) => job({ id: `01jobofphase${at}${phase.slice(0, 4)}`, phase, createdAt: ago(70 - at), ...made[phase] }));
@@ -129,7 +129,13 @@ const queuesOf = (jobs: readonly Job[]): readonly Queue[] =>
   });
 
 const pastLines = () =>
-  ['31 shelves to go', 'shelf 12 is empty', 'halfway there'].map((text, at) => ({ seq: at + 1, at: ago(1), attempt: 1, stream: 'out' as const, text }));
+  ['processing 50 records', 'skipped record 12 (empty)', 'processed 31 of 50 records'].map((text, at) => ({
+    seq: at + 1,
+    at: ago(1),
+    attempt: 1,
+    stream: 'out' as const,
+    text,
+  }));
 
 const pastSchedules = (): Schedule[] => {
   const next = [1, 2, 3, 4, 5].map((hours) => new Date(Date.now() + hours * 60 * MINUTE_MS).toISOString());

@@ -154,10 +154,11 @@ const restoreSome = async (session: Session, wish: Wish, { dryRun, yes }: Pick<R
 const writesOf = ({ counts }: RecordRestorePlan): number => counts.create + counts.change;
 
 export const backupUndoRecordsCommand: AddCommand = (run) =>
-  verb('undo-records', 'Undo a "restore-records" operation from the last 24 hours (admin role). Without an ID, list recent operations (operator role).', [
-    'quorate backup undo-records',
-    'quorate backup undo-records 3f2a9c0d7be146b58a1c0e5d94f7b263',
-  ])
+  verb(
+    'undo-records',
+    'Undo a "restore-records" operation from the last 24 hours. Requires the admin role. Without an ID, lists recent operations, which requires the operator role.',
+    ['quorate backup undo-records', 'quorate backup undo-records 3f2a9c0d7be146b58a1c0e5d94f7b263'],
+  )
     .argument('[id]', 'ID of the record restore to undo')
     .option('--skip-changed', 'skip records that were modified after the restore (default: fail if any were modified)')
     .action(

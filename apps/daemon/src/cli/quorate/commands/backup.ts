@@ -72,7 +72,7 @@ const backupDeleteCommand: AddCommand = (run) =>
     'quorate backup delete quorate-20260606T031500Z.db --replica n2 --yes',
   ])
     .argument('<backup>', 'backup name, as shown by "quorate backup list"')
-    .option('--replica <name>', 'delete only the copy on this replica (the replica may copy it again if backup copies are enabled)')
+    .option('--replica <name>', 'delete only the copy on this replica (if copying between replicas is enabled, the replica may fetch the backup again)')
     .option('--force', 'allow deleting the last verified copy of the latest verified backup')
     .option('--yes', 'skip the confirmation prompt')
     .action(

@@ -14,7 +14,7 @@ export const completionCommand = (run: Run, program: () => Command): Command =>
     'quorate completion bash > /etc/bash_completion.d/quorate',
     `quorate completion zsh > "\${fpath[1]}/_quorate"`,
     'quorate completion fish > ~/.config/fish/completions/quorate.fish',
-    'source <(quorate completion bash)                enable completion in the current shell only',
+    'source <(quorate completion bash)                # enable completion in the current shell only',
   ])
     .addArgument(new Argument('<shell>', 'shell to generate the script for').choices(Object.keys(SCRIPTS)))
     .action(

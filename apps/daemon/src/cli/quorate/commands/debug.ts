@@ -112,9 +112,9 @@ const followLog = async (session: Session, first: string, print: (after: string)
 };
 
 const bundleCommand: AddCommand = (run) =>
-  verb('bundle', 'Create a support bundle with the status, settings, events and logs of all replicas. Secrets are excluded. Works without quorum.', [
+  verb('bundle', 'Create a debug bundle with the status, settings, events and logs of all replicas. Secrets are excluded. Works without quorum.', [
     'quorate debug bundle',
-    'quorate debug bundle --to /tmp/support-bundle.json',
+    'quorate debug bundle --to /tmp/debug-bundle.json',
   ])
     .option('--to <file>', 'output file, which must not exist and is created with mode 0600 (default: quorate-debug-<time>.json)')
     .action(
@@ -136,4 +136,4 @@ const bundleCommand: AddCommand = (run) =>
     );
 
 /** `quorate debug …`. */
-export const debugCommand = noun('debug', 'Collect logs, host metrics and support bundles from any replica.', [hostsCommand, logCommand, bundleCommand]);
+export const debugCommand = noun('debug', 'Collect logs, host metrics and debug bundles from any replica.', [hostsCommand, logCommand, bundleCommand]);

@@ -70,7 +70,7 @@ const stepOf = ({ progress }: Job): number => Math.floor((progress?.percent ?? 0
 const outcomeError = ({ id, phase, error }: Job): AppError => {
   const code = CODES[phase as keyof typeof CODES] ?? 'JOB_FAILED';
   return new AppError(code, {
-    message: `job ${id} ${phase === 'failed' ? 'failed' : `was ${phase}`}${error === null ? '' : `: ${error.code}: ${error.message}`}`,
+    message: `job ${id} ${phase === 'failed' ? 'failed' : `was ${phase === 'cancelled' ? 'canceled' : phase}`}${error === null ? '' : `: ${error.code}: ${error.message}`}`,
     ...(error?.hint ? { hint: error.hint } : {}),
     data: { id, phase, errorCode: error?.code ?? null },
   });

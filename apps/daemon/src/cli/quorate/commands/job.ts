@@ -225,10 +225,14 @@ const jobShowCommand: AddCommand = (run) =>
     );
 
 const jobWaitCommand: AddCommand = (run) =>
-  verb('wait', 'Wait for jobs to finish. Exits with status 0 if all succeeded, 10 if a job failed, 11 if canceled, 12 if quarantined, or 75 on timeout.', [
-    'quorate job wait 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --timeout 10m && echo done',
-    `quorate job wait $(quorate job list --queue mail --all --json | jq -r '.jobs[].id')`,
-  ])
+  verb(
+    'wait',
+    'Wait for jobs to finish. Exits with status 0 if all jobs succeeded, 10 if a job failed, 11 if a job was canceled, 12 if a job was quarantined, or 75 on timeout.',
+    [
+      'quorate job wait 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --timeout 10m && echo done',
+      `quorate job wait $(quorate job list --queue mail --all --json | jq -r '.jobs[].id')`,
+    ],
+  )
     .argument('<job...>', 'job IDs, as shown by "quorate job list"')
     .option('--timeout <duration>', 'maximum time to wait, such as 30s or 10m (the jobs are not canceled on timeout)')
     .action(

@@ -174,7 +174,7 @@ const requireSafe = ({ isSafe, reasons }: Safety): void => {
   if (!isSafe) throw new AppError('NOT_SAFE', { message: oneLine(reasons.join(' ')), data: { reasons } });
 };
 
-const WAIT = ['--wait <duration>', 'keep checking for this long until the result is safe', '0s'] as const;
+const WAIT = ['--wait <duration>', 'how long to keep retrying until the check passes', '0s'] as const;
 
 const tellSafety = async (session: Session, wait: string, ask: () => Promise<Safety>): Promise<void> => {
   const forMs = parseDurationMs(wait);

@@ -204,7 +204,7 @@ const memberPromoteCommand: AddCommand = (run) =>
 const memberRebuildCommand: AddCommand = (run) =>
   new Command('rebuild')
     .description(
-      "Rebuild a member whose data differs from the majority's. Removes the member, moves its data to a backup directory, and rejoins it as a learner.",
+      'Rebuild a member whose data is inconsistent with the other members. Removes the member, moves its data to a backup directory, and rejoins it as a learner.',
     )
     .argument('<member>', 'member ID or name, as shown by "quorate cluster member list"')
     .option('--yes', 'skip the confirmation prompt')

@@ -16,10 +16,14 @@ const LEAST_STEPS = 10;
 export const metricsCommand: AddCommand = (run) =>
   new Command('metrics')
     .description('Show recent performance metrics of the connected replica, or longer-term metrics of all replicas and their hosts.')
-    .option('--span <span>', `time range: 30m (5-second steps) or 24h (1-minute steps); any other range up to ${TREND_DAYS}d implies --all`, '30m')
+    .option(
+      '--span <span>',
+      `time range to show: 30m (5-second resolution) or 24h (1-minute resolution); any other range, up to ${TREND_DAYS}d, implies --all`,
+      '30m',
+    )
     .option('--all', 'show all replicas, including the CPU, memory and free disk space of their hosts')
     .option('--until <time>', 'end of the time range, such as 2026-11-21T14:00Z (implies --all)')
-    .option('--last <n>', 'number of recent data points to plot, from 1 to 200; with --all, the number of steps in the time range', '60')
+    .option('--last <n>', 'number of recent data points to plot, from 1 to 200; with --all, the time range is divided into this many points', '60')
     .option('--watch', 'keep refreshing the output until interrupted')
     .addHelpText(
       'after',

@@ -135,7 +135,7 @@ const scheduleSetCommand: AddCommand = (run) =>
 Examples:
   quorate schedule set nightly --cron '0 3 * * *' --zone Europe/Berlin --kind command.run --payload @backup.json
   quorate schedule set heartbeat --every 5m --kind http.request --payload '{"url": "https://example.net/ping"}' --overlap skip --missed skip
-  quorate schedule set nightly --cron '30 4 * * *'           keeps the job, changes when`,
+  quorate schedule set nightly --cron '30 4 * * *'           # change only the run time and keep the job`,
     )
     .action(
       run(async (session, options: SetOptions, [name = '']) => {

@@ -5,7 +5,7 @@ import { type AddCommand, confirm, show } from './command';
 export const takeOverCommand: AddCommand = (run) =>
   new Command('take-over')
     .description(
-      'Make a restored or cloned cluster replace the original, which resumes its suspended jobs, schedules, alerts and uploads. Requires the admin role.',
+      'Replace the original cluster with this restored or cloned cluster, and resume suspended jobs, schedules, alerts and uploads. Requires the admin role.',
     )
     .option('--yes', 'skip the confirmation prompt')
     .addHelpText(

@@ -103,7 +103,7 @@ export const createCommand: AddCommand = (run) =>
   )
     .option('--node <node>', 'node to create the VM on (default: the node with the smallest share of its memory allocated)')
     .option('--pool <pool>', 'storage pool for the disk (default: "local", or with --ha the shared pool with the most free space)')
-    .option('--anti-affinity <vm>', 'prefer a node that does not have the specified VM; can be repeated', collect)
+    .option('--anti-affinity <vm>', 'avoid placing the new VM on the same node as this VM, if possible; can be repeated', collect)
     .option('--user <name>', 'user that cloud-init creates in the guest')
     .option('--password-stdin', "read the guest user's password from standard input")
     .option('--ssh-key <file>', 'file with SSH public keys for the guest user; can be repeated', collect)

@@ -47,7 +47,7 @@ const stopCommand: AddCommand = (run) =>
   taskVerb('stop', `Shut down a VM gracefully (ACPI), or power it off with --force. ${ON_TIMEOUT}`, [
     'quorate vm stop web1',
     'quorate vm stop web1 --force',
-    'quorate vm stop web1 --timeout 30s --force       power off if the guest is still running after 30 seconds',
+    'quorate vm stop web1 --timeout 30s --force       # power off if the guest is still running after 30 seconds',
   ])
     .option(...TIMEOUT)
     .option('--force', 'power off the VM immediately, or after --timeout if you specify a timeout')

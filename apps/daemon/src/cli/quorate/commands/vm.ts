@@ -98,7 +98,7 @@ const migrateCommand: AddCommand = (run) =>
     'Migrate a VM to another node or storage pool. A running VM is live-migrated if possible. Otherwise, the VM is shut down and started again after the migration.',
     [
       'quorate vm migrate web1 n2',
-      'quorate vm migrate web1                      choose the target node automatically',
+      'quorate vm migrate web1                      # choose the target node automatically',
       'quorate vm migrate web1 n2 --pool nas',
     ],
   )

@@ -53,7 +53,10 @@ export const sessionsView = (sessions: readonly Session[], nowMs: number): strin
           { title: 'USER', cell: (session) => session.userName },
           { title: 'ADDRESS', cell: (session) => session.from },
           { title: 'CLIENT', cell: (session) => session.agent },
-          { title: 'SIGNED IN', cell: (session) => `${ago(session.createdAt, nowMs)}, ${session.method}` },
+          {
+            title: 'SIGNED IN',
+            cell: (session) => `${ago(session.createdAt, nowMs)}, ${session.method === 'password+second-factor' ? 'password and 2FA' : session.method}`,
+          },
           { title: 'LAST USED', cell: (session) => ago(session.lastUsedAt, nowMs) },
           { title: 'EXPIRES', cell: (session) => until(session.expiresAt, nowMs) },
         ],

@@ -66,7 +66,7 @@ export const backupStatusView = (status: BackupStatus, nowMs: number): string =>
   const age = (ms: number | null): string => (ms === null ? 'none' : `${seconds(ms / 1_000)} old`);
   const facts = pairs([
     ['latest verified', `${age(status.newestVerifiedAgeMs)}${targetText(status)}`],
-    ['latest on two hosts', age(status.newestOffHostAgeMs)],
+    ['latest off-host copy', age(status.newestOffHostAgeMs)],
     ['restore time', status.restoreMs === null ? null : formatDuration(Math.round(status.restoreMs))],
     ['continuous backup', status.continuous === undefined ? null : continuousText(status.continuous)],
   ]);

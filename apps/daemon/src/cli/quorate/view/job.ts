@@ -38,7 +38,7 @@ const attemptsTable = (history: Job['history'], nowMs: number): string =>
       { title: 'REPLICA', cell: ({ replica }) => replica },
       { title: 'STARTED', cell: ({ startedAt }) => formatTime(startedAt) },
       { title: 'DURATION', cell: ({ startedAt, endedAt }) => took(startedAt, endedAt, nowMs), align: 'right' },
-      { title: 'OUTCOME', cell: ({ outcome }) => outcome },
+      { title: 'OUTCOME', cell: ({ outcome }) => (outcome === 'handed-back' ? 'released' : outcome) },
       { title: 'REASON', cell: ({ error }) => (error === null ? '' : oneLine(`${error.code}: ${error.message}`)) },
     ],
     history,

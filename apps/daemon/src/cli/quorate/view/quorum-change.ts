@@ -22,7 +22,7 @@ export const promotionView = (member: Member, { before, after }: { before: Quoru
 
 /** Whether the cluster can do without a member now; why not is told as the error that it is. */
 export const safetyView = ({ isSafe, member, before, after }: Safety): string =>
-  `${isSafe ? 'safe' : 'not safe'}: ${oneLine(member === null ? 'the cluster has no leader' : `if ${member.name} goes down`)}\n\n${change({ now: before, then: after, thenTitle: 'AFTER' })}`;
+  `${isSafe ? 'safe' : 'not safe'}${member === null ? ': the cluster has no leader' : ` to stop ${oneLine(member.name)}`}\n\n${change({ now: before, then: after, thenTitle: 'AFTER' })}`;
 
 /** What the loss of members and links would mean. */
 export const simulationView = (simulated: SimulateOutput): string => {

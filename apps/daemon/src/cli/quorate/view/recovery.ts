@@ -2,6 +2,7 @@ import { seconds } from './words';
 import { formatTime } from '@quorate/core/text/format';
 import type { Recovery, RecoveryPlanOutput, RecoveryReport, RecoveryStatus, Survivor } from '@quorate/core/api/recovery';
 import { oneLine, pairs, table } from './table';
+import { RECOVERY_PHASE_TEXT } from '../../phase-text';
 
 /** Who is left, and how far the log of each goes. */
 export const recoveryReportView = ({ members }: RecoveryReport): string => table(memberColumns, members);
@@ -33,10 +34,15 @@ export const recoveryStatusView = (status: RecoveryStatus): string => {
   return parts.join('\n');
 };
 
+const outcomeText = ({ outcome, phase }: NonNullable<RecoveryStatus['recovery']>): string => {
+  const state = outcome === 'open' ? 'in progress' : outcome;
+  return phase === null || phase === outcome ? state : `${state} (${RECOVERY_PHASE_TEXT[phase]})`;
+};
+
 const undoWords = ({ undoRefusal }: RecoveryStatus): string => (undoRefusal === null ? 'yes: quorate recover undo' : `no: ${undoRefusal}`);
 
 const recoveryRows = (recovery: Recovery): [string, string | null][] => [
-  [recovery.kind === 'recover' ? 'recovery' : 'undo', `${recovery.outcome}${recovery.phase === null ? '' : ` (${recovery.phase})`}`],
+  [recovery.kind === 'recover' ? 'recovery' : 'undo', outcomeText(recovery)],
   ['started by', `${recovery.by} at ${formatTime(recovery.askedAt)}`],
   ['generation', `${recovery.fromGeneration} to ${recovery.toGeneration}`],
   ['data', recovery.proof === null ? null : `${recovery.proof.keys} keys, replayed to revision ${recovery.proof.revision}`],

@@ -3,6 +3,7 @@ import { formatTime } from '@quorate/core/text/format';
 import type { RestoreCheck, RestorePlan, RestoreStatus, RestoreStatusOutput } from '@quorate/core/api/restore';
 import { describeCounts } from '@quorate/core/restore/counts';
 import { oneLine, pairs, table } from './table';
+import { restorePhaseText } from '../../phase-text';
 
 const MARKS = { passed: 'ok', warning: 'note', failed: 'FAILED' } as const;
 
@@ -35,7 +36,7 @@ export const restoreStatusView = (restore: RestoreStatus | null): string => {
       ['backup', restore.name],
       ['started by', `${restore.by} on ${restore.coordinator} at ${formatTime(restore.beganAt)}`],
       ['generation', `${restore.fromGeneration} to ${restore.toGeneration}`],
-      ['phase', restore.phase],
+      ['phase', restorePhaseText(restore.phase)],
       ['reason', restore.reason],
       ['records', restore.counts === null ? null : describeCounts(restore.counts)],
       ['can be undone', restore.canUndo ? `yes: quorate restore undo ${restore.id}` : 'no'],
@@ -73,5 +74,5 @@ const changeColumns = [
 type Replica = RestoreStatus['replicas'][number];
 const replicaColumns = [
   { title: 'REPLICA', cell: ({ name }: Replica) => name },
-  { title: 'PHASE', cell: ({ phase, isReachable }: Replica) => (isReachable ? (phase ?? 'not started') : 'unreachable') },
+  { title: 'PHASE', cell: ({ phase, isReachable }: Replica) => (isReachable ? (phase === null ? 'not started' : restorePhaseText(phase)) : 'unreachable') },
 ];

@@ -9,7 +9,7 @@ export const createdTokenView = (created: CreateJoinTokenOutput, nowMs: number):
   const facts = pairs([
     ['id', token.id],
     ['name', token.name],
-    ['expires', `${until(token.expiresAt, nowMs)} (${token.expiresAt})`],
+    ['expires', `${until(token.expiresAt, nowMs)} (${formatTime(token.expiresAt)})`],
     ['uses', count(token.maxUses, 'use')],
     ['cluster CA', created.caFingerprint],
     ['replicas', created.replicaUrls.join(', ')],

@@ -5,6 +5,8 @@ import { wordsOf } from '@quorate/core/cluster/upgrade';
 import { oneLine, pairs, table } from './table';
 
 const MARKS = { ok: 'ok', warning: 'note', red: 'FAILED' } as const;
+const CHECK_NAMES: Partial<Record<Gate['gate'], string>> = { programs: 'versions', snapshot: 'backup' };
+const ROUND_STATES = { done: 'done', now: 'in progress', next: 'pending' } as const;
 
 /** What runs and what is there, the rounds, and what stands against them. */
 export const upgradePlanView = ({ replicas, rounds, missing, gates, notes, confirm }: UpgradePlan): string => {
@@ -28,7 +30,7 @@ export const upgradeView = (upgrade: UpgradeStatus | null): string => {
     ['upgrade', id],
     ['state', STATES[state]],
     ['status', now],
-    ...rounds.map((round, at) => [`round ${at + 1} of ${rounds.length}`, `${wordsOf(round)}: ${round.state === 'now' ? 'in progress' : round.state}`] as const),
+    ...rounds.map((round, at) => [`round ${at + 1} of ${rounds.length}`, `${wordsOf(round)}: ${ROUND_STATES[round.state]}`] as const),
     ['backup', snapshot],
     ['started', `${formatTime(startedAt)} by ${startedBy}`],
     ['finished', endedAt === null ? null : formatTime(endedAt)],
@@ -58,7 +60,7 @@ const replicaColumns = [
   },
 ];
 const gateColumns = [
-  { title: 'CHECK', cell: ({ gate }: Gate) => gate },
+  { title: 'CHECK', cell: ({ gate }: Gate) => CHECK_NAMES[gate] ?? gate },
   { title: 'OUTCOME', cell: ({ outcome }: Gate) => MARKS[outcome] },
   { title: 'DETAIL', cell: ({ detail }: Gate) => detail },
 ];
@@ -68,5 +70,5 @@ const statusColumns = [
   { title: 'REACHABLE', cell: ({ isReachable }: Row) => (isReachable ? 'yes' : 'NO') },
   { title: 'QUORATE', cell: ({ quorate }: Row) => quorate ?? '?' },
   { title: 'ETCD', cell: ({ etcd }: Row) => etcd ?? '?' },
-  { title: 'THIS ROUND', cell: ({ isThere }: Row) => (isThere ? 'done' : 'not yet') },
+  { title: 'CURRENT ROUND', cell: ({ isThere }: Row) => (isThere ? 'done' : 'not yet') },
 ];
