@@ -72,7 +72,7 @@ describe.runIf(hasBrowser)('the access page', () => {
     await expectPage(dialog().getByLabel('Username')).toHaveAccessibleDescription(/Use lowercase letters/);
     await dialog().getByLabel('Username').fill(played.replica().administrator.name);
     await dialog().getByRole('button', { name: 'Create', exact: true }).click();
-    await expectPage(dialog().getByLabel('Username')).toHaveAccessibleDescription(/there is a user/i);
+    await expectPage(dialog().getByLabel('Username')).toHaveAccessibleDescription(/already exists/i);
     await page.keyboard.press('Escape');
     expect((await createUser('bo', 'Operator', MARKUP)).length).toBeGreaterThan(11);
     await expectPage(user('bo')).toContainText(MARKUP);
