@@ -195,13 +195,7 @@ export const fakeServices = (part: Partial<ApiServices> = {}): FakeServices => {
       previewRemoval: (id) => {
         const found = clusterStatus().members.find((one) => one.id === id);
         if (found === undefined) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${id}`, data: { id } });
-        return {
-          member: found,
-          before: quorum,
-          after: { ...quorum, voters: 2, toleranceNow: 0 },
-          verdict: 'unsafe',
-          consequences: ['The cluster will have one fewer voter.'],
-        };
+        return { member: found, before: quorum, after: { ...quorum, voters: 2, toleranceNow: 0 }, verdict: 'unsafe', consequences: ['Two voters remain.'] };
       },
       removeMember: async (input, actor) => record('removeMember', [input, actor], { removedId: input.id, ...REMOVED }),
       takeOver: async (by) => ({ ...record('takeOver', [by], { wasSuspended: true }), before: { hold: null, contested: null } }),
