@@ -17,6 +17,7 @@ export const checks = [
   { name: 'format, lint', commands: [[biome, 'check', '--error-on-warnings', '--max-diagnostics=none', '.']] },
   { name: 'types', commands: typescriptProjects().map((dir) => [bin('typescript', 'bin', 'tsc'), '--noEmit', '--checkers', '1', '-p', dir]) },
   { name: 'import graph', commands: [[script('import-graph.mjs')]] },
+  { name: 'terminology', commands: [[script('terminology.mjs')]] },
   { name: 'dead code', commands: [[bin('knip', 'bin', 'knip.js'), '--no-progress', '--no-config-hints']] },
 ];
 

@@ -73,9 +73,9 @@ describe('a value that changed on the disk of one member', () => {
       .toMatchObject({
         severity: 'critical',
         subject: `n${follower}`,
-        evidence: expect.stringMatching(/^at revision \d+ the hash of n\d is [0-9a-f]{8}, that of n\d, n\d is [0-9a-f]{8}$/),
+        evidence: expect.stringMatching(/^at revision \d+, the hash is [0-9a-f]{8} on n\d but [0-9a-f]{8} on n\d, n\d$/),
       });
-    await expect.poll(async () => (await victim.state())?.log.at(-1), { timeout: 20_000 }).toMatch(/^fenced: /);
+    await expect.poll(async () => (await victim.state())?.log.at(-1), { timeout: 20_000 }).toMatch(/^this replica is fenced/);
     // Its own page says so as well, from its next look at the cluster on.
     await expect.poll(() => corrupt(victim), { timeout: 20_000 }).toMatchObject({ subject: `n${follower}` });
     // Its etcd is gone; the others do not mind.
@@ -95,7 +95,7 @@ describe('a value that changed on the disk of one member', () => {
     await runs.get(victim)?.stop();
     const run = victim.start(part);
     runs.set(victim, run);
-    await expect.poll(async () => (await victim.state())?.log.some((line) => line.startsWith('fenced: ')), { timeout: 20_000 }).toBe(true);
+    await expect.poll(async () => (await victim.state())?.log.some((line) => line.startsWith('this replica is fenced')), { timeout: 20_000 }).toBe(true);
     expect((await victim.state())?.stage).toBe('starting');
     await expect.poll(async () => (await status(victim)).conditions.some(({ code }) => code === 'MEMBER_CORRUPT'), { timeout: 20_000 }).toBe(true);
     expect(await run.stop()).toBe('stopped');
@@ -106,7 +106,7 @@ describe('a value that changed on the disk of one member', () => {
     const run = victim.start(part);
     runs.set(victim, run);
     const marked = async () => (await status(at(0))).members.find(({ name }) => name === 'n1');
-    await expect.poll(async () => (await victim.state())?.log.some((line) => line.startsWith('fenced: ')), { timeout: 20_000 }).toBe(true);
+    await expect.poll(async () => (await victim.state())?.log.some((line) => line.startsWith('this replica is fenced')), { timeout: 20_000 }).toBe(true);
     const before = await marked();
     await expect(at(0).call('mutation', 'cluster.rebuildMember', { id: (await status(at(0))).members.find(({ name }) => name === 'n2')?.id })).rejects.toThrow(
       'CONFLICT',

@@ -80,7 +80,7 @@ describe('timers', () => {
     const { timers, timersDoubt } = await resolve(config({ etcd: { heartbeat_interval: '1ms', election_timeout: '10ms' } }));
     await rm(join(dataDir, 'identity.json'));
     expect(timers).toEqual({ heartbeatMs: 1, electionMs: 10 });
-    expect(timersDoubt === null || timersDoubt.includes('disk')).toBe(true);
+    expect(timersDoubt === null || timersDoubt.includes('fsync latency')).toBe(true);
   });
 
   it('that are to be chosen are those of etcd while nobody knows how far the others are', async () => {

@@ -114,7 +114,7 @@ describe('keys of one’s own', () => {
       expect(await ask('PUT', `keys/${key}`, { body: { value: '' } })).toMatchObject({ status: 400 });
     expect(await ask('PUT', 'keys/a', { body: { value: 'ä'.repeat(20_000) } })).toMatchObject({
       status: 400,
-      json: { detail: expect.stringContaining('32768 bytes') },
+      json: { detail: expect.stringContaining('at most 32 KiB') },
     });
     expect((await ask('GET', 'keys', { headers: { authorization: `Bearer ${await tokenFor('jobs')}` } })).status).toBe(403);
   });

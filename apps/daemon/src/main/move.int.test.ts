@@ -185,7 +185,7 @@ describe.skipIf(qemuHere === null)('a machine that is moved', { timeout: 90_000 
 
   it('is shut down and started again where a copy would lose its snapshots, and says so', async () => {
     await done('migrate', { pool: 'local', node: 'r0' });
-    expect(await lastMove()).toMatch(/from h1 to r0 into the pool local, with a restart: .*snapshots/);
+    expect(await lastMove()).toMatch(/from h1 to r0 and now uses storage pool local \(offline migration with a restart: .*snapshots/);
     await untilBooted(2);
     await type('DC', 'disk 6\r\ncount 1');
     await done('revert', { snapshot: 'five' });

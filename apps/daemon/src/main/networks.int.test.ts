@@ -25,7 +25,7 @@ describe('networks', () => {
     [{ name: 'default' }, 'already'],
     [{ cidr: '10.92.4.0/24' }, 'overlaps'],
     [{ cidr: '127.0.0.0/24' }, 'is a public address range'],
-    [{ cidr: '10.1.1.7/24' }, '10.1.1.0/24 is'],
+    [{ cidr: '10.1.1.7/24' }, 'use 10.1.1.0/24'],
     [{ cidr: '10.1.1.0/31' }, 'between'],
     [{ type: 'bridge' }, 'requires the name of a bridge'],
     [{ type: 'bridge', bridge: 'br0', cidr: '192.168.7.0/24' }, 'specify the range of addresses'],

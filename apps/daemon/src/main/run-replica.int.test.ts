@@ -126,7 +126,7 @@ describe('the cluster key of a single replica', () => {
     await saveClusterKey(keyFileOf(replica), other);
     expect(await replica.start().end).toMatchObject({
       code: 'CLUSTER_KEY_DIVERGED',
-      message: expect.stringMatching(new RegExp(`${keyFileOf(replica)}.*${other.key.keyId}.*row`)),
+      message: expect.stringMatching(new RegExp(`${keyFileOf(replica)}.*${other.key.keyId}.*recorded in etcd`)),
     });
   });
 

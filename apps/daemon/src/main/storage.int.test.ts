@@ -102,13 +102,13 @@ describe.skipIf(qemuHere === null)('pools and images of a replica that is a node
   });
 
   it.each([
-    ['is not a qcow2 file', () => Buffer.from('<html>not found</html>')],
+    ['is not a qcow2 image', () => Buffer.from('<html>not found</html>')],
     ['has a backing file', () => qcow2('-b', '/etc/passwd', '-F', 'raw')],
-    ['is damaged', () => qcow2('-o', 'preallocation=full').subarray(0, 2 ** 20)],
+    ['is corrupt', () => qcow2('-o', 'preallocation=full').subarray(0, 2 ** 20)],
   ])('refuses an image that %s, and keeps neither it nor its file', async (why, bytes) => {
     const { error } = await job('images.add', { name: 'bad', file: await upload('bad.image', bytes()) });
     expect(error).toMatchObject({ code: 'IMAGE_INVALID', message: expect.stringContaining(`bad ${why}`) });
-    if (why === 'is not a qcow2 file') expect(error?.hint).toContain('Decompress the file');
+    if (why === 'is not a qcow2 image') expect(error?.hint).toContain('Decompress the file');
     expect([await images(), await files()]).toEqual([['tiny ready'], []]);
   });
 

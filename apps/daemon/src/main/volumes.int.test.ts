@@ -120,7 +120,7 @@ describe.skipIf(qemuHere === null)('volumes', () => {
     });
     await expect(write('a.qcow2', made('-o', 'preallocation=full').subarray(0, MIB))).rejects.toMatchObject({
       code: 'IMAGE_INVALID',
-      message: expect.stringContaining('damaged'),
+      message: expect.stringContaining('corrupt'),
     });
     await expect(write('a.qcow2', made(), '0'.repeat(64))).rejects.toMatchObject({ code: 'FILE_CORRUPT' });
     expect(inPool()).toEqual([]);

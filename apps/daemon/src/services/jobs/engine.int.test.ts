@@ -113,7 +113,7 @@ describe('the engine of the job queue', () => {
     await expect.poll(() => phaseOf(id), poll).toBe('failed');
     expect(tries).toEqual([1, 2, 3]);
     const job = await findJob(server.client, id, NEVER);
-    expect(job?.over).toMatchObject({ attempts: 3, error: { message: 'something unexpected went wrong: no luck' } });
+    expect(job?.over).toMatchObject({ attempts: 3, error: { message: 'an unexpected internal error occurred: no luck' } });
     expect(job?.over?.history?.map(({ outcome }) => outcome)).toEqual(['failed', 'failed', 'failed']);
     expect(await countsOf()).toMatchObject({ queued: 0, running: 0, retrying: 0, failed: 1 });
   });

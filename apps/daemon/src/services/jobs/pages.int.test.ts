@@ -207,7 +207,7 @@ describe('a damaged page', () => {
     const key = keys.jobs.page(pageOf(ids[0] ?? ''));
     const text = damage(Buffer.from((await server.client.get(key))?.value ?? []).toString());
     await server.client.txn({ compares: [], then: [text === null ? { kind: 'delete', key } : { kind: 'put', key, value: Buffer.from(text) }] });
-    if (text !== null) expect((await below(key)).map(formProblemOf)).toEqual([expect.stringContaining('damaged')]);
+    if (text !== null) expect((await below(key)).map(formProblemOf)).toEqual([expect.stringContaining('corrupt')]);
     const n2 = start('n2', (n) => n);
     await idle.countsAre({ quarantined: lost.length, succeeded: 7 - lost.length, queued: 0, running: 0 });
     const aside = lost.map((slot) => ids[slot]);

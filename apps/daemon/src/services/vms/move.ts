@@ -136,7 +136,7 @@ export const moveKind = (deps: VmsDeps) =>
 const decide = async (deps: VmsDeps, { from, to, pool, attempt, run }: Attempt & Pick<Working, 'run'>, { spec, how }: Brought): Promise<void> => {
   const { events, store } = deps;
   const { name } = spec;
-  const detail = `VM ${name} was migrated ${from === to ? `on node ${to}` : `from ${from} to ${to}`}${pool === null ? '' : ` to storage pool ${pool}`}${how}`;
+  const detail = `VM ${name} was migrated ${from === to ? `on node ${to}` : `from ${from} to ${to}`}${pool === null ? '' : ` and now uses storage pool ${pool}`}${how}`;
   const told = await events.toPut({ type: 'vm.migrated', subject: name, detail }, run.signal);
   deps.failpoint('move.brought');
   for (;;) {
