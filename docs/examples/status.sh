@@ -2,7 +2,7 @@
 # Prints the cluster status from the first replica that responds. Requires curl.
 #
 #   export QUORATE_ENDPOINTS="https://r1.example:8080,https://r2.example:8080" QUORATE_TOKEN=qrt_api_…
-#   docs/examples/status.sh | jq -r .quorum.words
+#   docs/examples/status.sh | jq -r .quorum.summary
 #
 # If the replicas use certificates from the cluster CA, set CURL_CA_BUNDLE=/path/to/ca.crt.
 set -euo pipefail

@@ -102,7 +102,7 @@ describe('alerts', () => {
     heard.length = 0;
     await first.killAll();
     await untilSaid(`raised MEMBER_UNREACHABLE ${first.name}`);
-    await expect.poll(async () => (await listed()).alerts[0]?.told.length).toBe(2);
+    await expect.poll(async () => (await listed()).alerts[0]?.notifiedChannels.length).toBe(2);
     await second.killAll();
     const lost = await untilSaid('raised NO_QUORUM');
     expect(lost.sentBy).toBe(survivor.name);
@@ -129,7 +129,7 @@ describe('alerts', () => {
     expectSuccess('mute', await alert(`mute MEMBER_UNREACHABLE ${one.name} --for 1h`));
     heard.length = 0;
     await one.killAll();
-    await expect.poll(async () => (await listed()).alerts[0]).toMatchObject({ subject: one.name, until: null, isMuted: true, told: [] });
+    await expect.poll(async () => (await listed()).alerts[0]).toMatchObject({ subject: one.name, until: null, isMuted: true, notifiedChannels: [] });
     isBroken = true;
     expectSuccess('unmute', await alert(`unmute MEMBER_UNREACHABLE ${one.name}`));
     await expect.poll(() => mails.at(-1)).toContain('Alerts cannot be delivered to channel hook');

@@ -82,9 +82,9 @@ describe('replicas with duties', () => {
 
     await one.stop();
     await waitFor(async () => (await memberOf(one)).phase === 'unreachable', { ...WAIT, what: 'it to be missed' });
-    const { conditions } = await status(via);
-    expect(conditions.filter(({ severity }) => severity !== 'info')).toEqual([]);
-    expect(conditions).toContainEqual(expect.objectContaining({ code: 'MEMBER_IN_MAINTENANCE', evidence: expect.stringContaining('new disk') }));
+    const { healthChecks } = await status(via);
+    expect(healthChecks.filter(({ severity }) => severity !== 'info')).toEqual([]);
+    expect(healthChecks).toContainEqual(expect.objectContaining({ code: 'MEMBER_IN_MAINTENANCE', evidence: expect.stringContaining('new disk') }));
     one.start();
     await one.waitReady();
     expect((await writes.stop()).failed).toEqual([]);

@@ -19,7 +19,7 @@ describe('etcd under a cluster is exchanged', () => {
   const present = useCluster('etcd-upgrade', { count: 3, block: 57, story: true, programs: withEtcd(OWN_PROGRAMS, etcd.dir) });
   let writes: WriteLog;
 
-  const codes = async (index: number) => (await present().status(present().replica(index))).conditions.map(({ code }) => code);
+  const codes = async (index: number) => (await present().status(present().replica(index))).healthChecks.map(({ code }) => code);
   const expectWhole = async (version: string) => {
     const cluster = present();
     for (const replica of cluster.replicas) {

@@ -82,7 +82,7 @@ describe('files on every replica', () => {
   it('are a finding of a replica that cannot get its copy for a minute, until it can', { timeout: 200_000 }, async () => {
     const bytes = randomBytes(1_000);
     const obstacle = `${copyAt(2, bytes)}.json`;
-    const found = async () => (await present().status(at(2))).conditions.filter(({ code }) => code === 'FILES_UNDER_REPLICATED');
+    const found = async () => (await present().status(at(2))).healthChecks.filter(({ code }) => code === 'FILES_UNDER_REPLICATED');
     mkdirSync(obstacle);
     await said(0, `file put ${local('blocked', bytes)}`);
     expect(await found()).toEqual([]);

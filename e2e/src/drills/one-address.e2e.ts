@@ -29,7 +29,7 @@ describe.runIf(await hasNamespaces())('the address of the cluster', () => {
     writers = [v4, v6].map((address) => startWriter(cluster, address));
     const active = await activeOf(cluster.replicas);
     for (const one of cluster.replicas) {
-      await expect.poll(async () => (await cluster.status(one)).virtual).toEqual({ addresses: [v4, v6], active: active.name });
+      await expect.poll(async () => (await cluster.status(one)).virtualIp).toEqual({ addresses: [v4, v6], active: active.name });
       const certificate = new X509Certificate(readFileSync(path.join(one.dataDir, 'pki/server.crt')));
       expect([v4, v6].map((address) => certificate.checkIP(address))).toEqual([v4, v6]);
     }
@@ -87,7 +87,7 @@ describe('an address that a script moves', () => {
     await expect.poll(() => last(2)).toEqual([`${first.name} remove eth0 192.0.2.7`, `${second.name} add eth0 192.0.2.7`]);
 
     expectSuccess('drain', await second.quorate(['cluster', 'member', 'drain', second.name]));
-    const problems = async () => (await cluster.status(broken ?? first)).conditions.filter(({ code }) => code === 'VIRTUAL_IP_FAILING');
+    const problems = async () => (await cluster.status(broken ?? first)).healthChecks.filter(({ code }) => code === 'VIRTUAL_IP_FAILING');
     await expect.poll(problems, { timeout: 30_000 }).toMatchObject([{ evidence: expect.stringContaining('the provider says no') }]);
     expectSuccess('resume', await second.quorate(['cluster', 'member', 'uncordon', second.name]));
     await expect.poll(() => last(1)).toEqual([`${second.name} add eth0 192.0.2.7`]);

@@ -16,10 +16,10 @@ const OUTAGE_CONDITIONS = ['NO_QUORUM', 'MEMBER_UNREACHABLE', 'NODE_NOT_READY', 
 const OUTAGE_EVENTS = ['member.lost', 'quorum.lost', 'node.not-ready'];
 
 /** Everything in a status that would be false while all replicas run and accept writes. */
-const falseClaims = ({ quorum, members, conditions, links }: ClusterStatus): string[] => [
-  ...(quorum.hasQuorum && quorum.reachable === quorum.voters ? [] : [quorum.words]),
+const falseClaims = ({ quorum, members, healthChecks, links }: ClusterStatus): string[] => [
+  ...(quorum.hasQuorum && quorum.reachable === quorum.voters ? [] : [quorum.summary]),
   ...members.filter(({ phase }) => phase !== 'ready' && phase !== 'slow').map(({ name, phase }) => `${name} is ${phase}`),
-  ...conditions.filter(({ code }) => OUTAGE_CONDITIONS.includes(code)).map(({ title }) => title),
+  ...healthChecks.filter(({ code }) => OUTAGE_CONDITIONS.includes(code)).map(({ title }) => title),
   ...links.filter(({ state }) => state === 'cut').map(({ fromId, toId }) => `the link ${fromId}-${toId} is cut`),
 ];
 
@@ -61,7 +61,7 @@ const useSlowCluster = (name: string, options: { readonly count: number; readonl
   return { present, limits, release, call, status, readAndWrite, expectNoFalseEvents };
 };
 
-const saysSlow = ({ conditions }: ClusterStatus): boolean => conditions.some(({ code }) => code === 'REPLICAS_SLOW');
+const saysSlow = ({ healthChecks }: ClusterStatus): boolean => healthChecks.some(({ code }) => code === 'REPLICAS_SLOW');
 
 describe('three replicas with a tenth of a CPU each', () => {
   const { present, limits, release, call, status, readAndWrite, expectNoFalseEvents } = useSlowCluster('slow-hosts', { count: 3, block: 191 });
@@ -115,7 +115,7 @@ describe('three replicas with a tenth of a CPU each', () => {
     await waitFor(async () => isUnreachable(frozen, await status(survivor)), { ...WAIT, what: 'the frozen replica to be unreachable' });
     await dead.killAll();
     await waitFor(async () => isUnreachable(dead, await status(survivor)), { ...WAIT, what: 'the dead replica to be unreachable' });
-    await waitFor(async () => (await status(survivor)).quorum.words === 'cannot write: 2 of 3 voters are down', { ...WAIT, what: 'the lost quorum' });
+    await waitFor(async () => (await status(survivor)).quorum.summary === 'cannot write: 2 of 3 voters are down', { ...WAIT, what: 'the lost quorum' });
     expect((await call(survivor, { path: '/v1/health/quorum' })).status).toBe(503);
     frozen.resume();
     await waitFor(async () => (await status(survivor)).quorum.hasQuorum, { ...WAIT, what: 'the quorum to return' });

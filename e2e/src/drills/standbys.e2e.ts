@@ -38,7 +38,7 @@ describe('a standby', () => {
     spare.start();
     await spare.waitReady(WAIT);
     await untilRoles(spare, 'voter,voter,standby,standby');
-    expect((await status(first)).conditions.filter(({ code }) => code.startsWith('LEARNER'))).toEqual([]);
+    expect((await status(first)).healthChecks.filter(({ code }) => code.startsWith('LEARNER'))).toEqual([]);
     await run(spare, 'cluster', 'member', 'promote', far.name, '--yes');
     await untilRoles(far, 'voter,voter,voter,standby');
     expect((await writes.stop()).failed).toEqual([]);

@@ -87,7 +87,7 @@ describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 },
       hosts.push(await world.add(cluster, `host-${index}`, enter));
     }
     await allReady();
-    expect(await at().sharePool('shared', { path: pool, nodes: hosts.map(({ name }) => name) })).toMatchObject({ isShared: true, locksHold: false });
+    expect(await at().sharePool('shared', { path: pool, nodes: hosts.map(({ name }) => name) })).toMatchObject({ isShared: true, supportsLocks: false });
   });
 
   it('run twice when agent and guard are both out: the control', async () => {

@@ -1,6 +1,7 @@
 /**
  * What an operator does and asks, through the product's commands and REST routes. Every answer is checked against the schemas of core.
  */
+
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { type ClusterStatus, ClusterStatusSchema, type MemberList, MemberListSchema } from '@quorate/core/api/cluster';
@@ -13,6 +14,7 @@ import {
   ListJoinTokensOutputSchema,
 } from '@quorate/core/api/join-tokens';
 import type { QuorateEvent } from '@quorate/core/events/event';
+import { withCurrentResponseNames } from '@quorate/core/versions/legacy-names';
 import { readApiToken } from './administrator';
 import { type HttpAnswer, jsonOf } from './http';
 import type { Replica, RunOptions } from './replica';
@@ -71,7 +73,7 @@ export const createOperator = (home: Replica): Operator => {
     return CreateJoinTokenOutputSchema.parse(expectStatus(`minting a join token on ${via.name}`, answer, 201));
   };
   const get = async (via: Replica, where: string) => expectStatus(`GET ${where} on ${via.name}`, await via.call({ path: where, token: adminToken() }), 200);
-  const members = async (via: Replica) => MemberListSchema.parse(await get(via, '/v1/cluster/members'));
+  const members = async (via: Replica) => MemberListSchema.parse(withCurrentResponseNames(await get(via, '/v1/cluster/members')));
   const waitVoters: Operator['waitVoters'] = (via, names, timeoutMs = 20_000) =>
     waitFor(async () => assertVoters(await members(via), names), { timeoutMs, what: `${via.name} to list the voters ${names.join(', ')} and no learner` });
   const join: Operator['join'] = async (joiner, asked = {}) => {
@@ -105,7 +107,7 @@ export const createOperator = (home: Replica): Operator => {
     join,
     grow: (joiner, options) => growTogether([joiner], options),
     growTogether,
-    status: async (via) => ClusterStatusSchema.parse(await get(via, '/v1/cluster')),
+    status: async (via) => ClusterStatusSchema.parse(withCurrentResponseNames(await get(via, '/v1/cluster'))),
     members,
     tokens: async (via) => {
       const all: JoinToken[] = [];

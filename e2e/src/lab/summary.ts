@@ -16,7 +16,7 @@ export const labSummary = (cluster: Cluster, options: { readonly status: Cluster
   const row = (label: string, text: string) => `  ${label.padEnd(20)} ${text}`;
   return [
     '',
-    `The cluster started in ${options.seconds.toFixed(1)} s with ${cluster.replicas.length} ${cluster.replicas.length === 1 ? 'replica' : 'replicas'}.\nQuorum: ${status.quorum.words}.`,
+    `The cluster started in ${options.seconds.toFixed(1)} s with ${cluster.replicas.length} ${cluster.replicas.length === 1 ? 'replica' : 'replicas'}.\nQuorum: ${status.quorum.summary}.`,
     '',
     ...cluster.replicas.map((replica, index) => row(index === 0 ? 'Dashboard' : '', `${replica.publicUrl}   (${replica.name}, pid ${replica.pid()})`)),
     row('Sign in as', `${ADMINISTRATOR}, password ${readPassword(home)}`),

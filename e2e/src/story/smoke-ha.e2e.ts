@@ -112,7 +112,7 @@ describe(`one replica becomes three and survives the loss of one (${isolated ? '
       what: 'the status to say that quorum is lost',
     });
     expect(status.quorum.voters).toBe(3);
-    expect(status.quorum.words).toContain('cannot write');
+    expect(status.quorum.summary).toContain('cannot write');
     expect((await survivor.quorate(['cluster', 'status'])).stdout).toContain('cannot write');
     for (const replica of lost) replica.start();
     await Promise.all(lost.map((replica) => replica.waitReady()));

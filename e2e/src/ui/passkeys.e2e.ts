@@ -93,8 +93,12 @@ describe.runIf(executablePath !== null)('passkeys', () => {
     const log = jsonOf(await present().replica(1).call({ path: '/v1/audit?limit=50', token: present().adminToken() })) as { entries: object[] };
     expect(log.entries).toEqual(
       expect.arrayContaining([
-        expect.objectContaining({ action: 'session.passkeyFinish', actor: expect.objectContaining({ name: ADMINISTRATOR }), input: '{"proof":"[redacted]"}' }),
-        expect.objectContaining({ action: 'account.passkeys.add', target: 'laptop', input: '{"name":"laptop","made":"[redacted]"}' }),
+        expect.objectContaining({
+          action: 'session.passkeyFinish',
+          actor: expect.objectContaining({ name: ADMINISTRATOR }),
+          input: '{"assertion":"[redacted]"}',
+        }),
+        expect.objectContaining({ action: 'account.passkeys.add', target: 'laptop', input: '{"name":"laptop","credential":"[redacted]"}' }),
       ]),
     );
   });

@@ -88,7 +88,7 @@ describe.runIf(executablePath !== null)('the page of the last survivor', () => {
     expect(writes.missingFrom(await cluster.tokens(survivor()))).toEqual([]);
     expect(await writes.write(survivor())).toMatchObject({ kind: 'acknowledged' });
     await expect
-      .poll(async () => (await cluster.status(survivor())).conditions.map(({ code }) => code), { timeout: 30_000 })
+      .poll(async () => (await cluster.status(survivor())).healthChecks.map(({ code }) => code), { timeout: 30_000 })
       .toContain('RECOVERED_SINGLE_REPLICA');
     const told = async (route: string): Promise<string> => (await survivor().call({ path: route, token: cluster.adminToken() })).text;
     await expect.poll(() => told('/v1/events'), { timeout: 30_000 }).toContain('cluster.recovered');

@@ -77,7 +77,7 @@ describe.runIf(hasBrowser)('the simulator of three replicas', () => {
   it('gives the same answer over REST and on the command line', async () => {
     const body = { down: ['quorate-2'], links: ['quorate-0-quorate-1'] };
     const answer = await played.call({ method: 'POST', path: '/v1/cluster/simulate', body });
-    expect(SimulateOutputSchema.parse(jsonOf(answer)).then.words).toBe('cannot write: no replica reaches 2 of 3 voters');
+    expect(SimulateOutputSchema.parse(jsonOf(answer)).then.summary).toBe('cannot write: no replica reaches 2 of 3 voters');
     const told = expectSuccess('quorate cluster simulate', await played.quorate(['cluster', 'simulate', '--links', 'quorate-0-quorate-1']));
     expect(told.stdout).toContain('links down: quorate-0 - quorate-1');
   });

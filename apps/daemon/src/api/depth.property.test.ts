@@ -87,7 +87,7 @@ const BOUNDARIES: Readonly<Record<string, readonly [around: number, (text: strin
   'the input of a query': [1, (text) => send('GET', `/trpc/jobs.list?input=${encodeURIComponent(`{"x":${shortened(text)}}`)}`)],
   'a schedule': [3, (text) => send('PUT', '/v1/schedules/nightly', `{"timing":{"every":"1h"},"job":${job(text)}}`)],
   'the result of a worker': [1, (text) => send('POST', `${attempt}/complete`, `{"fence":"1","result":${text}}`)],
-  'the progress of a worker': [1, (text) => send('POST', `${attempt}/progress`, `{"fence":"1","words":${text}}`)],
+  'the progress of a worker': [1, (text) => send('POST', `${attempt}/progress`, `{"fence":"1","message":${text}}`)],
   'signing in': [1, (text) => send('POST', '/v1/session', `{"userName":${text}}`)],
   'the admin socket': [2, (text) => toSocket('/trpc/jobs.enqueue', job(text))],
   'what only this host asks': [1, (text) => toSocket('/local/addresses', `{"replicas":${text}}`)],

@@ -43,7 +43,7 @@ describe('roles and scopes at the public listener', () => {
 
   it('let operators let hosts in where the configuration says so', async () => {
     const fake = fakeServices();
-    const { url } = await serve({ fake: { ...fake, cluster: { ...fake.cluster, status: () => clusterStatus({ admittedBy: 'operator' }) } } });
+    const { url } = await serve({ fake: { ...fake, cluster: { ...fake.cluster, status: () => clusterStatus({ admissionRole: 'operator' }) } } });
     expect((await post(`${url}/v1/nodes/join-tokens`, bearer(OPERATOR_TOKEN), { kind: 'cluster' })).status).toBe(201);
     expect(await refusal(await post(`${url}/v1/nodes/join-tokens`, bearer(VIEWER_TOKEN), { kind: 'cluster' }))).toEqual([403, 'FORBIDDEN']);
   });

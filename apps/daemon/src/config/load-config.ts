@@ -8,6 +8,7 @@
 import { readFile } from 'node:fs/promises';
 import { checkRules } from '@quorate/core/config/rules';
 import { type Config, ConfigSchema } from '@quorate/core/config/schema';
+import { plainErrorMap } from '@quorate/core/text/validation';
 import { type ConfigGroup, type ConfigKey, listConfigKeys } from './config-keys';
 import { type ConfigOrigin, type ConfigProblem, configInvalid, describeProblem } from './config-problem';
 import type { Environment } from './environment';
@@ -97,7 +98,7 @@ const judge = (input: Input, known: Known): { readonly config: Config | null; re
     const isSecret = known.keys.find(({ key }) => key === problem.key)?.isSecret ?? false;
     return describeProblem({ ...problem, isSecret }, originOf(problem.key, input), input.file);
   };
-  const first = ConfigSchema.safeParse(input.values);
+  const first = ConfigSchema.safeParse(input.values, { error: plainErrorMap });
   const shape = first.success ? [] : toSchemaProblems(first.error.issues, input.values, known);
   const pruned = shape.map(({ prune }) => prune);
   const second = first.success ? first : ConfigSchema.safeParse(pruned.reduce(without, input.values));

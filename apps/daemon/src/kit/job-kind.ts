@@ -1,7 +1,9 @@
 /** What a kind of job is: a schema for its payload and the work itself. Any room may bring some; the queue runs them. */
+
 import type { BuiltInKind } from '@quorate/core/jobs/built-in-kinds';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import type { RetryPolicy } from '@quorate/core/jobs/retry';
+import { describeIssue } from '@quorate/core/text/validation';
 import type { z } from 'zod';
 
 export type JobResult = Extract<AttemptEnd, { kind: 'succeeded' }>['result'];
@@ -66,7 +68,7 @@ export const anyKind = <S extends z.ZodType, K extends string>({
   isInward: isInward ?? false,
   problem: (payload) => {
     const issue = schema.safeParse(payload).error?.issues[0];
-    return issue === undefined ? null : [issue.path.join('.'), issue.message].filter((part) => part !== '').join(': ');
+    return issue === undefined ? null : describeIssue(issue.path.join('.'), issue.message);
   },
   run: async (payload, at) => run(schema.parse(payload), at),
 });

@@ -8,6 +8,7 @@ import type { Progress } from '@quorate/core/compute/link';
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { formatBytes } from '@quorate/core/text/format';
+import { describeIssue } from '@quorate/core/text/validation';
 import { currentErrorCode, legacyErrorCode } from '@quorate/core/versions/legacy-names';
 import { z } from 'zod';
 import { exchangeFrames, FRAME_MAX_BYTES, type Frame, type SendFrame } from './wire-frames';
@@ -210,7 +211,7 @@ export const parseMessage = <S extends z.ZodType>(schema: S, value: unknown, wha
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
   throw new AppError('INVALID_INPUT', {
-    message: `${what} is invalid: ${issue?.path.join('.')}: ${issue?.message}`,
+    message: `${what} is invalid: ${describeIssue(issue?.path.join('.') ?? '', issue?.message)}`,
     data: { isFinal: true },
   });
 };

@@ -25,7 +25,7 @@ const place = (): string => placeOfBucket({ endpoint: store.endpoint, bucket: BU
 const list = async (): Promise<Snapshot[]> => ((await replica.call('query', 'backups.list', {})) as { snapshots: Snapshot[] }).snapshots;
 const standing = async (): Promise<BackupStatus> => ((await replica.call('query', 'backups.status')) as { status: BackupStatus }).status;
 const conditions = async (): Promise<string[]> => {
-  const { conditions: found } = (await replica.call('query', 'cluster.status')) as { conditions: { code: string; subject: string | null }[] };
+  const { healthChecks: found } = (await replica.call('query', 'cluster.status')) as { healthChecks: { code: string; subject: string | null }[] };
   return found.filter(({ code }) => code.startsWith('BACKUP_')).map(({ code, subject }) => `${code} ${subject}`);
 };
 const files = async (): Promise<string[]> => (await readdir(dir)).filter((name) => snapshotTimeOf(name) !== null);
@@ -116,7 +116,7 @@ describe('a replica with an object store and somebody who waits for signs of lif
     try {
       await cp(join(replica.dataDir, 'ca'), join(copy.dataDir, 'ca'), { recursive: true });
       await copy.serve({ ...configured(copyDir, 1, '/ping/copy'), etcd: { restore_from: join(dir, (await result())?.name ?? '') } });
-      const codes = async () => ((await copy.call('query', 'cluster.status')) as { conditions: { code: string }[] }).conditions.map(({ code }) => code);
+      const codes = async () => ((await copy.call('query', 'cluster.status')) as { healthChecks: { code: string }[] }).healthChecks.map(({ code }) => code);
       expect(await codes()).toContain('CLONE_SUSPENDED');
       const phase = async () => ((await copy.call('query', 'jobs.show', { id: job.id })) as { phase: string }).phase;
       await copy.call('mutation', 'queues.resume', { name: 'held' });

@@ -58,7 +58,7 @@ describe('a replica that takes backups', () => {
     await expect
       .poll(async () => (await events()).filter(({ type }) => type === 'backup.verification-failed').map(({ subject }) => subject), PATIENCE)
       .toEqual([name]);
-    const conditions = async () => ((await replica.call('query', 'cluster.status')) as { conditions: { code: string; subject: string }[] }).conditions;
+    const conditions = async () => ((await replica.call('query', 'cluster.status')) as { healthChecks: { code: string; subject: string }[] }).healthChecks;
     await expect.poll(async () => (await conditions()).filter(({ code }) => code === 'BACKUP_CORRUPT').map(({ subject }) => subject), PATIENCE).toEqual(['n0']);
   });
 });

@@ -22,7 +22,7 @@ let token: string;
 const PATIENCE = { timeout: 20_000, interval: 100 };
 const snapshots = async (): Promise<string[]> => (await readdir(dir)).filter((name) => snapshotTimeOf(name) !== null).sort();
 const conditions = async () => {
-  const { conditions: found } = (await replica.call('query', 'cluster.status')) as { conditions: { code: string; subject: string | null }[] };
+  const { healthChecks: found } = (await replica.call('query', 'cluster.status')) as { healthChecks: { code: string; subject: string | null }[] };
   return found.filter(({ code }) => code.startsWith('BACKUP_')).map(({ code, subject }) => `${code} ${subject}`);
 };
 const metric = async (name: string): Promise<string | undefined> => {
@@ -88,7 +88,7 @@ describe('a replica whose files were copied without their modes', () => {
     for (const path of [keyFile, secretFile]) await chmod(path, 0o644);
     await replica.serve({ access: { oidc: { issuer: 'https://127.0.81.8:9', client_id: 'quorate', client_secret_path: secretFile } } });
     expect((await stat(keyFile)).mode & 0o777).toBe(0o600);
-    const status = async () => ((await replica.call('query', 'cluster.status')) as { conditions: unknown[] }).conditions;
+    const status = async () => ((await replica.call('query', 'cluster.status')) as { healthChecks: unknown[] }).healthChecks;
     const condition = { code: 'FILE_PERMISSIONS_UNSAFE', remedy: expect.stringContaining(`"chmod 0640 ${secretFile}"`) };
     await expect.poll(status, PATIENCE).toContainEqual(expect.objectContaining(condition));
   });
@@ -96,7 +96,7 @@ describe('a replica whose files were copied without their modes', () => {
 
 describe('a replica with a separate backup disk', () => {
   const run = (...command: string[]): boolean => spawnSync(command[0] ?? '', command.slice(1)).status === 0;
-  type Status = { conditions: { code: string; remedy: string }[] };
+  type Status = { healthChecks: { code: string; remedy: string }[] };
 
   it('writes nothing below the mount point while the disk is unmounted, and names a command when the disk is too small', async ({ skip }) => {
     const base = await mkdtemp(join(tmpdir(), 'quorate-backup-disk-'));
@@ -113,7 +113,7 @@ describe('a replica with a separate backup disk', () => {
     const mount = () => run('mount', '--bind', disk, mountPoint);
     if (!run('mount', '-t', 'tmpfs', '-o', 'size=80m', 'tmpfs', disk) || !mount()) skip('mounting a file system requires root');
     const config = { workers: { backup: { enabled: true, dir: mountPoint, interval: '1h', retention: 9 } } };
-    const remedy = async () => ((await host.call('query', 'cluster.status')) as Status).conditions.find(({ code }) => code === 'BACKUP_FAILING')?.remedy;
+    const remedy = async () => ((await host.call('query', 'cluster.status')) as Status).healthChecks.find(({ code }) => code === 'BACKUP_FAILING')?.remedy;
     const backUp = async () => {
       const { jobId: id } = SnapshotJobOutputSchema.parse(await host.call('mutation', 'backups.create', {}));
       const show = async () => JobSchema.parse(await host.call('query', 'jobs.show', { id }));

@@ -65,7 +65,7 @@ describe('cookies and access tokens', () => {
     expect((await call('/v1/session/end', { headers: { cookie }, body: {} })).status).toBe(200);
     expect(await refusal(await call('/v1/session/refresh', { headers: { cookie } }))).toEqual([401, 'UNAUTHENTICATED']);
     expect(await refusal(await call('/v1/cluster', { method: 'GET', token: session.accessToken }))).toEqual([401, 'SESSION_EXPIRED']);
-    expect(await refusal(await call('/v1/session/transfer', { body: { code: session.handOverCode } }))).toEqual([401, 'SESSION_EXPIRED']);
+    expect(await refusal(await call('/v1/session/transfer', { body: { code: session.transferCode } }))).toEqual([401, 'SESSION_EXPIRED']);
     expect(await stream.text()).toContain('SESSION_EXPIRED');
   });
 
@@ -73,7 +73,7 @@ describe('cookies and access tokens', () => {
     const { session, cookie } = await signIn();
     const secret = cookie.slice(cookie.indexOf('=') + 1);
     expect(await refusal(await call('/v1/cluster', { method: 'GET', token: secret }))).toEqual([401, 'UNAUTHENTICATED']);
-    expect(await refusal(await call('/v1/cluster', { method: 'GET', token: session.handOverCode }))).toEqual([401, 'UNAUTHENTICATED']);
+    expect(await refusal(await call('/v1/cluster', { method: 'GET', token: session.transferCode }))).toEqual([401, 'UNAUTHENTICATED']);
     expect(await refusal(await call('/v1/session/refresh', { headers: { cookie: `quorate-session=${session.accessToken}` } }))).toEqual([
       401,
       'UNAUTHENTICATED',

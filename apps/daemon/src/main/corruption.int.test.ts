@@ -67,7 +67,7 @@ describe('a value that changed on the disk of one member', () => {
     expect(await flip(join(victim.dataDir, 'etcd', 'member', 'snap', 'db'))).toBeGreaterThan(0);
     runs.set(victim, victim.start(part));
 
-    const corrupt = async (replica: LocalReplica) => (await status(replica)).conditions.find(({ code }) => code === 'MEMBER_CORRUPT') ?? null;
+    const corrupt = async (replica: LocalReplica) => (await status(replica)).healthChecks.find(({ code }) => code === 'MEMBER_CORRUPT') ?? null;
     await expect
       .poll(() => corrupt(at(0)), { timeout: 60_000, interval: 300 })
       .toMatchObject({
@@ -82,7 +82,7 @@ describe('a value that changed on the disk of one member', () => {
     await expect.poll(async () => (await status(at(0))).members.find(({ name }) => name === `n${follower}`)?.phase, { timeout: 20_000 }).toBe('unreachable');
     await expect(write(at(0), 'after')).resolves.toBeDefined();
     expect((await status(at(0))).quorum.hasQuorum).toBe(true);
-    expect((await status(at(0))).conditions.map(({ code }) => code)).not.toContain('ALARM_CORRUPT');
+    expect((await status(at(0))).healthChecks.map(({ code }) => code)).not.toContain('ALARM_CORRUPT');
   }, 120_000);
 
   it('is told as an event, once', async () => {
@@ -97,7 +97,7 @@ describe('a value that changed on the disk of one member', () => {
     runs.set(victim, run);
     await expect.poll(async () => (await victim.state())?.log.some((line) => line.startsWith('this replica is fenced')), { timeout: 20_000 }).toBe(true);
     expect((await victim.state())?.stage).toBe('starting');
-    await expect.poll(async () => (await status(victim)).conditions.some(({ code }) => code === 'MEMBER_CORRUPT'), { timeout: 20_000 }).toBe(true);
+    await expect.poll(async () => (await status(victim)).healthChecks.some(({ code }) => code === 'MEMBER_CORRUPT'), { timeout: 20_000 }).toBe(true);
     expect(await run.stop()).toBe('stopped');
   }, 60_000);
 
@@ -118,6 +118,6 @@ describe('a value that changed on the disk of one member', () => {
     await expect.poll(async () => (await marked())?.phase, { timeout: 20_000 }).toBe('ready');
     expect((await marked())?.id).not.toBe(before?.id);
     await expect.poll(async () => (await status(at(0))).quorum, { timeout: 20_000 }).toMatchObject({ voters: 3, reachable: 3 });
-    await expect.poll(async () => (await status(at(0))).conditions.map(({ code }) => code), { timeout: 20_000 }).not.toContain('MEMBER_CORRUPT');
+    await expect.poll(async () => (await status(at(0))).healthChecks.map(({ code }) => code), { timeout: 20_000 }).not.toContain('MEMBER_CORRUPT');
   }, 120_000);
 });

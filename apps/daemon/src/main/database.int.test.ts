@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ListAuditOutputSchema } from '@quorate/core/api/audit';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
-import { DatabaseUsageSchema, type ReclaimState, ReclaimStateSchema } from '@quorate/core/api/database';
+import { DatabaseUsageSchema, type DefragmentStatus, DefragmentStatusSchema } from '@quorate/core/api/database';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { EtcdClient } from '../etcd/api';
 import { createEtcdClient } from '../etcd/client';
@@ -46,10 +46,10 @@ const fillUp = async (key: () => string): Promise<void> => {
 };
 const status = async () => ClusterStatusSchema.parse(await replica.call('query', 'cluster.status'));
 const write = (name: string) => replica.call('mutation', 'joinTokens.create', { kind: 'cluster', name });
-const reclaimed = async (): Promise<ReclaimState> => {
-  const begun = ReclaimStateSchema.parse(await replica.call('mutation', 'database.defragment'));
+const reclaimed = async (): Promise<DefragmentStatus> => {
+  const begun = DefragmentStatusSchema.parse(await replica.call('mutation', 'database.defragment'));
   expect(begun).toMatchObject({ phase: 'running', replica: 'n0' });
-  const state = async () => ReclaimStateSchema.parse(await replica.call('query', 'database.defragmentStatus'));
+  const state = async () => DefragmentStatusSchema.parse(await replica.call('query', 'database.defragmentStatus'));
   await expect.poll(async () => (await state()).phase, { timeout: 30_000 }).not.toBe('running');
   return state();
 };
@@ -58,8 +58,8 @@ describe('a full database', () => {
   it('refuses writes by name, and goes on reading, telling and showing what fills it', async () => {
     await fillUp(() => 'filler/one');
     await expect(write('late')).rejects.toThrow('NO_SPACE');
-    await expect.poll(async () => (await status()).conditions.map(({ code }) => code), { timeout: 10_000 }).toContain('ALARM_NOSPACE');
-    expect((await status()).conditions.find(({ code }) => code === 'ALARM_NOSPACE')?.remedy).toContain('quorate cluster defrag');
+    await expect.poll(async () => (await status()).healthChecks.map(({ code }) => code), { timeout: 10_000 }).toContain('ALARM_NOSPACE');
+    expect((await status()).healthChecks.find(({ code }) => code === 'ALARM_NOSPACE')?.remedy).toContain('quorate cluster defrag');
     await expect(replica.call('query', 'events.list', { limit: 5 })).resolves.toMatchObject({ events: expect.any(Array) });
     const usage = DatabaseUsageSchema.parse(await replica.call('query', 'database.usage'));
     expect(usage).toMatchObject({ isFull: true, isComplete: true, quotaBytes: QUOTA });
@@ -75,7 +75,7 @@ describe('a full database', () => {
   it('is reclaimed by one call, and takes writes again', async () => {
     const end = await reclaimed();
     expect(end).toMatchObject({ phase: 'done', error: null });
-    expect(end.steps.map(({ what, member, phase }) => [what, member, phase])).toEqual([
+    expect(end.steps.map(({ action, member, phase }) => [action, member, phase])).toEqual([
       ['compact', null, 'done'],
       ['defragment', 'n0', 'done'],
       ['disarm', null, 'done'],
@@ -84,7 +84,7 @@ describe('a full database', () => {
     expect(defragmented?.bytesBefore).toBeGreaterThan(QUOTA / 2);
     expect(defragmented?.bytesAfter).toBeLessThan(QUOTA / 4);
     await expect(write('in time')).resolves.toBeDefined();
-    await expect.poll(async () => (await status()).conditions.map(({ code }) => code), { timeout: 10_000 }).not.toContain('ALARM_NOSPACE');
+    await expect.poll(async () => (await status()).healthChecks.map(({ code }) => code), { timeout: 10_000 }).not.toContain('ALARM_NOSPACE');
   });
 
   it('leaves an entry of the audit log and an event behind', async () => {
@@ -124,7 +124,7 @@ describe('a full database', () => {
     // As soon as this replica has looked at the etcd that began anew.
     const enqueue = () => replica.call('mutation', 'jobs.enqueue', { kind: 'backup.snapshot', payload: {}, runAt }).then(() => 'taken', String);
     await expect.poll(enqueue).toContain('new jobs are rejected');
-    const { steps } = ReclaimStateSchema.parse(await replica.call('query', 'database.defragmentStatus'));
-    expect(steps.at(-1)?.words).toContain('delete unneeded data');
+    const { steps } = DefragmentStatusSchema.parse(await replica.call('query', 'database.defragmentStatus'));
+    expect(steps.at(-1)?.message).toContain('delete unneeded data');
   }, 90_000);
 });

@@ -100,7 +100,7 @@ describe('two survivors of four, whose daemons run', () => {
     expect([status.generation, status.members.map(({ name, role }) => `${name} ${role}`)]).toEqual([2, [`${nameOf(one)} voter`]]);
     expect(await tokens(one)).toEqual(['kept']);
     await one.call('mutation', 'joinTokens.create', { kind: 'cluster', name: 'after' });
-    await expect.poll(async () => (await cluster(one)).conditions.map(({ code }) => code), WAIT).toContain('RECOVERED_SINGLE_REPLICA');
+    await expect.poll(async () => (await cluster(one)).healthChecks.map(({ code }) => code), WAIT).toContain('RECOVERED_SINGLE_REPLICA');
   });
 
   it('have it in the audit log of the next generation, and can take it back', { timeout: 60_000 }, async () => {

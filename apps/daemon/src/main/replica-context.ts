@@ -224,7 +224,7 @@ const createBasis = (options: RunOptions, given: Given, looks: Looks) => {
 const limitsOf = ({ membership, etcd }: RunOptions['config']) => ({
   evictAfterMs: membership.evict_after,
   maxLagEntries: membership.promote_max_lag,
-  admittedBy: membership.admission_role,
+  admissionRole: membership.admission_role,
   quotaBytes: etcd.quota_backend_bytes,
 });
 

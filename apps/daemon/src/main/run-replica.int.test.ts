@@ -26,7 +26,7 @@ afterAll(async () => {
 });
 const members = async (replica: LocalReplica) => MemberListSchema.parse(await replica.call('query', 'cluster.members')).members;
 const keyFileOf = (replica: LocalReplica): string => join(replica.dataDir, 'ca', 'cluster.key');
-const conditionsOf = async (replica: LocalReplica) => (await status(replica)).conditions.map(({ code }) => code);
+const conditionsOf = async (replica: LocalReplica) => (await status(replica)).healthChecks.map(({ code }) => code);
 const etcdPid = async (replica: LocalReplica): Promise<number> => JSON.parse(await readFile(join(replica.dataDir, 'etcd.pid'), 'utf8')).pid as number;
 const status = async (replica: LocalReplica) => ClusterStatusSchema.parse(await replica.call('query', 'cluster.status'));
 
@@ -65,7 +65,7 @@ describe('a single replica', () => {
     const url = 'https://127.0.24.142:2380';
     const cluster_join = { cp_url: 'https://127.0.24.199:8443', token: 'x', ca_fingerprint: 'y' };
     run = await replica.serve({ etcd: { mode: 'join', peer_url: url }, cluster_join });
-    expect((await status(replica)).conditions.map(({ code }) => code)).toContain('MODE_IGNORED');
+    expect((await status(replica)).healthChecks.map(({ code }) => code)).toContain('MODE_IGNORED');
     await expect.poll(async () => (await members(replica)).map(({ peerUrls }) => peerUrls)).toEqual([[url]]);
     expect(await run.stop()).toBe('stopped');
   });
@@ -309,7 +309,7 @@ describe('a second replica', () => {
     await rm(keyFileOf(second));
     await second.serve({ etcd: { mode: 'join' }, cluster_join: { cp_url: `https://${first.address}:8443`, token_path: '/nonexistent', ca_fingerprint: 'x' } });
     expect((await members(second)).map(({ role }) => role)).toEqual(['voter', 'voter']);
-    expect((await status(second)).conditions.map(({ code }) => code)).not.toContain('MODE_IGNORED');
+    expect((await status(second)).healthChecks.map(({ code }) => code)).not.toContain('MODE_IGNORED');
     await expect.poll(() => readFile(keyFileOf(second), 'utf8').catch(() => null), { timeout: 20_000 }).toBe(await readFile(keyFileOf(first), 'utf8'));
   });
 });

@@ -231,8 +231,8 @@ describe.skipIf(qemuHere === null)('the trial of a pool', () => {
       open: (to, input, at) => links.open(to, there(to.node, input), at),
     };
     let found: boolean | null | undefined;
-    const record = async (locksHold: boolean | null): Promise<void> => {
-      found = locksHold;
+    const record = async (supportsLocks: boolean | null): Promise<void> => {
+      found = supportsLocks;
     };
     const place = { name: 'fast', type: 'dir', path: '/srv/fast' } as const;
     await provePool(

@@ -11,8 +11,8 @@ const put = async (...all: string[]): Promise<bigint> => {
   const then = all.map((key) => ({ kind: 'put' as const, key, value: new Uint8Array([1]) }));
   return (await etcd.client.txn({ compares: [], then })).revision;
 };
-const isBookkeeping = createBookkeepingTest('backup', ['n1']);
-const look = (from: bigint) => lookForChanges(etcd.client, { from, isBookkeeping }, signal);
+const isInternal = createBookkeepingTest('backup', ['n1']);
+const look = (from: bigint) => lookForChanges(etcd.client, { from, isInternal }, signal);
 
 beforeAll(async () => {
   etcd = await startTestEtcd({ address: '127.0.81.6' });
@@ -40,7 +40,7 @@ describe('changes since a revision', () => {
     for (let at = 0n; at < REVISIONS_MAX; at += 100n) await Promise.all(Array.from({ length: 100 }, () => put(keys.backupState('n1'))));
     expect(await look(before + 1n)).toMatchObject({ isChanged: false });
     const watch = () => expect.unreachable('it was watched');
-    expect(await lookForChanges({ ...etcd.client, watch }, { from: before, isBookkeeping }, signal)).toMatchObject({ isChanged: true });
+    expect(await lookForChanges({ ...etcd.client, watch }, { from: before, isInternal }, signal)).toMatchObject({ isChanged: true });
   });
 
   it('count a deletion, and a foreign key', async () => {
@@ -61,7 +61,7 @@ describe('changes since a revision', () => {
   it('ends with the signal', async () => {
     const stopping = new AbortController();
     stopping.abort(new Error('enough'));
-    await expect(lookForChanges(etcd.client, { from: 1n, isBookkeeping }, stopping.signal)).rejects.toThrow();
+    await expect(lookForChanges(etcd.client, { from: 1n, isInternal }, stopping.signal)).rejects.toThrow();
   });
 });
 
@@ -85,6 +85,6 @@ describe('bookkeeping', () => {
     ['what people set', [keys.user('a'), keys.ca, keys.clusterKey, `${keys.root}schedules/x`, keys.jobs.queue(foreign.slice(0, 7))], false],
     ['what is not ours', ['/foreign', 'x', '/quorate/v2/events/1'], false],
   ])('%s', (_, all, expected) => {
-    expect(all.map((key) => [key, isBookkeeping(key)])).toEqual(all.map((key) => [key, expected]));
+    expect(all.map((key) => [key, isInternal(key)])).toEqual(all.map((key) => [key, expected]));
   });
 });

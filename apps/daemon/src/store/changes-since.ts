@@ -24,7 +24,7 @@ export const REVISIONS_MAX = 1_000n;
 /** Looks at every change from a revision on up to now, or to the first that counts. What is compacted or too much counts as changed. Throws as a read does. */
 export const lookForChanges = async (
   etcd: ChangesEtcd,
-  { from, isBookkeeping }: { readonly from: bigint; readonly isBookkeeping: (key: string) => boolean },
+  { from, isInternal }: { readonly from: bigint; readonly isInternal: (key: string) => boolean },
   signal: AbortSignal,
 ): Promise<Changes> => {
   const { revision: now } = await confirmedRead(etcd, () => etcd.range({ prefix: keys.ca, limit: 1, keysOnly: true }, { signal }));
@@ -35,7 +35,7 @@ export const lookForChanges = async (
   signal.addEventListener('abort', stop, { once: true });
   try {
     for await (const { events } of etcd.watch({ prefix: '', fromRevision: from, signal: stopping.signal })) {
-      if (!events.every(({ kv }) => isBookkeeping(kv.key))) return { isChanged: true, upTo: now };
+      if (!events.every(({ kv }) => isInternal(kv.key))) return { isChanged: true, upTo: now };
       const last = events.at(-1)?.kv.modRevision ?? 0n;
       // Each revision has at least one change.
       if (last >= now) return { isChanged: false, upTo: last };

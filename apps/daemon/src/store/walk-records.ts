@@ -4,7 +4,7 @@
  */
 
 import { behindPrefix, boundOf, compareKeys, FIRST_STRIDE, keyAfter, nextStride, strideFrom } from '@quorate/core/browse/key-order';
-import { isBookkeeping, kindOf, otherKeyIn, otherPath } from '@quorate/core/browse/kinds';
+import { isInternal, kindOf, otherKeyIn, otherPath } from '@quorate/core/browse/kinds';
 import type { EtcdClient, KeyValue } from '../etcd/api';
 import { keys } from './keys';
 
@@ -35,8 +35,7 @@ const READ_MS = 30_000;
 export async function* walkRecords(etcd: Pick<EtcdClient, 'range'>, walk: Walk, signal: AbortSignal): AsyncGenerator<readonly KeyValue[], void, void> {
   const prefix = walk.prefix === '' && !walk.withoutOthers ? '' : keyOfPath(walk.prefix);
   const isForeign = otherKeyIn(walk.prefix) !== null;
-  const isLeftOut = (key: string): boolean =>
-    (isForeign && key.startsWith(keys.root)) || (walk.withoutBookkeeping === true && isBookkeeping(kindOf(pathOf(key))));
+  const isLeftOut = (key: string): boolean => (isForeign && key.startsWith(keys.root)) || (walk.withoutBookkeeping === true && isInternal(kindOf(pathOf(key))));
   let from = walk.after === undefined ? prefix : keyAfter(keyOfPath(walk.after));
   let [stride, limit] = [walk.after === undefined ? FIRST_STRIDE : strideFrom(from), FIRST_PAGE];
   for (;;) {

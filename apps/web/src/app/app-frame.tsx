@@ -38,7 +38,7 @@ export const AppFrame = ({ title, description, actions, ownHeading = false, chil
   const reader = useReader();
   const nowMs = useNow();
   const fault = useFault();
-  useDocumentTitle(status ? `${title} · ${capitalise(status.quorum.words)} · Quorate` : `${title} · Quorate`);
+  useDocumentTitle(status ? `${title} · ${capitalise(status.quorum.summary)} · Quorate` : `${title} · Quorate`);
   if (!status) return failure ? <ClusterFailure failure={failure} onRetry={retry} /> : <PageSkeleton title={title} />;
   const isStale = isStaleStatus({ status, connection, nowMs });
   const refusal = writeRefusal(status);
@@ -46,7 +46,7 @@ export const AppFrame = ({ title, description, actions, ownHeading = false, chil
     status,
     isStale,
     refusal,
-    refusalFor: (rule) => refusal ?? roleRefusal(reader, rule, status.admittedBy),
+    refusalFor: (rule) => refusal ?? roleRefusal(reader, rule, status.admissionRole),
     readObstacle: readObstacle(status),
     reader,
   };
@@ -56,7 +56,7 @@ export const AppFrame = ({ title, description, actions, ownHeading = false, chil
       {fault === 'stale' && <StaleBanner status={status} failure={failure} />}
       {fault === 'quorum' && <QuorumBanner status={status} />}
       {fault === null && <SlowBanner status={status} />}
-      {fault === null && <HeldBanner conditions={status.conditions} />}
+      {fault === null && <HeldBanner healthChecks={status.healthChecks} />}
       <UnconfirmedChangesBanner />
       {!ownHeading && (
         <div className="flex flex-wrap items-end gap-x-4 gap-y-2">
@@ -72,9 +72,9 @@ export const AppFrame = ({ title, description, actions, ownHeading = false, chil
   );
 };
 
-const roleRefusal = (reader: Reader, rule: AccessRule, admittedBy: Role): string | null => {
-  if (roleAllows(reader.role, rule, admittedBy)) return null;
-  const needsAdmin = (rule === 'admission' ? admittedBy : rule) === 'admin';
+const roleRefusal = (reader: Reader, rule: AccessRule, admissionRole: Role): string | null => {
+  if (roleAllows(reader.role, rule, admissionRole)) return null;
+  const needsAdmin = (rule === 'admission' ? admissionRole : rule) === 'admin';
   const why = rule === 'admission' && needsAdmin ? ', because control of a cluster host is equivalent to administrator access' : '';
   return `Your role is ${reader.role}. This action requires the ${needsAdmin ? 'admin' : 'operator'} role${why}.`;
 };

@@ -13,10 +13,10 @@ import { TextWithTimes } from './text-with-times';
 const takeOverDialog = createLazyDialog(() => import('./take-over-dialog').then((file) => file.TakeOverDialog));
 
 /** Over each page while this cluster is held as a copy of another one: what waits, and the word that begins it. */
-export const HeldBanner = ({ conditions }: Pick<ClusterStatus, 'conditions'>) => {
+export const HeldBanner = ({ healthChecks }: Pick<ClusterStatus, 'healthChecks'>) => {
   const { refusalFor } = useFrame();
   const [isAsking, setIsAsking] = useState(false);
-  const held = conditions.find(({ code }) => code === 'CLONE_SUSPENDED') ?? conditions.find(({ code }) => code === 'BACKUP_LOCATION_CONFLICT');
+  const held = healthChecks.find(({ code }) => code === 'CLONE_SUSPENDED') ?? healthChecks.find(({ code }) => code === 'BACKUP_LOCATION_CONFLICT');
   if (held === undefined) return null;
   return (
     <Notice

@@ -6,7 +6,7 @@ import { ToneMark } from '../ui/tone-mark';
 export const QuorumStrip = ({ quorum }: { readonly quorum: QuorumReport }) => (
   <p className="flex flex-wrap items-center gap-x-3 gap-y-1">
     <ToneMark tone={!quorum.hasQuorum ? 'critical' : quorum.toleranceNow === 0 ? 'warning' : 'ok'} pill>
-      <span className="whitespace-normal">{capitalise(quorum.words)}</span>
+      <span className="whitespace-normal">{capitalise(quorum.summary)}</span>
     </ToneMark>
     <span className="text-soft tabular-nums">
       {quorum.reachable} of {formatPlural(quorum.voters, 'voter')} reachable, {quorum.needed} required for quorum

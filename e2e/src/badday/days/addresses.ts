@@ -85,7 +85,7 @@ export const addresses = clusterTopic({
         const hosts = await listedAt(stage, 0);
         const one = cluster.replica(1);
         await give(stage, 1);
-        const isMissing = async () => (await cluster.status(one)).conditions.some(({ code }) => code === 'ADDRESS_MISSING');
+        const isMissing = async () => (await cluster.status(one)).healthChecks.some(({ code }) => code === 'ADDRESS_MISSING');
         await waitFor(isMissing, { ...WAIT, everyMs: 500, what: `${one.name} to say that it waits for an address` });
         await waitFor(async () => (await cluster.status(cluster.replica(0))).quorum.reachable === 2, { ...WAIT, everyMs: 500, what: 'the others to miss it' });
         const startedAt = performance.now();
@@ -242,7 +242,7 @@ export const addresses = clusterTopic({
         startAll(stage);
         const at = cluster.replica(1);
         const told = async () =>
-          (await cluster.status(at)).conditions.find(({ code }) => code === 'ADDRESS_CHANGED')?.remedy.includes('quorated address set') ?? false;
+          (await cluster.status(at)).healthChecks.find(({ code }) => code === 'ADDRESS_CHANGED')?.remedy.includes('quorated address set') ?? false;
         await waitFor(told, { ...WAIT, what: `${at.name} to say that all have moved`, everyMs: 500 });
         const startedAt = performance.now();
         const places = [`${cluster.replica(0).name}=${target[0]}`, `${cluster.replica(2).name}=https://${target[2]}:2380`];

@@ -20,7 +20,7 @@ const withClock = async (one: Replica, offset: string): Promise<HostClock> => {
 };
 
 const skewAt = async ({ cluster }: Stage, at: Replica): Promise<readonly string[]> =>
-  (await cluster.status(at)).conditions.filter(({ code }) => code === 'CLOCK_SKEW').map(({ title }) => title);
+  (await cluster.status(at)).healthChecks.filter(({ code }) => code === 'CLOCK_SKEW').map(({ title }) => title);
 
 /** Every replica says the same about the clocks: what one title holds, or nothing. */
 const waitSkew = async (stage: Stage, words: string | null): Promise<void> => {

@@ -54,7 +54,7 @@ const fill = (replica: Replica): void => {
   }
 };
 
-const conditionsAt = async ({ cluster }: Stage, at: Replica) => (await cluster.status(at)).conditions;
+const conditionsAt = async ({ cluster }: Stage, at: Replica) => (await cluster.status(at)).healthChecks;
 const untilTold = async (stage: Stage, at: Replica, told: { readonly code: string; readonly text?: string }): Promise<string> => {
   let seen = '';
   const isTold = async (): Promise<boolean> => {

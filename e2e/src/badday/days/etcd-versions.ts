@@ -46,7 +46,7 @@ export const etcdVersions = clusterTopic({
         const one = stage.cluster.replica(2);
         etcd.install('3.5');
         // Until the data are those of 3.6, which takes all members some seconds together, 3.5 can still serve them.
-        const isUnfit = async () => (await stage.cluster.status(one)).conditions.some(({ code }) => code === 'ETCD_BINARY_INCOMPATIBLE');
+        const isUnfit = async () => (await stage.cluster.status(one)).healthChecks.some(({ code }) => code === 'ETCD_BINARY_INCOMPATIBLE');
         await waitFor(isUnfit, { ...WAIT, what: 'the condition ETCD_BINARY_INCOMPATIBLE' });
         await one.stop();
         one.start();

@@ -11,7 +11,7 @@ const BACKUPS = testDir('badday-backups');
 const WAIT = { timeoutMs: 60_000 };
 const ALL = ['quorate-0', 'quorate-1', 'quorate-2'];
 
-const hasCondition = async ({ cluster }: Stage, at: Replica, code: string) => (await cluster.status(at)).conditions.some((one) => one.code === code);
+const hasCondition = async ({ cluster }: Stage, at: Replica, code: string) => (await cluster.status(at)).healthChecks.some((one) => one.code === code);
 
 /** A snapshot of etcd, taken by the product. */
 const takeSnapshot = async ({ cluster }: Stage): Promise<string> => {

@@ -59,8 +59,11 @@ export const pages = clusterTopic({
         const at = cluster.replica(0);
         await ask(at, ['ca', 'rotate', 'start', '--pause', '--yes', '--no-wait']);
         const rotation = async () => (await askJson(at, ['ca', 'rotate', 'status'])).rotation;
-        const isThere = ({ isThere }: { readonly isThere: boolean }) => isThere;
-        await waitFor(async () => (await rotation().catch(() => null))?.replicas.every(isThere) === true, { ...WAIT, what: 'every replica to trust both CAs' });
+        const isStepComplete = ({ isStepComplete }: { readonly isStepComplete: boolean }) => isStepComplete;
+        await waitFor(async () => (await rotation().catch(() => null))?.replicas.every(isStepComplete) === true, {
+          ...WAIT,
+          what: 'every replica to trust both CAs',
+        });
         const { phase, from, to } = await rotation();
         const handedOut = (await ask(at, ['ca', 'bundle'])).match(/BEGIN CERTIFICATE/g)?.length;
         if (phase !== 'trust-both' || handedOut !== 2) throw new Error(`it is at ${phase}, and ${handedOut} CAs are handed out`);
@@ -81,7 +84,7 @@ export const pages = clusterTopic({
       play: async ({ cluster }) => {
         const [left, leaving] = [cluster.replica(0), cluster.replica(2)];
         const signIn = { userName: ADMINISTRATOR, password: readPassword(left) };
-        const { handOverCode } = JSON.parse((await leaving.call({ method: 'POST', path: '/v1/session', body: signIn })).text);
+        const { transferCode } = JSON.parse((await leaving.call({ method: 'POST', path: '/v1/session', body: signIn })).text);
         const { publicUrl } = (await cluster.status(left)).members.find(({ name }) => name === leaving.name) ?? { publicUrl: null };
         if (publicUrl === null) throw new Error(`${leaving.name} has told no public address`);
         await remove(left, leaving.name);
@@ -90,7 +93,7 @@ export const pages = clusterTopic({
           const preflight = await one.call({ method: 'OPTIONS', path: '/trpc/cluster.status', headers });
           if (preflight.headers['access-control-allow-origin'] !== headers.origin) throw new Error(`${one.name} refuses the page: ${preflight.status}`);
         }
-        const handedOver = await left.call({ method: 'POST', path: '/v1/session/transfer', body: { code: handOverCode } });
+        const handedOver = await left.call({ method: 'POST', path: '/v1/session/transfer', body: { code: transferCode } });
         if (handedOver.status !== 200) throw new Error(`the session does not go on: ${handedOver.text}`);
         return 'Both other replicas accepted the dashboard, and the user stayed signed in.';
       },
@@ -111,7 +114,7 @@ export const pages = clusterTopic({
         expectSuccess('quorate schedule set', await set(...made, '--replica', leaving.name));
         const plan = await remove(left, leaving.name);
         if (!plan.includes('the schedule often')) throw new Error(`the plan does not name it: ${plan}`);
-        const holds = async () => (await cluster.status(left)).conditions.some(({ code }) => code === 'JOBS_WITHOUT_WORKER');
+        const holds = async () => (await cluster.status(left)).healthChecks.some(({ code }) => code === 'JOBS_WITHOUT_WORKER');
         await waitFor(holds, { ...WAIT, what: 'the condition' });
         expectSuccess('quorate schedule set', await set('--replica', left.name));
         await waitFor(async () => !(await holds()), { ...WAIT, what: 'the condition to end' });

@@ -46,12 +46,12 @@ const plan = (self: string, { down = [], more = [], of = {}, ...part }: Scene = 
     });
   });
   const quorum = reportQuorum(members.map(toQuorumMember));
-  const conditions = [
+  const healthChecks = [
     ...(down.length === 0 ? [] : [buildCondition(quorum.hasQuorum ? 'TOLERANCE_ZERO' : 'NO_QUORUM', { ...quorum, down })]),
     ...down.map((name) => buildCondition('MEMBER_UNREACHABLE', { name, lastContactAt: HEARD, told: null })),
     ...more,
   ];
-  const status = { members, quorum, conditions, servedBy: { memberId: '0', name: self, role: 'voter' as const } };
+  const status = { members, quorum, healthChecks, servedBy: { memberId: '0', name: self, role: 'voter' as const } };
   return planSteps({ nowMs: NOW, status, hasLeader: quorum.hasQuorum, incidents: new Map(), unchangedMs: () => 0, leastWanted: 'warning', ...part });
 };
 const after = (steps: readonly Step[], before: ReadonlyMap<string, Incident> = new Map()) => {

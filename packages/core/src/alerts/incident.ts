@@ -65,7 +65,7 @@ export const isOutage = (code: string): boolean => code === 'MEMBER_UNREACHABLE'
 
 export type IncidentView = {
   readonly nowMs: number;
-  readonly status: Pick<ClusterStatus, 'conditions' | 'members' | 'quorum' | 'servedBy'>;
+  readonly status: Pick<ClusterStatus, 'healthChecks' | 'members' | 'quorum' | 'servedBy'>;
   /** As the own etcd says: something can be written. */
   readonly hasLeader: boolean;
   readonly incidents: ReadonlyMap<string, Incident>;
@@ -90,7 +90,7 @@ const OWN_ETCD_MS = 3_000;
 
 /** The findings that count. That the cluster survives no further failure follows from who is missing, and is said with it. */
 export const findingsOf = ({ status, hasLeader }: Pick<IncidentView, 'hasLeader' | 'status'>): readonly Condition[] =>
-  status.conditions.filter(({ code, subject }) => {
+  status.healthChecks.filter(({ code, subject }) => {
     if (code === 'NO_QUORUM') return !hasLeader;
     return code !== 'TOLERANCE_ZERO' && !(code === 'MEMBER_UNREACHABLE' && subject === status.servedBy.name);
   });
@@ -131,10 +131,10 @@ const planRaise = (view: IncidentView, key: string, condition: Condition): Step[
   return [{ kind: 'raise', key, episode, incident, ...eventOf(incident, condition.evidence, sinceMs) }];
 };
 
-const graceOf = ({ code, subject }: Condition, { conditions, members }: IncidentView['status']): number => {
+const graceOf = ({ code, subject }: Condition, { healthChecks, members }: IncidentView['status']): number => {
   if (code === 'REPLICAS_SLOW') return SLOW_MS;
   if (!isOutage(code)) return code === 'NO_LEADER' ? ELECTION_MS : 0;
-  if (restartingNow(conditions).length > 0) return PLANNED_MS;
+  if (restartingNow(healthChecks).length > 0) return PLANNED_MS;
   const missing = members.filter(({ name, phase }) => phase === 'unreachable' && (subject === null || name === subject));
   if (missing.some(({ lastContactAt }) => lastContactAt === null)) return SETTLE_MS;
   return missing.some(({ isSelf }) => isSelf) ? OWN_ETCD_MS : 0;

@@ -26,7 +26,7 @@ export const UserSchema = z.object({
   /** Until when too many wrong passwords keep the account closed; null when they do not. */
   lockedUntil: z.string().nullable(),
   hasPassword: z.boolean(),
-  hasSecondFactor: z.boolean(),
+  hasTwoFactor: z.boolean(),
   mustChangePassword: z.boolean(),
   /** Issuer and subject at the identity provider; null for a user with a password alone. */
   oidcSubject: z.string().nullable(),
@@ -65,7 +65,7 @@ export const UserIdInputSchema = z.object({ id: userId });
 export const RemoveUserInputSchema = z.object({ id: userId, ifMatch });
 export const ResetPasswordInputSchema = z.object({
   id: userId,
-  removeSecondFactor: z
+  disableTwoFactor: z
     .boolean()
     .default(false)
     .describe('Also disable two-factor authentication, for a user who lost the authenticator app and the recovery codes.'),

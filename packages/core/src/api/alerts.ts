@@ -90,7 +90,7 @@ export type Alert = z.infer<typeof AlertSchema>;
 
 export const AlertsOutputSchema = z.object({
   /** What stands, then the newest that have passed. `told`: the channels that have heard of it. */
-  alerts: z.array(AlertSchema.extend({ isMuted: z.boolean(), told: z.array(z.string()) })),
+  alerts: z.array(AlertSchema.extend({ isMuted: z.boolean(), notifiedChannels: z.array(z.string()) })),
   channels: z.array(ChannelSchema),
   mutes: z.array(MuteSchema),
 });

@@ -1,12 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { differingRules, rulesTextOf } from '../backup/rules-text';
 import { BackupConfigSchema, BackupRulesSchema } from '../config/backup-schema';
+import { plainErrorMap } from '../text/validation';
 import { PreviewBackupPolicyInputSchema, SetBackupPolicyInputSchema } from './backup-policy';
 
 const rules = rulesTextOf(BackupRulesSchema.parse({}));
 const problemsOf = (input: object): readonly string[] =>
   SetBackupPolicyInputSchema.strict()
-    .safeParse({ ...rules, ...input })
+    .safeParse({ ...rules, ...input }, { error: plainErrorMap })
     .error?.issues.map(({ path, message }) => `${path.join('.')}: ${message}`) ?? [];
 
 describe('a policy for the whole cluster', () => {
@@ -15,7 +16,7 @@ describe('a policy for the whole cluster', () => {
     [{ target_age: '99999d' }, ['target_age: must be at most 3650d']],
     [{ retention: 0 }, ['retention: must be at least 1']],
     [{ interval: 'often' }, ['interval: must be a duration such as 500ms, 30s, 15m, 6h or 7d']],
-    [{ keep_daily: -1 }, ['keep_daily: Too small: expected number to be >=0']],
+    [{ keep_daily: -1 }, ['keep_daily: must be at least 0']],
     [{ dir: 'backups' }, ['dir: must be an absolute directory path']],
     [{ ping_url: 'http://10.0.0.9/' }, ['ping_url: must be an https URL (http is allowed only for loopback addresses)']],
     [

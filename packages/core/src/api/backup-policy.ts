@@ -38,7 +38,7 @@ export const BackupPolicySchema = z.object({
       /** Null: it has none (an older version), and neither takes nor keeps snapshots. */
       dir: z.string().nullable(),
       /** Keys that its configuration sets, as in `workers.backup`, and where: "/etc/quorate/quorate.yaml:12". */
-      said: z.array(z.object({ key: z.string(), where: z.string() })).default([]),
+      overrides: z.array(z.object({ key: z.string(), source: z.string() })).default([]),
       /** Whether it goes by what is shown here. False: it is away, or about to take it up. */
       isFollowing: z.boolean(),
     }),

@@ -27,7 +27,7 @@ export const SnapshotCopySchema = z.object({
   /** False: its replica is away, and so is the file. */
   isReachable: z.boolean(),
   /** True: its host is no member any more; it proves nothing, and its record goes once there is a newer verified snapshot. */
-  isGone: z.boolean().optional(),
+  isReplicaRemoved: z.boolean().optional(),
   verification: z.object({
     state: z.enum(['verified', 'failed', 'not-yet']),
     at: z.string().nullable(),
@@ -53,7 +53,7 @@ export const SnapshotSchema = z.object({
   /** False: of another cluster, or from before a restore. */
   isOfThisCluster: z.boolean(),
   /** True: of this very cluster, from before a restore, an undo or a recovery. */
-  isFromBefore: z.boolean().optional(),
+  isFromEarlierGeneration: z.boolean().optional(),
   generation: z.number().int().nullable(),
   durationMs: z.number(),
   copies: z.array(SnapshotCopySchema).min(1),

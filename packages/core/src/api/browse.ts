@@ -40,7 +40,7 @@ export const RecordKindSchema = z.object({
   /** Of keys and values together; null: still being measured, ask again. */
   bytes: CountSchema.nullable(),
   /** Kept by the daemon for itself: left out of comparisons unless asked for. */
-  isBookkeeping: z.boolean(),
+  isInternal: z.boolean(),
 });
 export type RecordKind = z.infer<typeof RecordKindSchema>;
 export const ListRecordKindsInputSchema = z.object({ name: SnapshotNameSchema });
@@ -105,7 +105,7 @@ export const DiffSnapshotInputSchema = z.object({
   against: AgainstSchema,
   prefix: PrefixSchema,
   change: RecordChangeSchema.optional().describe('Filter by type of change.'),
-  bookkeeping: z.boolean().default(false).describe('Include internal records such as counters, leases and job claims.'),
+  includeInternal: z.boolean().default(false).describe('Include internal records such as counters, leases and job claims.'),
   limit,
   cursor,
 });

@@ -26,7 +26,7 @@ export const CaRotationStatusSchema = z.object({
       trusts: z.enum(['old', 'both', 'new']).nullable(),
       issuer: z.enum(['old', 'new']).nullable(),
       /** It has reached what this phase asks for. */
-      isThere: z.boolean(),
+      isStepComplete: z.boolean(),
     }),
   ),
 });

@@ -8,7 +8,7 @@ const quorum = {
   hasQuorum: true,
   toleranceNominal: 0,
   toleranceNow: 0,
-  words: 'does not survive another failure',
+  summary: 'does not survive another failure',
 };
 /** What a daemon answers that was built before links were drawn and events were numbered. */
 const older = {
@@ -21,7 +21,7 @@ const older = {
   quorum,
   members: [],
   joins: [],
-  conditions: [],
+  healthChecks: [],
   replicaUrls: [],
   observedAt: '2026-01-02T03:04:05.000Z',
 };

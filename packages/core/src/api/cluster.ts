@@ -17,7 +17,7 @@ export const QuorumReportSchema = z.object({
   /** Further failures survived from the present state. */
   toleranceNow: z.number().int().nonnegative(),
   /** "survives 1 more failure", "does not survive another failure", "cannot write: 2 of 3 voters are down". */
-  words: z.string(),
+  summary: z.string(),
 });
 export type QuorumReport = z.infer<typeof QuorumReportSchema>;
 
@@ -34,14 +34,14 @@ export const ClusterStatusSchema = z.object({
   /** Id of the newest event that the answering replica knows of: when it changes, lists that show what happened are out of date. */
   lastEventId: z.string().nullable().default(null),
   /** The address of the cluster, and the name of the replica that is active; absent where this one is configured with none. */
-  virtual: z.object({ addresses: z.array(z.string()), active: z.string().nullable() }).optional(),
+  virtualIp: z.object({ addresses: z.array(z.string()), active: z.string().nullable() }).optional(),
   /** Raft links, one per pair of members. */
   links: z.array(LinkSchema).default([]),
   /** Joins that are under way, those still waiting in the queue included. */
   joins: z.array(JoinProgressSchema),
-  conditions: z.array(ConditionSchema),
+  healthChecks: z.array(ConditionSchema),
   /** The least role that may let hosts in: `membership.admission_role`. */
-  admittedBy: RoleSchema.default('admin'),
+  admissionRole: RoleSchema.default('admin'),
   /** Replica listeners, for --cp-url and invitations. */
   replicaUrls: z.array(z.string()),
   /** ISO 8601, UTC. */

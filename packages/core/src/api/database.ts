@@ -49,7 +49,7 @@ export const ReclaimStepSchema = z.object({
 });
 export type ReclaimStep = z.infer<typeof ReclaimStepSchema>;
 
-/** `POST` and `GET /v1/cluster/database/defragment` */
+/** The state of a defragmentation as replicas exchange it, with the field names of 0.3.2. */
 export const ReclaimStateSchema = z.object({
   /** `none`: no replica that is heard of has done it since it started. */
   phase: z.enum(['none', 'running', 'done', 'failed']),
@@ -62,6 +62,22 @@ export const ReclaimStateSchema = z.object({
   error: z.object({ code: z.string().overwrite(currentErrorCode), message: z.string(), hint: z.string() }).nullable(),
 });
 export type ReclaimState = z.infer<typeof ReclaimStateSchema>;
+
+const DefragmentStepSchema = ReclaimStepSchema.omit({ what: true, words: true }).extend({
+  action: ReclaimStepSchema.shape.what,
+  message: ReclaimStepSchema.shape.words,
+});
+export type DefragmentStep = z.infer<typeof DefragmentStepSchema>;
+
+/** `POST` and `GET /v1/cluster/database/defragment` */
+export const DefragmentStatusSchema = ReclaimStateSchema.extend({ steps: z.array(DefragmentStepSchema).max(64) });
+export type DefragmentStatus = z.infer<typeof DefragmentStatusSchema>;
+
+/** Converts the state that replicas exchange to the form that the API returns. */
+export const toDefragmentStatus = (state: ReclaimState): DefragmentStatus => ({
+  ...state,
+  steps: state.steps.map(({ what, words, ...step }) => ({ ...step, action: what, message: words })),
+});
 
 /** What a replica tells another one that asked it to defragment its member. */
 export const DefragmentedSchema = z.object({ bytesBefore: z.number().int(), bytesAfter: z.number().int(), tookMs: z.number() });

@@ -13,4 +13,4 @@ const isJson = (value: unknown): boolean => {
 };
 
 /** The value passes as it is. Generated documents and types know it by its title. */
-export const JsonSchema = z.unknown().refine(isJson, 'Invalid input: expected a JSON value').meta({ title: 'Json' }) as z.ZodType<Json, Json>;
+export const JsonSchema = z.unknown().refine(isJson, 'must be a JSON value').meta({ title: 'Json' }) as z.ZodType<Json, Json>;

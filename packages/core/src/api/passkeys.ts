@@ -29,15 +29,19 @@ export const RenamePasskeyInputSchema = z.object({ id: passkeyId, name: DisplayN
 
 export const PasskeyChallengeSchema = z.object({ ticket: z.string(), challenge: z.string(), rpId: z.string() });
 export type PasskeyChallenge = z.infer<typeof PasskeyChallengeSchema>;
-/** `algorithms`: COSE numbers, the preferred one first. `known`: credentials that the user has already. */
-export const BeginPasskeyOutputSchema = PasskeyChallengeSchema.extend({ userHandle: z.string(), algorithms: z.array(z.number()), known: z.array(z.string()) });
+/** `algorithms`: COSE numbers, the preferred one first. `excludeCredentials`: credentials that the user has already. */
+export const BeginPasskeyOutputSchema = PasskeyChallengeSchema.extend({
+  userHandle: z.string(),
+  algorithms: z.array(z.number()),
+  excludeCredentials: z.array(z.string()),
+});
 export type BeginPasskeyOutput = z.infer<typeof BeginPasskeyOutputSchema>;
 
 const answered = { ticket: z.string().min(1).max(2_048), credentialId: short, clientData: long };
 
 export const AddPasskeyInputSchema = z.object({
   name: DisplayNameSchema.describe('A name that helps you recognize the passkey.'),
-  made: z
+  credential: z
     .strictObject({ ...answered, attestation: long })
     .describe('The ticket and the result of `navigator.credentials.create`: `credentialId`, `clientData` and `attestation`.')
     .meta({ secret: true }),

@@ -15,7 +15,7 @@ export const PoolSchema = z.object({
   /** All its nodes were seen to have the same directory. */
   isShared: z.boolean(),
   /** Whether QEMU on one node was refused a disk that another had open. Null: it is not shared, or has one node. */
-  locksHold: z.boolean().nullable(),
+  supportsLocks: z.boolean().nullable(),
   /** `unknown`: the node does not answer. `problem`: why it is not `ready`. */
   nodes: z.array(
     z.object({

@@ -60,7 +60,7 @@ export const RecoverySchema = z.object({
   toGeneration: z.number().int(),
   losses: z.array(z.string()),
   /** What etcd served from the replayed log, and again from the data that were made of it. */
-  proof: z.object({ revision: z.string(), keys: z.string() }).nullable(),
+  verification: z.object({ revision: z.string(), keys: z.string() }).nullable(),
   /** Folder below set-aside/ that holds the data of the old generation. */
   folder: z.string().nullable(),
   /** Why it failed. */

@@ -50,13 +50,13 @@ export const RestoreStatusSchema = z.object({
   name: z.string().nullable(),
   coordinator: z.string(),
   by: z.string(),
-  beganAt: z.string(),
+  startedAt: z.string(),
   fromGeneration: z.number(),
   toGeneration: z.number(),
   phase: RestorePhaseSchema,
   reason: z.string().nullable(),
   /** The replica that answers. */
-  toldBy: z.string(),
+  reportedBy: z.string(),
   canUndo: z.boolean(),
   /** What was restored, counted by kind before anybody wrote; null: not counted yet, or what the snapshot held is not known. */
   counts: RestoreCountsSchema.nullable(),

@@ -28,12 +28,12 @@ export const SetupInputSchema = z.object({
 });
 export type SetupInput = z.output<typeof SetupInputSchema>;
 
-/** `POST /v1/session`. A user with a second factor gets TWO_FACTOR_REQUIRED until `code` or `proof` is there; `data.passkeys` names the credentials that would do. */
+/** `POST /v1/session`. A user with a second factor gets TWO_FACTOR_REQUIRED until `code` or `assertion` is there; `data.passkeys` names the credentials that would do. */
 export const SignInInputSchema = z.object({
   userName: z.string().min(1).max(64),
   password: PasswordInput,
   code: z.string().trim().min(6).max(32).optional().describe('The six-digit code from the authenticator app, or a recovery code.'),
-  proof: PasskeyProofSchema.optional(),
+  assertion: PasskeyProofSchema.optional(),
 });
 export type SignInInput = z.output<typeof SignInInputSchema>;
 
@@ -42,7 +42,7 @@ export const SessionUserSchema = z.object({
   userName: z.string(),
   displayName: z.string(),
   role: RoleSchema,
-  hasSecondFactor: z.boolean(),
+  hasTwoFactor: z.boolean(),
   /** True after a reset: nothing but a change of the password is allowed. */
   mustChangePassword: z.boolean(),
   /** False for people who come from the identity provider. */
@@ -65,7 +65,7 @@ export const SessionAnswerSchema = z.object({
   /** Latest end of the session. */
   sessionExpiresAt: z.string(),
   /** Good once, for as long as the access token, on any replica: how a page that was loaded again from a dead origin goes on elsewhere. */
-  handOverCode: z.string(),
+  transferCode: z.string(),
   replicas: z.array(SessionReplicaSchema),
 });
 export type SessionAnswer = z.infer<typeof SessionAnswerSchema>;

@@ -17,7 +17,7 @@ export type Lineage = {
 const SPARED_MS = 7 * 86_400_000;
 
 /** Of this very cluster, from before its newest restore, undo or recovery. */
-export const isFromBefore = (record: Pick<CatalogueRecord, 'manifest'>, { clusterId, generation }: Lineage): boolean => {
+export const isFromEarlierGeneration = (record: Pick<CatalogueRecord, 'manifest'>, { clusterId, generation }: Lineage): boolean => {
   const { cluster } = record.manifest;
   return cluster !== null && cluster.clusterId === clusterId && cluster.generation !== generation;
 };
@@ -43,6 +43,6 @@ export const heldOn = (
     return untilMs > nowMs && !isFromFuture(untilMs, nowMs + FETCHED_MS) ? [name] : [];
   });
   const isRecent = nowMs - (lineage.generationSinceMs ?? 0) < SPARED_MS;
-  const before = isRecent ? found.flatMap(({ name, record }) => (record !== null && isFromBefore(record, lineage) ? [name] : [])) : [];
+  const before = isRecent ? found.flatMap(({ name, record }) => (record !== null && isFromEarlierGeneration(record, lineage) ? [name] : [])) : [];
   return new Set([...verified.toSorted().slice(-1), ...onPurpose, ...before]);
 };

@@ -104,7 +104,7 @@ describe('copies of one file', () => {
 
   it('of another cluster or generation are told from those of this one', () => {
     const found = mergeCopies([entry('n1', { clusterId: null }), entry('n1', { takenAtMs: T0 + HOUR, generation: 1 })], view);
-    expect(found.map(({ isOfThisCluster, isFromBefore, generation }) => [isOfThisCluster, isFromBefore, generation])).toEqual([
+    expect(found.map(({ isOfThisCluster, isFromEarlierGeneration, generation }) => [isOfThisCluster, isFromEarlierGeneration, generation])).toEqual([
       [false, true, 1],
       [false, undefined, null],
     ]);
@@ -113,11 +113,11 @@ describe('copies of one file', () => {
 
 describe('hosts that are members no more', () => {
   const proven = verification(T0 + HOUR);
-  const now = { ...view, isGone: (replica: string) => replica.startsWith('old') };
+  const now = { ...view, isReplicaRemoved: (replica: string) => replica.startsWith('old') };
 
   it('prove nothing, and are told', () => {
     const [newer, older] = mergeCopies([entry('old1', { takenAtMs: T0 + HOUR, verification: proven }), entry('n1', { verification: proven })], now);
-    expect([newer?.state, newer?.copies[0]?.isGone, older?.state]).toEqual(['not-yet', true, 'verified']);
+    expect([newer?.state, newer?.copies[0]?.isReplicaRemoved, older?.state]).toEqual(['not-yet', true, 'verified']);
     const snapshots = [newer, older].flatMap((one) => one ?? []);
     expect(backupStatusOf([], snapshots, T0 + 10 * HOUR)).toMatchObject({ newestVerifiedAgeMs: 10 * HOUR, newestOffHostAgeMs: null });
     expect(backupPlacesOf([], snapshots)).toEqual({ newestSafeAtMs: null, loneReplica: 'n1', gone: ['old1'] });

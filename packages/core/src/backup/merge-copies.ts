@@ -2,7 +2,7 @@
 import type { BackupStatus, Snapshot } from '../api/backups';
 import { AppError } from '../errors/app-error';
 import type { BackupState, CatalogueRecord } from './catalogue';
-import { isFromBefore, type Lineage } from './held';
+import { isFromEarlierGeneration, type Lineage } from './held';
 import { isOffSite } from './off-site-place';
 import { isFromFuture } from './snapshot-name';
 import { isVerified, type Verification } from './verification';
@@ -12,7 +12,7 @@ export type CatalogueEntry = { readonly replica: string; readonly record: Catalo
 export type CatalogueView = Lineage & {
   readonly isReachable: (replica: string) => boolean;
   /** Whether its host is a member no more. Absent: all are. */
-  readonly isGone?: (replica: string) => boolean;
+  readonly isReplicaRemoved?: (replica: string) => boolean;
 };
 type Copy = Snapshot['copies'][number];
 
@@ -49,7 +49,7 @@ const snapshotOf = (entries: readonly CatalogueEntry[], view: CatalogueView): Sn
       replica,
       copiedFrom: record.copiedFrom,
       isReachable: view.isReachable(replica),
-      ...(view.isGone?.(replica) === true ? { isGone: true } : {}),
+      ...(view.isReplicaRemoved?.(replica) === true ? { isReplicaRemoved: true } : {}),
       verification: verificationOf(record.verification),
     }),
   );
@@ -65,11 +65,11 @@ const snapshotOf = (entries: readonly CatalogueEntry[], view: CatalogueView): Sn
     revision: manifest.revision,
     keys: manifest.keys,
     isOfThisCluster: cluster !== null && cluster.clusterId === view.clusterId && cluster.generation === view.generation,
-    ...(isFromBefore(first.record, view) ? { isFromBefore: true } : {}),
+    ...(isFromEarlierGeneration(first.record, view) ? { isFromEarlierGeneration: true } : {}),
     generation: cluster?.generation ?? null,
     durationMs: manifest.durationMs,
     copies,
-    state: STATES.find((state) => copies.some(({ verification, isGone }) => isGone !== true && verification.state === state)) ?? 'not-yet',
+    state: STATES.find((state) => copies.some(({ verification, isReplicaRemoved }) => isReplicaRemoved !== true && verification.state === state)) ?? 'not-yet',
   };
 };
 
@@ -85,7 +85,7 @@ const verificationOf = (verification: Verification | null): Copy['verification']
 
 /** Copies that would really help: verified, on hosts that there are. */
 const verifiedCopies = ({ copies }: Pick<Snapshot, 'copies'>): readonly Copy[] =>
-  copies.filter(({ verification, isGone }) => isGone !== true && verification.state === 'verified');
+  copies.filter(({ verification, isReplicaRemoved }) => isReplicaRemoved !== true && verification.state === 'verified');
 
 /**
  * Of all snapshots the few that tell how backups stand now: the newest that is verified, the newest that is so off its host, and the one that was restored last.
@@ -179,4 +179,4 @@ export const backupPlacesOf = (states: readonly BackupState[], snapshots: readon
   };
 };
 
-const isLost = ({ isGone, verification }: Copy): boolean => isGone === true && verification.state === 'verified';
+const isLost = ({ isReplicaRemoved, verification }: Copy): boolean => isReplicaRemoved === true && verification.state === 'verified';

@@ -19,6 +19,8 @@ export const planDeletion = (
   );
   const newest = newestVerified(snapshots, wish.nowMs);
   if (newest?.name !== wish.name) return { from, refusal: null };
-  const left = newest.copies.filter(({ replica, verification, isGone }) => isGone !== true && verification.state === 'verified' && !from.includes(replica));
+  const left = newest.copies.filter(
+    ({ replica, verification, isReplicaRemoved }) => isReplicaRemoved !== true && verification.state === 'verified' && !from.includes(replica),
+  );
   return { from, refusal: left.length > 0 ? null : `${wish.name} is the latest verified backup, and this would delete its last verified copy` };
 };

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { familyOf, isBookkeeping, kindOf, otherKeyIn, otherPath } from './kinds';
+import { familyOf, isInternal, kindOf, otherKeyIn, otherPath } from './kinds';
 
 describe('kinds of records', () => {
   it.each([
@@ -20,7 +20,7 @@ describe('kinds of records', () => {
   });
 
   it('part what the daemon notes for itself from what people made', () => {
-    expect(['jobs/lanes', 'jobs/counts', 'jobs/leases', 'audit-head', 'once'].every(isBookkeeping)).toBe(true);
-    expect(['access/users', 'jobs/live', 'jobs/over', 'schedules', 'join-tokens', 'audit'].some(isBookkeeping)).toBe(false);
+    expect(['jobs/lanes', 'jobs/counts', 'jobs/leases', 'audit-head', 'once'].every(isInternal)).toBe(true);
+    expect(['access/users', 'jobs/live', 'jobs/over', 'schedules', 'join-tokens', 'audit'].some(isInternal)).toBe(false);
   });
 });

@@ -188,4 +188,4 @@ export const kindOf = (path: string): string => {
 export const familyOf = (path: string): string => (otherKeyIn(path) === null ? (path.split('/')[0] ?? '') : OTHER);
 
 /** Written all the time by the daemon itself, and telling nobody anything. */
-export const isBookkeeping = (kind: string): boolean => factsOf(kind).is === 'own';
+export const isInternal = (kind: string): boolean => factsOf(kind).is === 'own';

@@ -60,7 +60,7 @@ export const reportCuts = (cluster: CutCluster): QuorumReport => {
   const reachable = Math.max(0, ...upVoters.map((member) => reachOf(net, net.up, member.id)));
   const hasQuorum = candidatesOf(net, net.up).length > 0;
   const figures = { voters, needed, reachable, hasQuorum, toleranceNominal: Math.max(0, voters - needed), toleranceNow: hasQuorum ? toleranceOf(net) : 0 };
-  return { ...figures, words: !hasQuorum && reachable < upVoters.length ? describeSplit(voters, needed) : describeQuorum(figures) };
+  return { ...figures, summary: !hasQuorum && reachable < upVoters.length ? describeSplit(voters, needed) : describeQuorum(figures) };
 };
 
 const describeSplit = (voters: number, needed: number): string => `cannot write: no replica reaches ${needed} of ${voters} voters`;

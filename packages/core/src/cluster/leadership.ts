@@ -1,6 +1,6 @@
-import { pluralize } from '../text/format';
 import type { LeadershipPreview } from '../api/cluster';
 import { AppError } from '../errors/app-error';
+import { pluralize } from '../text/format';
 import type { Member } from './member';
 import { byLag, chooseSuccessor, memberActions, reluctanceOf } from './member-actions';
 import { reportQuorum, toQuorumMember } from './quorum';
@@ -27,7 +27,7 @@ export const previewLeadership = (members: readonly Member[], to: string | null)
       .sort((a, b) => Number(a.reason !== null) - Number(b.reason !== null) || byLag(a.member, b.member))
       .map((candidate) => ({ ...named(candidate.member), lagEntries: candidate.member.lagEntries, reason: candidate.reason })),
     quorum,
-    consequences: successor && leader ? [...describe(leader, successor, quorum.words), ...comesBack(members, successor)] : [],
+    consequences: successor && leader ? [...describe(leader, successor, quorum.summary), ...comesBack(members, successor)] : [],
   };
 };
 

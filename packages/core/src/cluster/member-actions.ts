@@ -126,7 +126,7 @@ const judgeDemote = (members: readonly Member[], member: Member): Permission => 
 /** Why the cluster can commit no change now; null when it can. */
 const whyNoChange = (members: readonly Member[]): string | null => {
   const quorum = reportQuorum(members.map(toQuorumMember));
-  if (!quorum.hasQuorum) return `The cluster ${quorum.words}. Restore quorum first.`;
+  if (!quorum.hasQuorum) return `The cluster ${quorum.summary}. Restore quorum first.`;
   return members.some((member) => member.isLeader) ? null : 'The cluster has no leader. An election is in progress.';
 };
 

@@ -55,7 +55,7 @@ const allowForSlowVoters = (judgement: Judgement, members: readonly QuorumMember
 const judgeRemoval = (member: QuorumMember, before: QuorumReport, after: QuorumReport): Judgement => {
   if (member.role === 'voter' && before.voters === 1) return { verdict: 'refused', why: ['This member is the last voter, and a cluster needs at least one.'] };
   if (!before.hasQuorum) {
-    const why = `Membership cannot be changed without quorum (${before.words.replace('cannot write: ', '')}). Restore quorum first.`;
+    const why = `Membership cannot be changed without quorum (${before.summary.replace('cannot write: ', '')}). Restore quorum first.`;
     return { verdict: 'refused', why: [why] };
   }
   if (member.role !== 'voter')
@@ -79,7 +79,7 @@ const describeAftermath = (member: QuorumMember, { before, after, verdict }: Aft
   if (member.isLeader) lines.push(`${labelOf(member)} is the leader, so leadership is first transferred to another voter.`);
   if (member.role === 'voter' && !member.up) lines.push(...describeDeadVoter(member, before, after));
   if (member.role === 'voter') {
-    lines.push(`The number of voters changes from ${before.voters} to ${after.voters}. Before: ${before.words}. After: ${after.words}.`);
+    lines.push(`The number of voters changes from ${before.voters} to ${after.voters}. Before: ${before.summary}. After: ${after.summary}.`);
     if (after.voters > 1 && after.voters % 2 === 0)
       lines.push(`${after.voters} voters tolerate no more failures than ${after.voters - 1}. Add a replica to return to an odd number of voters.`);
   }

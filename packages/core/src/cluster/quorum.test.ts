@@ -41,7 +41,7 @@ describe('reportQuorum', () => {
     ['*VVVVv', 'survives 1 more failure'],
     ['*VL', 'one replica: no redundancy, does not survive a failure'],
   ])('says of %j: %s', (picture, words) => {
-    expect(reportQuorum(cluster(picture)).words).toBe(words);
+    expect(reportQuorum(cluster(picture)).summary).toBe(words);
   });
 
   it('needs more than half and tolerates the rest, for any number of voters', () => {

@@ -52,7 +52,7 @@ export const reportQuorum = (members: readonly QuorumMember[]): QuorumReport => 
     toleranceNominal: Math.max(0, voters - needed),
     toleranceNow: Math.max(0, reachable - needed),
   };
-  return { ...figures, words: describeQuorum(figures) };
+  return { ...figures, summary: describeQuorum(figures) };
 };
 
 /**
@@ -68,18 +68,18 @@ export const reportLiveQuorum = (members: readonly Member[], etcd: { readonly ha
   const { voters, needed, reachable } = counted;
   if (voters === 0) return counted;
   if (etcd.hasLeader && !counted.hasQuorum) {
-    const words = `etcd has quorum, but ${voters - reachable} of ${voters} voters do not respond to status requests`;
-    return { ...counted, reachable: needed, hasQuorum: true, words };
+    const summary = `etcd has quorum, but ${voters - reachable} of ${voters} voters do not respond to status requests`;
+    return { ...counted, reachable: needed, hasQuorum: true, summary };
   }
   if (!etcd.hasLeader && etcd.isLeaderOverdue && counted.hasQuorum)
-    return { ...counted, hasQuorum: false, toleranceNow: 0, words: 'cannot write: etcd has no leader' };
+    return { ...counted, hasQuorum: false, toleranceNow: 0, summary: 'cannot write: etcd has no leader' };
   if (voters === 1 && !counted.hasQuorum && members.some(({ isSelf, role }) => isSelf && role === 'voter'))
-    return { ...counted, words: 'cannot write: the etcd process of this replica does not respond' };
+    return { ...counted, summary: 'cannot write: the etcd process of this replica does not respond' };
   return counted;
 };
 
 /** What a cluster with these figures survives, in words. */
-export const describeQuorum = (report: Omit<QuorumReport, 'words'>): string => {
+export const describeQuorum = (report: Omit<QuorumReport, 'summary'>): string => {
   if (report.voters === 0) return 'cannot write: the list of voters is unknown';
   if (!report.hasQuorum) return `cannot write: ${report.voters - report.reachable} of ${report.voters} voters are down`;
   if (report.voters === 1) return 'one replica: no redundancy, does not survive a failure';

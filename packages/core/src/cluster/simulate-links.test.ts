@@ -24,7 +24,7 @@ describe('simulateLinks', () => {
 
   it('shows that a cut link costs tolerance although all voters are up', () => {
     expect(simulate('*VVV').report).toMatchObject({ toleranceNow: 1 });
-    expect(simulate('*VVV', { cut: 'bc' }).report).toMatchObject({ toleranceNow: 0, words: 'does not survive another failure' });
+    expect(simulate('*VVV', { cut: 'bc' }).report).toMatchObject({ toleranceNow: 0, summary: 'does not survive another failure' });
   });
 
   it('elects the only one that reaches a majority when the leader is cut off', () => {
@@ -54,7 +54,7 @@ describe('simulateLinks', () => {
   it('calls a cluster of single voters split, not down', () => {
     const { report, candidateIds } = simulate('*VVV', { cut: 'ab ac bc' });
     expect(candidateIds).toEqual([]);
-    expect(report).toMatchObject({ hasQuorum: false, reachable: 1, toleranceNow: 0, words: 'cannot write: no replica reaches 2 of 3 voters' });
+    expect(report).toMatchObject({ hasQuorum: false, reachable: 1, toleranceNow: 0, summary: 'cannot write: no replica reaches 2 of 3 voters' });
   });
 
   it('lets a learner copy while it reaches the leader, and never vote', () => {

@@ -5,8 +5,10 @@
  *
  * Whoever holds it can join as often as the token allows: it is as secret as the token.
  */
+
 import { z } from 'zod';
 import { AppError } from '../errors/app-error';
+import { describeIssue } from '../text/validation';
 import { CHECKSUM_LENGTH, checksumOf, hasValidChecksum } from './checksum';
 import { FINGERPRINT_RULE, isFingerprint } from './fingerprint';
 import { parseJoinToken } from './token';
@@ -79,7 +81,7 @@ const HINT = 'Copy the invitation again, or create a new one with "quorate clust
 const refuse = (message: string): AppError => new AppError('INVALID_INPUT', { message, hint: HINT });
 
 /** Key and rule of each problem; values stay out, one of them is the token. */
-const messageOf = (error: z.ZodError): string => error.issues.map(({ path, message }) => `${path.join('.') || 'content'}: ${message}`).join('; ');
+const messageOf = (error: z.ZodError): string => error.issues.map(({ path, message }) => describeIssue(path.join('.') || 'content', message)).join('; ');
 
 function isReplicaUrl(text: string): boolean {
   if (!URL.canParse(text)) return false;

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { CreateApiTokenInputSchema } from '../api/access';
+import { MemberListSchema } from '../api/cluster';
 import { JobSchema } from '../api/jobs';
 import { AppError } from '../errors/app-error';
 import { errorTable, isErrorCode } from '../errors/codes';
@@ -14,6 +15,7 @@ import {
   legacyErrorCode,
   legacyEventType,
   legacyHealthCode,
+  withCurrentResponseNames,
   withLegacyErrorCodes,
 } from './legacy-names';
 
@@ -52,5 +54,14 @@ describe('legacy names', () => {
 
   it('accepts the legacy scope for a new API token', () => {
     expect(CreateApiTokenInputSchema.parse({ name: 'ci', role: 'operator', scopes: ['machines', 'jobs'] }).scopes).toEqual(['vms', 'jobs']);
+  });
+});
+
+describe('a response from a 0.3.2 replica', () => {
+  it('is read with the current field names', () => {
+    const counts = { voters: 1, needed: 1, reachable: 1, hasQuorum: true, toleranceNominal: 0, toleranceNow: 0 };
+    const list = MemberListSchema.parse(withCurrentResponseNames({ members: [], quorum: { ...counts, words: 'no redundancy' } }));
+    expect(list.quorum).toEqual({ ...counts, summary: 'no redundancy' });
+    expect(withCurrentResponseNames({ conditions: [], admittedBy: 'operator' })).toMatchObject({ healthChecks: [], admissionRole: 'operator' });
   });
 });

@@ -84,14 +84,53 @@ export const legacyScope = (scope: string): string => toLegacy(SCOPES, scope);
 export const withLegacyErrorCodes = (json: string): string =>
   json.replace(/"code":"([A-Z_]+)"/g, (_field, code: string) => `"code":"${legacyErrorCode(code)}"`);
 
+const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null && !Array.isArray(value);
+
 const renameKeys = (value: unknown, rename: (key: string) => string): unknown => {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+  if (!isObject(value)) return value;
   return Object.fromEntries(Object.entries(value).map(([key, field]) => [rename(key), field]));
 };
 
 /** Renames the keys of an object that is indexed by backup rule. Any other value is returned unchanged. */
 export const withCurrentRuleNames = (rules: unknown): unknown => renameKeys(rules, (key) => toCurrent(BACKUP_RULES, key));
 export const withLegacyRuleNames = (rules: unknown): unknown => renameKeys(rules, (key) => toLegacy(BACKUP_RULES, key));
+
+/** Returns a function that applies `withCurrentRuleNames` to the given fields of a stored record. */
+export const withCurrentRuleNamesIn =
+  (...fields: readonly string[]) =>
+  (record: unknown): unknown => {
+    if (!isObject(record)) return record;
+    return Object.fromEntries(Object.entries(record).map(([key, value]) => [key, fields.includes(key) ? withCurrentRuleNames(value) : value]));
+  };
+
+/** Fields of API responses. */
+const RESPONSE_FIELDS: Renames = {
+  conditions: 'healthChecks',
+  virtual: 'virtualIp',
+  admittedBy: 'admissionRole',
+  words: 'summary',
+  hasSecondFactor: 'hasTwoFactor',
+  isThere: 'isStepComplete',
+  told: 'notifiedChannels',
+  toldBy: 'reportedBy',
+  beganAt: 'startedAt',
+  proof: 'verification',
+};
+
+/**
+ * Lets a client read the response of a replica that still runs 0.3.2, such as the cluster status during a rolling upgrade.
+ *
+ * Adds the current name next to each legacy field, at any depth. The response's schema then drops the names that do not apply.
+ */
+export const withCurrentResponseNames = (response: unknown): unknown => {
+  if (Array.isArray(response)) return response.map(withCurrentResponseNames);
+  if (!isObject(response)) return response;
+  const fields = Object.fromEntries(Object.entries(response).map(([key, value]) => [key, withCurrentResponseNames(value)]));
+  const added = Object.entries(RESPONSE_FIELDS)
+    .filter(([legacy]) => Object.hasOwn(fields, legacy))
+    .map(([legacy, current]) => [current, fields[legacy]]);
+  return { ...Object.fromEntries(added), ...fields };
+};
 
 /** Lets the CLI wait for a job on a replica that still runs 0.3.2, whose API returns the progress message as `words`. */
 export const withCurrentProgressNames = (progress: unknown): unknown => renameKeys(progress, (key) => (key === 'words' ? 'message' : key));

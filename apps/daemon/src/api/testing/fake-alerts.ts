@@ -10,14 +10,21 @@ const CHANNEL = { from: null, to: [], severity: 'warning', quiet: null, failure:
 
 const past = (): AlertsOutput => ({
   alerts: [
-    { ...buildCondition('DISK_NEARLY_FULL', exampleFacts.DISK_NEARLY_FULL), id: 'a1', since: ago(42), until: null, isMuted: false, told: ['pager'] },
+    {
+      ...buildCondition('DISK_NEARLY_FULL', exampleFacts.DISK_NEARLY_FULL),
+      id: 'a1',
+      since: ago(42),
+      until: null,
+      isMuted: false,
+      notifiedChannels: ['pager'],
+    },
     {
       ...buildCondition('MEMBER_UNREACHABLE', exampleFacts.MEMBER_UNREACHABLE),
       id: 'a2',
       since: ago(300),
       until: ago(296),
       isMuted: false,
-      told: ['mail', 'pager'],
+      notifiedChannels: ['mail', 'pager'],
     },
   ],
   channels: [

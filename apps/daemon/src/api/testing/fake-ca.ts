@@ -15,9 +15,9 @@ export const caRotation = (part: Partial<CaRotationStatus> = {}): CaRotationStat
   canAbort: false,
   isHeld: false,
   replicas: [
-    { memberId: '6e31', name: 'n1', isReachable: true, trusts: 'both', issuer: 'new', isThere: true },
-    { memberId: '6e32', name: 'n2', isReachable: true, trusts: 'both', issuer: 'new', isThere: true },
-    { memberId: '6e33', name: 'n3', isReachable: false, trusts: 'both', issuer: 'old', isThere: false },
+    { memberId: '6e31', name: 'n1', isReachable: true, trusts: 'both', issuer: 'new', isStepComplete: true },
+    { memberId: '6e32', name: 'n2', isReachable: true, trusts: 'both', issuer: 'new', isStepComplete: true },
+    { memberId: '6e33', name: 'n3', isReachable: false, trusts: 'both', issuer: 'old', isStepComplete: false },
   ],
   ...part,
 });
@@ -44,7 +44,7 @@ export const keyRotation = (part: Partial<KeyRotationStatus> = {}): KeyRotationS
   startedAt: '2026-06-06T04:00:00.000Z',
   startedBy: 'ada',
   now: null,
-  replicas: [{ memberId: '6e31', name: 'n1', holdsNew: true, usesNew: true, isThere: true }],
+  replicas: [{ memberId: '6e31', name: 'n1', holdsNew: true, usesNew: true, isStepComplete: true }],
   ...part,
 });
 

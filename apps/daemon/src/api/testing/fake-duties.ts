@@ -15,7 +15,7 @@ export const fakeDuties = (status: () => ClusterStatus, onChange: (duties: Dutie
     return { member: { ...member, ...dutiesOf(duties, member.name, Date.now()) } };
   };
   const judge = async ({ id }: { readonly id: string }) => {
-    const { members, conditions } = status();
+    const { members, healthChecks: conditions } = status();
     const fit = members.filter(({ phase }) => phase === 'ready');
     const fitness = new Map(fit.map((one) => [one.id, { memberId: one.id, isServing: true, raftAppliedIndex: '1', fsyncMs: 1, answerMs: 1 }]));
     return judgeSafety({ members, conditions, committedIndex: 1n, fitness }, findMember(members, id));

@@ -65,7 +65,7 @@ export const recovered = (part: Partial<NonNullable<RecoveryStatus['recovery']>>
   fromGeneration: 1,
   toGeneration: 2,
   losses: [],
-  proof: { revision: '843', keys: '412' },
+  verification: { revision: '843', keys: '412' },
   folder: '20260528T202741Z-g1',
   problem: null,
   isPast: false,

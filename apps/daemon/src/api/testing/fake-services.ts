@@ -39,7 +39,7 @@ export const quorum: QuorumReport = {
   hasQuorum: true,
   toleranceNominal: 1,
   toleranceNow: 1,
-  words: 'survives 1 more failure',
+  summary: 'survives 1 more failure',
 };
 
 export const member = (name: string, part: Partial<Member> = {}): Member => ({
@@ -77,8 +77,8 @@ export const clusterStatus = (part: Partial<ClusterStatus> = {}): ClusterStatus 
   lastEventId: null,
   members: [member('n1', { isLeader: true, isSelf: true }), member('n2'), member('n3')],
   joins: [],
-  conditions: [],
-  admittedBy: 'admin',
+  healthChecks: [],
+  admissionRole: 'admin',
   replicaUrls: ['https://n1.example:8443'],
   observedAt: '2026-01-02T03:04:05.000Z',
   ...part,

@@ -37,13 +37,13 @@ const VOLUMES: PoolVolume[] = [
 
 /** Pools in memory; a path that ends in `/away` is not there. */
 export const fakePools = (hasPast = false, job = anyJob): ApiServices['pools'] => {
-  const plain = { type: 'dir', isShared: false, locksHold: null, nodes: onNodes(NODES), vms: [], lastScan: null } satisfies Partial<Pool>;
+  const plain = { type: 'dir', isShared: false, supportsLocks: null, nodes: onNodes(NODES), vms: [], lastScan: null } satisfies Partial<Pool>;
   const pools = new Map<string, Pool>([['local', { ...plain, name: 'local', path: null, createdAt: null, createdBy: null }]]);
   if (hasPast) {
     const problem = '/mnt/vms does not contain the marker file .quorate-pool of storage pool shared; its file system may not be mounted';
     const away = { node: 'quorate-2', state: 'unusable', problem, freeBytes: null, totalBytes: null, volumes: null } as const;
     const lastScan = { at: new Date().toISOString(), appeared: 1, missing: 1 };
-    const shared = { name: 'shared', path: '/mnt/vms', isShared: true, locksHold: false, vms: ['web1'], lastScan };
+    const shared = { name: 'shared', path: '/mnt/vms', isShared: true, supportsLocks: false, vms: ['web1'], lastScan };
     pools.set('shared', { ...plain, ...born(), ...shared, nodes: [...onNodes(NODES.slice(0, 2)), away] });
   }
   const save = (pool: Pool): Pool => find(pools.set(pool.name, pool), pool.name);
@@ -53,7 +53,7 @@ export const fakePools = (hasPast = false, job = anyJob): ApiServices['pools'] =
     create: async ({ name, path, nodes, shared }) => {
       requireNew(pools, name);
       if (path.endsWith('/away')) throw new AppError('POOL_UNUSABLE', { message: `${nodes[0]}: directory ${path} does not exist` });
-      return save({ ...plain, ...born(), name, path, nodes: onNodes(nodes), isShared: shared, locksHold: shared && nodes.length > 1 ? true : null });
+      return save({ ...plain, ...born(), name, path, nodes: onNodes(nodes), isShared: shared, supportsLocks: shared && nodes.length > 1 ? true : null });
     },
     edit: async ({ name, nodes }) => save({ ...find(pools, name), nodes: onNodes(nodes) }),
     remove: async ({ name, confirm }) => {

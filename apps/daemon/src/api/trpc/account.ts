@@ -62,7 +62,7 @@ const disableTwoFactor = selfProcedure
   .input(RemoveSecondFactorInputSchema.strict())
   .output(z.object({}))
   .mutation(async ({ ctx, input, signal }) => {
-    await ctx.services.account.removeSecondFactor(input, changeOf(ctx, signal));
+    await ctx.services.account.disableTwoFactor(input, changeOf(ctx, signal));
     return {};
   });
 

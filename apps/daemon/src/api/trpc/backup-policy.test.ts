@@ -16,7 +16,7 @@ const policy: BackupPolicy = {
   setAt: '2026-06-06T03:15:00.000Z',
   setBy: 'ada',
   place: { dir: null, s3: null, pingHost: null },
-  replicas: [{ replica: 'n1', dir: null, said: [], isFollowing: true }],
+  replicas: [{ replica: 'n1', dir: null, overrides: [], isFollowing: true }],
   isUnconfirmed: false,
   etag: '77',
 };

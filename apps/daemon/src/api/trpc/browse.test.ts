@@ -22,7 +22,7 @@ let asked: unknown[];
 const port: Browse = {
   kinds: async (name) => ({
     snapshot: side(name),
-    kinds: [{ kind: 'access/setup', family: 'access', records: 1, bytes: null, isBookkeeping: false }],
+    kinds: [{ kind: 'access/setup', family: 'access', records: 1, bytes: null, isInternal: false }],
   }),
   list: async (input) => {
     asked.push(input);
@@ -79,14 +79,14 @@ describe('browsing snapshots over REST', () => {
   });
 
   it('compares with the live store unless told otherwise', async () => {
-    expect(await (await get(`${NAME}/diff?change=removed&bookkeeping=true`)).json()).toMatchObject({
+    expect(await (await get(`${NAME}/diff?change=removed&includeInternal=true`)).json()).toMatchObject({
       after: { name: 'live' },
       differences: [{ change: 'removed' }],
     });
     await get(`${NAME}/diff?against=${OTHER}`);
     expect(asked).toEqual([
-      { name: NAME, against: 'live', prefix: '', change: 'removed', bookkeeping: true, limit: 50 },
-      { name: NAME, against: OTHER, prefix: '', bookkeeping: false, limit: 50 },
+      { name: NAME, against: 'live', prefix: '', change: 'removed', includeInternal: true, limit: 50 },
+      { name: NAME, against: OTHER, prefix: '', includeInternal: false, limit: 50 },
     ]);
     expect(await (await get(`${NAME}/diff/record?path=access%2Fsetup`)).json()).toMatchObject({ fields: [{ field: '', before: 1 }] });
   });

@@ -1,5 +1,5 @@
 /** The database of the cluster: what fills it, and getting its space back. */
-import { DatabaseUsageSchema, ReclaimStateSchema } from '@quorate/core/api/database';
+import { DatabaseUsageSchema, DefragmentStatusSchema, toDefragmentStatus } from '@quorate/core/api/database';
 import { t } from './init';
 import { operatorProcedure, viewerProcedure } from './procedures';
 
@@ -29,14 +29,14 @@ const defragment = operatorProcedure
     record: 'never',
     writes: () => 0,
   })
-  .output(ReclaimStateSchema)
-  .mutation(({ ctx }) => ctx.services.database.reclaim({ actor: ctx.actor, from: ctx.from, requestId: ctx.requestId }));
+  .output(DefragmentStatusSchema)
+  .mutation(({ ctx }) => toDefragmentStatus(ctx.services.database.reclaim({ actor: ctx.actor, from: ctx.from, requestId: ctx.requestId })));
 
 const defragmentStatus = viewerProcedure
   .meta({
     rest: { method: 'GET', path: '/v1/cluster/database/defragment', status: 200, summary: 'Get the progress of the latest defragmentation', tag: 'cluster' },
   })
-  .output(ReclaimStateSchema)
-  .query(({ ctx }) => ctx.services.database.reclaimState());
+  .output(DefragmentStatusSchema)
+  .query(({ ctx }) => toDefragmentStatus(ctx.services.database.reclaimState()));
 
 export const databaseRouter = t.router({ usage, defragment, defragmentStatus });

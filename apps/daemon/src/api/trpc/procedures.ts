@@ -177,7 +177,7 @@ const gatedProcedure = t.procedure
     const services = servedBy(passing);
     const actor = ctx.actor ?? (meta?.acceptsCookie === true ? ctx.cookie.actor() : null);
     if (actor === null) throw toTrpcError(strangerError(ctx, services));
-    const refusal = refusalOf(actor, meta ?? {}, services.cluster.status().admittedBy);
+    const refusal = refusalOf(actor, meta ?? {}, services.cluster.status().admissionRole);
     if (refusal !== null && type === 'mutation') await recordRefusal(ctx, { path, rawInput: getRawInput, error: refusal });
     if (refusal !== null) throw toTrpcError(refusal);
     await requireBounded(passing);
@@ -214,8 +214,8 @@ const strangerError = ({ refusal }: ApiContext, services: ApiServices): AppError
   return new AppError('UNAUTHENTICATED', { message: 'authentication is required' });
 };
 
-/** Why this known caller may not do what the declaration asks for; null when it may. `admittedBy`: the least role that may let hosts in. */
-export const refusalOf = (actor: Actor, meta: ProcedureMeta, admittedBy: Role = 'admin'): AppError | null => {
+/** Why this known caller may not do what the declaration asks for; null when it may. `admissionRole`: the least role that may let hosts in. */
+export const refusalOf = (actor: Actor, meta: ProcedureMeta, admissionRole: Role = 'admin'): AppError | null => {
   // A declaration without a rule is a mistake that a test finds; until then it admits administrators alone.
   const rule: AccessRule = meta.access ?? 'admin';
   if (rule === 'open' || rule === 'self') return null;
@@ -223,13 +223,13 @@ export const refusalOf = (actor: Actor, meta: ProcedureMeta, admittedBy: Role = 
     return new AppError('PASSWORD_CHANGE_REQUIRED', {
       message: `${actor.name} has a temporary password and must change it before continuing`,
     });
-  if (!roleAllows(actor.role, rule, admittedBy) && rule === 'admission')
+  if (!roleAllows(actor.role, rule, admissionRole) && rule === 'admission')
     return new AppError('FORBIDDEN', {
-      message: `adding hosts to the cluster requires the ${admittedBy} role, but ${actor.name} has the ${actor.role} role`,
+      message: `adding hosts to the cluster requires the ${admissionRole} role, but ${actor.name} has the ${actor.role} role`,
       hint: 'This is restricted because root on a replica has administrator access. To allow operators to add hosts, set membership.admission_role: operator on every replica.',
-      data: { neededRole: admittedBy, role: actor.role, setting: 'membership.admission_role' },
+      data: { neededRole: admissionRole, role: actor.role, setting: 'membership.admission_role' },
     });
-  if (!roleAllows(actor.role, rule, admittedBy))
+  if (!roleAllows(actor.role, rule, admissionRole))
     return new AppError('FORBIDDEN', {
       message: `this operation requires the ${rule} role, but ${actor.name} has the ${actor.role} role`,
       data: { neededRole: rule, role: actor.role },

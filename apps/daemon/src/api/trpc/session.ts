@@ -73,7 +73,7 @@ const transfer = openProcedure
       method: 'POST',
       path: '/v1/session/transfer',
       status: 200,
-      summary: 'Continue a session on another replica, using the single-use `handOverCode` from sign-in or refresh',
+      summary: 'Continue a session on another replica, using the single-use `transferCode` from sign-in or refresh',
       tag: 'session',
     },
     record: 'audit-only',
@@ -151,8 +151,8 @@ const passkeyFinish = openProcedure
     rest: { method: 'POST', path: '/v1/session/passkey/finish', status: 201, summary: 'Sign in with a passkey, without a password', tag: 'session' },
     record: 'audit-only',
   })
-  .input(z.strictObject({ proof: PasskeyProofSchema }))
+  .input(z.strictObject({ assertion: PasskeyProofSchema }))
   .output(SessionAnswerSchema)
-  .mutation(async ({ ctx, input, signal }) => answerOf(ctx, await ctx.services.session.passkeyFinish(input.proof, originOf(ctx), signal ?? ctx.closing)));
+  .mutation(async ({ ctx, input, signal }) => answerOf(ctx, await ctx.services.session.passkeyFinish(input.assertion, originOf(ctx), signal ?? ctx.closing)));
 
 export const sessionRouter = t.router({ start, setup, signIn, refresh, transfer, end, whoAmI, oidcStart, oidcFinish, passkeyStart, passkeyFinish });

@@ -61,7 +61,7 @@ describe('quorate user', () => {
     expect((await quorate(['user', 'delete', 'ada', '--yes'])).out).toBe('deleted user ada\n');
     expect([inputOf('removeUser'), inputOf('resetPassword')]).toEqual([
       { id: 'u-ada', ifMatch: '7' },
-      { id: 'u-ada', removeSecondFactor: true },
+      { id: 'u-ada', disableTwoFactor: true },
     ]);
     expect((await quorate(['user', 'unlock', 'ada'])).out).toBe('ada is active\n');
   });

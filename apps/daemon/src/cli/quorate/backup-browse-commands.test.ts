@@ -27,7 +27,7 @@ let directory: string;
 let socket: AdminSocket;
 let asked: unknown[];
 const browse: Browse = {
-  kinds: async (name) => ({ snapshot: side(name), kinds: [{ kind: 'schedules', family: 'schedules', records: 2, bytes: 10, isBookkeeping: false }] }),
+  kinds: async (name) => ({ snapshot: side(name), kinds: [{ kind: 'schedules', family: 'schedules', records: 2, bytes: 10, isInternal: false }] }),
   list: async (input) => {
     asked.push(input);
     const isFirst = input.cursor === undefined;
@@ -94,8 +94,8 @@ describe('quorate backup diff', () => {
     expect((await backup('diff', NAME)).out).toContain('- schedules/a');
     await backup('diff', NAME, OTHER, '--prefix', 'schedules/', '--change', 'removed', '--internal');
     expect(asked).toEqual([
-      { name: NAME, against: 'live', prefix: '', bookkeeping: false, limit: 50 },
-      { name: NAME, against: OTHER, prefix: 'schedules/', change: 'removed', bookkeeping: true, limit: 50 },
+      { name: NAME, against: 'live', prefix: '', includeInternal: false, limit: 50 },
+      { name: NAME, against: OTHER, prefix: 'schedules/', change: 'removed', includeInternal: true, limit: 50 },
     ]);
     expect((await backup('diff', NAME, '--record', 'schedules/a')).out).toContain('queue\n  - "mail"');
     expect((await backup('diff', NAME, '--change', 'moved')).status).toBe(64);

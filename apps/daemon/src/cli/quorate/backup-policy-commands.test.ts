@@ -18,8 +18,8 @@ const policy: BackupPolicy = {
   setAt: null,
   setBy: null,
   replicas: [
-    { replica: 'n1', dir: '/backups', said: [{ key: 'dir', where: '/etc/quorate/quorate.yaml:7' }], isFollowing: true },
-    { replica: 'n2', dir: null, said: [], isFollowing: true },
+    { replica: 'n1', dir: '/backups', overrides: [{ key: 'dir', source: '/etc/quorate/quorate.yaml:7' }], isFollowing: true },
+    { replica: 'n2', dir: null, overrides: [], isFollowing: true },
   ],
   isUnconfirmed: false,
   etag: '0',
@@ -78,10 +78,10 @@ it('sets the place, with secrets from standard input alone', async () => {
 
 it.each([
   [['set'], 'no changes were specified'],
-  [['set', '--retention', '0'], '--retention: must be at least 1'],
+  [['set', '--retention', '0'], '--retention must be at least 1'],
   [['set', '--enabled', 'maybe'], 'invalid --enabled "maybe": must be yes or no'],
   [['set', '--keep-daily', '10001'], '--keep-daily'],
-  [['set', '--dir', 'backups'], '--dir: must be an absolute directory path'],
+  [['set', '--dir', 'backups'], '--dir must be an absolute directory path'],
   [['set', '--s3-bucket', 'acme', '--s3-secret-stdin'], 's3.endpoint'],
 ])('refuses %j', async (args, words) => {
   expect(await quorate(args, { input: 'geheim\n' })).toMatchObject({ status: 64, err: expect.stringContaining(words) });

@@ -1,4 +1,5 @@
 /** What the commands ask of a cluster, over the shared client. Every method throws AppError only, and answers of a form that this version knows. */
+
 import type { Readable } from 'node:stream';
 import { type ListAuditOutput, ListAuditOutputSchema } from '@quorate/core/api/audit';
 import { type ClusterStatus, ClusterStatusSchema, type MemberList, MemberListSchema } from '@quorate/core/api/cluster';
@@ -7,6 +8,7 @@ import { toClientError } from '@quorate/core/client/client-error';
 import { createQuorateClient, type QuorateClient as SharedClient } from '@quorate/core/client/quorate-client';
 import { isOutcomeUnknown, type OutcomeCheck } from '@quorate/core/client/unknown-outcome';
 import { AppError } from '@quorate/core/errors/app-error';
+import { withCurrentResponseNames } from '@quorate/core/versions/legacy-names';
 import type { z } from 'zod';
 import type { AppRouter } from '../../api/trpc/router';
 import { toOutcomeUnknown } from '../unknown-outcome';
@@ -110,6 +112,8 @@ const endpointPath = (endpoint: string): string => endpoint.slice(endpoint.index
 const parseAnswer = <S extends z.ZodType>(schema: S, answer: unknown): z.output<S> => {
   const parsed = schema.safeParse(answer);
   if (parsed.success) return parsed.data;
+  const translated = schema.safeParse(withCurrentResponseNames(answer));
+  if (translated.success) return translated.data;
   throw new AppError('RECORD_UNREADABLE', {
     message: "this version of the CLI cannot parse the replica's response",
     cause: parsed.error,

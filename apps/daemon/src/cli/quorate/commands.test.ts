@@ -53,7 +53,7 @@ describe('quorate cluster status', () => {
     const status = clusterStatus({
       members: [...clusterStatus().members, member('n4', { id: '4d', role: 'learner', phase: 'catching-up', lagEntries: 37, join: joining })],
       joins: [joining, { ...joining, name: 'n5', phase: 'reserved', queuePosition: 1, percent: null, etaSeconds: null }],
-      conditions: [
+      healthChecks: [
         {
           code: 'EVEN_VOTERS',
           severity: 'warning',
@@ -85,7 +85,7 @@ joins in progress
   n4  catching-up 62.5 %, 1 min 15 s left
   n5  waiting at position 1 in the join queue
 
-conditions
+health checks
   warning EVEN_VOTERS: An even number of voters
     impact: No gain.
     details: 4 voters
@@ -96,7 +96,7 @@ conditions
   it('works without quorum, summary  that say so', async () => {
     const words = 'cannot write: 2 of 3 voters are down';
     await serve(
-      withCluster({ status: () => clusterStatus({ leaderId: null, quorum: { ...quorum, reachable: 1, hasQuorum: false, toleranceNow: 0, words } }) }),
+      withCluster({ status: () => clusterStatus({ leaderId: null, quorum: { ...quorum, reachable: 1, hasQuorum: false, toleranceNow: 0, summary: words } }) }),
     );
     const { status, out } = await quorate(['cluster', 'status']);
     expect(status).toBe(0);
@@ -158,7 +158,7 @@ describe('quorate cluster member list', () => {
     const onOut = (all: string) => {
       pictures = all.split('ID    NAME').length - 1;
       if (pictures === 1) {
-        fake.publish(clusterStatus({ conditions: [] }));
+        fake.publish(clusterStatus({ healthChecks: [] }));
         fake.publish(clusterStatus({ members: [member('n1')] }));
       }
       if (pictures === 2) stop.abort();
@@ -172,7 +172,7 @@ describe('quorate cluster member remove', () => {
   const preview = (verdict: 'safe' | 'unsafe' | 'refused') => ({
     member: member('n2'),
     before: quorum,
-    after: { ...quorum, voters: 2, toleranceNow: 0, words: 'does not survive another failure' },
+    after: { ...quorum, voters: 2, toleranceNow: 0, summary: 'does not survive another failure' },
     verdict,
     consequences: ['One more failure stops all writes.'],
   });

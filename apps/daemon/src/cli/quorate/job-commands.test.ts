@@ -80,13 +80,13 @@ describe('quorate job enqueue', () => {
 
   it('names the option that is wrong before anything is sent', async () => {
     const wrong = async (...args: string[]) => (await quorate(['job', 'enqueue', 'a.b', ...args])).err.split('\n')[0];
-    expect(await wrong('--priority', '11')).toMatch(/^error INVALID_INPUT: --priority: /);
+    expect(await wrong('--priority', '11')).toMatch(/^error INVALID_INPUT: --priority must /);
     expect(await wrong('--priority', 'high')).toBe('error INVALID_INPUT: --priority must be a whole number, but is "high"');
-    expect(await wrong('--delay', 'soon')).toMatch(/--delay: must be a duration such as/);
-    expect(await wrong('--run-at', 'tomorrow')).toMatch(/--run-at: /);
-    expect(await wrong('--queue', 'Mail!')).toMatch(/--queue: must be 1 to 63 lowercase letters/);
-    expect(await wrong('--attempts', '0')).toMatch(/--attempts: /);
-    expect((await quorate(['job', 'enqueue', 'Not A Kind'])).err).toMatch(/--kind: must be a job kind/);
+    expect(await wrong('--delay', 'soon')).toMatch(/--delay must be a duration such as/);
+    expect(await wrong('--run-at', 'tomorrow')).toMatch(/--run-at must /);
+    expect(await wrong('--queue', 'Mail!')).toMatch(/--queue must be 1 to 63 lowercase letters/);
+    expect(await wrong('--attempts', '0')).toMatch(/--attempts must /);
+    expect((await quorate(['job', 'enqueue', 'Not A Kind'])).err).toMatch(/--kind must be a job kind/);
     expect((await quorate(['job', 'enqueue'])).err).toContain('the job kind is required');
     expect(calls).toEqual([]);
   });
@@ -118,7 +118,7 @@ describe('quorate job enqueue', () => {
     const late = await quorate(['job', 'enqueue', '--file', await file('late.jsonl', `${good}\n{"kind": "a.b"}\n{"kind": "a.b", "delay": "x"}\n`)]);
     expect(late).toMatchObject({
       status: 64,
-      err: expect.stringMatching(/enqueued 1000 jobs before this error:\nerror INVALID_INPUT: line 1002: delay: must be a duration/),
+      err: expect.stringMatching(/enqueued 1000 jobs before this error:\nerror INVALID_INPUT: line 1002: delay must be a duration/),
     });
     const wrong = async (text: string) => (await quorate(['job', 'enqueue', '--file', await file('wrong.jsonl', text)])).err;
     expect(await wrong('nonsense')).toContain('line 1 is not valid JSON');

@@ -56,7 +56,7 @@ describe('quorate ca rotate', () => {
   });
 
   it('can be held for the clients, which get both CAs, and be resumed', async () => {
-    const there = caRotation().replicas.map((one) => ({ ...one, isThere: true }));
+    const there = caRotation().replicas.map((one) => ({ ...one, isStepComplete: true }));
     const held = caRotation({ phase: 'trust-both', isHeld: true, now: 'it is held', replicas: there });
     fake = { ...fake, ca: { ...fake.ca, rotation: async () => ({ rotation: held }) } };
     const { out } = await quorate(['ca', 'rotate', 'start', '--pause', '--yes']);
@@ -94,7 +94,7 @@ describe('quorate cluster-key', () => {
           rotation: keyRotation({
             phase: 'hand-out',
             now: 'waits for n1',
-            replicas: [{ memberId: '6e31', name: 'n1', holdsNew: false, usesNew: false, isThere: false }],
+            replicas: [{ memberId: '6e31', name: 'n1', holdsNew: false, usesNew: false, isStepComplete: false }],
           }),
         }),
       },

@@ -139,12 +139,12 @@ const findReadyNode = async (ask: AskLocal, name: string): Promise<Node> => {
 
 const restartWhenSafe = async (ask: AskLocal): Promise<void> => {
   const restart = async (): Promise<void> => {
-    const { servedBy, conditions } = await readStatus(ask);
+    const { servedBy, healthChecks } = await readStatus(ask);
     const id = servedBy.memberId;
     const { isSafe, before } = await ask({ kind: 'query', procedure: 'cluster.rebootSafe', input: { id }, answer: SafetySchema });
     // A cluster of one or two voters needs every voter, so waiting would never make the restart safe.
     const needsEveryVoter = before.needed === before.voters && before.reachable === before.voters;
-    const force = !isSafe && needsEveryVoter && restartingNow(conditions).length === 0;
+    const force = !isSafe && needsEveryVoter && restartingNow(healthChecks).length === 0;
     await ask({ kind: 'mutation', procedure: 'cluster.restartMember', input: { id, force }, answer: SafetySchema });
     say(`restarting ${servedBy.name}${force ? '; with fewer than three voters, writes pause for a few seconds' : ''}`);
   };

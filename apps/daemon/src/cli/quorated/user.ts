@@ -1,6 +1,6 @@
-import { formatTime } from '@quorate/core/text/format';
 import { CreateUserOutputSchema, ListUsersOutputSchema, type User, UserOutputSchema } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatTime } from '@quorate/core/text/format';
 import { Command } from 'commander';
 import { deliverSecret, SECRET_STDOUT } from '../secret-output';
 import { type AskLocal, openLocalApi } from './local-api';
@@ -41,7 +41,7 @@ const list = async (options: UserOptions): Promise<void> => {
 const resetPassword = async (name: string, options: UserOptions): Promise<void> => {
   const ask = await openLocalApi(options);
   const { id } = await findUser(ask, name);
-  const input = { id, removeSecondFactor: options.disable2fa === true };
+  const input = { id, disableTwoFactor: options.disable2fa === true };
   await deliverSecret(SECRET_STDOUT, {
     create: () => ask({ kind: 'mutation', procedure: 'access.users.resetPassword', input, answer: CreateUserOutputSchema }),
     format: (reset) =>
@@ -86,7 +86,7 @@ const tableOf = (users: readonly User[]): string => {
       user.userName,
       user.role,
       user.state,
-      user.hasSecondFactor ? 'yes' : 'no',
+      user.hasTwoFactor ? 'yes' : 'no',
       user.lastSignInAt === null ? 'never' : formatTime(user.lastSignInAt),
     ]),
   ];

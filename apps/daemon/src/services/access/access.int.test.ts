@@ -137,18 +137,18 @@ describe('a session', () => {
   it('goes on elsewhere by its hand-over code, once', async () => {
     const [one, two] = [await replicas.start('n1'), await replicas.start('n2')];
     const { answer } = await replicas.setUp(one);
-    const redeem = (at: typeof one) => at.room.session.redeemHandOver(answer.handOverCode, HERE, NEVER);
+    const redeem = (at: typeof one) => at.room.session.redeemHandOver(answer.transferCode, HERE, NEVER);
     const codes = await Promise.all([codeOf(() => redeem(one)), codeOf(() => redeem(two))]);
     expect(codes.toSorted()).toEqual(['SESSION_EXPIRED', null].toSorted());
     expect(await codeOf(() => redeem(two))).toBe('SESSION_EXPIRED');
     expect(await codeOf(() => two.room.session.redeemHandOver(answer.accessToken, HERE, NEVER))).toBe('SESSION_EXPIRED');
-    expect(two.room.authenticate.byBearer(answer.handOverCode, HERE)).toBeNull();
+    expect(two.room.authenticate.byBearer(answer.transferCode, HERE)).toBeNull();
   });
 
   it('goes on for whoever repeats that very request elsewhere, because its answer was lost', async () => {
     const [one, two] = [await replicas.start('n1'), await replicas.start('n2')];
     const { answer } = await replicas.setUp(one);
-    const redeem = (at: typeof one, key: string | null) => at.room.session.redeemHandOver(answer.handOverCode, { ...HERE, key }, NEVER);
+    const redeem = (at: typeof one, key: string | null) => at.room.session.redeemHandOver(answer.transferCode, { ...HERE, key }, NEVER);
     await redeem(one, 'mine');
     expect((await redeem(two, 'mine')).answer.sessionId).toBe(answer.sessionId);
     expect([await codeOf(() => redeem(two, 'another')), await codeOf(() => redeem(two, null))]).toEqual(['SESSION_EXPIRED', 'SESSION_EXPIRED']);
@@ -218,7 +218,7 @@ describe('a replica without the cluster key', () => {
     for (const work of [
       () => callerAt(learner, answer.accessToken),
       () => learner.room.session.signIn({ userName: 'ada', password: PASSWORD }, HERE, NEVER),
-      () => learner.room.session.redeemHandOver(answer.handOverCode, HERE, NEVER),
+      () => learner.room.session.redeemHandOver(answer.transferCode, HERE, NEVER),
     ])
       expect(await codeOf(work)).toBe('LEARNER_READ_ONLY');
     await until(() => learner.room.authenticate.byBearer(plaintext, HERE));
@@ -311,8 +311,8 @@ describe('an API token', () => {
     expect(await codeOf(() => users.create({ userName: 'eve', role: 'admin' }, change(narrow)))).toBe('FORBIDDEN');
     const { user } = await users.create({ userName: 'bob', role: 'viewer' }, change(narrow));
     expect(await codeOf(() => users.update({ id: user.id, role: 'operator' }, change(narrow)))).toBe('FORBIDDEN');
-    expect(await codeOf(() => users.resetPassword({ id: ada.id ?? '', removeSecondFactor: true }, change(narrow)))).toBe('FORBIDDEN');
-    expect((await users.resetPassword({ id: user.id, removeSecondFactor: false }, change(narrow))).password).not.toBe('');
+    expect(await codeOf(() => users.resetPassword({ id: ada.id ?? '', disableTwoFactor: true }, change(narrow)))).toBe('FORBIDDEN');
+    expect((await users.resetPassword({ id: user.id, disableTwoFactor: false }, change(narrow))).password).not.toBe('');
   });
 
   it('expires, stays listed, and tells when and from where it was used', async () => {

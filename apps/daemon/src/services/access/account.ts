@@ -113,7 +113,7 @@ export const createAccount = (deps: AccountDeps) => ({
   },
 
   /** No second factor is no error. Throws SIGN_IN_REFUSED. */
-  removeSecondFactor: async (input: { password: string }, change: ActorChange): Promise<void> => {
+  disableTwoFactor: async (input: { password: string }, change: ActorChange): Promise<void> => {
     await proveIdentity(deps, { stored: await ownOf(deps, change), password: input.password }, change);
     await changeOwn(deps, change, (credentials) =>
       credentials.secondFactor === null && credentials.pending === null ? null : { ...credentials, secondFactor: null, pending: null },

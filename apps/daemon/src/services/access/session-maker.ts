@@ -47,7 +47,7 @@ export const createSessionMaker = (deps: MakerDeps) => {
         accessToken: signSecret(deps.key, 'access', content),
         accessTokenExpiresAt: new Date(expiresAtMs).toISOString(),
         sessionExpiresAt: new Date(session.expiresAtMs).toISOString(),
-        handOverCode: signSecret(deps.key, 'handover', content),
+        transferCode: signSecret(deps.key, 'handover', content),
         replicas: deps.replicas(),
       },
       cookie: cookieOf(session.id),

@@ -252,12 +252,12 @@ describe('the second factor', () => {
     expect(await tryIt({ code: recoveryCodes[0] ?? '' })).toBe('TWO_FACTOR_INVALID');
     expect(await tryIt({ code: fresh.recoveryCodes[0] ?? '' })).toBeNull();
     expect(await codeOf(() => one.room.account.beginSecondFactor({ password: PASSWORD }, change(ada)))).toBe('CONFLICT');
-    await one.room.account.removeSecondFactor({ password: PASSWORD }, change(ada));
+    await one.room.account.disableTwoFactor({ password: PASSWORD }, change(ada));
     expect(await tryIt()).toBeNull();
   });
 
   it('is not begun by a code of another secret, nor confirmed when nothing was begun', async () => {
-    await one.room.account.removeSecondFactor({ password: PASSWORD }, change(ada));
+    await one.room.account.disableTwoFactor({ password: PASSWORD }, change(ada));
     expect(await codeOf(() => one.room.account.confirmSecondFactor({ code: codeNow() }, change(ada)))).toBe('CONFLICT');
     await one.room.account.beginSecondFactor({ password: PASSWORD }, change(ada));
     expect(await codeOf(() => one.room.account.confirmSecondFactor({ code: codeNow() }, change(ada)))).toBe('TWO_FACTOR_INVALID');

@@ -89,7 +89,7 @@ export const isAtHome = (deps: Pick<SignInDeps, 'view' | 'clock' | 'lastUsed'>, 
 /** The new session of whoever proves to be this user. */
 const verify = async (deps: SignInDeps, { input, origin }: { input: SignInInput; origin: Origin }, signal: AbortSignal): Promise<SignedIn> => {
   const password = normalisePassword(input.password);
-  const byPasskey = input.proof && { proof: input.proof, isAlone: false, by: randomHex(16), signal };
+  const byPasskey = input.assertion && { proof: input.assertion, isAlone: false, by: randomHex(16), signal };
   let verified: string | null = null;
   for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
     const stored = await deps.users.byName(input.userName, signal);

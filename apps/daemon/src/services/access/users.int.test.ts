@@ -125,8 +125,8 @@ describe('a user', () => {
   it('gets a new password from an administrator, shown once, and all sessions end', async () => {
     const { user, password } = await make('bob');
     const { cookie } = await signIn(two, 'bob', password ?? '');
-    const reset = await one.room.users.resetPassword({ id: user.id, removeSecondFactor: true }, change(HOST, { key: 'r' }));
-    expect(await two.room.users.resetPassword({ id: user.id, removeSecondFactor: true }, change(HOST, { key: 'r', isRepeat: true }))).toMatchObject({
+    const reset = await one.room.users.resetPassword({ id: user.id, disableTwoFactor: true }, change(HOST, { key: 'r' }));
+    expect(await two.room.users.resetPassword({ id: user.id, disableTwoFactor: true }, change(HOST, { key: 'r', isRepeat: true }))).toMatchObject({
       password: reset.password,
     });
     await until(() => two.room.authenticate.byCookie(cookie, HERE) === null);

@@ -34,7 +34,7 @@ export const createUsers = (deps: UsersDeps) => {
 
     /** Also opens a paused account, removes passkeys and ends a link to the identity provider. Throws NOT_FOUND. A repeated request shows the password it gave. */
     resetPassword: async (
-      input: { id: string; removeSecondFactor: boolean },
+      input: { id: string; disableTwoFactor: boolean },
       { actor, once, signal }: ActorChange,
     ): Promise<{ user: User; password: string }> => {
       const password = madePassword(once.seed('reset password'));
@@ -46,7 +46,7 @@ export const createUsers = (deps: UsersDeps) => {
         requireUnscoped(actor, stored.user.value.role);
         const before = stored.credentials.value;
         if (before.resetTag === resetTag) return { user: showUser(deps, input.id, stored.user), password };
-        const second = input.removeSecondFactor ? { secondFactor: null, pending: null } : {};
+        const second = input.disableTwoFactor ? { secondFactor: null, pending: null } : {};
         const credentials = { ...before, ...second, password: hash, mustChangePassword: true, resetTag, passkeys: undefined };
         // Whoever had the old password may have added a passkey, or linked an identity of their own, with it.
         const row = stored.user.value;

@@ -52,7 +52,7 @@ export const openAlertsRoom = (here: AlertsHere) => {
       const newestFirst = [...incidents.values()].sort((a, b) => (b.untilMs ?? b.sinceMs) - (a.untilMs ?? a.sinceMs));
       const shown = [...newestFirst.filter(({ untilMs }) => untilMs === null), ...newestFirst.filter(({ untilMs }) => untilMs !== null).slice(0, SHOWN)];
       return {
-        alerts: shown.map((one) => ({ ...alertOf(here, one), isMuted: isMuted(one, mutes, clock.now()), told: Object.keys(one.told) })),
+        alerts: shown.map((one) => ({ ...alertOf(here, one), isMuted: isMuted(one, mutes, clock.now()), notifiedChannels: Object.keys(one.told) })),
         channels: channels.map(shownChannel),
         mutes: shownMutes(mutes, clock.now()),
       };
@@ -136,7 +136,7 @@ const createTell =
   (here: AlertsHere, store: AlertsStore) =>
   async (channel: ChannelRow, alert: Omit<AlertMessage, 'cluster' | 'sentBy'>, signal: AbortSignal): Promise<void> => {
     const { name: sentBy, publicUrl: url } = here.self();
-    const message = { ...alert, cluster: { id: here.clusterId, quorum: here.observer.feed.get().quorum.words, url }, sentBy };
+    const message = { ...alert, cluster: { id: here.clusterId, quorum: here.observer.feed.get().quorum.summary, url }, sentBy };
     const pass = here.gate.pass(signal);
     // Without a quorum that is not written; the next message says it again.
     const note = async (failure: string | null): Promise<void> => {

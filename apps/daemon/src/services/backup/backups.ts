@@ -62,8 +62,8 @@ export const statesNow = async (
   { store, replicas }: Pick<BackupsDeps, 'replicas'> & { readonly store: Pick<BackupsStore, 'states'> },
   signal: AbortSignal,
 ): Promise<BackupState[]> => {
-  const isGone = goneTest(replicas());
-  return (await store.states(signal)).filter(({ replica }) => !isGone(replica));
+  const isReplicaRemoved = goneTest(replicas());
+  return (await store.states(signal)).filter(({ replica }) => !isReplicaRemoved(replica));
 };
 
 type Looking = Pick<BackupsDeps, 'view' | 'replicas'> & { readonly store: Pick<BackupsStore, 'list' | 'states'> };
@@ -84,11 +84,11 @@ export const createSnapshotsLook = ({ store, view, replicas }: Looking, list = s
     const members = replicas();
     const isReachable = (place: string): boolean =>
       isOffSite(place) ? known.some((one) => isSameBucket(one, place)) : members.some((one) => one.name === place && one.isReachable);
-    const [reachable, isGone] = [new Set(places.filter(isReachable)), goneTest(members)];
-    const around = JSON.stringify([view(), [...reachable], places.filter(isGone)]);
+    const [reachable, isReplicaRemoved] = [new Set(places.filter(isReachable)), goneTest(members)];
+    const around = JSON.stringify([view(), [...reachable], places.filter(isReplicaRemoved)]);
     if (last?.found === found && last.around === around) return last.snapshots;
     const entries = found.flatMap(({ replica, record }) => (record === null ? [] : [{ replica, record }]));
-    last = { found, around, snapshots: mergeCopies(entries, { ...view(), isReachable: (place) => reachable.has(place), isGone }) };
+    last = { found, around, snapshots: mergeCopies(entries, { ...view(), isReachable: (place) => reachable.has(place), isReplicaRemoved }) };
     return last.snapshots;
   };
 };
@@ -163,9 +163,9 @@ const removeSnapshot = async (deps: BackupsDeps, { name, replica, force }: Delet
       hint: 'Create and verify another backup first, or use "force" to delete this backup anyway.',
       data: { name },
     });
-  const isGone = goneTest(deps.replicas());
+  const isReplicaRemoved = goneTest(deps.replicas());
   for (const one of plan.from) {
-    if (isGone(one)) await deps.store.forget({ replica: one, name }, { signal });
+    if (isReplicaRemoved(one)) await deps.store.forget({ replica: one, name }, { signal });
     else await deps.store.wishDeletion({ replica: one, name }, { v: 1, by: actor.name, atMs: deps.clock.now() }, { signal });
   }
   const there = new Set(deps.replicas().flatMap((one) => (one.isReachable ? [one.name] : [])));

@@ -139,11 +139,11 @@ type Forgetting = { readonly store: Pick<BackupsStore, 'list' | 'states' | 'forg
  * is verified. One that comes back enters its files anew.
  */
 export const forgetGone = async ({ store, replicas }: Forgetting, snapshots: readonly Snapshot[], signal: AbortSignal): Promise<void> => {
-  const isGone = goneTest(replicas());
-  for (const { replica } of await store.states(signal)) if (isGone(replica)) await store.forgetReplica(replica, { signal });
+  const isReplicaRemoved = goneTest(replicas());
+  for (const { replica } of await store.states(signal)) if (isReplicaRemoved(replica)) await store.forgetReplica(replica, { signal });
   const newest = snapshots.find(({ isOfThisCluster, state }) => isOfThisCluster && state === 'verified')?.name;
   if (newest === undefined) return;
-  for (const { replica, name } of await store.list(signal)) if (isGone(replica) && name < newest) await store.forget({ replica, name }, { signal });
+  for (const { replica, name } of await store.list(signal)) if (isReplicaRemoved(replica) && name < newest) await store.forget({ replica, name }, { signal });
 };
 
 /** All that can be told of a file that came without a manifest. */

@@ -176,8 +176,8 @@ const describePolicy = async (deps: PolicyDeps, found: FoundBackupPolicy | null,
     replicas: deps.replicas().map(({ name, isReachable }) => {
       const dir = dirOf(name);
       const followed = stateOf(name)?.followedEdit ?? null;
-      const here = Object.entries((name === self ? said : stateOf(name)?.said) ?? {}).map(([key, where]) => ({ key, where }));
-      return { replica: name, dir: dir === '' ? null : dir, said: here, isFollowing: dir === '' || (isReachable && followed === edit) };
+      const here = Object.entries((name === self ? said : stateOf(name)?.said) ?? {}).map(([key, source]) => ({ key, source }));
+      return { replica: name, dir: dir === '' ? null : dir, overrides: here, isFollowing: dir === '' || (isReachable && followed === edit) };
     }),
     isUnconfirmed: states.some(({ wantedRetention }) => wantedRetention != null),
     etag: edit ?? NONE,

@@ -153,7 +153,7 @@ export const createStillness = (etcd: Parameters<typeof lookForChanges>[0], repl
         base = revision;
         seen = { isChanged: false, upTo: revision };
       }
-      if (!seen.isChanged) seen = await lookForChanges(etcd, { from: seen.upTo + 1n, isBookkeeping: createBookkeepingTest(BACKUP_QUEUE, replicas()) }, signal);
+      if (!seen.isChanged) seen = await lookForChanges(etcd, { from: seen.upTo + 1n, isInternal: createBookkeepingTest(BACKUP_QUEUE, replicas()) }, signal);
       return !seen.isChanged;
     },
   };

@@ -109,8 +109,8 @@ describe('the policy of backups', () => {
     });
     const { replicas } = await editorOf(config({ enabled: false }), { enabled: '/etc/quorate/quorate.yaml:7' }).get(signal);
     expect(replicas).toEqual([
-      { replica: 'n1', dir, said: [{ key: 'enabled', where: '/etc/quorate/quorate.yaml:7' }], isFollowing: true },
-      { replica: 'n2', dir, said: [], isFollowing: true },
+      { replica: 'n1', dir, overrides: [{ key: 'enabled', source: '/etc/quorate/quorate.yaml:7' }], isFollowing: true },
+      { replica: 'n2', dir, overrides: [], isFollowing: true },
     ]);
   });
 

@@ -111,7 +111,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-const diffWish = { name: FIRST, against: 'live', prefix: '', bookkeeping: false, limit: 50 };
+const diffWish = { name: FIRST, against: 'live', prefix: '', includeInternal: false, limit: 50 };
 const short = (differences: readonly { change: string; path: string }[]) => differences.map(({ change, path }) => `${change} ${path}`);
 
 describe('browsing a snapshot', () => {
@@ -119,10 +119,10 @@ describe('browsing a snapshot', () => {
     const { snapshot, kinds } = await browse.kinds(FIRST, signal);
     expect(snapshot.name).toBe(FIRST);
     const byKind = new Map(kinds.map((kind) => [kind.kind, kind]));
-    expect(byKind.get('access/users')).toMatchObject({ family: 'access', records: 2, isBookkeeping: false });
+    expect(byKind.get('access/users')).toMatchObject({ family: 'access', records: 2, isInternal: false });
     expect(byKind.get('events')).toMatchObject({ records: 30, bytes: expect.any(Number) });
     expect(byKind.get('other')).toMatchObject({ family: 'other', records: 1 });
-    expect(byKind.get('jobs/workers')).toMatchObject({ isBookkeeping: true });
+    expect(byKind.get('jobs/workers')).toMatchObject({ isInternal: true });
   });
 
   it('answers at once where its records were counted before, while it opens', async () => {
@@ -133,7 +133,7 @@ describe('browsing a snapshot', () => {
       // Not open: there is room for two.
       expect(await browse.kinds(THIRD, signal)).toEqual({
         snapshot: { name: THIRD, revision: '7' },
-        kinds: [{ kind: 'events', family: 'events', records: 3, bytes: null, isBookkeeping: false }],
+        kinds: [{ kind: 'events', family: 'events', records: 3, bytes: null, isInternal: false }],
       });
       const records = async () => (await browse.kinds(THIRD, signal)).kinds.find(({ kind }) => kind === 'events')?.records;
       await expect.poll(records, { timeout: 20_000 }).toBe(30);
@@ -192,7 +192,7 @@ describe('comparing a snapshot', () => {
     const { differences, before, after, nextCursor } = await browse.diff(diffWish, signal);
     expect(short(differences)).toEqual(['changed access/credentials/bob', 'removed access/users/bob', 'added access/users/cid']);
     expect([before.name, after.name, nextCursor]).toEqual([FIRST, 'live', null]);
-    const all = await browse.diff({ ...diffWish, bookkeeping: true, prefix: 'jobs/' }, signal);
+    const all = await browse.diff({ ...diffWish, includeInternal: true, prefix: 'jobs/' }, signal);
     expect(short(all.differences)).toEqual(['added jobs/lanes/n1', 'removed jobs/workers/w']);
   });
 

@@ -17,7 +17,7 @@ import type {
   ShowRecordOutput,
 } from '@quorate/core/api/browse';
 import { compareFields } from '@quorate/core/browse/compare-fields';
-import { familyOf, isBookkeeping, kindOf } from '@quorate/core/browse/kinds';
+import { familyOf, isInternal, kindOf } from '@quorate/core/browse/kinds';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { KeyValue } from '../../etcd/api';
 import type { Clock } from '../../kit/clock';
@@ -173,7 +173,7 @@ const shownKind = (kind: string, sizes: { readonly records: number; readonly byt
   kind,
   family: familyOf(kind === 'other' ? 'other:' : kind),
   ...sizes,
-  isBookkeeping: isBookkeeping(kind),
+  isInternal: isInternal(kind),
 });
 
 /** A search that finds little answers with what it has, and where to go on, before its caller loses patience. */

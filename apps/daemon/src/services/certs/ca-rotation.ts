@@ -234,7 +234,7 @@ const describe = ({ rotation, reports, members }: CaRotationView): CaRotationSta
         isReachable: isReady,
         trusts: only === undefined ? null : more.length > 0 ? ('both' as const) : only,
         issuer: report === null ? null : side(report.issuer),
-        isThere: caProgress(report, rotation) === 'there',
+        isStepComplete: caProgress(report, rotation) === 'there',
       };
     }),
   };

@@ -152,7 +152,11 @@ describe('replacing the cluster key', () => {
     }
     expect((await createClusterKeyStore(server.client).get())?.keyId).toBe(to);
     expect(events).toEqual(['cluster-key.rotated']);
-    expect(await statusOf()).toMatchObject({ phase: 'done', now: null, replicas: [{ isThere: true }, { isThere: true }, { isThere: true }] });
+    expect(await statusOf()).toMatchObject({
+      phase: 'done',
+      now: null,
+      replicas: [{ isStepComplete: true }, { isStepComplete: true }, { isStepComplete: true }],
+    });
   });
 
   it('seals second factors and the secrets of schedules anew, and leaves users without one as they are', async () => {

@@ -159,7 +159,7 @@ const describe = (
         name: member.name,
         holdsNew: report?.holdsNew ?? false,
         usesNew: report?.uses === rotation.to,
-        isThere: isKeyThere(report, rotation),
+        isStepComplete: isKeyThere(report, rotation),
       };
     }),
   };

@@ -50,7 +50,7 @@ export const createSafety = (here: SafetyHere, { fitness, mayRestart }: SafetyGi
     const deadline = clock.monotonic() + Math.max(waitMs, GRACE_MS);
     let confirmed = null;
     for (;;) {
-      const { members, conditions } = observer.feed.get();
+      const { members, healthChecks: conditions } = observer.feed.get();
       const named = id === null ? null : findMember(members, id);
       const now = await confirm(signal);
       // The mark stays where it was at first: one that moved on with every look would never be reached.

@@ -115,7 +115,7 @@ const createSteadiness = ({ clock, config, observer }: SteerHere) => {
         else since.delete(member.id);
       }
       const sinceMs = since.get(members.find(({ leadership }) => leadership === 'preferred')?.id ?? '');
-      return sinceMs === undefined || restartingNow(observer.feed.get().conditions).length > 0 ? 0 : nowMs - sinceMs;
+      return sinceMs === undefined || restartingNow(observer.feed.get().healthChecks).length > 0 ? 0 : nowMs - sinceMs;
     },
   };
 };

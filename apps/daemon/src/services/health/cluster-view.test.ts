@@ -10,7 +10,7 @@ const memberOf = (status: ReturnType<typeof draw>, id: string) => {
   if (!found) throw new Error(`${id} is not in the picture`);
   return found;
 };
-const codes = (status: ReturnType<typeof draw>) => status.conditions.map(({ code }) => code);
+const codes = (status: ReturnType<typeof draw>) => status.healthChecks.map(({ code }) => code);
 const silent = (id: string, forMs: number) => makeHeard(id, { isFresh: false, atMs: NOON_MS - forMs });
 const withLearner = (part: Parameters<typeof makeFacts>[0] = {}) =>
   draw({ members: [...['a', 'b', 'c'].map((id) => makeMember(id)), makeMember('d', { role: 'learner' })], joins: [makeLiveJoin(1)], ...part });
@@ -24,8 +24,8 @@ describe('the picture of a healthy cluster', () => {
       ['c', 'ready', false, false, 0],
     ]);
     expect(status).toMatchObject({ leaderId: 'a', raftTerm: '7', servedBy: { memberId: 'a', name: 'n-a', role: 'voter' } });
-    expect(status.quorum).toMatchObject({ voters: 3, reachable: 3, toleranceNow: 1, words: 'survives 1 more failure' });
-    expect(status.conditions).toEqual([]);
+    expect(status.quorum).toMatchObject({ voters: 3, reachable: 3, toleranceNow: 1, summary: 'survives 1 more failure' });
+    expect(status.healthChecks).toEqual([]);
   });
 
   it('tells what this replica knows of itself first hand, of others what they said last', () => {
@@ -68,7 +68,7 @@ describe('a voter that falls silent', () => {
     const after = draw({ heard: new Map([silent('b', 3_000), makeHeard('c')]) });
     expect([memberOf(before, 'b').phase, memberOf(after, 'b').phase]).toEqual(['ready', 'unreachable']);
     expect(codes(after)).toEqual(expect.arrayContaining(['MEMBER_UNREACHABLE', 'TOLERANCE_ZERO']));
-    expect(after.quorum.words).toBe('does not survive another failure');
+    expect(after.quorum.summary).toBe('does not survive another failure');
   });
 
   it('is unreachable when nobody ever heard of it', () => {
@@ -78,7 +78,7 @@ describe('a voter that falls silent', () => {
 
   it('is one of two that make the cluster read-only, and the picture says so', () => {
     const status = draw({ heard: new Map([silent('b', 9_000), silent('c', 9_000)]), etcd: makeEtcdStatus({ leaderId: 0n }) });
-    expect(status).toMatchObject({ leaderId: null, quorum: { hasQuorum: false, words: 'cannot write: 2 of 3 voters are down' } });
+    expect(status).toMatchObject({ leaderId: null, quorum: { hasQuorum: false, summary: 'cannot write: 2 of 3 voters are down' } });
     expect(codes(status)[0]).toBe('NO_QUORUM');
   });
 });
@@ -89,14 +89,14 @@ describe('the quorum', () => {
 
   it('counts slow voters, and reports them as slow', () => {
     const status = draw({ heard: bothSilent, slow: new Set(['b', 'c']), recentlySlow: new Set(['b', 'c']) });
-    expect(status.quorum).toMatchObject({ hasQuorum: true, reachable: 3, words: 'survives 1 more failure' });
+    expect(status.quorum).toMatchObject({ hasQuorum: true, reachable: 3, summary: 'survives 1 more failure' });
     expect(status.members.map(({ phase }) => phase)).toEqual(['ready', 'slow', 'slow']);
-    expect(status.conditions).toMatchObject([{ code: 'REPLICAS_SLOW', title: 'Several replicas are responding slowly: n-b, n-c.' }]);
+    expect(status.healthChecks).toMatchObject([{ code: 'REPLICAS_SLOW', title: 'Several replicas are responding slowly: n-b, n-c.' }]);
   });
 
   it('exists while the local etcd has a leader, even if no other replica answers polls', () => {
     const status = draw({ heard: bothSilent });
-    expect(status.quorum).toMatchObject({ hasQuorum: true, toleranceNow: 0, words: 'etcd has quorum, but 2 of 3 voters do not respond to status requests' });
+    expect(status.quorum).toMatchObject({ hasQuorum: true, toleranceNow: 0, summary: 'etcd has quorum, but 2 of 3 voters do not respond to status requests' });
     expect(codes(status)).not.toContain('NO_QUORUM');
   });
 
@@ -112,8 +112,8 @@ describe('the quorum', () => {
   it('survives an election, and is lost when etcd stays without a leader although all replicas answer polls', () => {
     expect(draw({ etcd: noLeader }).quorum.hasQuorum).toBe(true);
     const status = draw({ etcd: noLeader, isLeaderOverdue: true });
-    expect(status.quorum).toMatchObject({ hasQuorum: false, words: 'cannot write: etcd has no leader' });
-    expect(status.conditions).toMatchObject([{ code: 'NO_QUORUM', remedy: expect.stringContaining('peer port') }]);
+    expect(status.quorum).toMatchObject({ hasQuorum: false, summary: 'cannot write: etcd has no leader' });
+    expect(status.healthChecks).toMatchObject([{ code: 'NO_QUORUM', remedy: expect.stringContaining('peer port') }]);
   });
 
   it('is not made up of voters that have never responded', () => {
@@ -124,8 +124,8 @@ describe('the quorum', () => {
     const alone = { members: [makeMember('a')], heard: new Map() };
     expect(draw({ ...alone, slow: new Set(['a']) }).quorum.hasQuorum).toBe(true);
     const status = draw({ ...alone, etcd: null });
-    expect(status.quorum.words).toBe('cannot write: the etcd process of this replica does not respond');
-    expect(status.conditions.map(({ title }) => title)).toEqual([
+    expect(status.quorum.summary).toBe('cannot write: the etcd process of this replica does not respond');
+    expect(status.healthChecks.map(({ title }) => title)).toEqual([
       'The cluster cannot accept writes because etcd is not responding.',
       'etcd on n-a is not responding.',
     ]);
@@ -134,7 +134,7 @@ describe('the quorum', () => {
 
 describe('the clock of a single replica', () => {
   it('is reported when it is far behind the newest event', () => {
-    const at = (latestEventAtMs: number) => draw({ members: [makeMember('a')], heard: new Map(), latestEventAtMs }).conditions.map(({ title }) => title);
+    const at = (latestEventAtMs: number) => draw({ members: [makeMember('a')], heard: new Map(), latestEventAtMs }).healthChecks.map(({ title }) => title);
     expect(at(NOON_MS + 40 * 86_400_000)).toContain('The clock of n-a is 40 days behind the latest timestamp in its data.');
     expect(at(NOON_MS + 60_000)).toEqual(at(NOON_MS));
   });
@@ -234,11 +234,11 @@ describe('the progress of a join', () => {
     const undone = makeLiveJoin(1, { phase: 'undone', undoneReason: 'no progress for 300 s', updatedAtMs: NOON_MS - 60_000 });
     const status = draw({ joins: [undone, makeLiveJoin(2, { phase: 'promoted' })] });
     expect(status.joins).toEqual([]);
-    expect(status.conditions).toMatchObject([{ code: 'JOIN_ROLLED_BACK', evidence: expect.stringContaining('no progress for 300 s') }]);
+    expect(status.healthChecks).toMatchObject([{ code: 'JOIN_ROLLED_BACK', evidence: expect.stringContaining('no progress for 300 s') }]);
   });
 
   it('that never got past its checks is no finding when it ends', () => {
-    expect(draw({ joins: [makeLiveJoin(1, { phase: 'undone', admittedAtMs: null, memberId: null })] }).conditions).toEqual([]);
+    expect(draw({ joins: [makeLiveJoin(1, { phase: 'undone', admittedAtMs: null, memberId: null })] }).healthChecks).toEqual([]);
   });
 });
 

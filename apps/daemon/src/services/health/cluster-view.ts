@@ -37,12 +37,12 @@ export const drawCluster = (facts: ClusterFacts): ClusterStatus => {
     quorum,
     members,
     lastEventId: facts.lastEventId,
-    admittedBy: facts.admittedBy,
+    admissionRole: facts.admissionRole,
     // Without a leader nobody renews anything.
-    ...(facts.virtual && { virtual: { addresses: facts.virtual.addresses, active: leaderId === null ? null : facts.virtual.active } }),
+    ...(facts.virtual && { virtualIp: { addresses: facts.virtual.addresses, active: leaderId === null ? null : facts.virtual.active } }),
     links: describeLinks(facts, members),
     joins,
-    conditions: evaluateConditions({
+    healthChecks: evaluateConditions({
       quorum,
       hasLeader: leaderId !== null,
       members,

@@ -55,7 +55,7 @@ export type ClusterFacts = {
   readonly maxLagEntries: number;
   readonly quotaBytes: number;
   /** The least role that may let hosts in. */
-  readonly admittedBy: Role;
+  readonly admissionRole: Role;
   /** Milliseconds until the database of this replica is full, as it grows; null: not known, or it does not grow. */
   readonly fullInMs: number | null;
   /** Members that a majority found to hold other data. */
@@ -68,7 +68,7 @@ export type ClusterFacts = {
   readonly sharedUserNodes?: HealthView['sharedUserNodes'];
   readonly silentNodes?: HealthView['silentNodes'];
   /** Null: this replica is configured with no address of the cluster. */
-  readonly virtual: (NonNullable<ClusterStatus['virtual']> & { readonly problem: string | null }) | null;
+  readonly virtual: (NonNullable<ClusterStatus['virtualIp']> & { readonly problem: string | null }) | null;
   readonly recovered: HealthView['recovered'];
   readonly rivals: HealthView['rivals'];
   readonly etcdRestarting: HealthView['etcdRestarting'];

@@ -133,17 +133,17 @@ describe('a look at the cluster', () => {
     await etcd.txn({ compares: [], then: [{ kind: 'put', key: '/quorate/v1/joins/broken', value: new Uint8Array([1]) }] });
     const observer = observe();
     await observer.look(NEVER);
-    expect(observer.feed.get().conditions.map(({ code }) => code)).toContain('RECORD_UNREADABLE');
+    expect(observer.feed.get().healthChecks.map(({ code }) => code)).toContain('RECORD_UNREADABLE');
   });
 
   it('shows an undone join for an hour', async () => {
     await writeJoin({ phase: 'undone', memberId: null, undoneReason: 'gave up', updatedAtMs: NOON_MS });
     const observer = observe();
     await observer.look(NEVER);
-    expect(observer.feed.get().conditions.map(({ code }) => code)).toContain('JOIN_ROLLED_BACK');
+    expect(observer.feed.get().healthChecks.map(({ code }) => code)).toContain('JOIN_ROLLED_BACK');
     await clock.advance(3_600_000);
     await observer.look(NEVER);
-    expect(observer.feed.get().conditions.map(({ code }) => code)).not.toContain('JOIN_ROLLED_BACK');
+    expect(observer.feed.get().healthChecks.map(({ code }) => code)).not.toContain('JOIN_ROLLED_BACK');
   });
 
   it('rejects with the reason of its signal, and shows nothing then', async () => {

@@ -44,7 +44,7 @@ export type ObserverDeps = {
     | 'evictAfterMs'
     | 'maxLagEntries'
     | 'quotaBytes'
-    | 'admittedBy'
+    | 'admissionRole'
     | 'fullInMs'
     | 'corrupt'
     | 'brokenSnapshots'

@@ -156,7 +156,7 @@ const createUsage = (here: MaintenanceHere): ((signal: AbortSignal) => Promise<D
 };
 
 const usageOf = ({ config, fullInMs, observer, self }: MaintenanceHere, { families, isComplete, ageMs }: FamilySizes): DatabaseUsage => {
-  const { members, conditions } = observer.feed.get();
+  const { members, healthChecks } = observer.feed.get();
   const status = observer.etcdStatus();
   return {
     replica: self().name,
@@ -164,7 +164,7 @@ const usageOf = ({ config, fullInMs, observer, self }: MaintenanceHere, { famili
     members: members.map(({ id, name, dbSizeBytes }) => ({ id, name, sizeBytes: dbSizeBytes })),
     inUseBytes: status === null ? null : Number(status.dbInUseBytes),
     fullInMs: fullInMs(),
-    isFull: conditions.some(({ code }) => code === 'ALARM_NOSPACE'),
+    isFull: healthChecks.some(({ code }) => code === 'ALARM_NOSPACE'),
     families: [...families],
     isComplete,
     countedAgoMs: ageMs,

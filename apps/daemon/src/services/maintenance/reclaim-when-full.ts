@@ -27,7 +27,8 @@ export const createReclaimWhenFull = ({ etcd, events, logger, observer, self, si
   const begin = (): void => {
     logger.warn('the etcd database is full; starting compaction and defragmentation');
     reclaim.start(async ({ phase }) => {
-      if (phase === 'done') events.record({ type: 'database.defragmented', subject: self().name, detail: 'Started automatically because the database was full' });
+      if (phase === 'done')
+        events.record({ type: 'database.defragmented', subject: self().name, detail: 'Started automatically because the database was full' });
     });
   };
   const isUnderWay = (): boolean =>
@@ -64,8 +65,8 @@ export const createReclaimWhenFull = ({ etcd, events, logger, observer, self, si
       const pauses = createBackoff(PAUSES);
       let notBefore = 0;
       const run = (): void => {
-        const { conditions, leaderId } = observer.feed.get();
-        if (!conditions.some(({ code }) => code === 'ALARM_NOSPACE')) {
+        const { healthChecks, leaderId } = observer.feed.get();
+        if (!healthChecks.some(({ code }) => code === 'ALARM_NOSPACE')) {
           if (clock.monotonic() >= notBefore) pauses.reset();
           return;
         }

@@ -55,7 +55,7 @@ export const removeMember = async (
 ): Promise<{ removedId: string; before: QuorumReport; after: QuorumReport; revokedCertificates: number | null }> => {
   const preview = previewMemberRemoval(deps.members(), input.id);
   const { member, before, after } = preview;
-  const data = { id: input.id, name: member.name, before: before.words, after: after.words, consequences: preview.consequences };
+  const data = { id: input.id, name: member.name, before: before.summary, after: after.summary, consequences: preview.consequences };
   if (preview.verdict === 'refused')
     throw new AppError('MEMBER_REMOVE_REFUSED', { message: `cannot remove ${member.name}: ${preview.consequences.join(' ')}`, data });
   if (preview.verdict === 'unsafe' && !input.force)
@@ -88,7 +88,7 @@ export const removeMember = async (
 const eventOf = ({ member, after }: RemovalPreview, by: string) => ({
   type: member.role === 'learner' ? ('learner.evicted' as const) : ('member.removed' as const),
   subject: member.name || member.id,
-  detail: `Removed by ${by}. Cluster status: ${after.words}`,
+  detail: `Removed by ${by}. Cluster status: ${after.summary}`,
 });
 
 /** So that the removal costs no election. A leader that cannot be moved is removed all the same. */

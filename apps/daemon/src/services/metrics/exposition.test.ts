@@ -40,8 +40,8 @@ const clusterStatus = (part: Partial<ClusterStatus> = {}): ClusterStatus => ({
   links: [],
   lastEventId: null,
   joins: [],
-  conditions: [],
-  admittedBy: 'admin',
+  healthChecks: [],
+  admissionRole: 'admin',
   replicaUrls: [],
   observedAt: '2026-01-02T03:04:05.000Z',
   ...part,
@@ -98,7 +98,7 @@ it('leaves out what is not known instead of calling it zero', async () => {
 });
 
 it('tells when the database is full, and that it is', async () => {
-  current = clusterStatus({ conditions: [buildCondition('ALARM_NOSPACE', { message: 'memberID:7 alarm:NOSPACE' })] });
+  current = clusterStatus({ healthChecks: [buildCondition('ALARM_NOSPACE', { message: 'memberID:7 alarm:NOSPACE' })] });
   const text = await createExposition(() => current, { ...ports, fullInMs: () => 7_200_400 }).text();
   expect(lineOf(text, 'quorate_database_full_in_seconds ')).toBe('quorate_database_full_in_seconds 7200');
   expect(lineOf(text, 'quorate_database_full ')).toBe('quorate_database_full 1');

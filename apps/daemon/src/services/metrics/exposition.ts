@@ -75,7 +75,7 @@ export const createExposition = (status: () => ClusterStatus, ports: ExpositionP
     [
       'quorate_database_full',
       'Whether an etcd NOSPACE alarm is blocking writes (1 or 0).',
-      ({ conditions }) => Number(conditions.some(({ code }) => code === 'ALARM_NOSPACE')),
+      ({ healthChecks }) => Number(healthChecks.some(({ code }) => code === 'ALARM_NOSPACE')),
     ],
   ];
   for (const [name, help, read] of figures) {
@@ -97,7 +97,7 @@ export const createExposition = (status: () => ClusterStatus, ports: ExpositionP
     labelNames: ['severity'],
     registers: [registry],
     collect: () => {
-      for (const severity of SeveritySchema.options) conditions.set({ severity }, status().conditions.filter((one) => one.severity === severity).length);
+      for (const severity of SeveritySchema.options) conditions.set({ severity }, status().healthChecks.filter((one) => one.severity === severity).length);
     },
   });
   registerBackupGauges(registry, ports.backups);

@@ -57,7 +57,7 @@ export const createPools = (deps: PoolsDeps) => {
     return Promise.all(
       pools.map(async ({ place, nodes, isShared, locksHold, createdAt, createdBy }) => ({
         ...place,
-        ...{ isShared, locksHold, createdAt, createdBy },
+        ...{ isShared, supportsLocks: locksHold, createdAt, createdBy },
         nodes: await Promise.all(nodes.map((node) => askSpace(place, node, signal))),
         vms: usersOf(place.name, vms).map(({ value }) => value.spec.name),
         lastScan: summaryOf(scans.flatMap(({ value }) => (value.pool === place.name ? [value] : []))),

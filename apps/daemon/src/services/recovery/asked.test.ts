@@ -131,6 +131,6 @@ describe('whether it can be taken back', () => {
     await journal.begin({ kind: 'recover', by: BY, wish: WISH });
     const asked = journal.current();
     if (asked === null) throw new Error('it was asked for');
-    expect(await describeRecovery(dataDir, asked)).toMatchObject({ by: 'ada', outcome: 'open', phase: null, proof: null, losses: ['writes of n2'] });
+    expect(await describeRecovery(dataDir, asked)).toMatchObject({ by: 'ada', outcome: 'open', phase: null, verification: null, losses: ['writes of n2'] });
   });
 });

@@ -17,7 +17,7 @@ export const describeRecovery = async (dataDir: string, asked: AskedRecovery): P
     fromGeneration: asked.wish.fromGeneration,
     toGeneration: asked.wish.toGeneration,
     losses: [...asked.wish.losses],
-    proof: own?.proof ?? null,
+    verification: own?.proof ?? null,
     folder: own?.folder ?? null,
     problem: asked.problem,
     isPast: asked.isPast,

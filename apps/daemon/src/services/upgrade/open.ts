@@ -202,8 +202,8 @@ const askPrograms = async (
 /** The cluster as an upgrade sees it, from memory. */
 const viewNow = async (here: UpgradeHere, own: Own): ReturnType<UpgradeDeps['view']> => {
   const ownData = await readEtcdData(here.paths.etcdDataDir).catch(() => null);
-  const { members, joins, conditions } = here.observer.feed.get();
-  const titled = (codes: readonly string[]) => conditions.flatMap(({ code, title }) => (codes.includes(code) ? [title] : []));
+  const { members, joins, healthChecks } = here.observer.feed.get();
+  const titled = (codes: readonly string[]) => healthChecks.flatMap(({ code, title }) => (codes.includes(code) ? [title] : []));
   return {
     members: members.map((member) => toUpgrading(here, member, { now: own.now, data: ownData })),
     alarms: titled(['ALARM_NOSPACE', 'ALARM_CORRUPT', 'MEMBER_CORRUPT']),

@@ -12,7 +12,7 @@ export const describeChanges = (before: ClusterStatus, after: ClusterStatus): st
   const left = new Set(after.members.map((member) => member.id));
   for (const member of before.members) if (!left.has(member.id)) lines.push(`${memberLabel(member)} was removed.`);
   if (before.leaderId !== after.leaderId) lines.push(describeLeader(after));
-  if (before.quorum.words !== after.quorum.words) lines.push(`${capitalise(after.quorum.words)}.`);
+  if (before.quorum.summary !== after.quorum.summary) lines.push(`${capitalise(after.quorum.summary)}.`);
   return lines;
 };
 

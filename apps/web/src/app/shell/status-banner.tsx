@@ -29,7 +29,7 @@ export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => 
   if (status.quorum.hasQuorum) return null;
   const { voters, needed, reachable } = status.quorum;
   const down = status.members.filter((member) => member.role === 'voter' && !isUp(member)).map(memberLabel);
-  const condition = status.conditions.find(({ code }) => code === 'NO_QUORUM');
+  const condition = status.healthChecks.find(({ code }) => code === 'NO_QUORUM');
   // Neither starting a replica nor disaster recovery helps when all the replicas that are needed are running.
   if (condition && (reachable >= needed || (voters === 1 && status.servedBy.role === 'voter')))
     return (
@@ -57,7 +57,7 @@ export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => 
 
 /** Says that replicas respond slowly. It disables nothing, because the cluster still accepts writes. */
 export const SlowBanner = ({ status }: { readonly status: ClusterStatus }) => {
-  const condition = status.conditions.find(({ code }) => code === 'REPLICAS_SLOW');
+  const condition = status.healthChecks.find(({ code }) => code === 'REPLICAS_SLOW');
   if (condition === undefined) return null;
   return (
     <Notice tone="warning" role="status" title={condition.title}>

@@ -30,9 +30,9 @@ const SelfWarning = ({ isSelf, text }: { readonly isSelf: boolean; readonly text
 /** Before a password is replaced; then shows the new one, once. */
 export const ResetPasswordDialog = ({ user, refusal, isSelf, onClose }: UserDialogProps) => {
   const { access } = useApi();
-  const [removeSecondFactor, setRemoveSecondFactor] = useState(false);
+  const [disableTwoFactor, setDisableTwoFactor] = useState(false);
   const reset = useChange({
-    run: (input: { id: string; removeSecondFactor: boolean }, once) => access.users.resetPassword.mutate(input, once),
+    run: (input: { id: string; disableTwoFactor: boolean }, once) => access.users.resetPassword.mutate(input, once),
     onSettled: useInvalidateAccess(),
     gcTime: 0,
   });
@@ -47,7 +47,7 @@ export const ResetPasswordDialog = ({ user, refusal, isSelf, onClose }: UserDial
       busy={reset.isPending}
       failure={reset.failure}
       what="Failed to reset the password"
-      onConfirm={() => reset.mutate({ id: user.id, removeSecondFactor })}
+      onConfirm={() => reset.mutate({ id: user.id, disableTwoFactor })}
       onClose={onClose}
     >
       <p>
@@ -59,8 +59,8 @@ export const ResetPasswordDialog = ({ user, refusal, isSelf, onClose }: UserDial
         isSelf={isSelf}
         text="You will be signed out and must sign in with the temporary password. To change your own password, go to the Account page instead."
       />
-      {user.hasSecondFactor && (
-        <Checkbox checked={removeSecondFactor} onChange={setRemoveSecondFactor}>
+      {user.hasTwoFactor && (
+        <Checkbox checked={disableTwoFactor} onChange={setDisableTwoFactor}>
           <span className="font-medium">Also disable two-factor authentication</span>
           <span className="block text-soft">Select this option if the user has lost both the authenticator app and the recovery codes.</span>
         </Checkbox>

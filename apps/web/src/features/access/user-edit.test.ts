@@ -11,7 +11,7 @@ const user = (userName: string, part: Partial<User> = {}): User => ({
   state: 'active',
   lockedUntil: null,
   hasPassword: true,
-  hasSecondFactor: false,
+  hasTwoFactor: false,
   mustChangePassword: false,
   oidcSubject: null,
   createdAt: '2026-01-02T03:00:00Z',

@@ -47,9 +47,9 @@ export const SignInWay = ({ user }: UserProps) => (
   </span>
 );
 
-const signInWords = ({ oidcSubject, hasPassword, hasSecondFactor }: User): string => {
+const signInWords = ({ oidcSubject, hasPassword, hasTwoFactor }: User): string => {
   if (oidcSubject !== null && !hasPassword) return 'Single sign-on';
-  const password = hasSecondFactor ? 'Password and 2FA' : 'Password';
+  const password = hasTwoFactor ? 'Password and 2FA' : 'Password';
   return oidcSubject === null ? password : `${password}, or single sign-on`;
 };
 

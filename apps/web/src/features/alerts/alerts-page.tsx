@@ -165,7 +165,7 @@ const ChannelItem = ({ channel, onAct }: { readonly channel: Channel; readonly o
   );
 };
 
-const AlertItem = ({ alert: { title, severity, since, until, told, isMuted }, onMute }: { readonly alert: Alert; readonly onMute: () => void }) => {
+const AlertItem = ({ alert: { title, severity, since, until, notifiedChannels, isMuted }, onMute }: { readonly alert: Alert; readonly onMute: () => void }) => {
   const { refusalFor } = useFrame();
   return (
     <Item
@@ -189,7 +189,7 @@ const AlertItem = ({ alert: { title, severity, since, until, told, isMuted }, on
           to <TimeText at={until} />
         </>
       )}
-      . {told.length === 0 ? 'No notifications sent' : `Sent to ${formatList(told)}`}
+      . {notifiedChannels.length === 0 ? 'No notifications sent' : `Sent to ${formatList(notifiedChannels)}`}
       {isMuted && '. Muted'}.
     </Item>
   );

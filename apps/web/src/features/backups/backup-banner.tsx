@@ -41,9 +41,9 @@ const Mending = ({ children }: { readonly children: ReactNode }) => <div classNa
 /** One click for the whole cluster. */
 const TurnOn = () => {
   const { policy } = useSetPolicy();
-  const off = policy?.replicas.filter(({ said }) => said.some(({ key }) => key === 'enabled')) ?? [];
+  const off = policy?.replicas.filter(({ overrides }) => overrides.some(({ key }) => key === 'enabled')) ?? [];
   const isUpToFiles = policy !== null && off.length > 0 && off.length === policy.replicas.length;
-  const places = [...new Set(off.flatMap(({ said }) => said.filter(({ key }) => key === 'enabled').map(({ where }) => where)))];
+  const places = [...new Set(off.flatMap(({ overrides }) => overrides.filter(({ key }) => key === 'enabled').map(({ source }) => source)))];
   return (
     <SetRules
       part={{ enabled: true }}
@@ -78,7 +78,7 @@ const isFinding = (code: string): code is Finding => FINDINGS.some((one) => one 
 /** Why backups would not help although there are some, each with the button that mends it. */
 export const BackupFindings = ({ replicas }: Pick<BackupStatus, 'replicas'>) => {
   const { status } = useFrame();
-  return status.conditions.flatMap((condition) =>
+  return status.healthChecks.flatMap((condition) =>
     isFinding(condition.code)
       ? [
           <Notice key={condition.code} tone={condition.severity} title={condition.title}>

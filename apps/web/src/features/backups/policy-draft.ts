@@ -63,7 +63,7 @@ export const problemsOfIssues = (issues: unknown): RuleProblems => {
   if (!Array.isArray(issues)) return {};
   const found = issues.flatMap((issue: { readonly path?: unknown; readonly message?: unknown }) =>
     RULES.some((rule) => rule === issue.path)
-      ? [[String(issue.path), `The value ${String(issue.message)}.`.replace(/^The value (?!must)(.)/, (_, first: string) => first.toUpperCase())]]
+      ? [[String(issue.path), `The value ${String(issue.message)}.`.replace(/^The value (?!must |is )(.)/, (_, first: string) => first.toUpperCase())]]
       : [],
   );
   return Object.fromEntries(found);

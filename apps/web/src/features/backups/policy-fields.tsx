@@ -151,15 +151,15 @@ export const PlaceFields = ({ draft, now, onChange }: PlaceFieldsProps) => {
 
 /** What configurations of replicas say themselves: it goes before the policy there. Nothing where none says anything. */
 export const SaidByFiles = ({ replicas }: Pick<BackupPolicy, 'replicas'>) => {
-  const said = replicas.flatMap(({ replica, said: here }) => here.map(({ key, where }) => ({ replica, key, where })));
+  const said = replicas.flatMap(({ replica, overrides: here }) => here.map(({ key, source }) => ({ replica, key, source })));
   if (said.length === 0) return null;
   return (
     <div className="flex flex-col gap-1">
       <p>These settings in replica configuration files override the cluster policy:</p>
       <ul aria-label="Overrides in configuration files" className="flex flex-col gap-0.5 text-xs">
-        {said.map(({ replica, key, where }) => (
+        {said.map(({ replica, key, source }) => (
           <li key={`${replica} ${key}`} className="wrap-anywhere">
-            {replica}: <code className="font-mono">{key}</code> <span className="text-soft">in {where}</span>
+            {replica}: <code className="font-mono">{key}</code> <span className="text-soft">in {source}</span>
           </li>
         ))}
       </ul>

@@ -92,7 +92,7 @@ const Part = ({ title, children }: { readonly title: string; readonly children: 
 /** Leads to the dialog that plans a restore of the whole cluster (`?restore=`). */
 const RestoreClusterButton = ({ name, isBroken }: { readonly name: string; readonly isBroken: boolean }) => {
   const { refusalFor, status } = useFrame();
-  const isUnderWay = status.conditions.some(({ code }) => code === 'RESTORE_RUNNING');
+  const isUnderWay = status.healthChecks.some(({ code }) => code === 'RESTORE_RUNNING');
   const reason =
     refusalFor('admin') ??
     (isUnderWay ? 'A restore is in progress.' : null) ??

@@ -18,7 +18,9 @@ export const SnapshotFacts = ({ snapshot }: { readonly snapshot: Snapshot }) => 
     <Fact name="Revision">{snapshot.revision === null ? 'Unknown' : formatCount(snapshot.revision)}</Fact>
     <Fact name="Trigger">{capitalise(originWords[snapshot.origin])}</Fact>
     <Fact name="Duration">{formatTook(snapshot.durationMs)}</Fact>
-    <Fact name="Cluster">{snapshot.isOfThisCluster ? 'This cluster' : snapshot.isFromBefore ? 'This cluster, before a restore' : 'Another cluster'}</Fact>
+    <Fact name="Cluster">
+      {snapshot.isOfThisCluster ? 'This cluster' : snapshot.isFromEarlierGeneration ? 'This cluster, before a restore' : 'Another cluster'}
+    </Fact>
     <Fact name="Generation">{snapshot.generation ?? 'Unknown'}</Fact>
     {snapshot.encoding && (
       <Fact name="Format" wide>

@@ -32,7 +32,7 @@ export const SnapshotLine = ({ snapshot, onOpen }: { readonly snapshot: Snapshot
       </div>
       <p className="order-last col-span-2 min-w-0 text-xs text-faint md:col-span-1 md:col-start-2 2xl:order-none 2xl:col-start-3">
         on {formatList(snapshot.copies.map(({ replica }) => replica))}, {originWords[snapshot.origin]}
-        {!snapshot.isOfThisCluster && (snapshot.isFromBefore ? ', created before a restore' : ', from another cluster')}
+        {!snapshot.isOfThisCluster && (snapshot.isFromEarlierGeneration ? ', created before a restore' : ', from another cluster')}
       </p>
     </div>
   );

@@ -14,7 +14,7 @@ describe('the address of a view into a snapshot', () => {
       text: '',
       against: 'live',
       change: null,
-      bookkeeping: false,
+      includeInternal: false,
       record: null,
     });
     expect(read('browse=elsewhere')).toBeNull();
@@ -29,7 +29,7 @@ describe('the address of a view into a snapshot', () => {
       text: 'a b',
       against: OTHER,
       change: 'removed',
-      bookkeeping: true,
+      includeInternal: true,
       record: 'other:/registry/pods?x=1&y#z',
     } as const;
     expect(readBrowseAddress(new URL(browseHref(at), 'http://r1').searchParams)).toEqual(at);
@@ -46,7 +46,7 @@ describe('the address of a view into a snapshot', () => {
 
   it('is short where nothing is unusual', () => {
     expect(browseHref({ snapshot: NAME })).toBe(`/backups?browse=${NAME}`);
-    expect(browseHref({ snapshot: NAME, view: 'records', against: 'live', prefix: '', change: null, bookkeeping: false, record: null })).toBe(
+    expect(browseHref({ snapshot: NAME, view: 'records', against: 'live', prefix: '', change: null, includeInternal: false, record: null })).toBe(
       `/backups?browse=${NAME}`,
     );
   });

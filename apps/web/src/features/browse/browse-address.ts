@@ -18,7 +18,7 @@ export type BrowseAddress = {
   /** Only these differences; null: all. */
   readonly change: RecordChange | null;
   /** Also what the daemon keeps for itself. */
-  readonly bookkeeping: boolean;
+  readonly includeInternal: boolean;
   /** The record that is open; null: none. */
   readonly record: string | null;
 };
@@ -35,7 +35,7 @@ export const readBrowseAddress = (query: Pick<URLSearchParams, 'get'>): BrowseAd
     text: query.get('text') ?? '',
     against: snapshotTimeOf(against) === null ? LIVE : against,
     change: CHANGES.find((one) => one === query.get('change')) ?? null,
-    bookkeeping: query.get('bookkeeping') === '1',
+    includeInternal: query.get('includeInternal') === '1',
     record: query.get('record') || null,
   };
 };
@@ -48,12 +48,12 @@ export const browseHref = (at: Partial<BrowseAddress> & Pick<BrowseAddress, 'sna
 };
 
 /** The same as changes of the address that is open; what is not named stays. */
-export const browseChanges = ({ view, prefix, text, against, change, bookkeeping, record }: Partial<BrowseAddress>): QueryChanges => ({
+export const browseChanges = ({ view, prefix, text, against, change, includeInternal, record }: Partial<BrowseAddress>): QueryChanges => ({
   ...(view === undefined ? {} : { view: view === 'records' ? null : view }),
   ...(prefix === undefined ? {} : { prefix: prefix || null }),
   ...(text === undefined ? {} : { text: text || null }),
   ...(against === undefined ? {} : { against: against === LIVE ? null : against }),
   ...(change === undefined ? {} : { change }),
-  ...(bookkeeping === undefined ? {} : { bookkeeping: bookkeeping ? '1' : null }),
+  ...(includeInternal === undefined ? {} : { includeInternal: includeInternal ? '1' : null }),
   ...(record === undefined ? {} : { record }),
 });

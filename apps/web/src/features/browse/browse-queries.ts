@@ -11,7 +11,7 @@ const MEASURE_AGAIN_MS = 1_000;
 const staleTime = Number.POSITIVE_INFINITY;
 
 type RecordsWish = Pick<BrowseAddress, 'snapshot' | 'prefix' | 'text'>;
-type DiffWish = Pick<BrowseAddress, 'snapshot' | 'against' | 'prefix' | 'change' | 'bookkeeping'>;
+type DiffWish = Pick<BrowseAddress, 'snapshot' | 'against' | 'prefix' | 'change' | 'includeInternal'>;
 type CompareWish = { readonly snapshot: string; readonly against: string; readonly path: string };
 
 export const browseKeys = {
@@ -55,12 +55,12 @@ export const recordQuery = (api: ApiClient, name: string, path: string) =>
     staleTime,
   });
 
-export const diffQuery = (api: ApiClient, { snapshot: name, against, prefix, change, bookkeeping }: DiffWish) =>
+export const diffQuery = (api: ApiClient, { snapshot: name, against, prefix, change, includeInternal }: DiffWish) =>
   infiniteQueryOptions({
-    queryKey: [...browseKeys.of(name), 'diff', against, prefix, change, bookkeeping],
+    queryKey: [...browseKeys.of(name), 'diff', against, prefix, change, includeInternal],
     queryFn: ({ pageParam, signal }) =>
       api.browse.diff.query(
-        { name, against, prefix, bookkeeping, limit: PAGE, ...(change === null ? {} : { change }), ...(pageParam === null ? {} : { cursor: pageParam }) },
+        { name, against, prefix, includeInternal, limit: PAGE, ...(change === null ? {} : { change }), ...(pageParam === null ? {} : { cursor: pageParam }) },
         { signal },
       ),
     initialPageParam: null as string | null,

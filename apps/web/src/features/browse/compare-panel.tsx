@@ -76,7 +76,7 @@ const DifferenceList = ({ at, list, onOpen }: DifferenceListProps) => {
       <div className="p-4">
         <Empty icon={Equal} title="No differences">
           <p>
-            {formatPlural(list.searched, 'record')} compared{at.bookkeeping ? '' : ', excluding internal records'}.
+            {formatPlural(list.searched, 'record')} compared{at.includeInternal ? '' : ', excluding internal records'}.
           </p>
         </Empty>
       </div>
@@ -132,7 +132,7 @@ const CompareFilters = ({ at, snapshots, onChange }: CompareFiltersProps) => {
           value={at.change ?? ''}
           onChange={(value) => onChange({ change: CHANGES.find((change) => change === value) ?? null })}
         />
-        <Checkbox checked={at.bookkeeping} onChange={(bookkeeping) => onChange({ bookkeeping })}>
+        <Checkbox checked={at.includeInternal} onChange={(includeInternal) => onChange({ includeInternal })}>
           Include internal records
         </Checkbox>
       </div>

@@ -7,7 +7,7 @@ const kind = (name: string, records: number, bytes: number | null = records * 10
   family: name.split('/')[0] ?? '',
   records,
   bytes,
-  isBookkeeping: name === 'once',
+  isInternal: name === 'once',
 });
 
 describe('the tree of kinds', () => {

@@ -7,7 +7,7 @@ export type KindLeaf = Sums & {
   /** "users" below "access". */
   readonly label: string;
   readonly prefix: string;
-  readonly isBookkeeping: boolean;
+  readonly isInternal: boolean;
 };
 export type KindFamily = Sums & {
   readonly family: string;
@@ -50,7 +50,7 @@ const leafOf = (kind: RecordKind, all: readonly RecordKind[]): KindLeaf => ({
     kind,
     all.map((one) => one.kind),
   ),
-  isBookkeeping: kind.isBookkeeping,
+  isInternal: kind.isInternal,
   records: kind.records,
   bytes: kind.bytes,
 });

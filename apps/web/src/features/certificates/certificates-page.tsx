@@ -48,7 +48,7 @@ export const CertificatesPage = () => {
   return (
     <>
       {failure}
-      {status.conditions
+      {status.healthChecks
         .filter(({ code }) => code === 'CERTIFICATE_EXPIRING' || code === 'TLS_FILES_INVALID' || code === 'CA_KEY_MISSING' || code === 'CA_ROTATION_RUNNING')
         .map((condition) => (
           <Notice key={`${condition.code} ${condition.evidence}`} tone={condition.severity} title={condition.title}>
@@ -65,7 +65,7 @@ export const CertificatesPage = () => {
       <CaPanel
         cas={distinctCas(replicas)}
         fingerprint={status.caFingerprint}
-        isReplaced={status.conditions.some(({ code }) => code === 'CA_ROTATION_RUNNING')}
+        isReplaced={status.healthChecks.some(({ code }) => code === 'CA_ROTATION_RUNNING')}
         nowMs={nowMs}
       />
       <Suspense fallback={<Skeleton className="h-40" />}>

@@ -1,6 +1,5 @@
 'use client';
 
-import { capitalise } from '../../lib/format';
 import type { CaRotationStatus } from '@quorate/core/api/ca-rotation';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Play, RefreshCw, Undo2 } from 'lucide-react';
@@ -11,6 +10,7 @@ import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialo
 import { TimeText } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
+import { capitalise } from '../../lib/format';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
@@ -139,13 +139,15 @@ const Replicas = ({ replicas }: Pick<CaRotationStatus, 'replicas'>) => (
       </>
     }
   >
-    {replicas.map(({ memberId, name, isReachable, trusts, issuer, isThere }) => (
+    {replicas.map(({ memberId, name, isReachable, trusts, issuer, isStepComplete }) => (
       <tr key={memberId}>
         <RowHead>{name || memberId}</RowHead>
         <Cell>{trusts === null ? 'Unknown' : trusts === 'both' ? 'Old and new CA' : `${capitalise(trusts)} CA`}</Cell>
         <Cell>{issuer === null ? 'Unknown' : `${capitalise(issuer)} CA`}</Cell>
         <Cell>
-          <ToneMark tone={isThere ? 'ok' : isReachable ? 'neutral' : 'warning'}>{isThere ? 'Completed' : isReachable ? 'Pending' : 'Unreachable'}</ToneMark>
+          <ToneMark tone={isStepComplete ? 'ok' : isReachable ? 'neutral' : 'warning'}>
+            {isStepComplete ? 'Completed' : isReachable ? 'Pending' : 'Unreachable'}
+          </ToneMark>
         </Cell>
       </tr>
     ))}

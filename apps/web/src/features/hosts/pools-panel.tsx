@@ -130,17 +130,17 @@ const PoolRow = ({ pool, onDeed }: { readonly pool: Pool; readonly onDeed: (deed
   );
 };
 
-const Sharing = ({ isShared, locksHold }: Pool) => {
+const Sharing = ({ isShared, supportsLocks }: Pool) => {
   if (!isShared) return <span className="block min-w-32 text-soft">No, local to each node</span>;
-  const why = locksHold
+  const why = supportsLocks
     ? 'A second node cannot open a disk that is in use.'
-    : locksHold === null
+    : supportsLocks === null
       ? 'Testing file locking requires two nodes.'
       : 'A second node was able to open a disk that was in use.';
   return (
     <>
-      <ToneMark tone={locksHold ? 'ok' : locksHold === null ? 'neutral' : 'warning'}>
-        {locksHold ? 'Yes, locking works' : locksHold === null ? 'Yes, locking not tested' : 'Yes, locking does not work'}
+      <ToneMark tone={supportsLocks ? 'ok' : supportsLocks === null ? 'neutral' : 'warning'}>
+        {supportsLocks ? 'Yes, locking works' : supportsLocks === null ? 'Yes, locking not tested' : 'Yes, locking does not work'}
       </ToneMark>
       <span className="block max-w-56 text-xs text-soft">{why}</span>
     </>

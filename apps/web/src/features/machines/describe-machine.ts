@@ -90,12 +90,12 @@ export const obstacleOf = (vm: Pick<Vm, 'ha' | 'node' | 'state' | 'task'>, deed:
 };
 
 /** What keeps a machine with `ha` from running twice in this pool, and what does not. */
-export const describeFencing = (pool: Pick<Pool, 'name' | 'isShared' | 'locksHold'> | undefined): string => {
+export const describeFencing = (pool: Pick<Pool, 'name' | 'isShared' | 'supportsLocks'> | undefined): string => {
   if (!pool?.isShared) return "High availability requires a shared storage pool, so that another node can access the VM's disks.";
   const locks =
-    pool.locksHold === true
+    pool.supportsLocks === true
       ? `File locking works between nodes on pool ${pool.name}, which adds a second layer of protection.`
-      : pool.locksHold === false
+      : pool.supportsLocks === false
         ? `File locking does not work between nodes on pool ${pool.name}, so self-fencing is the only protection.`
         : `File locking between nodes has not been tested on pool ${pool.name}.`;
   return `A node that loses contact with the cluster powers off its HA VMs before another node starts them (self-fencing). HA VMs therefore also stop if the cluster has no quorum for about 20 seconds. ${locks} There is no power or storage fencing, so a node that freezes and then resumes may briefly write to the VM's disks.`;

@@ -34,10 +34,10 @@ export const MemberBadges = ({ member }: FactProps) => (
 );
 
 const ActiveBadge = ({ member }: FactProps) => {
-  const { virtual } = useFrame().status;
+  const { virtualIp } = useFrame().status;
   return (
-    virtual?.active === member.name && (
-      <span className="rounded-full bg-raised px-1.5 py-px text-xs font-medium text-soft">Virtual IP {virtual.addresses[0]}</span>
+    virtualIp?.active === member.name && (
+      <span className="rounded-full bg-raised px-1.5 py-px text-xs font-medium text-soft">Virtual IP {virtualIp.addresses[0]}</span>
     )
   );
 };

@@ -21,7 +21,7 @@ const Tolerance = ({ name, report }: { readonly name: string; readonly report: Q
   >
     <span className="text-xs text-faint">{name}</span>
     <span className="text-2xl font-semibold tabular-nums">{report.toleranceNow}</span>
-    <span className="font-medium">{capitalise(report.words)}</span>
+    <span className="font-medium">{capitalise(report.summary)}</span>
     <span className="text-xs text-soft">
       {report.reachable} of {report.voters} voters up, {report.needed} required for quorum
     </span>

@@ -18,6 +18,6 @@ export const OverviewPanels = ({ status, isStale, compute }: OverviewPanelsProps
       </div>
     </div>
     {compute}
-    <ConditionsPanel conditions={status.conditions} />
+    <ConditionsPanel conditions={status.healthChecks} />
   </>
 );

@@ -27,7 +27,7 @@ export const TolerancePanel = ({ status, isStale }: { readonly status: ClusterSt
             </span>
           )}
         </ToneMark>
-        <h1 className="text-2xl leading-tight font-semibold tracking-tight text-balance sm:text-[1.75rem]">{capitalise(quorum.words)}</h1>
+        <h1 className="text-2xl leading-tight font-semibold tracking-tight text-balance sm:text-[1.75rem]">{capitalise(quorum.summary)}</h1>
         <p className="max-w-prose text-soft">{explainTolerance(quorum)}</p>
         {cutWords !== null && (
           <p className="flex max-w-prose items-start gap-1.5 font-medium text-critical">

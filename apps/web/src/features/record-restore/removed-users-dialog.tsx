@@ -95,7 +95,8 @@ export const RemovedUsersDialog = ({ onClose, onDone }: RemovedUsersDialogProps)
   );
 };
 
-const isUsable = ({ state, isOfThisCluster, isFromBefore }: Snapshot): boolean => state !== 'failed' && (isOfThisCluster || isFromBefore === true);
+const isUsable = ({ state, isOfThisCluster, isFromEarlierGeneration }: Snapshot): boolean =>
+  state !== 'failed' && (isOfThisCluster || isFromEarlierGeneration === true);
 
 type ComebackDialogProps = RemovedUsersDialogProps & { readonly snapshot: string; readonly time: string; readonly userName: string };
 

@@ -11,7 +11,7 @@ const recovery: NonNullable<RecoveryStatus['recovery']> = {
   fromGeneration: 1,
   toGeneration: 2,
   losses: [],
-  proof: null,
+  verification: null,
   folder: null,
   problem: null,
   isPast: false,

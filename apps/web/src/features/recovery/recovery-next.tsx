@@ -35,8 +35,8 @@ export const RecoveryNext = ({ status, reader }: RecoveryNextProps) => {
       {recovery !== null && (
         <dl className="grid grid-cols-2 gap-x-4 gap-y-2.5 tabular-nums sm:grid-cols-4">
           <Fact name="Generation">{recovery.toGeneration}</Fact>
-          <Fact name="Keys">{recovery.proof === null ? 'Unknown' : formatCount(recovery.proof.keys)}</Fact>
-          <Fact name="Replayed to revision">{recovery.proof === null ? 'Unknown' : formatCount(recovery.proof.revision)}</Fact>
+          <Fact name="Keys">{recovery.verification === null ? 'Unknown' : formatCount(recovery.verification.keys)}</Fact>
+          <Fact name="Replayed to revision">{recovery.verification === null ? 'Unknown' : formatCount(recovery.verification.revision)}</Fact>
           <Fact name="Original data">
             <span className="font-mono text-xs wrap-anywhere">{recovery.folder === null ? 'Not on this replica' : `set-aside/${recovery.folder}`}</span>
           </Fact>

@@ -48,9 +48,9 @@ export const titleOf = ({ kind, name, phase, replicas }: Pick<RestoreStatus, 'ki
 };
 
 /** From the order to the last step that is known, such as "8 s". */
-export const tookOf = ({ beganAt, steps }: Pick<RestoreStatus, 'beganAt' | 'steps'>): string => {
-  const last = steps.at(-1)?.at ?? beganAt;
-  return formatSpan(Math.max(0, Date.parse(last) - Date.parse(beganAt)));
+export const tookOf = ({ startedAt, steps }: Pick<RestoreStatus, 'startedAt' | 'steps'>): string => {
+  const last = steps.at(-1)?.at ?? startedAt;
+  return formatSpan(Math.max(0, Date.parse(last) - Date.parse(startedAt)));
 };
 
 /** What came back, in a sentence; null: it was not counted. */

@@ -39,7 +39,7 @@ export const RestorePanel = ({ restore, isSilent }: RestorePanelProps) => {
   const isOver = stage === 'done' || stage === 'given-up';
   const { tone, words } = marks[stage];
   return (
-    <Panel title="Cluster restore" note={<RelativeTime at={restore.beganAt} />} actions={<Actions restore={restore} stage={stage} />}>
+    <Panel title="Cluster restore" note={<RelativeTime at={restore.startedAt} />} actions={<Actions restore={restore} stage={stage} />}>
       <div className="flex flex-col gap-4">
         <div role="status" className="flex flex-col gap-1">
           <p className="flex flex-wrap items-center gap-x-3 gap-y-1">
@@ -49,7 +49,7 @@ export const RestorePanel = ({ restore, isSilent }: RestorePanelProps) => {
             <span className="font-medium wrap-anywhere">{titleOf(restore)}</span>
           </p>
           <p className="text-xs text-soft wrap-anywhere">
-            Requested by {restore.by} on {restore.coordinator} at <TimeText at={restore.beganAt} />
+            Requested by {restore.by} on {restore.coordinator} at <TimeText at={restore.startedAt} />
             {isOver && `. Duration: ${tookOf(restore)}`}. Cluster generation: {restore.fromGeneration}
             {stage === 'given-up' ? ' (unchanged).' : ` → ${restore.toGeneration}.`} Restore ID: {restore.id}.
           </p>
@@ -85,7 +85,7 @@ const Actions = ({ restore, stage }: AtStage) => {
         <Button
           size="small"
           icon={Undo2}
-          disabledReason={refusalFor('admin') ?? (restore.canUndo ? null : `${restore.toldBy} no longer has the data from before the restore.`)}
+          disabledReason={refusalFor('admin') ?? (restore.canUndo ? null : `${restore.reportedBy} no longer has the data from before the restore.`)}
           onClick={() => setOpen('undo')}
         >
           Undo…
@@ -138,8 +138,8 @@ const Replicas = ({ restore, stage }: AtStage): ReactNode => (
 
 const History = ({ restore }: Pick<AtStage, 'restore'>) => (
   <details className="text-sm">
-    <summary className="cursor-pointer text-soft">Restore log of {restore.toldBy}</summary>
-    <ol aria-label={`Restore log of ${restore.toldBy}`} className="flex flex-col gap-1 pt-2">
+    <summary className="cursor-pointer text-soft">Restore log of {restore.reportedBy}</summary>
+    <ol aria-label={`Restore log of ${restore.reportedBy}`} className="flex flex-col gap-1 pt-2">
       {restore.steps.map(({ at, text }, index) => (
         // biome-ignore lint/suspicious/noArrayIndexKey: the same text may stand there twice, and lines are only ever added
         <li key={index} className="flex gap-3">

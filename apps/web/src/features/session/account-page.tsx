@@ -68,18 +68,15 @@ type SecondFactorPanelProps = { readonly user: SessionUser; readonly refusal: st
 const SecondFactorPanel = ({ user, refusal }: SecondFactorPanelProps) => {
   const [aim, setAim] = useState<SecondFactorAim | null>(null);
   return (
-    <Panel
-      title="Two-factor authentication"
-      note={user.hasSecondFactor ? <ToneMark tone="ok">Enabled</ToneMark> : <ToneMark tone="neutral">Disabled</ToneMark>}
-    >
+    <Panel title="Two-factor authentication" note={user.hasTwoFactor ? <ToneMark tone="ok">Enabled</ToneMark> : <ToneMark tone="neutral">Disabled</ToneMark>}>
       <div className="flex flex-col items-start gap-4">
         <p className="max-w-prose text-soft">
-          {user.hasSecondFactor
+          {user.hasTwoFactor
             ? 'Signing in requires a six-digit code from your authenticator app. If you lose the app, use one of your single-use recovery codes.'
             : 'Two-factor authentication (2FA) protects your account if your password is stolen. Signing in then also requires a six-digit TOTP code from an authenticator app.'}
         </p>
         <div className="flex flex-wrap gap-2">
-          {user.hasSecondFactor ? (
+          {user.hasTwoFactor ? (
             <>
               <Button disabledReason={refusal} onClick={() => setAim('codes')}>
                 Regenerate recovery codes…

@@ -18,13 +18,13 @@ export const makePasskey = async (
   begun: BeginPasskeyOutput,
   user: { userName: string; displayName: string },
   signal: AbortSignal,
-): Promise<AddPasskeyInput['made']> => {
+): Promise<AddPasskeyInput['credential']> => {
   const publicKey: PublicKeyCredentialCreationOptions = {
     challenge: bytesOf(begun.challenge),
     rp: { id: begun.rpId, name: 'Quorate' },
     user: { id: bytesOf(begun.userHandle), name: user.userName, displayName: user.displayName },
     pubKeyCredParams: begun.algorithms.map((alg) => ({ type: 'public-key', alg })),
-    excludeCredentials: begun.known.map(descriptorOf),
+    excludeCredentials: begun.excludeCredentials.map(descriptorOf),
     authenticatorSelection: { residentKey: 'preferred', userVerification: 'preferred' },
     attestation: 'none',
     timeout: WAIT_MS,

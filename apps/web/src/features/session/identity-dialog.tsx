@@ -68,7 +68,7 @@ export const IdentityDialog = ({ aim, user, provider, onClose }: IdentityDialogP
       >
         <input type="text" name="username" autoComplete="username" value={user.userName} readOnly hidden />
         <TextField label="Password" type="password" name="password" autoComplete="current-password" required autoFocus value={password} onValue={setPassword} />
-        {aim === 'link' && user.hasSecondFactor && (
+        {aim === 'link' && user.hasTwoFactor && (
           <p className="text-soft">
             Quorate's two-factor authentication applies only to password sign-in. Signing in through {provider} does not require the code.
           </p>

@@ -109,8 +109,8 @@ const NameDialog = ({ passkey, user, onClose }: { readonly passkey: Passkey | nu
     run: async (input: { name: string }, once) => {
       if (passkey !== null) return passkeys.rename.mutate({ id: passkey.id, ...input }, once);
       // Each try makes another key pair, so none is the repeat of the one before.
-      const made = await makePasskey(await passkeys.begin.mutate({ password }), user, asking.current.signal);
-      return passkeys.add.mutate({ ...input, made });
+      const credential = await makePasskey(await passkeys.begin.mutate({ password }), user, asking.current.signal);
+      return passkeys.add.mutate({ ...input, credential });
     },
     onSuccess: onClose,
     onSettled: useRefresh(),

@@ -144,11 +144,11 @@ export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) =>
 
 /** `first`: the password that it is the second factor to, and the passkeys of that user; null: it stands alone. */
 const signInByPasskey = async ({ api, accept }: Session, first: { userName: string; password: string; passkeys: readonly string[] } | null): Promise<void> => {
-  const proof = await provePasskey(await api.session.passkeyStart.mutate(), first?.passkeys ?? []);
+  const assertion = await provePasskey(await api.session.passkeyStart.mutate(), first?.passkeys ?? []);
   accept(
     await (first === null
-      ? api.session.passkeyFinish.mutate({ proof })
-      : api.session.signIn.mutate({ userName: first.userName, password: first.password, proof })),
+      ? api.session.passkeyFinish.mutate({ assertion })
+      : api.session.signIn.mutate({ userName: first.userName, password: first.password, assertion })),
   );
 };
 

@@ -28,7 +28,7 @@ export const GrowthPanel = ({ status, scenario, onChange }: GrowthPanelProps) =>
                     {added === 0 && <span className="font-normal text-faint"> (current)</span>}
                   </p>
                   <p className="text-xs text-soft">
-                    {capitalise(report.words)}
+                    {capitalise(report.summary)}
                     {report.voters % 2 === 0 && `, the same as ${formatPlural(report.voters - 1, 'voter')}`}
                   </p>
                 </div>

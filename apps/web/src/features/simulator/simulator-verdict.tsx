@@ -16,7 +16,7 @@ export const SimulatorVerdict = ({ simulated, isChanged }: { readonly simulated:
       <div className="grid grid-cols-1 items-center gap-3 sm:grid-cols-[minmax(0,2fr)_auto_minmax(0,3fr)]">
         <div className="flex flex-col gap-0.5">
           <span className="text-xs text-faint">Current</span>
-          <span className="font-medium">{capitalise(now.report.words)}</span>
+          <span className="font-medium">{capitalise(now.report.summary)}</span>
           <Figures report={now.report} />
         </div>
         <ArrowRight aria-hidden className="size-4 text-faint max-sm:rotate-90" />
@@ -24,7 +24,7 @@ export const SimulatorVerdict = ({ simulated, isChanged }: { readonly simulated:
           <ToneMark tone={toneOf(then.report)} pill>
             {!isChanged ? 'No failures selected' : then.report.hasQuorum ? 'Writes available' : 'Writes unavailable'}
           </ToneMark>
-          <span className="text-xl leading-tight font-semibold">{capitalise(then.report.words)}</span>
+          <span className="text-xl leading-tight font-semibold">{capitalise(then.report.summary)}</span>
           <Figures report={then.report} />
         </div>
       </div>

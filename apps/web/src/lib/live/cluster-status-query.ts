@@ -1,3 +1,5 @@
+import type { ClusterStatus } from '@quorate/core/api/cluster';
+import { withCurrentResponseNames } from '@quorate/core/versions/legacy-names';
 import { queryOptions } from '@tanstack/react-query';
 import type { ApiClient } from '../api-context';
 import { queryKeys } from '../query-keys';
@@ -10,8 +12,12 @@ const POLL_MS = 5_000;
 export const clusterStatusQuery = (api: ApiClient, connection: Connection) =>
   queryOptions({
     queryKey: queryKeys.clusterStatus,
-    queryFn: ({ signal }) => api.cluster.status.query(undefined, { signal }),
+    queryFn: ({ signal }) => api.cluster.status.query(undefined, { signal }).then(withCurrentNames),
     staleTime: Number.POSITIVE_INFINITY,
     refetchInterval: isStreaming(connection) ? false : POLL_MS,
     refetchIntervalInBackground: true,
   });
+
+/** During a rolling upgrade, the dashboard can fail over to a replica that still runs 0.3.2. */
+export const withCurrentNames = (status: ClusterStatus): ClusterStatus =>
+  Object.hasOwn(status, 'healthChecks') ? status : (withCurrentResponseNames(status) as ClusterStatus);

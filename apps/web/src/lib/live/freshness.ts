@@ -19,8 +19,8 @@ export const isStaleStatus = ({ status, connection, nowMs }: Shown): boolean =>
  * True while the whole cluster is restored, or that is taken back: that nobody answers, and nothing can be written, belongs to it. One that does not come to
  * its end is no reason any more.
  */
-export const isRestoring = ({ conditions }: Pick<ClusterStatus, 'conditions'>): boolean =>
-  conditions.some(({ code, severity }) => code === 'RESTORE_RUNNING' && severity === 'info');
+export const isRestoring = ({ healthChecks }: Pick<ClusterStatus, 'healthChecks'>): boolean =>
+  healthChecks.some(({ code, severity }) => code === 'RESTORE_RUNNING' && severity === 'info');
 
 /** When lists that etcd must confirm can be read again; null while nothing stands in the way. */
 export const readObstacle = (status: ClusterStatus): string | null =>

@@ -11,5 +11,5 @@ export const fingerprintStatus = (status: ClusterStatus): string =>
     status.quorum.hasQuorum,
     status.members.map((member) => [member.id, member.name, member.role, member.phase]),
     status.joins.map((join) => [join.joinId, join.phase, join.queuePosition]),
-    status.conditions.map((condition) => [condition.code, condition.subject]),
+    status.healthChecks.map((condition) => [condition.code, condition.subject]),
   ]);

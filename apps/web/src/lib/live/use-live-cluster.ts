@@ -6,7 +6,7 @@ import { useEffect, useReducer } from 'react';
 import { useApi, useServing } from '../api-context';
 import { type ApiFailure, readFailure } from '../api-failure';
 import { queryKeys } from '../query-keys';
-import { clusterStatusQuery } from './cluster-status-query';
+import { clusterStatusQuery, withCurrentNames } from './cluster-status-query';
 import { type Connection, initialConnection, nextConnection } from './connection';
 import { fingerprintStatus } from './status-fingerprint';
 
@@ -46,7 +46,7 @@ export const useLiveCluster = (onFailure: (failure: ApiFailure) => void): LiveCl
     };
     const subscription = api.cluster.watch.subscribe(undefined, {
       onData: ({ data }) => {
-        queryClient.setQueryData(queryKeys.clusterStatus, data);
+        queryClient.setQueryData(queryKeys.clusterStatus, withCurrentNames(data));
         dispatch('received');
       },
       onConnectionStateChange: ({ state, error }) => {

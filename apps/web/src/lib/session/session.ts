@@ -81,7 +81,7 @@ export const createSession = (memory: SessionMemory, { home, handedOver }: { rea
     leave(refusal);
   };
   const remember = (answer: SessionAnswer, status: ClusterStatus | null = null): void => {
-    memory.setCode(answer.handOverCode);
+    memory.setCode(answer.transferCode);
     memory.setHadSession(true);
     become({ ...signedIn(answer), status });
   };

@@ -49,7 +49,7 @@ export const playBrowse = (others: Pick<ApiServices, 'browse' | 'recordRestore'>
       kinds: [...new Set(Object.keys(RECORDS).map(kindOf))].map((kind) => {
         const heads = Object.keys(RECORDS).filter((path) => kindOf(path) === kind);
         const bytes = heads.reduce((sum, path) => sum + headOf(path).sizeBytes, 0);
-        return { kind, family: kind.split('/')[0] ?? kind, records: heads.length, bytes, isBookkeeping: false };
+        return { kind, family: kind.split('/')[0] ?? kind, records: heads.length, bytes, isInternal: false };
       }),
     }),
     list: async ({ name, prefix, text = '' }) => {

@@ -52,7 +52,7 @@ export const playData = (others: Played, status: () => ClusterStatus): Played =>
         replicas: REPLICAS.map((replica) => ({
           replica,
           dir: DIR,
-          said: replica === 'quorate-2' ? [{ key: 'dir', where: '/etc/quorate/quorate.yaml:7' }] : [],
+          overrides: replica === 'quorate-2' ? [{ key: 'dir', source: '/etc/quorate/quorate.yaml:7' }] : [],
           isFollowing: true,
         })),
         isUnconfirmed: false,

@@ -1,4 +1,3 @@
-import { formatTime } from '@quorate/core/text/format';
 import { CHANNEL_KINDS, type Channel, type ChannelKind } from '@quorate/core/alerts/channel';
 import {
   type AlertsOutput,
@@ -13,6 +12,7 @@ import {
 } from '@quorate/core/api/alerts';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type ConditionCode, type Severity, SeveritySchema } from '@quorate/core/health/condition';
+import { formatTime } from '@quorate/core/text/format';
 import { Option } from 'commander';
 import type { Session } from '../session';
 import { oneLine, table } from '../view/table';
@@ -33,7 +33,7 @@ const alertsView = ({ alerts, channels, mutes }: AlertsOutput, { terminal }: Ses
       { title: 'SUBJECT', cell: ({ subject }) => subject ?? '-' },
       { title: 'STARTED', cell: ({ since }) => formatTime(since) },
       { title: 'RESOLVED', cell: ({ until }) => (until === null ? '-' : formatTime(until)), extra: 1 },
-      { title: 'NOTIFIED', cell: ({ told, isMuted }) => [...told, ...(isMuted ? ['(muted)'] : [])].join(', ') || '-' },
+      { title: 'NOTIFIED', cell: ({ notifiedChannels, isMuted }) => [...notifiedChannels, ...(isMuted ? ['(muted)'] : [])].join(', ') || '-' },
     ],
     alerts,
     terminal,

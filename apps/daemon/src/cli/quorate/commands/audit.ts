@@ -4,6 +4,7 @@ import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { ListAuditInputSchema, ListAuditOutputSchema, type VerifyAuditOutput, VerifyAuditOutputSchema } from '@quorate/core/api/audit';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { describeIssue } from '@quorate/core/text/validation';
 import { Command, Option } from 'commander';
 import { createLinesCheck, refuseBroken } from '../audit-lines';
 import type { Session } from '../session';
@@ -93,7 +94,7 @@ const parseInput = (given: object) => {
   const input = ListAuditInputSchema.safeParse(given);
   if (input.success) return input.data;
   const [issue] = input.error.issues;
-  throw new AppError('INVALID_INPUT', { message: `--${issue?.path.join('.') ?? 'limit'}: ${issue?.message ?? 'invalid value'}` });
+  throw new AppError('INVALID_INPUT', { message: describeIssue(`--${issue?.path.join('.') ?? 'limit'}`, issue?.message) });
 };
 
 const auditVerifyCommand: AddCommand = (run) =>
@@ -133,8 +134,4 @@ const verifyFile = async (file: string, signal: AbortSignal): Promise<VerifyAudi
 };
 
 /** `quorate audit …`. */
-export const auditCommand = noun('audit', 'List, export and verify the tamper-evident audit log.', [
-  auditListCommand,
-  auditVerifyCommand,
-  auditExportCommand,
-]);
+export const auditCommand = noun('audit', 'List, export and verify the tamper-evident audit log.', [auditListCommand, auditVerifyCommand, auditExportCommand]);

@@ -92,14 +92,15 @@ Examples:
   quorate backup diff quorate-20260606T031500Z.db quorate-20260607T031500Z.db --record schedules/nightly`,
     )
     .action(
-      run(async (session, { prefix, change, internal: bookkeeping, record, ...paging }: DiffOptions, [name = '', against = 'live']) => {
+      run(async (session, { prefix, change, internal: includeInternal, record, ...paging }: DiffOptions, [name = '', against = 'live']) => {
         const client = await session.connect();
         if (record !== undefined) {
           const answer = await client.ask(CompareRecordOutputSchema, (api, at) => api.browse.compare.query({ name, against, path: record }, at));
           return show(session, answer, () => comparedView(answer));
         }
         return showPages(session, paging, {
-          read: (page) => client.ask(DiffSnapshotOutputSchema, (api, at) => api.browse.diff.query({ name, against, prefix, change, bookkeeping, ...page }, at)),
+          read: (page) =>
+            client.ask(DiffSnapshotOutputSchema, (api, at) => api.browse.diff.query({ name, against, prefix, change, includeInternal, ...page }, at)),
           join: (before, next) => ({ ...next, differences: [...before.differences, ...next.differences], searched: before.searched + next.searched }),
           view: diffView,
         });

@@ -102,7 +102,7 @@ const follow = async (session: Session, client: QuorateClient, begun: CaRotation
     const line = `${caPhaseText(state.phase)}${state.now === null ? '' : ` (${state.now})`}`;
     if (!session.isJson && line !== told) session.terminal.out(`${line}\n`);
     told = line;
-    if (state.isHeld && state.replicas.every(({ isThere }) => isThere))
+    if (state.isHeld && state.replicas.every(({ isStepComplete }) => isStepComplete))
       return show(
         session,
         { rotation: state },

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SimulateOutputSchema } from '@quorate/core/api/cluster';
-import { DatabaseUsageSchema, type ReclaimState, ReclaimStateSchema } from '@quorate/core/api/database';
+import { DatabaseUsageSchema, type DefragmentStatus, DefragmentStatusSchema } from '@quorate/core/api/database';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { Command } from 'commander';
@@ -40,9 +40,9 @@ const activeCommand: AddCommand = (run) =>
     'quorate cluster active --json | jq -r .active',
   ]).action(
     run(async (session) => {
-      const { virtual = { addresses: [], active: null } } = await (await session.connect()).status();
-      const { addresses, active } = virtual;
-      show(session, virtual, () =>
+      const { virtualIp = { addresses: [], active: null } } = await (await session.connect()).status();
+      const { addresses, active } = virtualIp;
+      show(session, virtualIp, () =>
         addresses.length === 0
           ? 'No virtual IP is configured. To configure one, set virtual_ip.address.\n'
           : `${active ?? 'no replica'} holds ${addresses.join(', ')}\n`,
@@ -112,7 +112,7 @@ const reclaim = async (session: Session, { yes }: { yes?: boolean }): Promise<vo
   say(`${databaseView(usage)}\n`);
   const act = 'compact the database and defragment one member at a time';
   if (yes !== true) await confirm(session, { word: 'defrag', doing: 'defragmenting the database', act, done: 'changed' });
-  const begun = await client.ask(ReclaimStateSchema, (api, at) => api.database.defragment.mutate(undefined, at));
+  const begun = await client.ask(DefragmentStatusSchema, (api, at) => api.database.defragment.mutate(undefined, at));
   const end = await follow(session, { client, begun });
   if (end.error !== null) {
     const { code, message, hint } = end.error;
@@ -123,7 +123,10 @@ const reclaim = async (session: Session, { yes }: { yes?: boolean }): Promise<vo
 };
 
 /** Prints each step as it changes, until it is over. */
-const follow = async ({ terminal, isJson, signal }: Session, { client, begun }: { client: QuorateClient; begun: ReclaimState }): Promise<ReclaimState> => {
+const follow = async (
+  { terminal, isJson, signal }: Session,
+  { client, begun }: { client: QuorateClient; begun: DefragmentStatus },
+): Promise<DefragmentStatus> => {
   const shown = new Map<number, string>();
   let heardAt = performance.now();
   for (let state = begun; ; ) {
@@ -135,7 +138,7 @@ const follow = async ({ terminal, isJson, signal }: Session, { client, begun }: 
     if (state.phase === 'done' || state.phase === 'failed') return state;
     await sleep(LOOK_EVERY_MS, undefined, { signal });
     try {
-      const next = await client.ask(ReclaimStateSchema, (api, at) => api.database.defragmentStatus.query(undefined, at));
+      const next = await client.ask(DefragmentStatusSchema, (api, at) => api.database.defragmentStatus.query(undefined, at));
       // Another replica may not have heard of it yet.
       if ((next.startedAt ?? '') >= (state.startedAt ?? '')) state = next;
       heardAt = performance.now();

@@ -2,6 +2,7 @@ import { isTooDeep, tooDeep } from '@quorate/core/api/depth';
 import { decideRetry } from '@quorate/core/client/retry';
 import type { Member } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
+import { describeIssue } from '@quorate/core/text/validation';
 import { Command } from 'commander';
 import { z } from 'zod';
 import type { Session } from '../session';
@@ -46,7 +47,7 @@ export const checkInput = <S extends z.ZodType>(schema: S, given: z.input<S>, wh
   const names = issue?.path.filter((part) => typeof part === 'string') ?? [];
   const name = String(names.at(-1) ?? '');
   const option = where !== '' ? names.join('.') : name === '' ? '' : `--${kebab(name)}`;
-  const message = [where, option, issue?.message ?? 'invalid value'].filter((part) => part !== '').join(': ');
+  const message = [where, describeIssue(option, issue?.message)].filter((part) => part !== '').join(': ');
   const known = issue?.code === 'unrecognized_keys' && schema instanceof z.ZodObject ? Object.keys(schema.shape) : [];
   throw new AppError('INVALID_INPUT', { message, ...(known.length === 0 ? {} : { hint: `Valid keys: ${known.join(', ')}.` }) });
 };

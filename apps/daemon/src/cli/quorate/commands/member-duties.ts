@@ -1,5 +1,5 @@
 /** What members are to do: lead or not, rest, restart; and whether the cluster can do without one. */
-import { formatTime } from '@quorate/core/text/format';
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BeginMaintenanceInputSchema, DemotedSchema, MemberOutputSchema, type Safety, SafetySchema, SetMemberInputSchema } from '@quorate/core/api/duties';
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
@@ -9,6 +9,7 @@ import { memberActions } from '@quorate/core/cluster/member-actions';
 import { describeReplacing, previewDemotion } from '@quorate/core/cluster/standby';
 import { parseDurationMs } from '@quorate/core/config/duration';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { formatTime } from '@quorate/core/text/format';
 import { Option } from 'commander';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
@@ -83,7 +84,7 @@ export const memberDemoteCommand: AddCommand = (run) =>
             message: `${name} is no longer a voter but has not yet rejoined as a standby`,
             hint: 'The demotion may still complete. Check its progress with "quorate status".',
           });
-        show(session, demoted, () => `${name} ${waits ? 'is now a standby' : 'is no longer a voter and will rejoin as a standby'}: ${demoted.after.words}\n`);
+        show(session, demoted, () => `${name} ${waits ? 'is now a standby' : 'is no longer a voter and will rejoin as a standby'}: ${demoted.after.summary}\n`);
       }),
     );
 

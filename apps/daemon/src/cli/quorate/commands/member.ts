@@ -1,4 +1,3 @@
-import { count } from '../view/words';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
@@ -23,6 +22,7 @@ import { membersView } from '../view/members';
 import { checksView, pullInLine } from '../view/pull-in';
 import { promotionView, removalView } from '../view/quorum-change';
 import { oneLine } from '../view/table';
+import { count } from '../view/words';
 import { type AddCommand, confirm, findMember, mayPass, noun, show, verb } from './command';
 import { memberDemoteCommand, memberDrainCommand, memberRestartCommand, memberResumeCommand, memberSetCommand } from './member-duties';
 import { watchStatus } from './watch';
@@ -197,7 +197,7 @@ const memberPromoteCommand: AddCommand = (run) =>
         if (!options.yes) await confirm(session, { word, doing: `promoting ${word}`, act: 'promote this member', done: 'promoted' });
         const promoted = await client.ask(PromoteMemberOutputSchema, (api, at) => api.cluster.promoteMember.mutate({ id: member.id }, at));
         const what = promoted.wasVoter ? 'is already a voter' : 'is now a voter';
-        show(session, promoted, () => `\n${promoted.name} (${promoted.promotedId}) ${what}: ${promoted.after.words}\n`);
+        show(session, promoted, () => `\n${promoted.name} (${promoted.promotedId}) ${what}: ${promoted.after.summary}\n`);
       }),
     );
 
@@ -253,7 +253,7 @@ const memberRemoveCommand: AddCommand = (run) =>
         const input = { id, force: options.force === true };
         const removed = await client.ask(RemoveMemberOutputSchema, (api, at) => api.cluster.removeMember.mutate(input, at));
         const name = preview.member.name || 'unnamed member';
-        show(session, removed, () => `\nremoved ${name} (${removed.removedId}): ${removed.after.words}\n${endedWords(removed.revokedCertificates)}\n`);
+        show(session, removed, () => `\nremoved ${name} (${removed.removedId}): ${removed.after.summary}\n${endedWords(removed.revokedCertificates)}\n`);
       }),
     );
 

@@ -33,10 +33,10 @@ const withNodes = (command: Command): Command =>
 
 const sizeOf = (amount: number | null): string => (amount === null ? '-' : bytes(amount));
 
-const sharingOf = ({ isShared, locksHold }: Pool): string => {
+const sharingOf = ({ isShared, supportsLocks }: Pool): string => {
   if (!isShared) return 'no (each node has a separate directory)';
-  if (locksHold === null) return 'yes (file locking was not tested because the pool has only one node)';
-  return locksHold
+  if (supportsLocks === null) return 'yes (file locking was not tested because the pool has only one node)';
+  return supportsLocks
     ? 'yes (file locking works across nodes)'
     : 'yes (file locking does NOT work across nodes, so QEMU cannot prevent two nodes from writing to the same disk)';
 };
@@ -49,7 +49,7 @@ const scanOf = ({ lastScan }: Pool, { terminal }: Session): string =>
 const listView = (pools: readonly Pool[], session: Session): string => {
   const rows = pools.flatMap((pool) => pool.nodes.map((on) => ({ pool, on })));
   if (rows.length === 0) return 'No storage pools found, because the cluster has no nodes. To add a node, run "quorate node token create".\n';
-  const sharing = ({ isShared, locksHold }: Pool): string => (isShared ? `yes${locksHold === false ? ', no file locking' : ''}` : 'no');
+  const sharing = ({ isShared, supportsLocks }: Pool): string => (isShared ? `yes${supportsLocks === false ? ', no file locking' : ''}` : 'no');
   return table<(typeof rows)[number]>(
     [
       { title: 'NAME', cell: ({ pool }) => pool.name },

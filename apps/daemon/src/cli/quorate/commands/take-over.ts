@@ -22,8 +22,8 @@ Examples:
     .action(
       run(async (session, options: { readonly yes?: boolean }) => {
         const client = await session.connect();
-        const { conditions } = await client.ask(ClusterStatusSchema, (api, at) => api.cluster.status.query(undefined, at));
-        const held = conditions.find(({ code }) => code === 'CLONE_SUSPENDED' || code === 'BACKUP_LOCATION_CONFLICT');
+        const { healthChecks } = await client.ask(ClusterStatusSchema, (api, at) => api.cluster.status.query(undefined, at));
+        const held = healthChecks.find(({ code }) => code === 'CLONE_SUSPENDED' || code === 'BACKUP_LOCATION_CONFLICT');
         if (held !== undefined && options.yes !== true) {
           session.terminal.out(`${held.title}\n${held.why}\nDetails: ${held.evidence}\n`);
           await confirm(session, {

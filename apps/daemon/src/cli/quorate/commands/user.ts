@@ -106,7 +106,7 @@ const userResetPasswordCommand: AddCommand = (run) =>
         const { id, userName } = await findUser(client, wanted);
         const act = "reset the password and revoke the user's sessions";
         if (!options.yes) await confirm(session, { word: userName, doing: `resetting the password of ${userName}`, act, done: 'reset' });
-        const input = { id, removeSecondFactor: options.disable2fa === true };
+        const input = { id, disableTwoFactor: options.disable2fa === true };
         await showSecret(session, {
           create: () => client.ask(CreateUserOutputSchema, (api, at) => api.access.users.resetPassword.mutate(input, at)),
           view: (reset) => givenPasswordView(`reset the password of ${reset.user.userName}`, reset.password),

@@ -1,5 +1,5 @@
-import { formatTime } from '@quorate/core/text/format';
 import type { ApiToken, Session, User } from '@quorate/core/api/access';
+import { formatTime } from '@quorate/core/text/format';
 import { oneLine, pairs, table } from './table';
 import { ago, until } from './words';
 
@@ -13,7 +13,7 @@ export const usersView = (users: readonly User[], nowMs: number): string =>
           { title: 'DISPLAY NAME', cell: (user) => (user.displayName === user.userName ? '' : user.displayName) },
           { title: 'ROLE', cell: (user) => user.role },
           { title: 'STATE', cell: stateText },
-          { title: '2FA', cell: (user) => (user.hasSecondFactor ? 'yes' : 'no') },
+          { title: '2FA', cell: (user) => (user.hasTwoFactor ? 'yes' : 'no') },
           { title: 'SSO', cell: (user) => (user.oidcSubject === null ? 'no' : 'yes') },
           { title: 'LAST SIGN-IN', cell: (user) => ago(user.lastSignInAt, nowMs) },
           { title: 'ID', cell: (user) => user.id },
@@ -30,7 +30,7 @@ export const userView = (user: User, nowMs: number): string =>
     ['role', user.role],
     ['state', stateText(user)],
     ['password', passwordText(user)],
-    ['2FA', user.hasSecondFactor ? 'yes' : 'no'],
+    ['2FA', user.hasTwoFactor ? 'yes' : 'no'],
     ['SSO subject', user.oidcSubject ?? 'not linked'],
     ['created', `${formatTime(user.createdAt)} by ${user.createdBy}`],
     ['last sign-in', ago(user.lastSignInAt, nowMs)],

@@ -28,7 +28,7 @@ export const backupPolicyView = (policy: BackupPolicy, nowMs: number): string =>
     ],
     policy.replicas,
   );
-  const said = policy.replicas.flatMap(({ replica, said: here }) => here.map(({ key, where }) => `  ${replica}: ${key} (${where})\n`));
+  const said = policy.replicas.flatMap(({ replica, overrides: here }) => here.map(({ key, source }) => `  ${replica}: ${key} (${source})\n`));
   return [
     `${facts}\n${replicas}`,
     policy.differing.length === 0 ? '' : `\nThese settings differ between the replicas' configuration files: ${policy.differing.join(', ')}.\n`,

@@ -45,7 +45,10 @@ export const snapshotView = (snapshot: Snapshot, nowMs: number): string => {
   ]);
   const copies = table<Snapshot['copies'][number]>(
     [
-      { title: 'REPLICA', cell: ({ replica, isReachable, isGone }) => (isReachable ? replica : `${replica} (${isGone === true ? 'removed' : 'unreachable'})`) },
+      {
+        title: 'REPLICA',
+        cell: ({ replica, isReachable, isReplicaRemoved }) => (isReachable ? replica : `${replica} (${isReplicaRemoved === true ? 'removed' : 'unreachable'})`),
+      },
       { title: 'STATE', cell: ({ verification }) => STATES[verification.state] },
       { title: 'VERIFIED', cell: ({ verification }) => (verification.at === null ? '' : ago(verification.at, nowMs)) },
       {
@@ -131,11 +134,11 @@ export const deletedView = (name: string, { deleted, waiting }: { readonly delet
 
 const STATES = { verified: 'verified', failed: 'FAILED', 'not-yet': 'not verified yet' } as const satisfies Record<Snapshot['state'], string>;
 
-const copyWord = ({ replica, isReachable, isGone, verification }: Snapshot['copies'][number]): string =>
-  `${replica}${isReachable ? '' : isGone === true ? ' (removed)' : ' (unreachable)'}${verification.state === 'failed' ? ' (failed)' : ''}`;
+const copyWord = ({ replica, isReachable, isReplicaRemoved, verification }: Snapshot['copies'][number]): string =>
+  `${replica}${isReachable ? '' : isReplicaRemoved === true ? ' (removed)' : ' (unreachable)'}${verification.state === 'failed' ? ' (failed)' : ''}`;
 
-const originText = ({ origin, isOfThisCluster, isFromBefore }: Snapshot): string =>
-  isOfThisCluster ? origin : `${origin}, ${isFromBefore === true ? 'from before a restore' : 'from another cluster'}`;
+const originText = ({ origin, isOfThisCluster, isFromEarlierGeneration }: Snapshot): string =>
+  isOfThisCluster ? origin : `${origin}, ${isFromEarlierGeneration === true ? 'from before a restore' : 'from another cluster'}`;
 
 const recordsText = (keys: NonNullable<Snapshot['keys']>): string =>
   Object.entries(keys)

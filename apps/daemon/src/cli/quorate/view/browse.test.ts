@@ -22,7 +22,7 @@ const record = (part: Partial<SnapshotRecord> = {}): SnapshotRecord => ({
   isRedacted: false,
   ...part,
 });
-const kind = (name: string, bytes: number | null, isBookkeeping = false) => ({ kind: name, family: name, records: 3, bytes, isBookkeeping });
+const kind = (name: string, bytes: number | null, isInternal = false) => ({ kind: name, family: name, records: 3, bytes, isInternal });
 
 describe('a snapshot on the terminal', () => {
   it('shows its kinds with their sizes, once these are known', () => {

@@ -19,7 +19,7 @@ export const recordKindsView = ({ snapshot, kinds }: ListRecordKindsOutput): str
       { title: 'KIND', cell: ({ kind }) => kind },
       { title: 'RECORDS', cell: ({ records }) => String(records), align: 'right' },
       { title: 'SIZE', cell: (kind) => (kind.bytes === null ? '…' : bytes(kind.bytes)), align: 'right' },
-      { title: '', cell: ({ isBookkeeping }) => (isBookkeeping ? 'internal' : '') },
+      { title: '', cell: ({ isInternal }) => (isInternal ? 'internal' : '') },
     ],
     kinds,
   );

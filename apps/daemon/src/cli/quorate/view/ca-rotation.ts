@@ -1,5 +1,5 @@
-import { formatTime } from '@quorate/core/text/format';
 import type { CaRotationStatus } from '@quorate/core/api/ca-rotation';
+import { formatTime } from '@quorate/core/text/format';
 import { pairs, table } from './table';
 
 const PHASES: Readonly<Record<CaRotationStatus['phase'], string>> = {
@@ -36,5 +36,5 @@ const columns = [
   { title: 'REACHABLE', cell: ({ isReachable }: Row) => (isReachable ? 'yes' : 'NO') },
   { title: 'TRUSTS', cell: ({ trusts }: Row) => trusts ?? '?' },
   { title: 'CERTIFICATES', cell: ({ issuer }: Row) => (issuer === null ? '?' : `from the ${issuer} CA`) },
-  { title: 'STEP COMPLETE', cell: ({ isThere }: Row) => (isThere ? 'yes' : 'not yet') },
+  { title: 'STEP COMPLETE', cell: ({ isStepComplete }: Row) => (isStepComplete ? 'yes' : 'not yet') },
 ];

@@ -1,4 +1,4 @@
-import type { DatabaseUsage, ReclaimStep } from '@quorate/core/api/database';
+import type { DatabaseUsage, DefragmentStep } from '@quorate/core/api/database';
 import { describe, expect, it } from 'vitest';
 import { databaseView, reclaimEnd, stepLine } from './database';
 
@@ -17,11 +17,11 @@ const usage = (part: Partial<DatabaseUsage> = {}): DatabaseUsage => ({
   isComplete: true,
   ...part,
 });
-const step = (part: Partial<ReclaimStep> = {}): ReclaimStep => ({
-  what: 'defragment',
+const step = (part: Partial<DefragmentStep> = {}): DefragmentStep => ({
+  action: 'defragment',
   member: 'n0',
   phase: 'done',
-  words: 'took 9 ms',
+  message: 'took 9 ms',
   bytesBefore: 16 * MiB,
   bytesAfter: MiB,
   ...part,
@@ -61,7 +61,7 @@ describe('the database', () => {
 describe('a step', () => {
   it('is one line', () => {
     expect(stepLine(step())).toBe('defragment n0            done 16.0 MiB → 1.0 MiB (took 9 ms)');
-    expect(stepLine(step({ what: 'disarm', member: null, phase: 'running', words: '', bytesBefore: null, bytesAfter: null }))).toBe(
+    expect(stepLine(step({ action: 'disarm', member: null, phase: 'running', message: '', bytesBefore: null, bytesAfter: null }))).toBe(
       'disarm                   running',
     );
   });

@@ -1,4 +1,4 @@
-import type { DatabaseUsage, ReclaimState, ReclaimStep } from '@quorate/core/api/database';
+import type { DatabaseUsage, DefragmentStatus, DefragmentStep } from '@quorate/core/api/database';
 import { oneLine, table } from './table';
 import { bytes, count, seconds } from './words';
 
@@ -36,15 +36,15 @@ export const databaseView = (usage: DatabaseUsage): string => {
 };
 
 /** One step in one line. */
-export const stepLine = ({ what, member, phase, words, bytesBefore, bytesAfter }: ReclaimStep): string => {
+export const stepLine = ({ action, member, phase, message, bytesBefore, bytesAfter }: DefragmentStep): string => {
   const sizes = bytesBefore === null || bytesAfter === null ? '' : ` ${bytes(bytesBefore)} → ${bytes(bytesAfter)}`;
-  const head = `${what}${member === null ? '' : ` ${oneLine(member)}`}`;
-  return `${head.padEnd(24)} ${phase}${sizes}${words === '' ? '' : ` (${oneLine(words)})`}`;
+  const head = `${action}${member === null ? '' : ` ${oneLine(member)}`}`;
+  return `${head.padEnd(24)} ${phase}${sizes}${message === '' ? '' : ` (${oneLine(message)})`}`;
 };
 
 /** What it came to. */
-export const reclaimEnd = ({ replica, steps }: ReclaimState): string => {
-  const done = steps.filter(({ what, phase }) => what === 'defragment' && phase === 'done').length;
+export const reclaimEnd = ({ replica, steps }: DefragmentStatus): string => {
+  const done = steps.filter(({ action, phase }) => action === 'defragment' && phase === 'done').length;
   const skipped = steps.filter(({ phase }) => phase === 'skipped').length;
   return `${count(done, 'member')} defragmented${skipped === 0 ? '' : `, ${skipped} skipped`} (coordinated by ${oneLine(replica)})\n`;
 };

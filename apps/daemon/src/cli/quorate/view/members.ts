@@ -15,7 +15,7 @@ const PHASE_STYLES = { unreachable: 'red', stalled: 'red', unstarted: 'yellow', 
 
 /** "quorum: 3 of 3 voters reachable, 2 needed; survives 1 more failure". */
 export const quorumLine = (quorum: QuorumReport): string =>
-  `quorum: ${quorum.reachable} of ${quorum.voters} voters reachable, ${quorum.needed} required; ${quorum.words}`;
+  `quorum: ${quorum.reachable} of ${quorum.voters} voters reachable, ${quorum.needed} required; ${quorum.summary}`;
 
 const columns = (nowMs: number): readonly Column<Member>[] => [
   { title: 'ID', cell: (member) => member.id, extra: 1 },

@@ -38,7 +38,7 @@ const change = ({ now, then, thenTitle }: { now: QuorumReport; then: QuorumRepor
     ['reachable', (report) => String(report.reachable)],
     ['required', (report) => String(report.needed)],
     ['failure tolerance', (report) => String(report.toleranceNow)],
-    ['summary', (report) => report.words],
+    ['summary', (report) => report.summary],
   ];
   return table(
     [

@@ -1,7 +1,7 @@
-import { seconds } from './words';
-import { formatTime } from '@quorate/core/text/format';
 import type { Recovery, RecoveryPlanOutput, RecoveryReport, RecoveryStatus, Survivor } from '@quorate/core/api/recovery';
+import { formatTime } from '@quorate/core/text/format';
 import { oneLine, pairs, table } from './table';
+import { seconds } from './words';
 import { RECOVERY_PHASE_TEXT } from '../../phase-text';
 
 /** Who is left, and how far the log of each goes. */
@@ -45,7 +45,7 @@ const recoveryRows = (recovery: Recovery): [string, string | null][] => [
   [recovery.kind === 'recover' ? 'recovery' : 'undo', outcomeText(recovery)],
   ['started by', `${recovery.by} at ${formatTime(recovery.askedAt)}`],
   ['generation', `${recovery.fromGeneration} to ${recovery.toGeneration}`],
-  ['data', recovery.proof === null ? null : `${recovery.proof.keys} keys, replayed to revision ${recovery.proof.revision}`],
+  ['data', recovery.verification === null ? null : `${recovery.verification.keys} keys, replayed to revision ${recovery.verification.revision}`],
   ['old data', recovery.folder === null ? null : `set-aside/${recovery.folder}`],
   ['may be lost', recovery.losses.length === 0 ? null : recovery.losses.join('; ')],
   ['problem', recovery.problem],

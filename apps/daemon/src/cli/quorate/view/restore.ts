@@ -1,9 +1,9 @@
-import { bytes } from './words';
-import { formatTime } from '@quorate/core/text/format';
 import type { RestoreCheck, RestorePlan, RestoreStatus, RestoreStatusOutput } from '@quorate/core/api/restore';
 import { describeCounts } from '@quorate/core/restore/counts';
-import { oneLine, pairs, table } from './table';
+import { formatTime } from '@quorate/core/text/format';
 import { restorePhaseText } from '../../phase-text';
+import { oneLine, pairs, table } from './table';
+import { bytes } from './words';
 
 const MARKS = { passed: 'ok', warning: 'note', failed: 'FAILED' } as const;
 
@@ -34,7 +34,7 @@ export const restoreStatusView = (restore: RestoreStatus | null): string => {
     pairs([
       [restore.kind, restore.id],
       ['backup', restore.name],
-      ['started by', `${restore.by} on ${restore.coordinator} at ${formatTime(restore.beganAt)}`],
+      ['started by', `${restore.by} on ${restore.coordinator} at ${formatTime(restore.startedAt)}`],
       ['generation', `${restore.fromGeneration} to ${restore.toGeneration}`],
       ['phase', restorePhaseText(restore.phase)],
       ['reason', restore.reason],

@@ -1,6 +1,6 @@
-import { formatTime } from '@quorate/core/text/format';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { Condition } from '@quorate/core/health/condition';
+import { formatTime } from '@quorate/core/text/format';
 import { paint, type Terminal } from '../terminal';
 import { joinLine, membersTable, quorumLine } from './members';
 import { oneLine, pairs, type Reader } from './table';
@@ -13,7 +13,7 @@ export const statusView = (status: ClusterStatus, terminal: Reader): string => {
   const head = pairs([
     ['cluster', `${status.clusterId}, generation ${status.generation}`],
     ['leader', leader === undefined ? 'none' : `${leader.name} (${leader.id}), term ${status.raftTerm}`],
-    ...(status.virtual ? [['virtual IP', `${status.virtual.addresses.join(', ')}, held by ${status.virtual.active ?? 'no replica'}`] as const] : []),
+    ...(status.virtualIp ? [['virtual IP', `${status.virtualIp.addresses.join(', ')}, held by ${status.virtualIp.active ?? 'no replica'}`] as const] : []),
     ['reported by', `${status.servedBy.name} (${status.servedBy.role}) at ${formatTime(status.observedAt)}`],
     ['cluster CA', status.caFingerprint],
   ]);
@@ -26,8 +26,8 @@ export const statusView = (status: ClusterStatus, terminal: Reader): string => {
       status.joins.map((join) => `  ${joinLine(join)}\n`),
     ),
     section(
-      'conditions',
-      status.conditions.map((condition) => conditionText(condition, terminal)),
+      'health checks',
+      status.healthChecks.map((condition) => conditionText(condition, terminal)),
     ),
   ];
   return parts.filter((part) => part !== '').join('\n');

@@ -75,7 +75,7 @@ describe('an account that is linked to an identity', () => {
 
   it('is linked to nothing any more once an administrator resets its password', async () => {
     await link('lovelace');
-    const { user } = await two.room.users.resetPassword({ id: ada.id ?? '', removeSecondFactor: false }, change(HOST));
+    const { user } = await two.room.users.resetPassword({ id: ada.id ?? '', disableTwoFactor: false }, change(HOST));
     expect(user.oidcSubject).toBeNull();
     expect((await signInAtProvider('lovelace')).answer.user.id).not.toBe(ada.id);
   });

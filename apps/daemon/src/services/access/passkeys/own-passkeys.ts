@@ -27,20 +27,20 @@ export const createOwnPasskeys = (deps: OwnDeps) => ({
     if (credentials.mustChangePassword) throw new AppError('PASSWORD_CHANGE_REQUIRED', { message: 'change your temporary password before you add a passkey' });
     const challenge = makeChallenge(deps, purposeOf(change, credentials), input.pageOrigin);
     await proveIdentity(deps, { stored, password: input.password }, change);
-    const known = requireRoom(credentials).map(({ credentialId }) => credentialId);
-    return { ...challenge, userHandle: Buffer.from(credentials.id).toString('base64url'), algorithms: ALGORITHMS, known };
+    const excludeCredentials = requireRoom(credentials).map(({ credentialId }) => credentialId);
+    return { ...challenge, userHandle: Buffer.from(credentials.id).toString('base64url'), algorithms: ALGORITHMS, excludeCredentials };
   },
 
   /** Throws INVALID_INPUT for what is no answer to a challenge of this session, CONFLICT. */
-  addPasskey: async ({ name, made }: AddPasskeyInput, change: ActorChange): Promise<Passkey> => {
+  addPasskey: async ({ name, credential }: AddPasskeyInput, change: ActorChange): Promise<Passkey> => {
     const before = (await ownOf(deps, change)).credentials.value;
-    const ticket = openChallenge(deps, purposeOf(change, before), made.ticket);
+    const ticket = openChallenge(deps, purposeOf(change, before), credential.ticket);
     if (ticket === null) throw beginAgain('passkey registration was started in a different session or more than 5 minutes ago');
-    const key = await (await import('./webauthn')).verifyMade(made, ticket, ALGORITHMS);
+    const key = await (await import('./webauthn')).verifyMade(credential, ticket, ALGORITHMS);
     if (key === null) throw beginAgain("the authenticator's response does not match the passkey challenge");
     const by = change.once.seed('passkey').toString('hex');
     if (!(await spendChallenge(deps, ticket, { by, signal: change.signal }))) throw beginAgain('this passkey challenge was already used');
-    const { credentialId } = made;
+    const { credentialId } = credential;
     const row: PasskeyRow = { ...key, credentialId, rpId: ticket.rpId, origin: ticket.origin, name, createdAtMs: deps.clock.now(), lastUsedAtMs: null };
     await changeOwn(deps, change, (credentials) => {
       if (credentials.epoch !== before.epoch) throw beginAgain('the password was changed during passkey registration');

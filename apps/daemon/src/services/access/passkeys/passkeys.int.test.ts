@@ -34,7 +34,7 @@ const begin = (pageOrigin = ONE, password = PASSWORD) => one.room.account.beginP
 /** Begun at one replica and finished at the other, as is all that follows. */
 const add = async ({ origin = ONE, ...told }: Told = {}): Promise<Key> => {
   const key = createSoftAuthenticator();
-  await two.room.account.addPasskey({ name: 'laptop', made: key.make(await begin(origin), { origin, ...told }) }, change(ada));
+  await two.room.account.addPasskey({ name: 'laptop', credential: key.make(await begin(origin), { origin, ...told }) }, change(ada));
   return key;
 };
 const prove = (key: Key, { origin = ONE, ...told }: Told = {}) => key.prove(one.room.session.passkeyStart(origin), { origin, ...told });
@@ -95,10 +95,10 @@ describe('a passkey', () => {
     const proof = prove(key, { isVerified: false });
     const signIn = (part: object) => two.room.session.signIn({ userName: 'ada', password: PASSWORD, ...part }, HERE, NEVER);
     await expect(signIn({})).rejects.toMatchObject({ code: 'TWO_FACTOR_REQUIRED', data: { passkeys: [proof.credentialId] } });
-    expect(await codeOf(() => signIn({ proof, password: 'wrong, and long enough' }))).toBe('SIGN_IN_REFUSED');
-    expect(await codeOf(() => signIn({ proof: prove(createSoftAuthenticator()) }))).toBe('TWO_FACTOR_INVALID');
-    expect(await codeOf(() => signIn({ proof }))).toBeNull();
-    expect(await codeOf(() => signIn({ proof }))).toBe('TWO_FACTOR_INVALID');
+    expect(await codeOf(() => signIn({ assertion: proof, password: 'wrong, and long enough' }))).toBe('SIGN_IN_REFUSED');
+    expect(await codeOf(() => signIn({ assertion: prove(createSoftAuthenticator()) }))).toBe('TWO_FACTOR_INVALID');
+    expect(await codeOf(() => signIn({ assertion: proof }))).toBeNull();
+    expect(await codeOf(() => signIn({ assertion: proof }))).toBe('TWO_FACTOR_INVALID');
   });
 
   it('costs the address an attempt when it is wrong', async () => {
@@ -127,10 +127,10 @@ describe('a passkey', () => {
     expect(await codeOf(() => finish(prove(kept)))).toBe('SIGN_IN_REFUSED');
     await one.room.users.update({ ...user, isDisabled: false }, change(HOST));
     expect(await codeOf(() => finish(prove(kept)))).toBeNull();
-    const made = createSoftAuthenticator().make(await begin(), { origin: ONE });
-    const { password } = await one.room.users.resetPassword({ ...user, removeSecondFactor: false }, change(HOST));
+    const credential = createSoftAuthenticator().make(await begin(), { origin: ONE });
+    const { password } = await one.room.users.resetPassword({ ...user, disableTwoFactor: false }, change(HOST));
     expect(await codeOf(() => finish(prove(kept)))).toBe('SIGN_IN_REFUSED');
-    expect(await codeOf(() => two.room.account.addPasskey({ name: 'late', made }, change(ada)))).toBe('INVALID_INPUT');
+    expect(await codeOf(() => two.room.account.addPasskey({ name: 'late', credential }, change(ada)))).toBe('INVALID_INPUT');
     expect(await codeOf(() => begin(ONE, password))).toBe('PASSWORD_CHANGE_REQUIRED');
     expect(await list()).toEqual([]);
   });
@@ -145,13 +145,13 @@ describe('adding a passkey', () => {
 
   it('is finished by the session that began, with one key; its repeat adds no second', async () => {
     const begun = await begin();
-    const input = { name: 'laptop', made: createSoftAuthenticator().make(begun, { origin: ONE }) };
+    const input = { name: 'laptop', credential: createSoftAuthenticator().make(begun, { origin: ONE }) };
     const attempt = (given: typeof input, by = change(ada)) => codeOf(() => two.room.account.addPasskey(given, by));
     expect(await attempt(input, change({ ...ada, sessionId: 'another' }))).toBe('INVALID_INPUT');
-    expect(await attempt({ ...input, made: { ...input.made, attestation: 'AAAA' } })).toBe('INVALID_INPUT');
+    expect(await attempt({ ...input, credential: { ...input.credential, attestation: 'AAAA' } })).toBe('INVALID_INPUT');
     expect(await attempt(input, change(ada, { key: 'k' }))).toBeNull();
     expect(await attempt(input, change(ada, { key: 'k', isRepeat: true }))).toBeNull();
-    expect(await attempt({ name: 'second', made: createSoftAuthenticator().make(begun, { origin: ONE }) })).toBe('INVALID_INPUT');
+    expect(await attempt({ name: 'second', credential: createSoftAuthenticator().make(begun, { origin: ONE }) })).toBe('INVALID_INPUT');
     expect(await list()).toHaveLength(1);
   });
 

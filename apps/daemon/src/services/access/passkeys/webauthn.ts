@@ -5,7 +5,7 @@ import { verifyAuthenticationResponse, verifyRegistrationResponse } from '@simpl
 type Expected = { readonly challenge: string; readonly origin: string; readonly rpId: string };
 
 /** Null: it is no answer to this challenge. Nobody is asked who built the authenticator. */
-export const verifyMade = async (made: AddPasskeyInput['made'], expected: Expected, algorithms: number[]) => {
+export const verifyMade = async (made: AddPasskeyInput['credential'], expected: Expected, algorithms: number[]) => {
   const answer = await verifyRegistrationResponse({
     ...expecting(expected),
     supportedAlgorithmIDs: algorithms,

@@ -17,7 +17,7 @@ export const createSoftAuthenticator = () => {
     Buffer.concat([sha256(rpId), Buffer.of(flags | FLAGS.present | (isVerified ? FLAGS.verified : 0), 0, 0, 0, counter)]);
   const clientData = (type: string, challenge: string, { origin }: Told): Buffer => Buffer.from(JSON.stringify({ type, challenge, origin }));
   return {
-    make: (begun: BeginPasskeyOutput, told: Told): AddPasskeyInput['made'] => {
+    make: (begun: BeginPasskeyOutput, told: Told): AddPasskeyInput['credential'] => {
       userHandle = begun.userHandle;
       const { x = '', y = '' } = publicKey.export({ format: 'jwk' });
       // CBOR: {1: 2, 3: -7, -1: 1, -2: x, -3: y}

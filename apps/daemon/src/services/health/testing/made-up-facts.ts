@@ -113,7 +113,7 @@ export const makeFacts = (part: Partial<ClusterFacts> = {}): ClusterFacts => ({
   evictAfterMs: 300_000,
   maxLagEntries: 1_000,
   quotaBytes: 2 ** 31,
-  admittedBy: 'admin',
+  admissionRole: 'admin',
   fullInMs: null,
   corrupt: [],
   brokenSnapshots: [],
