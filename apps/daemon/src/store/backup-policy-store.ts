@@ -3,7 +3,7 @@
 import { type BackupPolicyRow, BackupPolicyRowSchema } from '@quorate/core/backup/catalogue';
 import { type BackupRules, BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { AppError } from '@quorate/core/errors/app-error';
-import { withLegacyRuleNames } from '@quorate/core/versions/legacy-names';
+import { withCurrentRuleNamesIn, withLegacyRuleNames } from '@quorate/core/versions/legacy-names';
 import type { Compare, EtcdClient, KeyValue } from '../etcd/api';
 import { confirmedRead } from './confirmed-read';
 import { keys } from './keys';
@@ -14,7 +14,7 @@ import { type CommitOptions, type CommitResult, commit } from './txn';
 export type FoundBackupPolicy = { readonly modRevision: bigint; readonly row: BackupPolicyRow | null };
 
 const KEY = keys.backupPolicy;
-const codec = createCodec(BackupPolicyRowSchema, (row) => ({ ...row, rules: withLegacyRuleNames(row.rules) }));
+const codec = createCodec(BackupPolicyRowSchema, (row) => ({ ...row, rules: withLegacyRuleNames(row.rules) }), withCurrentRuleNamesIn('rules'));
 
 /** With durations in milliseconds. */
 export const rulesOf = ({ rules }: Pick<BackupPolicyRow, 'rules'>): BackupRules => BackupRulesSchema.parse(rules);

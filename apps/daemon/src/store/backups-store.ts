@@ -4,7 +4,7 @@
  */
 
 import { type BackupState, BackupStateSchema, type CatalogueRecord, CatalogueRecordSchema } from '@quorate/core/backup/catalogue';
-import { withLegacyRuleNames } from '@quorate/core/versions/legacy-names';
+import { withCurrentRuleNamesIn, withLegacyRuleNames } from '@quorate/core/versions/legacy-names';
 import { z } from 'zod';
 import type { Compare, EtcdClient, KeyValue } from '../etcd/api';
 import { confirmedRead } from './confirmed-read';
@@ -24,11 +24,15 @@ export type FoundSnapshot = { readonly replica: string; readonly name: string; r
 export type FoundDeletion = { readonly replica: string; readonly name: string; readonly deletion: SnapshotDeletion | null };
 
 const records = createCodec(CatalogueRecordSchema);
-const states = createCodec(BackupStateSchema, (state) => ({
-  ...state,
-  fileRules: withLegacyRuleNames(state.fileRules),
-  said: withLegacyRuleNames(state.said),
-}));
+const states = createCodec(
+  BackupStateSchema,
+  (state) => ({
+    ...state,
+    fileRules: withLegacyRuleNames(state.fileRules),
+    said: withLegacyRuleNames(state.said),
+  }),
+  withCurrentRuleNamesIn('fileRules', 'said'),
+);
 const deletions = createCodec(DeletionSchema);
 
 /** Records read at once; a manifest with its verification is some 3 KB. */

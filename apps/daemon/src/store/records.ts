@@ -32,6 +32,9 @@ const UTF_8 = new TextDecoder();
 /** Converts a validated record to the form in which it is stored. The schema must accept that form. */
 type ToStored<T> = (record: T) => unknown;
 
+/** Renames the legacy keys of a stored record before it is validated, so that they are not kept as fields of a newer version. */
+type FromStored = (stored: unknown) => unknown;
+
 type RecordsOptions<S extends z.ZodType> = { schema: S; prefix: string; keyOf: (id: string) => string; toStored?: ToStored<z.output<S>> };
 
 /**
@@ -90,7 +93,11 @@ export type Codec<T> = {
  * JSON in UTF-8, checked by the schema in both directions. Records carry `v`; a later version migrates here, on read. What the schema does not know, at any
  * depth, is of a newer version: it stays with a record that is read, copied with changes, and written.
  */
-export const createCodec = <S extends z.ZodType>(schema: S, toStored: ToStored<z.output<S>> = (record) => record): Codec<z.output<S>> => {
+export const createCodec = <S extends z.ZodType>(
+  schema: S,
+  toStored: ToStored<z.output<S>> = (record) => record,
+  fromStored: FromStored = (stored) => stored,
+): Codec<z.output<S>> => {
   const used = compileWhenHot([schema], HOT.records, HOT.withinMs);
   return {
     encode: (value) => {
@@ -99,7 +106,7 @@ export const createCodec = <S extends z.ZodType>(schema: S, toStored: ToStored<z
     },
     decode: (kv) => {
       used();
-      const raw = readJson(kv);
+      const raw = fromStored(readJson(kv));
       if (isTooDeep(raw)) throw unreadable(kv.key, tooDeep());
       const parsed = schema.safeParse(raw);
       if (!parsed.success) throw unreadable(kv.key, parsed.error);
