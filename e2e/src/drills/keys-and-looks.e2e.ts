@@ -56,7 +56,7 @@ describe('keys of one’s own, and a look into the hosts', () => {
     const hosts = follow(0, 'debug hosts --watch');
     const keys = follow(2, 'kv watch seen/ --prefix');
     await said(0, 'kv put seen/a 1');
-    await Promise.all([log.says(/ ready /), hosts.says(/quorate-2 +\d+ %/), keys.says(/^put seen\/a \d+ 1\n$/)]);
+    await Promise.all([log.says(/ ready /), hosts.says(/quorate-2 +\d+%/), keys.says(/^put seen\/a \d+ 1\n$/)]);
     const trends = async (index: number) => TrendsOutputSchema.parse(await present().replica(index).ask('diagnostics.trends', { span: '30d' })).replicas;
     const isMeasured = async () =>
       (await trends(1)).map(({ metrics }) => ['cpuPercent', 'memoryFreeBytes', 'diskFreeBytes'].every((id) => metrics?.[id]?.some(Boolean)));
@@ -69,7 +69,7 @@ describe('keys of one’s own, and a look into the hosts', () => {
       /60 steps of 12h[\s\S]*Available memory +quorate-0 .*·[▁-█]+\n +quorate-1 [\s\S]*quorate-2 is not responding/,
     );
     present().replica(2).start();
-    await Promise.all([log.says(/ ready [\s\S]* ready /), hosts.says(/is not responding[\s\S]*quorate-2 +\d+ %/), keys.says(/^(?:.+\n){3}$/)]);
+    await Promise.all([log.says(/ ready [\s\S]* ready /), hosts.says(/is not responding[\s\S]*quorate-2 +\d+%/), keys.says(/^(?:.+\n){3}$/)]);
     await present().replica(2).waitReady();
 
     interrupt.abort();

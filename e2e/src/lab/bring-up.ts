@@ -69,7 +69,8 @@ const isToldToJoin = (replica: Replica): boolean => existsSync(replica.configFil
 const join = async ({ cluster, progress }: BringUp, joiner: Replica): Promise<void> => {
   const via = cluster.replica(0);
   const hasData = hasMemberData(joiner.dir);
-  if (hasData || isToldToJoin(joiner)) progress.warn(joiner.name, 'cannot start with its existing data; moving the data to a backup directory and rejoining');
+  if (hasData || isToldToJoin(joiner))
+    progress.warn(joiner.name, 'cannot start with its existing data; moving the data to the set-aside directory and rejoining');
   await joiner.stop();
   const minted = await cluster.mint(via, { name: joiner.name });
   progress.step(joiner.name, 'join token created, running preflight checks');

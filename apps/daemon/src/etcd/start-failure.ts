@@ -74,7 +74,7 @@ const causes = [
     reason: 'removed-from-cluster',
     code: 'MEMBER_REMOVED',
     message: 'this member was removed from its cluster',
-    hint: 'A removed member cannot reuse its old data. Run "quorated join …", which moves the old data to a backup directory.',
+    hint: 'A removed member cannot reuse its old data. Run "quorated join …", which moves the old data to the set-aside directory.',
     permanent: true,
   },
   {

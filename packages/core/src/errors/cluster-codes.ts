@@ -228,7 +228,7 @@ export const clusterRows = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 73,
-    remedy: 'This host already belongs to a cluster with other members. Use --force to move its data to a backup directory and join anyway.',
+    remedy: 'This host already belongs to a cluster with other members. Use --force to move its data to the set-aside directory and join anyway.',
   },
   HOST_UNREACHABLE: {
     http: 503,
@@ -257,7 +257,7 @@ export const clusterRows = {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 78,
-    remedy: 'A removed member cannot reuse its old data. Run "quorated join …", which moves the old data to a backup directory.',
+    remedy: 'A removed member cannot reuse its old data. Run "quorated join …", which moves the old data to the set-aside directory.',
   },
   CERTIFICATE_REVOKED: {
     http: 403,
@@ -307,7 +307,8 @@ export const clusterRows = {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
-    remedy: 'The cluster was recovered or restored without this replica. Run "quorated join … --force" to move its old data to a backup directory and rejoin.',
+    remedy:
+      'The cluster was recovered or restored without this replica. Run "quorated join … --force" to move its old data to the set-aside directory and rejoin.',
   },
   CLONE_SUSPENDED: {
     http: 409,

@@ -129,7 +129,7 @@ const aboutQuorum = {
     why: 'One cluster was recovered or restored while the other still had quorum. Both accept writes, so their data is diverging.',
     evidence: `this cluster is at generation ${generation}, but ${other} is at generation ${otherGeneration}`,
     remedy:
-      'Decide which cluster to keep. On each host of the other cluster, stop quorated or run "quorated join --invite qri_… --force". The join moves the old data to a backup directory.',
+      'Decide which cluster to keep. On each host of the other cluster, stop quorated or run "quorated join --invite qri_… --force". The join moves the old data to the set-aside directory.',
     subject: null,
   }),
   RECOVERED_SINGLE_REPLICA: ({ name, at, fromGeneration }) => ({
@@ -195,7 +195,7 @@ const aboutMembers = {
     title: `The data on ${name} is corrupt, and its etcd was stopped.`,
     why: 'The database of this replica differs from the majority, so etcd would have returned wrong values. The other replicas keep running, with failure tolerance reduced by one.',
     evidence: `at revision ${revision}, the hash is ${hash} on ${name} but ${majorityHash} on ${list(majority)}`,
-    remedy: `Check the disk and memory of the host. Then run "quorate cluster member rebuild ${name}" on another replica. The command removes the member, moves its data to a backup directory and joins it again.`,
+    remedy: `Check the disk and memory of the host. Then run "quorate cluster member rebuild ${name}" on another replica. The command removes the member, moves its data to the set-aside directory and joins it again.`,
     subject: name,
   }),
   ETCD_RESTARTING: ({ name, restarts, reason, remedy }) => ({
@@ -306,7 +306,7 @@ const aboutThisReplica = {
     why: 'The configuration requests a join, but the replica already has data from its own cluster. A replica always starts with its existing data.',
     evidence: 'etcd.mode is "join", but the data directory was not created by a join',
     remedy:
-      'To join the other cluster, run "quorated join" on that host. The command moves the existing data to a backup directory. To keep the current cluster, set etcd.mode to "single".',
+      'To join the other cluster, run "quorated join" on that host. The command moves the existing data to the set-aside directory. To keep the current cluster, set etcd.mode to "single".',
     subject: name,
   }),
   BACKUP_CORRUPT: ({ replica, name, check, detail, hasOther }) => ({

@@ -13,7 +13,7 @@ export const TREND_FIGURES = [
   { id: 'writeP99Ms', title: 'Write latency (p99)', unit: 'ms', ofMany: 'most', meaning: '99th percentile over 5-second windows' },
   { id: 'confirmedReadMs', title: 'Read latency', unit: 'ms', ofMany: 'most', meaning: 'Duration of a linearizable read' },
   { id: 'fsyncMs', title: 'Fsync latency', unit: 'ms', ofMany: 'mean', meaning: 'Time that etcd takes to sync its write-ahead log to disk' },
-  { id: 'lagEntries', title: 'Commit lag', unit: 'count', ofMany: 'most', meaning: 'Number of Raft log entries that the replica is behind the leader' },
+  { id: 'lagEntries', title: 'Commit lag', unit: 'count', ofMany: 'most', meaning: 'Number of Raft log entries by which the replica lags behind the leader' },
   { id: 'dbSizeBytes', title: 'Database size', unit: 'bytes', ofMany: 'most', meaning: 'Size of the etcd database on disk' },
 ] as const;
 export type TrendFigure = (typeof TREND_FIGURES)[number];

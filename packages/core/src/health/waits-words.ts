@@ -27,7 +27,7 @@ export const aboutWaits = {
       damaged: 'The data of this replica is corrupt. The replica must rejoin as a new member and copy the data from the leader.',
     }[reason],
     evidence: `last requested ${ago(agoMs)}; waiting for approval`,
-    remedy: `To approve the request, run "quorate cluster rejoin approve ${name}". The replica moves its old data to a backup directory and joins as a learner. To deny the request, run "quorate cluster rejoin deny ${name}".`,
+    remedy: `To approve the request, run "quorate cluster rejoin approve ${name}". The replica moves its old data to the set-aside directory and joins as a learner. To deny the request, run "quorate cluster rejoin deny ${name}".`,
     subject: name,
   }),
   JOBS_WITHOUT_WORKER: ({ replica, kind, schedules, waitingJobs }) => ({

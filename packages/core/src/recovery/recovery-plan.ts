@@ -157,7 +157,7 @@ const otherBlockers = ({ name, id, answersAt, generation }: OtherMember, own: Su
     return [
       {
         text: `${who} is at generation ${generation}, so the cluster was recovered or restored without this host`,
-        fix: 'Rejoin the cluster with "quorated join … --force", which moves the data of this host to a backup directory.',
+        fix: 'Rejoin the cluster with "quorated join … --force", which moves the data of this host to the set-aside directory.',
         canAccept: false,
       },
     ];

@@ -17,7 +17,7 @@ const joinHost = adminProcedure
       method: 'POST',
       path: '/v1/host/join',
       status: 202,
-      summary: 'Join this host to another cluster, moving its existing data to a backup directory',
+      summary: 'Join this host to another cluster, moving its existing data to the set-aside directory',
       tag: 'cluster',
     },
     record: 'audit-only',

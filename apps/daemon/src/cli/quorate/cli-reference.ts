@@ -43,7 +43,7 @@ can appear anywhere on the command line.
 - **Errors.** An error has a stable [code](errors.md), which determines the exit status. It also gives the cause and a
   suggested fix. With \`-o json\`, the error is printed to standard error as a JSON problem document.
 - **Lost responses.** If the response to a change is lost, the CLI checks for up to a minute whether the change was
-  applied. If the result is still unknown, the exit status is 13 (\`OUTCOME_UNKNOWN\`), and the change may have been applied.
+  applied. If the result is still unknown, the exit status is 13 (\`OUTCOME_UNKNOWN\`). The change may have been applied.
 - **Color.** Output is colored only on a terminal. Set \`NO_COLOR\` to disable colors.
 `;
 

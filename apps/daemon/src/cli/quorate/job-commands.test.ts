@@ -176,7 +176,7 @@ describe('quorate job list and show', () => {
       job({ id: 'jobpin01', replica: 'n3' }),
     ]);
     expect((await quorate(['job', 'list'])).out).toBe(`ID        KIND          QUEUE    PHASE      ENQUEUED  ATTEMPTS  REPLICA       STATUS
-jobrun01  http.request  default  running    10 s ago      2/25  n1            40 %, 12 of 30 files
+jobrun01  http.request  default  running    10 s ago      2/25  n1            40%, 12 of 30 files
 jobsch01  http.request  default  scheduled  10 s ago      0/25                in 1 min
 jobdep01  http.request  default  scheduled  10 s ago      0/25                after jobrun01
 jobret01  http.request  default  retrying   10 s ago      1/25                HTTP_503: busy; next attempt in 10 s
@@ -211,7 +211,7 @@ jobpin01  http.request  default  queued     10 s ago      0/25  pinned to n3
   it('shows all of one job, its attempts below, and lets no control character through', async () => {
     have([running]);
     const { out } = await quorate(['job', 'show', 'jobrun01']);
-    expect(out).toMatch(/phase +running\nprogress +40 %, 12 of 30 files\nattempts +2 of 25\nenqueued +2026-01-0\d \d\d:\d\d:05 \S+ \(10 s ago\) by ada/);
+    expect(out).toMatch(/phase +running\nprogress +40%, 12 of 30 files\nattempts +2 of 25\nenqueued +2026-01-0\d \d\d:\d\d:05 \S+ \(10 s ago\) by ada/);
     expect(out).toMatch(/ATTEMPT +REPLICA[\s\S]*1 +n2 .* 250 ms +failed +HTTP_503: not {2}\[31mnow\n +2 +n1 .* 5 s +running/);
     expect(JSON.parse((await quorate(['job', 'show', 'jobrun01', '--json'])).out)).toEqual(running);
     expect((await quorate(['job', 'show', 'nojob001'])).status).toBe(65);

@@ -32,7 +32,10 @@ export const joinCommand = (): Command =>
     .option('--timeout <duration>', 'how long to wait for a response from the cluster', '30s')
     .option('--wait <duration>', 'how long to wait for this host to become a voter; after that, the join continues in the background', '15m')
     .option('--no-restart', 'write the configuration but do not restart quorated')
-    .option('--force', 'join even if this host belongs to a multi-replica cluster (its data is moved to a backup directory), and roll back any unfinished join')
+    .option(
+      '--force',
+      'join even if this host belongs to a multi-replica cluster (its data is moved to the set-aside directory), and roll back any unfinished join',
+    )
     .option('--check-only', 'run the preflight checks on this host and on the cluster without changing anything')
     .option('--json', 'print the result as JSON')
     .addHelpText(

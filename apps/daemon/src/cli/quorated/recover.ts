@@ -61,7 +61,7 @@ Examples:
   );
   command.addCommand(verb('status', 'Show the progress of a quorum recovery on this host.').action((options: Options) => runCommand(() => status(options))));
   command.addCommand(
-    verb('undo', 'Undo a quorum recovery by restoring the previous data. Data written since the recovery is moved to a backup directory.')
+    verb('undo', 'Undo a quorum recovery by restoring the previous data. Data written since the recovery is moved to the set-aside directory.')
       .option('--confirm <text>', 'confirmation text that was used for the recovery, for example n1-g2 (default: prompt for it)')
       .action((options: Options) => runCommand(() => undo(options))),
   );

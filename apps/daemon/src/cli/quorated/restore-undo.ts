@@ -84,7 +84,7 @@ const refuseBesideOthers = async (host: RecoverHost, { toGeneration, undoes }: R
 const describeUndo = ({ undoes, voters, toGeneration }: RestoreOperation): string => {
   const needed = Math.floor(voters.length / 2) + 1;
   return `This command undoes restore ${undoes} on this host.
-- The cluster returns to the data from before the restore. Data written since then is moved to a backup directory. Events and the audit log are kept.
+- The cluster returns to the data from before the restore. Data written since then is moved to the set-aside directory. Events and the audit log are kept.
 - The cluster (${voters.map(({ name }) => name).join(', ')}) becomes available as generation ${toGeneration} after you undo the restore on ${needed} of ${voters.length} voters.
 - Any replica on which you do not undo the restore must rejoin the cluster.
 - All users are signed out.

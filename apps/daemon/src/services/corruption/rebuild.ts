@@ -79,7 +79,7 @@ export const createRebuild = (here: CorruptionHere, { createToken, removeMember,
     const cpUrls = here.replicaUrls().filter((url) => url !== member.replicaUrl);
     await removeMember({ id, force: true }, actor, signal);
     await ask(member.replicaUrl, { token: made.plaintext, tokenId: made.token.id, cpUrls, caFingerprint: made.caFingerprint }, signal);
-    logger.warn({ name, removed: id, by: actor.name }, 'removed a corrupt member; it will move its data to a backup directory and rejoin');
+    logger.warn({ name, removed: id, by: actor.name }, 'removed a corrupt member; it will move its data to the set-aside directory and rejoin');
     return { name, removedId: id, tokenId: made.token.id };
   };
 

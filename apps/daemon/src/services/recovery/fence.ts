@@ -124,7 +124,7 @@ const fenced = (deps: FenceDeps, fence: Fence, runs: 'runs' | 'ran'): AppError =
   const since = runs === 'ran' ? ` (last seen ${formatTime(fence.metAtMs)}, currently unreachable)` : '';
   return new AppError('GENERATION_FENCED', {
     message: `the cluster was recovered or restored while this replica had no quorum: this replica is at generation ${deps.generation}, but ${fence.url} ${runs === 'ran' ? 'was' : 'is'} at generation ${fence.generation}${since}`,
-    hint: `Join this host again. Its current data is moved to a backup directory, not deleted. Run "quorate cluster join-token create" on a replica of the cluster, then run "quorated join --invite qri_… --name ${deps.memberName} --force" on this host.`,
+    hint: `Join this host again. Its current data is moved to the set-aside directory, not deleted. Run "quorate cluster join-token create" on a replica of the cluster, then run "quorated join --invite qri_… --name ${deps.memberName} --force" on this host.`,
     data: { generation: deps.generation, newerGeneration: fence.generation, url: fence.url },
   });
 };

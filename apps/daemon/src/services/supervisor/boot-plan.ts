@@ -84,7 +84,7 @@ const planFirstJoin = (facts: BootFacts): BootPlan => {
   const found = [facts.caCertFile, ...(facts.hasCaKey ? [facts.caKeyFile] : [])];
   throw new AppError('PARTIAL_JOIN', {
     message: `partial join: found ${found.join(' and ')}, but no etcd data in ${facts.etcdDir} and no join that can be resumed`,
-    hint: 'Run "quorated join …" again, which moves these files to a backup directory and starts over. Alternatively, delete the files manually.',
+    hint: 'Run "quorated join …" again, which moves these files to the set-aside directory and starts over. Alternatively, delete the files manually.',
     data: { found },
   });
 };

@@ -108,6 +108,6 @@ const wordsOf = ({ ownIndex, newest }: Compared): string =>
 const olderData = (compared: Compared): AppError =>
   new AppError('DATA_DIR_CORRUPT', {
     message: `${wordsOf(compared)} (the host may have been restored from a snapshot, or the data directory was copied)`,
-    hint: 'Join this host again. Its data is moved to a backup directory and replaced with the complete data from the other replicas.',
+    hint: 'Join this host again. Its data is moved to the set-aside directory and replaced with the complete data from the other replicas.',
     data: { reason: DATA_DAMAGED, wentBack: true, lastEntry: String(compared.ownIndex), hadOnce: String(compared.newest), permanent: true },
   });

@@ -109,7 +109,7 @@ export const PullInForm = ({ id, draft, refusals, onDraft, onSettled, onSubmit }
         <Checkbox checked={draft.force} onChange={(force) => set({ force })}>
           <span className="font-medium">Adopt the host even if it belongs to another multi-replica cluster</span>
           <span className="block text-soft">
-            The host's data is moved to a backup directory, and its old cluster loses a replica. Leave this option off for a new host.
+            The host's data is moved to the set-aside directory, and its old cluster loses a replica. Leave this option off for a new host.
           </span>
         </Checkbox>
       </div>

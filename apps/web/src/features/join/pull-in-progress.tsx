@@ -75,7 +75,7 @@ const StateView = ({ state, join }: { readonly state: PullInState; readonly join
           <JoinOver name={nameOf(state)} saga={{ phase: 'reserved' }} />
           <p className="flex items-center gap-2 text-soft">
             <LoaderCircle aria-hidden className="size-4 shrink-0 text-accent motion-safe:animate-spin" />
-            The host accepted the request. It is moving its data to a backup directory and restarting to join the cluster.
+            The host accepted the request. It is moving its data to the set-aside directory and restarting to join the cluster.
           </p>
         </>
       );

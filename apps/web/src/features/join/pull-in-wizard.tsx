@@ -59,8 +59,8 @@ const NameHost = ({ steps, refusal }: StepProps) => {
   return (
     <>
       <p className="max-w-prose text-soft">
-        Use this method for a host that already runs Quorate as a standalone cluster. The host runs preflight checks, moves its data to a backup directory, and
-        restarts as a replica of this cluster.
+        Use this method for a host that already runs Quorate as a standalone cluster. The host runs preflight checks, moves its data to the set-aside directory,
+        and restarts as a replica of this cluster.
       </p>
       <PullInForm
         id={formId}

@@ -25,6 +25,6 @@ export const describeRejoin = ({ reason, generation, state, by }: Rejoin): Rejoi
   return {
     tone: 'warning',
     mark: 'pending',
-    sentence: `${why} If you approve the request, the replica moves its old data to a backup directory and rejoins as a learner.`,
+    sentence: `${why} If you approve the request, the replica moves its old data to the set-aside directory and rejoins as a learner.`,
   };
 };

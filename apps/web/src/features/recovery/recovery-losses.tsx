@@ -23,7 +23,7 @@ export const RecoveryLosses = ({ plan }: { readonly plan: RecoveryPlanOutput }) 
     {plan.replicasToStop.length > 0 && (
       <Notice tone="warning" title={`${formatList(plan.replicasToStop)} will be stopped`}>
         <p className="text-soft">
-          Before it stops, each replica confirms that there is no quorum. Its data is moved to a backup directory. Rejoin each replica after the recovery.
+          Before it stops, each replica confirms that there is no quorum. Its data is moved to the set-aside directory. Rejoin each replica after the recovery.
         </p>
       </Notice>
     )}

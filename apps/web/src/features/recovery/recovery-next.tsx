@@ -71,7 +71,7 @@ const TakeBack = ({ status, reader }: RecoveryNextProps) => {
           onClose={() => setIsAsking(false)}
         >
           <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5">
-            <li>{name} returns to its data from before the recovery. Data written since the recovery is moved to a backup directory.</li>
+            <li>{name} returns to its data from before the recovery. Data written since the recovery is moved to the set-aside directory.</li>
             <li>The cluster will have no quorum until a majority of the original voters is running.</li>
           </ul>
         </ConfirmDialog>

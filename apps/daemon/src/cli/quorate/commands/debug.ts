@@ -30,7 +30,7 @@ const hostsView = ({ hosts }: HostsOutput, { terminal }: Session): string => {
     cell: ({ vitals }) => (vitals === null ? '-' : cell(vitals)),
     ...(extra === undefined ? {} : { extra }),
   });
-  const use = (one: Vitals['etcd']): string => (one === null ? '-' : `${one.cpuPercent} %, ${bytes(one.residentBytes)}`);
+  const use = (one: Vitals['etcd']): string => (one === null ? '-' : `${one.cpuPercent}%, ${bytes(one.residentBytes)}`);
   const columns = [
     { title: 'REPLICA', cell: ({ replica }: Host) => replica },
     of('CPU', ({ cpu }) => `${cpu.busyPercent}% of ${count(cpu.count, 'CPU')}`),

@@ -68,7 +68,7 @@ const memberAddCommand: AddCommand = (run) =>
     .option('--name <name>', 'name of the new replica (default: its current name)')
     .option('--standby', 'add the host as a standby, which replicates all data but does not vote')
     .option('--check-only', 'run the preflight checks on the new host and on the cluster without changing anything')
-    .option('--force', 'add the host even if it belongs to another multi-replica cluster (its data is moved to a backup directory)')
+    .option('--force', 'add the host even if it belongs to another multi-replica cluster (its data is moved to the set-aside directory)')
     .option('--yes', 'skip the confirmation prompt')
     .addHelpText(
       'after',
@@ -104,7 +104,7 @@ const addMember = async (session: Session, options: AddOptions): Promise<void> =
     await confirm(session, {
       word,
       doing: `adding ${word}`,
-      act: `add ${url} to this cluster and move its existing data to a backup directory`,
+      act: `add ${url} to this cluster and move its existing data to the set-aside directory`,
       done: 'added',
     });
   }
@@ -204,7 +204,7 @@ const memberPromoteCommand: AddCommand = (run) =>
 const memberRebuildCommand: AddCommand = (run) =>
   new Command('rebuild')
     .description(
-      'Rebuild a member whose data is inconsistent with the other members. Removes the member, moves its data to a backup directory, and rejoins it as a learner.',
+      'Rebuild a member whose data is inconsistent with the other members. Removes the member, moves its data to the set-aside directory, and rejoins it as a learner.',
     )
     .argument('<member>', 'member ID or name, as shown by "quorate cluster member list"')
     .option('--yes', 'skip the confirmation prompt')

@@ -25,7 +25,8 @@ const followRecovery = async (session: Session, client: QuorateClient, wanted: P
     if (status !== null && recovery?.kind === wanted.kind && recovery.toGeneration === wanted.toGeneration) {
       for (const { text } of recovery.steps.slice(told)) if (!session.isJson) session.terminal.out(`${oneLine(text)}\n`);
       told = Math.max(told, recovery.steps.length);
-      if (recovery.outcome === 'failed') throw new AppError('RECOVERY_REFUSED', { message: `the recovery was aborted: ${recovery.problem ?? 'nothing was changed'}` });
+      if (recovery.outcome === 'failed')
+        throw new AppError('RECOVERY_REFUSED', { message: `the recovery was aborted: ${recovery.problem ?? 'nothing was changed'}` });
       if (recovery.outcome === 'done') return show(session, status, () => `\n${recoveryStatusView(status)}`);
     }
     await sleep(POLL_MS, undefined, { signal: session.signal }).catch(() => session.signal.throwIfAborted());
@@ -63,7 +64,8 @@ const recoverApplyCommand: AddCommand = (run) =>
         const blocker = plan.blockers.find(({ canAccept }) => !(canAccept && options.acceptLoss));
         if (blocker !== undefined) throw new AppError('RECOVERY_REFUSED', { message: blocker.text, hint: blocker.fix });
         const word = plan.confirmation;
-        if (options.confirm === undefined) await confirm(session, { word, doing: `recovering the cluster from ${plan.memberName}`, act: 'start the recovery', done: 'changed' });
+        if (options.confirm === undefined)
+          await confirm(session, { word, doing: `recovering the cluster from ${plan.memberName}`, act: 'start the recovery', done: 'changed' });
         const input = { confirm: options.confirm ?? word, acceptLoss: options.acceptLoss ?? false };
         await client.ask(RecoveryStatusSchema, (api, at) => api.recovery.start.mutate(input, at));
         await followRecovery(session, client, { kind: 'recover', toGeneration: plan.toGeneration });
@@ -95,7 +97,7 @@ const recoverStatusCommand: AddCommand = (run) =>
   );
 
 const recoverUndoCommand: AddCommand = (run) =>
-  verb('undo', 'Undo a quorum recovery, provided that no replica has joined since. Data written since the recovery is moved to a backup directory.', [
+  verb('undo', 'Undo a quorum recovery, provided that no replica has joined since. Data written since the recovery is moved to the set-aside directory.', [
     'quorate recover undo',
     'quorate recover undo --confirm n1-g2',
   ])
@@ -106,7 +108,8 @@ const recoverUndoCommand: AddCommand = (run) =>
         const { undoConfirmation: word, undoRefusal, recovery } = await client.ask(RecoveryStatusSchema, (api, at) => api.recovery.status.query(undefined, at));
         if (undoRefusal !== null || word === null || recovery === null)
           throw new AppError('RECOVERY_REFUSED', { message: undoRefusal ?? 'there is no recovery to undo', hint: 'Run "quorate recover status" for details.' });
-        if (options.confirm === undefined) await confirm(session, { word, doing: 'undoing the recovery', act: 'restore the data from before the recovery', done: 'changed' });
+        if (options.confirm === undefined)
+          await confirm(session, { word, doing: 'undoing the recovery', act: 'restore the data from before the recovery', done: 'changed' });
         await client.ask(RecoveryStatusSchema, (api, at) => api.recovery.undo.mutate({ confirm: options.confirm ?? word }, at));
         await followRecovery(session, client, { kind: 'undo', toGeneration: recovery.toGeneration });
       }),

@@ -27,7 +27,7 @@ const listCommand: AddCommand = (run) =>
   );
 
 const approveCommand: AddCommand = (run) =>
-  verb('approve', 'Approve a rejoin request. The replica moves its old data to a backup directory and joins as a learner.', [
+  verb('approve', 'Approve a rejoin request. The replica moves its old data to the set-aside directory and joins as a learner.', [
     'quorate cluster rejoin approve quorate-2',
   ])
     .argument('<name>', 'replica name, as shown by "quorate cluster rejoin list"')

@@ -109,7 +109,7 @@ const restoreStatusCommand: AddCommand = (run) =>
   );
 
 const restoreUndoCommand: AddCommand = (run) =>
-  verb('undo', 'Undo the latest restore on all replicas. Data written since the restore is moved to a backup directory.', [
+  verb('undo', 'Undo the latest restore on all replicas. Data written since the restore is moved to the set-aside directory.', [
     'quorate restore undo 5f0c1d2e3a4b5c6d',
   ])
     .argument('<id>', 'restore ID, as shown by "quorate restore status"')

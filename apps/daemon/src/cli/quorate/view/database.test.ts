@@ -35,7 +35,7 @@ describe('the database', () => {
         'estimated to be full in 2 d, based on growth over the last 24 hours',
         '',
         'MEMBER  DATABASE  QUOTA USED',
-        'n0       1.8 GiB        87 %',
+        'n0       1.8 GiB         87%',
         'b2             -           -',
         '',
         'RECORD TYPE  KEYS     SIZE',

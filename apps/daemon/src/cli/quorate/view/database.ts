@@ -12,7 +12,7 @@ export const databaseView = (usage: DatabaseUsage): string => {
     [
       { title: 'MEMBER', cell: ({ name, id }) => name || id },
       { title: 'DATABASE', cell: ({ sizeBytes }) => (sizeBytes === null ? '-' : bytes(sizeBytes)), align: 'right' },
-      { title: 'QUOTA USED', cell: ({ sizeBytes }) => (sizeBytes === null ? '-' : `${Math.floor((100 * sizeBytes) / quotaBytes)} %`), align: 'right' },
+      { title: 'QUOTA USED', cell: ({ sizeBytes }) => (sizeBytes === null ? '-' : `${Math.floor((100 * sizeBytes) / quotaBytes)}%`), align: 'right' },
     ],
     members,
   );

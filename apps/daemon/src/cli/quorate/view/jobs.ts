@@ -59,4 +59,4 @@ const errorText = ({ error }: Job): string => (error === null ? '' : `${error.co
 
 /** "40 %, 12 of 30 files"; empty when the handler does not tell. */
 export const progressText = ({ progress }: Job): string =>
-  progress === null ? '' : [...(progress.percent === null ? [] : [`${progress.percent} %`]), ...(progress.message === '' ? [] : [progress.message])].join(', ');
+  progress === null ? '' : [...(progress.percent === null ? [] : [`${progress.percent}%`]), ...(progress.message === '' ? [] : [progress.message])].join(', ');

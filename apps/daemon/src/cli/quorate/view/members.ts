@@ -40,7 +40,7 @@ const phaseText = ({ phase, join, maintenance }: Member): string =>
   `${phase}${join === null ? '' : progressText(join)}${maintenance === null ? '' : ', maintenance'}`;
 
 const progressText = (join: JoinProgress): string => {
-  const percent = join.percent === null ? '' : ` ${join.percent} %`;
+  const percent = join.percent === null ? '' : ` ${join.percent}%`;
   return join.etaSeconds === null ? percent : `${percent}, ${seconds(join.etaSeconds)} left`;
 };
 

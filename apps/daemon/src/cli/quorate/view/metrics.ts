@@ -32,7 +32,7 @@ export const metricsView = ({ replica, stepSeconds, quotaBytes, points }: Metric
 
 /** For each figure a line a replica, all on one scale; then who did not tell. */
 export const trendsView = ({ from, stepSeconds, count, replicas }: TrendsOutput): string => {
-  const formats = { percent: (value: number) => `${Math.round(value)} %`, count: (value: number) => value.toFixed(1), bytes, ms };
+  const formats = { percent: (value: number) => `${Math.round(value)}%`, count: (value: number) => value.toFixed(1), bytes, ms };
   const rows = TREND_FIGURES.flatMap(({ id, title, unit }) => {
     const lines = replicas.flatMap(({ replica, metrics }) => (metrics === null ? [] : [{ replica, values: metrics[id] ?? [] }]));
     const scale = lines.flatMap(({ values }) => values);
