@@ -16,7 +16,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Quorum is lost, and the cluster is read-only"
-          description: 'Start the replicas that are down. Do not remove members or delete data. If the replicas cannot be restarted, see /docs/troubleshooting/lost-quorum on any replica.'
+          description: "Start the replicas that are down. Do not remove members or delete data. If the replicas cannot be restarted, see /docs/troubleshooting/lost-quorum on any replica."
       - alert: QuorateNoFailureTolerance
         expr: max(quorate_failure_tolerance) == 0 and max(quorate_voters) > 1
         for: 5m
@@ -51,4 +51,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The 99th percentile write latency is {{ $value | humanizeDuration }}"
-          description: 'The usual cause is a slow disk. Compare disk latency across the replicas, and check for other processes that write to the same disk.'
+          description: "The usual cause is a slow disk. Compare disk latency across the replicas, and check for other processes that write to the same disk."

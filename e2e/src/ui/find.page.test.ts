@@ -62,7 +62,9 @@ describe.runIf(hasBrowser)('finding things', () => {
     await expectPage(page.getByRole('dialog')).toContainText('user9998');
     await goAfresh(page, '/access?user=nobody');
     await expectPage(page.getByText('User not found')).toBeVisible();
-    expect((await played.quorate(['user', 'list', '--search', 'user999', '--limit', '2'])).stdout).toMatch(/list --search user999 --cursor \S+\n11 results found\.\n$/);
+    expect((await played.quorate(['user', 'list', '--search', 'user999', '--limit', '2'])).stdout).toMatch(
+      /list --search user999 --cursor \S+\n11 results found\.\n$/,
+    );
   });
 
   it('knows actions, documents, settings and things in the palette', async () => {

@@ -69,7 +69,8 @@ export const secretFile = (path: string, ifExists: 'reject' | 'replace'): Secret
   const checkPath = async (): Promise<void> => {
     const found = await lstat(path).catch((error: NodeJS.ErrnoException) => (error.code === 'ENOENT' ? null : Promise.reject(error)));
     const isFile = found === null ? basename(path) !== '' && !path.endsWith('/') : found.isFile();
-    if (!isFile) throw new AppError('INVALID_INPUT', { message: `"${path}" is not a regular file`, hint: 'Specify a regular file, not a directory, link or device.' });
+    if (!isFile)
+      throw new AppError('INVALID_INPUT', { message: `"${path}" is not a regular file`, hint: 'Specify a regular file, not a directory, link or device.' });
     if (found !== null && ifExists === 'reject')
       throw new AppError('INVALID_INPUT', { message: `${path} already exists`, hint: 'Specify a new file. Existing files are never overwritten.' });
   };

@@ -59,7 +59,10 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
       if (invitation !== null && unit !== 'absent') process.stdout.write(`joining the cluster as node ${name}\n`);
       const joined: Joined | null = invitation === null ? await readJoined(dir) : await joinAsNode({ dir, name, invitation }, signal);
       if (joined === null)
-        throw new AppError('CONFIG_INVALID', { message: 'this host has not joined a cluster as a node', hint: 'Run "quorate node token create" on a replica, then run the command it prints on this host.' });
+        throw new AppError('CONFIG_INVALID', {
+          message: 'this host has not joined a cluster as a node',
+          hint: 'Run "quorate node token create" on a replica, then run the command it prints on this host.',
+        });
       if (unit !== 'absent') return;
       closer.push('status file', () => clearAgentStatus(dir));
       const onHeartbeat = createAgentStatusWriter(dir, logger);
@@ -81,7 +84,8 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
   await systemctl('enable', '--now', '--quiet', AGENT_UNIT);
   process.stdout.write(`started ${AGENT_UNIT}; waiting for it to connect to the cluster\n`);
   const { qemuVersion } = await waitForAgentConnection(dir);
-  const next = qemuVersion === null ? 'To run VMs, install QEMU with "sudo quorated node enable".' : 'To check its status, run "quorate node list" on a replica.';
+  const next =
+    qemuVersion === null ? 'To run VMs, install QEMU with "sudo quorated node enable".' : 'To check its status, run "quorate node list" on a replica.';
   process.stdout.write(`Node ${name} joined the cluster. ${next}\n`);
 };
 

@@ -33,7 +33,9 @@ const TAKEN_BACK = 'The previous release was restored. Run "journalctl -u quorat
 
 export const installCommand = (): Command =>
   withConfigOptions(
-    new Command('install').description('Install a different Quorate release on this host and restart the replica. Rolls back if the new release fails to start.'),
+    new Command('install').description(
+      'Install a different Quorate release on this host and restart the replica. Rolls back if the new release fails to start.',
+    ),
   )
     .argument('[file]', 'quorate-VERSION.tar.gz or quorate_VERSION_all.deb (default: the package requested by a cluster upgrade)')
     .addHelpText(

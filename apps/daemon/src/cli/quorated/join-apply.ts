@@ -23,7 +23,11 @@ const POLL_MS = 300;
 const SILENCE_MS = 15_000;
 
 /** What becomes of a join that was pushed to this host and is still under way. */
-const OVERTAKEN = { code: 'JOIN_ROLLED_BACK', message: 'the join was superseded by a "quorated join" command on this host', hint: 'Check the output of "quorated join" on this host.' };
+const OVERTAKEN = {
+  code: 'JOIN_ROLLED_BACK',
+  message: 'the join was superseded by a "quorated join" command on this host',
+  hint: 'Check the output of "quorated join" on this host.',
+};
 
 /**
  * Writes the token and the configuration, starts or restarts the daemon, and prints its progress until this host is a

@@ -108,7 +108,8 @@ const ProblemSchema = z.object({
 const readSettings = (options: JoinOptions): readonly Override[] => {
   const flags = parseSets(options.set ?? []);
   for (const key of Object.keys(flags))
-    if (JOIN_KEYS.includes(key)) throw new AppError('INVALID_INPUT', { message: `--set ${key} is not allowed because the join command manages this key`, hint: joinFlagFor(key) });
+    if (JOIN_KEYS.includes(key))
+      throw new AppError('INVALID_INPUT', { message: `--set ${key} is not allowed because the join command manages this key`, hint: joinFlagFor(key) });
   const { overrides, problems } = overlayFlags(flags, listConfigKeys().keys);
   if (problems.length > 0) throw configInvalid([...problems]);
   return overrides;
@@ -116,7 +117,9 @@ const readSettings = (options: JoinOptions): readonly Override[] => {
 
 const joinFlagFor = (key: string): string => {
   if (key === 'etcd.name') return 'Use --name.';
-  return key.startsWith('cluster_join.') ? 'Use --cp-url, --token-path, --ca-fingerprint or --invite.' : 'Omit this option. The join command sets or removes the key automatically.';
+  return key.startsWith('cluster_join.')
+    ? 'Use --cp-url, --token-path, --ca-fingerprint or --invite.'
+    : 'Omit this option. The join command sets or removes the key automatically.';
 };
 
 /** A variable of the environment goes before the file: a setting that it hides would be lost in silence. Throws INVALID_INPUT. */

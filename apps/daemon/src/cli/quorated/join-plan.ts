@@ -98,7 +98,9 @@ const readGivenToken = async (given: { readonly token: string | null; readonly t
   if (parsed.ok) return parsed.plaintext;
   throw new AppError('JOIN_TOKEN_INVALID', {
     message:
-      parsed.reason === 'mistyped' ? 'the join token has an invalid checksum and may be mistyped' : 'invalid join token: expected a value that starts with qrt_join_',
+      parsed.reason === 'mistyped'
+        ? 'the join token has an invalid checksum and may be mistyped'
+        : 'invalid join token: expected a value that starts with qrt_join_',
     hint: 'Copy the complete token again, or create a new one with "quorate cluster join-token create".',
   });
 };

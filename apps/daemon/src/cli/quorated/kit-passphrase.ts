@@ -21,7 +21,8 @@ export const openKitFile = async (file: string, options: PassphraseOptions): Pro
 };
 
 const passphraseOf = async (file: string, { passphraseFile, passphraseStdin }: PassphraseOptions): Promise<string> => {
-  if (passphraseFile !== undefined && passphraseStdin) throw new AppError('INVALID_INPUT', { message: '--passphrase-file and --passphrase-stdin cannot be used together' });
+  if (passphraseFile !== undefined && passphraseStdin)
+    throw new AppError('INVALID_INPUT', { message: '--passphrase-file and --passphrase-stdin cannot be used together' });
   if (passphraseFile !== undefined) return firstLine(await readNamed(passphraseFile, 'the passphrase'), passphraseFile);
   if (passphraseStdin) return readPasswordFromInput();
   if (process.stdin.isTTY !== true)

@@ -14,7 +14,10 @@ export const readPasswordFromInput = async (): Promise<string> => {
   }
   const [line = ''] = text.split(/\r?\n/);
   if (line === '')
-    throw new AppError('INVALID_INPUT', { message: 'no password was provided on standard input', hint: 'Pipe the password into the command, for example: printf %s "$PASSWORD" | quorated init …' });
+    throw new AppError('INVALID_INPUT', {
+      message: 'no password was provided on standard input',
+      hint: 'Pipe the password into the command, for example: printf %s "$PASSWORD" | quorated init …',
+    });
   return line;
 };
 

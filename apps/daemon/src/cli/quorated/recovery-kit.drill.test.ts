@@ -84,7 +84,9 @@ describe('quorated recovery-kit open', () => {
   it('says whose it is and what is in it, and shows no secret', async () => {
     const { code, stdout, stderr } = await open(kitFile, '--passphrase-file', passphraseFile);
     expect([code, stderr]).toEqual([0, '']);
-    expect(stdout).toMatch(/cluster +[0-9a-f]{16}\ncreated +\S+ \S+ UTC by ada\ncluster CA +sha256:[0-9a-f]{64}, expires \S+ \S+ UTC\n[\s\S]*replica +n0 {2}http/);
+    expect(stdout).toMatch(
+      /cluster +[0-9a-f]{16}\ncreated +\S+ \S+ UTC by ada\ncluster CA +sha256:[0-9a-f]{64}, expires \S+ \S+ UTC\n[\s\S]*replica +n0 {2}http/,
+    );
     expect(stdout).toContain(pinned);
     const json = await quorated.feed(`${PASSPHRASE}\n`, 'recovery-kit', 'open', kitFile, '--passphrase-stdin', '--json');
     expect(JSON.parse(json.stdout)).toMatchObject({ caFingerprint: pinned, createdBy: 'ada', generation: 1, replicas: [{ name: 'n0' }], written: [] });

@@ -162,7 +162,8 @@ export const undoJoin = async (deps: UndoDeps, { joinId, reason }: { joinId: str
     const finished = await deps.joins.finish({ join: stored, record: undone, token: token && row ? { stored: token, row } : undefined }, { signal });
     if (!finished) continue;
     // Before that nothing had happened: it was a look, or a refusal.
-    if (record.admittedAtMs !== null) deps.recordEvent({ type: 'join.rolled-back', subject: record.joiner.name, detail: `The join was rolled back: ${reason}` });
+    if (record.admittedAtMs !== null)
+      deps.recordEvent({ type: 'join.rolled-back', subject: record.joiner.name, detail: `The join was rolled back: ${reason}` });
     return 'undone';
   }
 };

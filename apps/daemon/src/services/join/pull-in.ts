@@ -274,4 +274,8 @@ const describeForeign = (deps: PullInDeps, known: { tokenId: string; token: Join
   };
 };
 
-const NEVER_JOINED: Failure = { code: 'JOIN_ROLLED_BACK', message: 'the join token expired or was revoked before the host joined', hint: 'Add the host again.' };
+const NEVER_JOINED: Failure = {
+  code: 'JOIN_ROLLED_BACK',
+  message: 'the join token expired or was revoked before the host joined',
+  hint: 'Add the host again.',
+};

@@ -104,7 +104,11 @@ export const adoptedBy = (pushed: PushedJoin | null): Adopted | null => {
   return { caFingerprint, name, formerName, clusterToken };
 };
 
-const TAKEN_BACK: Failure = { code: 'JOIN_ROLLED_BACK', message: 'the join was rolled back before this host could record the reason', hint: 'Add the host again.' };
+const TAKEN_BACK: Failure = {
+  code: 'JOIN_ROLLED_BACK',
+  message: 'the join was rolled back before this host could record the reason',
+  hint: 'Add the host again.',
+};
 
 const joining = (config: Config, pushed: PushedJoin): Config => {
   const { initial_cluster: _, ...etcd } = named(config, pushed).etcd;

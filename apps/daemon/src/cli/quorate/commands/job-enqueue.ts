@@ -48,7 +48,10 @@ const jsonOf = (text: string, where: string): unknown => {
 const readText = async (file: string): Promise<string> => {
   try {
     if ((await stat(file)).size > MAX_TEXT_CHARS)
-      throw new AppError('PAYLOAD_TOO_LARGE', { message: `${file} exceeds the maximum job payload size of 256 KiB`, hint: 'Store the data elsewhere and pass its URL in the payload.' });
+      throw new AppError('PAYLOAD_TOO_LARGE', {
+        message: `${file} exceeds the maximum job payload size of 256 KiB`,
+        hint: 'Store the data elsewhere and pass its URL in the payload.',
+      });
     return await readFile(file, 'utf8');
   } catch (cause) {
     if (cause instanceof AppError) throw cause;
@@ -149,7 +152,11 @@ const jobOfLine = (line: string, where: string): JobInput => {
   try {
     value = JSON.parse(line);
   } catch (cause) {
-    throw new AppError('INVALID_INPUT', { message: `${where} is not valid JSON`, cause, hint: 'Each line must be one JSON object, such as {"kind": "http.request", "payload": {…}}.' });
+    throw new AppError('INVALID_INPUT', {
+      message: `${where} is not valid JSON`,
+      cause,
+      hint: 'Each line must be one JSON object, such as {"kind": "http.request", "payload": {…}}.',
+    });
   }
   return checkInput(EnqueueJobSchema.strict(), value as JobInput, where);
 };
@@ -221,7 +228,10 @@ Examples:
 const enqueue = async (session: Session, options: EnqueueOptions, kind: string | undefined): Promise<void> => {
   if (options.file !== undefined) return enqueueFile(session, { file: options.file, idempotencyKey: onlyFile(options, kind) });
   if (kind === undefined)
-    throw new AppError('INVALID_INPUT', { message: 'the job kind is required', hint: 'Specify a kind, as in "quorate job enqueue http.request", or use --file.' });
+    throw new AppError('INVALID_INPUT', {
+      message: 'the job kind is required',
+      hint: 'Specify a kind, as in "quorate job enqueue http.request", or use --file.',
+    });
   const { delay, runAt, after, uniqueKey, idempotencyKey } = options;
   const job = checkInput(EnqueueJobSchema, {
     ...(await jobOf(session, kind, options)),

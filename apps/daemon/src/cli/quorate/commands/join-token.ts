@@ -46,10 +46,7 @@ const parseCount = (text: string): number => {
 };
 
 const joinTokenListCommand: AddCommand = (run) =>
-  withSearch(
-    'description, ID, state, creator or joined hosts',
-    verb('list', 'List join tokens, newest first, with their state and the hosts that used them.'),
-  )
+  withSearch('description, ID, state, creator or joined hosts', verb('list', 'List join tokens, newest first, with their state and the hosts that used them.'))
     .addHelpText(
       'after',
       `
@@ -80,4 +77,8 @@ const joinTokenRevokeCommand: AddCommand = (run) =>
     );
 
 /** `quorate cluster join-token …`. */
-export const joinTokenCommand = noun('join-token', 'Manage join tokens, which authorize new hosts to join the cluster.', [joinTokenCreateCommand, joinTokenListCommand, joinTokenRevokeCommand]);
+export const joinTokenCommand = noun('join-token', 'Manage join tokens, which authorize new hosts to join the cluster.', [
+  joinTokenCreateCommand,
+  joinTokenListCommand,
+  joinTokenRevokeCommand,
+]);

@@ -23,7 +23,8 @@ Examples:
 const logout = async (session: Session, isLocal: boolean): Promise<void> => {
   const all = await session.contexts.read();
   const name = session.options.context ?? (session.env.QUORATE_CONTEXT || all.current);
-  if (!name) throw new AppError('NOT_FOUND', { message: 'no current context is set', hint: 'Use --context NAME. Run "quorate config list" to list the contexts.' });
+  if (!name)
+    throw new AppError('NOT_FOUND', { message: 'no current context is set', hint: 'Use --context NAME. Run "quorate config list" to list the contexts.' });
   const { credential } = contextNamed(all, name);
   const tokenId = isLocal ? null : (credential?.tokenId ?? null);
   const isRevoked = tokenId !== null && (await revoke(session, name, tokenId));

@@ -5,10 +5,7 @@ import { type AddCommand, verb } from './command';
 import { type ListOptions, showPages, withSearch } from './paging';
 
 const workerListCommand: AddCommand = (run) =>
-  withSearch(
-    'name, ID, type, job kinds or commands',
-    verb('list', 'List built-in and external workers with their running jobs and lease duration.'),
-  )
+  withSearch('name, ID, type, job kinds or commands', verb('list', 'List built-in and external workers with their running jobs and lease duration.'))
     .addHelpText(
       'after',
       `
