@@ -8,7 +8,7 @@ describe('a password that is refused', () => {
     ['eleven chars', 'has 12 characters', false],
     ['elevenchars', 'at least 12', true],
     ['a'.repeat(257), 'more than 256', true],
-    ['my-MARTA-is-here', 'contains the user name', true],
+    ['my-MARTA-is-here', 'contains the username', true],
     ['aaaaaaaaaaaaaaaa', 'different characters', true],
     ['ababababcdcdcdcd', 'different characters', true],
     ['abcdefabcdefabcdef', 'short repeated pattern', true],

@@ -41,7 +41,7 @@ export const checkPassword = (text: string, owner: { readonly userName: string }
   const name = owner.userName.toLowerCase();
   if (characters.length < PASSWORD_LENGTH.min) return refuse(`must have at least ${PASSWORD_LENGTH.min} characters, but has ${characters.length}`);
   if (characters.length > PASSWORD_LENGTH.max) return refuse(`has more than ${PASSWORD_LENGTH.max} characters`);
-  if (name.length >= NAME_MIN_LENGTH && lower.includes(name)) return refuse('contains the user name');
+  if (name.length >= NAME_MIN_LENGTH && lower.includes(name)) return refuse('contains the username');
   if (new Set(lower).size < MIN_DIFFERENT) return refuse(`has fewer than ${MIN_DIFFERENT} different characters`);
   if (isRepetition(lower)) return refuse('consists of a short repeated pattern');
   if (isSequence(lower)) return refuse('is a simple character sequence');

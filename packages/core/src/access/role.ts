@@ -25,8 +25,8 @@ export type Scope = z.infer<typeof ScopeSchema>;
 
 /** Scopes that a token with the role admin can make itself everything with, and how: told wherever scopes are chosen. */
 export const scopesLikeAll = {
-  'join-tokens': 'can add replicas, and root on any replica has administrator access',
-  cluster: 'can add replicas, and root on any replica has administrator access',
+  'join-tokens': 'can add replicas, and the root user of any replica has administrator access',
+  cluster: 'can add replicas, and the root user of any replica has administrator access',
   backups: 'can restore data, including user accounts',
 } as const satisfies Partial<Record<Scope, string>>;
 

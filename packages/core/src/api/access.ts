@@ -14,7 +14,9 @@ export const PageInputSchema = z.object({
 
 /** Changes whenever the record does; goes back as `ifMatch` (header If-Match). */
 const etag = z.string().regex(/^[0-9]{1,20}$/);
-const ifMatch = etag.optional().describe('The `etag` of the record as you last read it. If the record has changed since, the request fails with STALE_EDIT.');
+const ifMatch = etag
+  .optional()
+  .describe('The `etag` of the record as you last read it. If the record has changed since then, the request fails with STALE_EDIT.');
 const userId = z.string().min(1).max(64).describe('User ID, as shown in the user list.');
 
 export const UserSchema = z.object({
@@ -68,7 +70,7 @@ export const ResetPasswordInputSchema = z.object({
   disableTwoFactor: z
     .boolean()
     .default(false)
-    .describe('Also disable two-factor authentication, for a user who lost the authenticator app and the recovery codes.'),
+    .describe('Also disable two-factor authentication, for a user who has lost both their authenticator app and their recovery codes.'),
 });
 
 /** `POST /v1/account/password`: of the caller. Ends all other sessions of the user. */

@@ -13,7 +13,7 @@ export const ChannelInputSchema = z.object({
   name: z
     .string()
     .regex(/^[a-z0-9][a-z0-9._-]{0,62}$/, 'must be 1 to 63 lowercase letters, digits, ".", "_" or "-", starting with a letter or digit')
-    .describe('Name of the notification channel.'),
+    .describe('Name of the alert channel.'),
 });
 
 /** Also without a dot: `root@localhost` is where many hosts keep their mail. */

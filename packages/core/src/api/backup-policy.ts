@@ -8,7 +8,9 @@ import { checkBackupRules, isFullPath } from '../config/rules-backup';
 import { checkBucket, checkPingUrl } from '../config/rules-off-site';
 
 const etag = z.string().regex(/^[0-9]{1,20}$/);
-const ifMatch = etag.optional().describe('The `etag` of the policy as you last read it. If the policy has changed since, the request fails with STALE_EDIT.');
+const ifMatch = etag
+  .optional()
+  .describe('The `etag` of the policy as you last read it. If the policy has changed since then, the request fails with STALE_EDIT.');
 
 const BucketSchema = S3ConfigSchema.omit({ secret_access_key: true, secret_access_key_path: true });
 

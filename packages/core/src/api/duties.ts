@@ -14,7 +14,7 @@ export const NamedMemberInputSchema = z.object({ id: MemberIdSchema.describe('Me
 
 export const SetMemberInputSchema = NamedMemberInputSchema.extend({
   leadership: LeadershipSchema.optional().describe(
-    'Leadership preference of a voter. A "preferred" voter becomes the leader whenever it is healthy. "never" makes the voter a witness, which votes but does not lead. "any" sets no preference.',
+    'Leadership preference of a voter. A "preferred" voter becomes the leader whenever it is healthy. "never" makes the voter a witness, which votes but never becomes the leader. "any" sets no preference.',
   ),
   replacesAfter: DurationSchema.refine((ms) => ms >= REPLACES_AFTER_MS.min && ms <= REPLACES_AFTER_MS.max, 'must be between 10s and 7d')
     .nullable()

@@ -29,7 +29,7 @@ export const HostJoinInputSchema = z.object({
   force: z
     .boolean()
     .default(false)
-    .describe('Join even if the host already belongs to a cluster with several members. Its existing data is moved to the set-aside directory.'),
+    .describe('Join even if the host already belongs to a cluster with other members. Its existing data is moved to the set-aside directory.'),
   checkOnly: z.boolean().default(false).describe('Run the preflight checks on the host and the cluster without changing anything.'),
 });
 export type HostJoinInput = z.output<typeof HostJoinInputSchema>;
@@ -79,7 +79,7 @@ export const PullInInputSchema = z.object({
   force: z
     .boolean()
     .default(false)
-    .describe('Join even if the host already belongs to a cluster with several members. Its existing data is moved to the set-aside directory.'),
+    .describe('Join even if the host already belongs to a cluster with other members. Its existing data is moved to the set-aside directory.'),
   standby: z.boolean().optional().describe('Add the host as a standby, which replicates all data but does not vote. Requires etcd 3.6 or later.'),
   checkOnly: z.boolean().default(false).describe('Run the preflight checks on the host and the cluster without changing anything.'),
 });

@@ -98,7 +98,7 @@ export type ApplyRecordRestoreOutput = z.infer<typeof ApplyRecordRestoreOutputSc
 
 export const UndoRecordRestoreInputSchema = z.strictObject({
   id: z.string().regex(/^[0-9a-f]{32}$/),
-  skipChanged: z.boolean().default(false).describe('Skip records that were modified after the restore. By default, the undo fails if there are any.'),
+  skipChanged: z.boolean().default(false).describe('Skip records that were modified after the restore. By default, the undo fails if any record was modified.'),
 });
 export type UndoRecordRestoreInput = z.output<typeof UndoRecordRestoreInputSchema>;
 export const UndoRecordRestoreOutputSchema = z.object({

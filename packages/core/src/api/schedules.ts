@@ -38,7 +38,7 @@ export const ScheduleTimingSchema = z.union([
 const etag = z.string().regex(/^[0-9]{1,20}$/);
 const ifMatch = etag
   .optional()
-  .describe('The `etag` of the schedule as you last read it. If the schedule has changed since, the request fails with STALE_EDIT.');
+  .describe('The `etag` of the schedule as you last read it. If the schedule has changed since then, the request fails with STALE_EDIT.');
 
 /** The job that each tick makes. */
 export const ScheduledJobSchema = EnqueueJobSchema.omit({ delay: true, runAt: true, after: true, uniqueKey: true }).strict();

@@ -59,7 +59,9 @@ export const TakeVmBackupInputSchema = z.object({
   to: z
     .enum(['node', 'object-store'])
     .optional()
-    .describe('Backup destination. Default: the object store if one is configured for cluster backups and no node or pool is specified, otherwise a node.'),
+    .describe(
+      'Backup destination. By default, the object store for cluster backups is used. If no object store is configured, or if you specify a node or pool, the backup is stored on a node.',
+    ),
   node: MemberNameSchema.optional().describe("Node that stores the backup. Default: the node with the most free space, other than the VM's own node."),
   pool: ComputeNameSchema.optional().describe('Storage pool on the destination node. Default: `local`.'),
   verify: z.boolean().default(true).describe('Verify the backup by booting it in a temporary VM without network access.'),

@@ -101,7 +101,9 @@ export const CreateVmInputSchema = z.object({
   nics: Nics.optional().describe('NICs of the VM. Default: one NIC on the `default` network.'),
   node: MemberNameSchema.optional().describe('Target node. Default: the node with the smallest share of its memory allocated.'),
   spread: z.array(ComputeNameSchema).max(32).default([]).describe('Names of VMs that should not run on the same node as this VM (anti-affinity).'),
-  pool: ComputeNameSchema.optional().describe('Storage pool for the disk. Default: `local`, or for an HA VM the shared pool with the most free space.'),
+  pool: ComputeNameSchema.optional().describe(
+    'Storage pool for the disk. Default: `local`. For an HA VM, the default is the shared pool with the most free space.',
+  ),
   ha: z
     .boolean()
     .default(false)

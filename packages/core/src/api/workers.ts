@@ -61,7 +61,7 @@ export const ClaimJobsInputSchema = z.object({
     .max(1_000)
     .optional()
     .describe(
-      'IDs of the jobs that the worker is currently running. Any other job claimed by this worker, for example in a lost response, is returned again with the same fencing token. If a replica has started in the meantime, the job is claimed again with a higher token.',
+      'IDs of the jobs that the worker is currently running. If the worker has claimed a job that is not listed (for example, because a response was lost), that job is returned again with the same fencing token. If a replica has started in the meantime, the job is claimed again with a higher token.',
     ),
 });
 export type ClaimJobsInput = z.output<typeof ClaimJobsInputSchema>;

@@ -40,7 +40,7 @@ export const markIfUnknown = (question: Question, error: AppError): AppError => 
   if (isFinal && !WITHOUT_STORED_RESULT.has(question.path)) return error;
   const data = { ...error.data, mayBeApplied: true, procedure: question.path, idempotencyKey: question.key };
   // The hint of a later attempt can say "nothing was written", which is not known to be true of the earlier attempt.
-  const hint = 'The change may have been applied. Send it again with the same idempotency key to find out.';
+  const hint = 'The change may have been applied. To find out, send the request again with the same idempotency key.';
   return new AppError(error.code, { message: error.message, hint, cause: error.cause, data });
 };
 

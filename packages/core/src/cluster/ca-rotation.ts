@@ -121,7 +121,9 @@ export const planCaRotation = ({ rotation, members, reports }: CaRotationView): 
   if (preparing.length > 0) return { kind: 'wait', why: `${namesOf(preparing)} ${preparing.length === 1 ? 'is' : 'are'} preparing certificates` };
   if (down.length > 0) return { kind: 'wait', why: `${silent(down)}, so restarts are paused` };
   const [first] = [...open].sort((a, b) => Number(a.isLeader) - Number(b.isLeader) || (a.name < b.name ? -1 : 1));
-  return first === undefined ? { kind: 'wait', why: 'no replica is left to restart' } : { kind: 'turn', to: first.id, why: `${first.name} restarts next` };
+  return first === undefined
+    ? { kind: 'wait', why: 'no more replicas need to be restarted' }
+    : { kind: 'turn', to: first.id, why: `${first.name} restarts next` };
 };
 
 const silent = (members: readonly RotatingMember[]): string => `${namesOf(members)} ${members.length === 1 ? 'is' : 'are'} unreachable`;

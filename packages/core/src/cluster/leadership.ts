@@ -50,7 +50,7 @@ const whyNobody = (members: readonly Member[]): string => {
 const describe = (leader: Member, successor: Member, words: string): string[] => {
   const lines = [`Leadership is transferred from ${labelOf(leader)} to ${labelOf(successor)}. Writes pause for a few milliseconds, but do not fail.`];
   if (successor.lagEntries !== null && successor.lagEntries > 0)
-    lines.push(`${labelOf(successor)} is ${pluralize(successor.lagEntries, 'log entry', 'log entries')} behind and catches up first.`);
+    lines.push(`${labelOf(successor)} is ${pluralize(successor.lagEntries, 'log entry', 'log entries')} behind and must catch up before the transfer.`);
   lines.push(`Quorum and failure tolerance do not change (${words}).`);
   return lines;
 };

@@ -35,7 +35,7 @@ const cases: readonly { name: string; view: MembershipView; change: unknown; rea
     name: 'a learner within the lag gate',
     view: view({ learners: [learner()] }),
     change: { kind: 'promote', memberId: 'b', joinId: JOIN, lag: 10n },
-    reasons: [['evict', /progress 1 s ago, and is evicted only after 300 s/]],
+    reasons: [['evict', /progress 1 s ago and will be evicted only after 300 s/]],
   },
   {
     name: 'a learner exactly at the gate',

@@ -148,7 +148,7 @@ const judgeEviction = (learner: PlannedLearner, view: MembershipView, policy: Me
   if (learner.phase === 'undone') return evict('the join was rolled back, but the learner was not removed');
   const idleMs = idleMsOf(learner, view);
   if (idleMs < policy.evictAfterMs)
-    return reject(`the learner last made progress ${seconds(idleMs)} ago, and is evicted only after ${seconds(policy.evictAfterMs)} without progress`);
+    return reject(`the learner last made progress ${seconds(idleMs)} ago and will be evicted only after ${seconds(policy.evictAfterMs)} without progress`);
   // An idle cluster gives a caught-up learner nothing to progress on: it waits for its promotion, it is not stalled.
   if (isUp(learner, view) && judgeLag(learner, view, policy).ok) return reject('the learner is reachable, has caught up and is waiting for promotion');
   return evict(

@@ -65,7 +65,7 @@ const judgeRemoval = (member: QuorumMember, before: QuorumReport, after: QuorumR
     why.push(
       `Quorum would be lost: ${after.needed} of the remaining ${after.voters} voters would be required, and only ${after.reachable} ${areUp(after.reachable)}. etcd is expected to reject the removal, even with --force.`,
     );
-  if (after.voters === 1) why.push('Only one voter would remain. If its disk fails, all cluster data is lost.');
+  if (after.voters === 1) why.push('Only one voter would remain. If its disk fails, all cluster data will be lost.');
   if (after.hasQuorum && before.toleranceNow > 0 && after.toleranceNow === 0)
     why.push(`The cluster currently tolerates ${failures(before.toleranceNow)}, and would tolerate none afterward.`);
   return { verdict: why.length > 0 ? 'unsafe' : 'safe', why };
@@ -99,7 +99,7 @@ const describeDeadVoter = (member: QuorumMember, before: QuorumReport, after: Qu
     lines.push(`Failure tolerance increases from ${before.toleranceNow} to ${after.toleranceNow}, because quorum requires fewer votes.`);
   if (after.toleranceNominal < before.toleranceNominal)
     lines.push(
-      `If this replica were repaired instead, the cluster would tolerate ${failures(before.toleranceNominal)}. Without it, the cluster tolerates ${failures(after.toleranceNominal)} until a replacement joins.`,
+      `If this replica were repaired instead, the cluster would tolerate ${failures(before.toleranceNominal)}. After the removal, the cluster will tolerate ${failures(after.toleranceNominal)} until a replacement joins.`,
     );
   return lines;
 };

@@ -74,7 +74,7 @@ export const reportLiveQuorum = (members: readonly Member[], etcd: { readonly ha
   if (!etcd.hasLeader && etcd.isLeaderOverdue && counted.hasQuorum)
     return { ...counted, hasQuorum: false, toleranceNow: 0, summary: 'cannot write: etcd has no leader' };
   if (voters === 1 && !counted.hasQuorum && members.some(({ isSelf, role }) => isSelf && role === 'voter'))
-    return { ...counted, summary: 'cannot write: the etcd process of this replica does not respond' };
+    return { ...counted, summary: 'cannot write: the etcd process of this replica is not responding' };
   return counted;
 };
 

@@ -13,7 +13,7 @@ type Facts = {
 export const describeAbility = ({ member, outlook, near }: Facts): string => {
   switch (outlook) {
     case 'leads':
-      return 'Is the leader. Serves reads and writes, and replicates them to the other members.';
+      return 'Is the leader. Serves reads and writes, and replicates the writes to the other members.';
     case 'follows':
       return near.includes(member) ? 'Keeps serving reads and writes, and can become the leader.' : 'Keeps serving reads and writes.';
     case 'undecided':

@@ -44,7 +44,7 @@ export const whyNoStandby = (members: readonly Member[]): string | null =>
 export const previewDemotion = (members: readonly Member[], member: Member): RemovalVerdict => {
   const { before, after, verdict, reasons } = previewRemoval(members.map(toQuorumMember), member.id);
   const what = [
-    ...(member.isLeader ? ['Leadership is first transferred to another voter.'] : []),
+    ...(member.isLeader ? ['Leadership is transferred to another voter before the demotion.'] : []),
     `The etcd member is removed, and the replica automatically rejoins as a standby ${isUp(member) ? 'within a minute' : 'if it comes back online within a day'}. It then copies all data again.`,
     ...(after.voters % 2 === 0 ? [`${after.voters} voters tolerate no more failures than ${after.voters - 1}.`] : []),
   ];

@@ -13,15 +13,30 @@ const rules = {
     .describe('Create cluster backups automatically on this replica. If false, the replica only stores copies of backups from other replicas.'),
   interval: DurationSchema.describe('Interval between cluster backups.'),
   retention: z.number().int().describe('Number of most recent cluster backups to keep.'),
-  keep_hourly: z.number().int().min(0).max(10_000).describe('Also keep the last backup of each hour, for this many hours that have a backup.'),
-  keep_daily: z.number().int().min(0).max(10_000).describe('Also keep the last backup of each day (UTC), for this many days that have a backup.'),
+  keep_hourly: z
+    .number()
+    .int()
+    .min(0)
+    .max(10_000)
+    .describe('Also keep the last backup of each hour, for this many hours. Hours without a backup are not counted.'),
+  keep_daily: z
+    .number()
+    .int()
+    .min(0)
+    .max(10_000)
+    .describe('Also keep the last backup of each day (UTC), for this many days. Days without a backup are not counted.'),
   keep_weekly: z
     .number()
     .int()
     .min(0)
     .max(10_000)
-    .describe('Also keep the last backup of each week (starting Monday, UTC), for this many weeks that have a backup.'),
-  keep_monthly: z.number().int().min(0).max(10_000).describe('Also keep the last backup of each month (UTC), for this many months that have a backup.'),
+    .describe('Also keep the last backup of each week (starting Monday, UTC), for this many weeks. Weeks without a backup are not counted.'),
+  keep_monthly: z
+    .number()
+    .int()
+    .min(0)
+    .max(10_000)
+    .describe('Also keep the last backup of each month (UTC), for this many months. Months without a backup are not counted.'),
   per_replica: z
     .boolean()
     .describe(

@@ -27,7 +27,7 @@ export const S3ConfigSchema = z.strictObject({
     .boolean()
     .optional()
     .describe(
-      'Enable continuous backup, which uploads changes to the object store every second. If all replicas are lost, only the last seconds of data are lost.',
+      'Enable continuous backup, which uploads changes to the object store every second. If all replicas are lost, only the last few seconds of changes are lost.',
     ),
   ca_file: z
     .string()

@@ -161,13 +161,13 @@ export const ConfigSchema = z.strictObject({
         .enum(REJOIN_POLICIES)
         .default('approval')
         .describe(
-          'Whether a replica can rejoin after it was removed, missed a recovery or restore, or found its data corrupt. "automatic" allows it within one day, "approval" requires manual approval, and "never" denies it. A replica that is itself set to "never" does not request to rejoin.',
+          'Whether a replica can rejoin after it was removed, missed a recovery or restore, or found its data corrupt. "automatic" allows it within one day, "approval" requires manual approval, and "never" denies it. A replica whose own setting is "never" does not request to rejoin.',
         ),
       rebuild_corrupt: z
         .enum(['never', 'automatic'])
         .default('never')
         .describe(
-          'Whether the leader automatically removes and rejoins a member whose data differs from the majority. With "never", the member stays stopped until an operator rebuilds it.',
+          'Whether the leader automatically rebuilds (removes and re-adds) a member whose data differs from that of the majority. With "never", the member stays stopped until an operator rebuilds it.',
         ),
     })
     .prefault({}),

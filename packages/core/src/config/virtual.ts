@@ -19,7 +19,9 @@ export const VirtualSchema = z.strictObject({
     .string()
     .startsWith('/', 'must be the absolute path of an executable')
     .optional()
-    .describe('Script that manages the virtual IP instead of Quorate. Its arguments are "add" or "remove", the interface and one address.'),
+    .describe(
+      'Script that Quorate runs to add or remove the virtual IP, instead of configuring the interface itself. Its arguments are "add" or "remove", the interface and one address.',
+    ),
   load_balanced: z
     .boolean()
     .default(false)

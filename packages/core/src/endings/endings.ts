@@ -36,7 +36,7 @@ export const endings = {
     when: 'On the first start, a requirement is missing: etcd, the CA, a free port or a valid join token',
     decidedBy: 'This host, during initial setup',
     lasts: 'Until an administrator fixes the reported problem',
-    backBy: 'Manual: the daemon exits with status 73, 77 or 78. A replica that has run before retries instead (see "waiting")',
+    backBy: 'Manual: the daemon exits with status 73, 77 or 78. If the replica has run before, the daemon retries instead (see "waiting")',
   },
   'removed-for-good': {
     ends: 'process',
@@ -220,15 +220,15 @@ export const endings = {
   'former-member-connected': {
     ends: 'etcd',
     when: 'A removed member is still connected to the peer port several seconds after its removal. etcd checks certificates only for new connections',
-    decidedBy: 'This replica, one replica at a time, and only if the restart does not cause a loss of quorum. A leader transfers leadership first',
+    decidedBy: 'This replica. Replicas restart etcd one at a time, and only if quorum is preserved. A leader transfers leadership before the restart',
     lasts: '1 to 2 seconds',
     backBy: 'Automatic: the supervisor restarts etcd immediately',
   },
   'run-over': {
     ends: 'etcd',
     when: 'The replica stops or restarts for one of the reasons above',
-    decidedBy: 'Same as for that reason',
-    lasts: 'Same as for that reason',
+    decidedBy: 'Depends on why the replica stopped or restarted',
+    lasts: 'Depends on why the replica stopped or restarted',
     backBy: 'etcd starts when the replica starts again',
   },
   orphaned: {

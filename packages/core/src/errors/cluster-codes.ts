@@ -151,7 +151,7 @@ export const clusterRows = {
     trpc: 'INTERNAL_SERVER_ERROR',
     exit: 78,
     remedy:
-      'Copy cluster.key from another voter or from the recovery kit. If other voters are running, you can instead delete the file, and this replica downloads it again.',
+      'Copy cluster.key from another voter or from the recovery kit. If other voters are running, you can instead delete the file, and this replica will download it again.',
   },
   CLUSTER_KEY_MISSING: {
     http: 503,
@@ -206,7 +206,12 @@ export const clusterRows = {
     remedy: 'Set a different etcd.peer_url, or remove the old member with "quorate cluster member remove <id>".',
   },
   JOIN_CLUSTER_TOKEN_MISMATCH: { http: 409, trpc: 'CONFLICT', exit: 78, remedy: 'Set etcd.cluster_token to the value that the cluster uses.' },
-  JOIN_VERSION_INCOMPATIBLE: { http: 409, trpc: 'CONFLICT', exit: 78, remedy: 'Install a compatible version on this host.' },
+  JOIN_VERSION_INCOMPATIBLE: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 78,
+    remedy: 'Install Quorate and etcd versions on this host that are compatible with the cluster.',
+  },
   JOIN_CERTIFICATE_DATES: {
     http: 409,
     trpc: 'CONFLICT',
@@ -317,7 +322,7 @@ export const clusterRows = {
     remedy:
       'Jobs, schedules, alerts and S3 uploads are suspended in a cloned or restored cluster. If this cluster replaces the original, run "quorate cluster take-over".',
   },
-  RECOVERY_REFUSED: { http: 409, trpc: 'CONFLICT', exit: 75, remedy: 'Run "quorated recover plan". The plan lists each blocker with its fix.' },
+  RECOVERY_REFUSED: { http: 409, trpc: 'CONFLICT', exit: 75, remedy: 'Run "quorated recover plan". The plan lists each blocking problem and how to fix it.' },
   RECOVERY_UNFINISHED: {
     http: 409,
     trpc: 'CONFLICT',
@@ -340,6 +345,6 @@ export const clusterRows = {
     http: 412,
     trpc: 'PRECONDITION_FAILED',
     exit: 75,
-    remedy: 'Nothing has changed. Run "quorate restore plan NAME" to see each failed check with its fix.',
+    remedy: 'Nothing has changed. Run "quorate restore plan NAME" to see each failed check and how to fix it.',
   },
 } as const satisfies Record<string, ErrorRow>;

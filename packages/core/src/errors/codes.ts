@@ -55,7 +55,7 @@ export const errorTable = {
     http: 431,
     trpc: 'BAD_REQUEST',
     exit: 64,
-    remedy: 'Send fewer or shorter headers. Cookies set by other applications on the same host name count toward the limit.',
+    remedy: 'Send fewer or shorter headers. Cookies set by other applications on the same hostname count toward the limit.',
   },
   REQUEST_TOO_SLOW: { http: 408, trpc: 'TIMEOUT', exit: 75, remedy: 'Send the complete request within 20 seconds.' },
   UNSUPPORTED_MEDIA_TYPE: { http: 415, trpc: 'UNSUPPORTED_MEDIA_TYPE', exit: 64, remedy: 'Send the body as JSON, with "content-type: application/json".' },
@@ -91,7 +91,7 @@ export const errorTable = {
     http: 401,
     trpc: 'UNAUTHORIZED',
     exit: 77,
-    remedy: 'Check the user name and password. To reset the password, ask an administrator or run "quorated user reset-password" as root on a replica.',
+    remedy: 'Check the username and password. To reset the password, ask an administrator or run "quorated user reset-password" as root on a replica.',
   },
   SIGN_IN_LOCKED: {
     http: 429,
@@ -114,8 +114,8 @@ export const errorTable = {
   SESSION_EXPIRED: { http: 401, trpc: 'UNAUTHORIZED', exit: 77, remedy: 'The session has expired or was revoked. Sign in again.' },
   PASSWORD_REFUSED: { http: 400, trpc: 'BAD_REQUEST', exit: 64, remedy: 'Choose a password of at least 12 characters that is not easily guessed.' },
   PASSWORD_CHANGE_REQUIRED: { http: 403, trpc: 'FORBIDDEN', exit: 77, remedy: 'You must change your password before you can continue.' },
-  USER_NAME_TAKEN: { http: 409, trpc: 'CONFLICT', exit: 65, remedy: 'Choose a different user name.' },
-  LAST_ADMIN: { http: 409, trpc: 'CONFLICT', exit: 65, remedy: 'Give another user the admin role first.' },
+  USER_NAME_TAKEN: { http: 409, trpc: 'CONFLICT', exit: 65, remedy: 'Choose a different username.' },
+  LAST_ADMIN: { http: 409, trpc: 'CONFLICT', exit: 65, remedy: 'The cluster needs at least one administrator. Give another user the admin role first.' },
   CROSS_SITE: {
     http: 403,
     trpc: 'FORBIDDEN',
@@ -173,7 +173,8 @@ export const errorTable = {
     http: 500,
     trpc: 'INTERNAL_SERVER_ERROR',
     exit: 73,
-    remedy: 'A command created a secret that is shown only once, but could not write it. Fix the output file or pipe, then create a new secret.',
+    remedy:
+      'A command created a secret that is shown only once, but could not write the secret to its output. Fix the output file or pipe, then create a new secret.',
   },
   FILE_PERMISSION_DENIED: {
     http: 500,

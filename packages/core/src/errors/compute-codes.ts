@@ -13,7 +13,7 @@ export const computeRows = {
   NODE_UNSCHEDULABLE: { ...refused, remedy: 'Choose another node, or fix the problem described in the error message.' },
   QEMU_MISSING: { ...refused, remedy: 'Run "sudo quorated node enable" on that host. The command installs QEMU.' },
   QEMU_FAILED: { http: 502, trpc: 'INTERNAL_SERVER_ERROR', exit: 70, remedy: 'Fix the problem that QEMU reported, then retry.' },
-  VM_BUSY: { ...refused, exit: 75, remedy: 'Another job is running on this VM. Find the job with "quorate vm show", then wait for it or cancel it.' },
+  VM_BUSY: { ...refused, exit: 75, remedy: 'Another job is in progress for this VM. Find the job with "quorate vm show", then wait for it or cancel it.' },
   VM_STATE: { ...refused, remedy: 'The VM does not allow this operation in its current state. Check the state with "quorate vm show".' },
   VM_SHUTDOWN_TIMEOUT: { ...refused, remedy: 'Shut down the VM from inside the guest, use a longer timeout, or power it off with "quorate vm poweroff".' },
   POOL_FULL: {

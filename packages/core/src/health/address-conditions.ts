@@ -24,7 +24,7 @@ export const aboutAddresses = {
     title: `The IP address of ${name} has changed, and it cannot find the other replicas.`,
     why: 'The other replicas still use its old address, and their addresses may have changed too. No data is lost, so do not start a quorum recovery.',
     evidence: `${name} moved from ${from} to ${to}; it is searching for ${list(others)} at the old addresses and in its own subnet`,
-    remedy: `Run "quorated address set ${others.map((other) => `${other}=ADDRESS`).join(' ')}" as root on this host. The replicas share the new addresses, so one host is enough. Alternatively, give the hosts their old addresses again.`,
+    remedy: `Run "quorated address set ${others.map((other) => `${other}=ADDRESS`).join(' ')}" as root on this host. The replicas share the new addresses, so you need to run the command on only one host. Alternatively, give the hosts their old addresses again.`,
     subject: name,
   }),
   ADDRESS_MISSING: ({ name, formerUrl, isAlone }) => ({

@@ -30,7 +30,7 @@ export const aboutBackups = {
     title: `Cluster backups are failing on ${name}.`,
     why: 'New changes are not backed up until a backup succeeds. Quorate retries automatically, with increasing delays.',
     evidence: `${message}; ${timesFailed(failuresInRow)}, most recently ${ago(agoMs)}`,
-    remedy: `${hint ?? 'Run "quorate backup status" to see the cause and its fix.'} Afterward, run "quorate backup create --replica ${name}" to test the fix.`,
+    remedy: `${hint ?? 'Run "quorate backup status" to see the cause and how to fix it.'} Afterward, run "quorate backup create --replica ${name}" to test the fix.`,
     subject: name,
   }),
   BACKUP_STALE: ({ ageMs, targetAgeMs }) => ({
@@ -45,7 +45,7 @@ export const aboutBackups = {
   BACKUP_ON_ONE_DISK: ({ name, isAlone }) => ({
     severity: isAlone ? 'info' : 'warning',
     title: `The latest cluster backups are stored only on the data disk of ${name}.`,
-    why: 'If that disk fails, both the data and its backups are lost.',
+    why: 'If that disk fails, both the data and its backups will be lost.',
     evidence: `no recent verified copy exists on another replica, on another disk or in an object store`,
     remedy: isAlone
       ? 'Configure an object store or a directory on another disk, with "Edit policy" on the Cluster backups page or with "quorate backup policy set --dir /mnt/backups". Alternatively, add a replica to store copies.'
@@ -103,7 +103,7 @@ export const aboutBackups = {
   CONTINUOUS_BACKUP_LAGGING: ({ place, lagMs, problem }) => ({
     severity: 'warning',
     title: `Continuous backup to ${place} is lagging.`,
-    why: 'If all replicas fail now, the changes that have not been uploaded are lost. Continuous backup catches up automatically when it can.',
+    why: 'If all replicas fail now, the changes that have not been uploaded will be lost. Continuous backup catches up automatically when it can.',
     evidence: `the last ${formatDuration(Math.round(lagMs / 1_000) * 1_000)} of changes have not been uploaded: ${problem ?? 'changes are written faster than they can be uploaded'}`,
     remedy:
       problem === null

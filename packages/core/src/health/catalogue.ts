@@ -99,7 +99,7 @@ const aboutQuorum = {
       ? {
           severity: 'info',
           title: 'The cluster has only one replica and is not highly available.',
-          why: 'If this replica fails, the cluster is unavailable. If its disk fails, the cluster data is lost.',
+          why: 'If this replica fails, the cluster will be unavailable. If its disk fails, the cluster data will be lost.',
           evidence: '1 voter',
           remedy: 'Add two replicas. Run "quorate cluster join-token create --max-uses 2", then run "quorated join" on each new host.',
           subject: null,
@@ -135,7 +135,7 @@ const aboutQuorum = {
   RECOVERED_SINGLE_REPLICA: ({ name, at, fromGeneration }) => ({
     severity: 'warning',
     title: `${name} is the only replica after a quorum recovery.`,
-    why: 'The cluster has no redundancy. If the disk of this replica fails, the cluster data is lost.',
+    why: 'The cluster has no redundancy. If the disk of this replica fails, the cluster data will be lost.',
     evidence: `recovered from generation ${fromGeneration} at ${formatTime(at)}; 1 voter`,
     remedy:
       'Add replicas now. Run "quorate cluster join-token create", then run "quorated join --invite qri_… --force" on each new or old host. Until you do, you can roll back the recovery with "quorate recover undo" if the failed hosts return with their data.',
@@ -161,7 +161,7 @@ const aboutMembers = {
   MEMBER_IN_MAINTENANCE: ({ name, until, reason, by, isUp }) => ({
     severity: 'info',
     title: `${name} is in maintenance mode${isUp ? '' : ' and is down'}.`,
-    why: 'The replica does not become the leader or run jobs, and warnings about it are suppressed.',
+    why: 'The replica will not become the leader or run jobs, and warnings about it are suppressed.',
     evidence: `${reason === '' ? '' : `${reason}; `}set by ${by} until ${formatTime(until)}`,
     remedy: `Maintenance mode expires automatically. To end it now, run "quorate cluster member uncordon ${name}".`,
     subject: name,
@@ -169,7 +169,7 @@ const aboutMembers = {
   LEARNER_STALLED: ({ name, reason }) => ({
     severity: 'warning',
     title: `The join of ${name} has stalled.`,
-    why: 'Replicas join one at a time, so other joins are blocked. The learner is evicted if it still makes no progress.',
+    why: 'Replicas join one at a time, so other joins are blocked. The learner will be evicted if it continues to make no progress.',
     evidence: reason,
     remedy: `Check the quorated log on ${name}. Run the same "quorated join" command to resume the join, or to start over after an eviction.`,
     subject: name,
@@ -179,7 +179,7 @@ const aboutMembers = {
     title: `Learner ${name || id} is not part of any active join.`,
     why: 'A dangling learner does not affect quorum, but it blocks other joins until it is removed or promoted.',
     evidence: `member ${id} at ${peerUrl} has no join record`,
-    remedy: `Run "quorate cluster member remove ${id}". Otherwise, the learner is evicted automatically if it makes no progress.`,
+    remedy: `Run "quorate cluster member remove ${id}". Otherwise, the learner will be evicted automatically if it makes no progress.`,
     subject: name || id,
   }),
   JOIN_ROLLED_BACK: ({ name, reason, agoMs }) => ({
@@ -218,8 +218,9 @@ const aboutMembers = {
     severity: 'warning',
     title: `VMs on node ${name} run as the same user as the daemon.`,
     why: "A guest that exploits a flaw in QEMU or in the network switch could read the daemon's keys and use its admin socket.",
-    evidence: 'the daemon is not root, or is not allowed to start processes as another user',
-    remedy: 'Run the daemon as root, as the packages do, and restart the VMs. If you trust all guests, set "node.allow_shared_user: true" on that host.',
+    evidence: 'the daemon is not running as root, or is not allowed to start processes as another user',
+    remedy:
+      'Run the daemon as root (the default for package installations) and restart the VMs. If you trust all guests, set "node.allow_shared_user: true" on that host.',
     subject: name,
   }),
   FILES_UNDER_REPLICATED: ({ name, files }) => ({
@@ -269,7 +270,7 @@ const aboutThisReplica = {
   DATABASE_NEARLY_FULL: ({ name, sizeBytes, quotaBytes, fullInMs }) => ({
     severity: sizeBytes >= DATABASE_CRITICAL_PART * quotaBytes ? 'critical' : 'warning',
     title: fullInMs === null ? `The database on ${name} is nearly full.` : `The database on ${name} is expected to be full in ${duration(fullInMs)}.`,
-    why: 'When the database reaches its quota, the cluster rejects all writes.',
+    why: 'When the database reaches its quota, the cluster will reject all writes.',
     evidence: `${formatBytes(sizeBytes)} of ${formatBytes(quotaBytes)} used (${Math.floor((100 * sizeBytes) / quotaBytes)}%)${fullInMs === null ? '' : `; full in ${duration(fullInMs)} at the current growth rate`}`,
     remedy:
       'Run "quorate cluster defrag" to see what uses the space and to reclaim unused space. If that is not enough, delete unneeded data, or raise etcd.quota_backend_bytes on every replica and restart the replicas one at a time.',
@@ -281,7 +282,7 @@ const aboutThisReplica = {
     why: 'An etcd member reached its quota and raised the NOSPACE alarm. The alarm blocks writes on the whole cluster until it is disarmed.',
     evidence: message,
     remedy:
-      'Run "quorate cluster defrag" to compact and defragment every member and disarm the alarm. If the database is still too large, the command temporarily adds some space. Then delete the largest data that it lists, or raise etcd.quota_backend_bytes.',
+      'Run "quorate cluster defrag" to compact and defragment every member and disarm the alarm. If the database is still too large, the command temporarily adds some space. Then delete the largest items that the command lists, or raise etcd.quota_backend_bytes.',
     subject: null,
   }),
   ALARM_CORRUPT: ({ message }) => ({
@@ -339,8 +340,8 @@ const aboutRestore = {
       severity: isLeft ? 'warning' : 'info',
       title: isLeft ? `${words} is taking longer than expected.` : `${words} is in progress.`,
       why: isDecided
-        ? 'The operation is committed, and every replica applies it, including replicas that come online later. Writes to a replica that has not switched yet end up only in its archived data.'
-        : 'No data has been replaced yet. When the operation is committed, the current data is archived, including any writes from now on. No other restore can start until this one finishes.',
+        ? 'The operation is committed, and every replica applies it, including replicas that come online later. Writes to a replica that has not switched yet are kept only in its archived data.'
+        : 'No data has been replaced yet. When the operation is committed, the current data will be archived, including any writes made in the meantime. No other restore can start until this one finishes.',
       evidence: `${name ?? 'undo'} (ID ${id}), requested on ${coordinator} ${ago(agoMs)}; phase on this replica: ${phase}`,
       remedy: isDecided
         ? 'Check "quorate restore status" or the Cluster backups page, and start any replicas that are down.'

@@ -50,7 +50,7 @@ export const aboutTime = {
       severity: isValid && leftMs > 30 * DAY_MS ? 'warning' : 'critical',
       title,
       why: isValid
-        ? 'When the CA expires, all cluster certificates become invalid. The replicas can no longer connect to each other.'
+        ? 'When the CA expires, all cluster certificates will become invalid, and the replicas will be unable to connect to each other.'
         : 'Replicas cannot open new connections to each other, and no replica can join. Existing connections keep working.',
       evidence: `valid from ${formatTime(notBefore)} to ${formatTime(notAfter)}`,
       remedy: `${isValid ? 'Rotate' : 'Check the clock of each host with "date -u". If the clocks are correct, rotate'} the CA with "quorate ca rotate start". The rotation takes a few minutes and causes no downtime.`,

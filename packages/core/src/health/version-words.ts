@@ -21,7 +21,7 @@ export const aboutVersions: { readonly [Code in keyof VersionFacts]: (facts: Ver
   ETCD_BINARY_INCOMPATIBLE: ({ name, version, why, fix }) => ({
     severity: 'warning',
     title: `etcd ${version} is installed on ${name}, but is incompatible with the existing data.`,
-    why: 'The previous etcd version is still running. After that process exits, the replica stays down until a compatible version is installed.',
+    why: 'The previous etcd version is still running. After that process exits, the replica will stay down until a compatible version is installed.',
     evidence: why,
     remedy: fix,
     subject: name,

@@ -22,7 +22,7 @@ export const aboutWaits = {
     severity: 'warning',
     title: `${name} is requesting to rejoin the cluster.`,
     why: {
-      removed: 'Its etcd member was removed while the replica was offline, or by mistake.',
+      removed: 'The replica was removed from the cluster, either while it was offline or by mistake.',
       fenced: 'The cluster was recovered or restored without this replica.',
       damaged: 'The data of this replica is corrupt. The replica must rejoin as a new member and copy the data from the leader.',
     }[reason],

@@ -28,7 +28,7 @@ describe('the error of a job', () => {
 
   it.each(['vm.create', 'vm.clone', 'vm.restore'])('says that the VM exists when %s is quarantined after lost leases', (kind) => {
     expect(hintAfterLostWorkers(kind, LOST_LIMIT)).toMatch(/^The VM web exists.*"quorate job retry job1"/);
-    expect(hintAfterLostWorkers(kind, 1)).toBe('The job runs again automatically.');
+    expect(hintAfterLostWorkers(kind, 1)).toBe('The job will run again automatically.');
   });
 
   it('never recommends retrying a destructive job', () => {

@@ -18,9 +18,9 @@ export const jobErrorOf = (job: JobState): NonNullable<JobRecord['error']> | nul
 
 const queueHint = ({ id, phase, record: { kind, payload } }: JobState, code: string): string | null => {
   const repeatCommand = `run "${builtInRule(kind)?.command}" again`;
-  if (phase === 'cancelled') return canRetryKind(kind) ? null : `This job cannot be retried. If you still want the change, ${repeatCommand}.`;
+  if (phase === 'cancelled') return canRetryKind(kind) ? null : `This job cannot be retried. To repeat the operation, ${repeatCommand}.`;
   if (code !== 'WORKER_LOST') return null;
-  if (phase !== 'quarantined') return 'The job runs again automatically.';
+  if (phase !== 'quarantined') return 'The job will run again automatically.';
   const cause = 'Check whether the replica that ran the job is overloaded or was restarted.';
   if (!VM_CREATING_KINDS.includes(kind)) return `${cause} Then ${canRetryKind(kind) ? `run "quorate job retry ${id}"` : repeatCommand}.`;
   const name = String(payload['name']);

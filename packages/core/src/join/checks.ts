@@ -214,7 +214,7 @@ export const evaluateDial = ({
   const fix = isWrongHost
     ? 'A different host uses this address. Correct etcd.peer_url or listeners.replica.advertise_url.'
     : unknown !== undefined
-      ? `${side === 'joiner' ? 'This host' : 'The replica that handles the join'} cannot resolve the host name in ${unknown}. Add the name to DNS or /etc/hosts, or use an IP address.`
+      ? `${side === 'joiner' ? 'This host' : 'The replica that handles the join'} cannot resolve the hostname in ${unknown}. Add the name to DNS or /etc/hosts, or use an IP address.`
       : `Connections ${side === 'joiner' ? 'from this host to the cluster' : 'from the cluster to this host'} fail. Check the address, and open the port in both directions.`;
   return failCheck({ ...common, detail, fix, code: 'JOIN_CHECK_FAILED' });
 };

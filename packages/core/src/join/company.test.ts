@@ -41,8 +41,8 @@ describe('the vote of a learner', () => {
   const why = (own: JoinRecord, other: Partial<JoinRecord>, servedAtMs: number | null) => whyNotYet(scene([own, join('b', other)]), own, servedAtMs);
 
   it('waits until the host at the door is a learner too', () => {
-    expect(why(running(), {}, NOW)).toContain('b is added first');
-    expect(why(running(), { admittedAtMs: NOW }, NOW)).toContain('b is added first');
+    expect(why(running(), {}, NOW)).toContain('b must be added before this learner is promoted');
+    expect(why(running(), { admittedAtMs: NOW }, NOW)).toContain('b must be added before this learner is promoted');
     expect(why(running(), { admittedAtMs: NOW, phase: 'learner-added' }, NOW)).toBeNull();
   });
 

@@ -62,7 +62,8 @@ export const whyNotYet = (scene: JoinScene, join: JoinRecord, servedAtMs: number
   const next = company.find(
     ({ phase, updatedAtMs, joiner }) => phase === 'checked' && nowMs - updatedAtMs <= AT_THE_DOOR_MS && takesSeveralLearners(scene, joiner),
   );
-  if (next !== undefined && ageMs < TOGETHER_MS) return `${next.joiner.name} is added first, because etcd rejects new members for 5 seconds after a promotion`;
+  if (next !== undefined && ageMs < TOGETHER_MS)
+    return `${next.joiner.name} must be added before this learner is promoted, because etcd rejects new members for 5 seconds after a promotion`;
   const sinceMs = Math.max(nowMs - REPORT_HOLDS_MS, ...company.map(({ updatedAtMs }) => updatedAtMs));
   return servedAtMs !== null && servedAtMs >= sinceMs
     ? null

@@ -124,7 +124,7 @@ describe('the quorum', () => {
     const alone = { members: [makeMember('a')], heard: new Map() };
     expect(draw({ ...alone, slow: new Set(['a']) }).quorum.hasQuorum).toBe(true);
     const status = draw({ ...alone, etcd: null });
-    expect(status.quorum.summary).toBe('cannot write: the etcd process of this replica does not respond');
+    expect(status.quorum.summary).toBe('cannot write: the etcd process of this replica is not responding');
     expect(status.healthChecks.map(({ title }) => title)).toEqual([
       'The cluster cannot accept writes because etcd is not responding.',
       'etcd on n-a is not responding.',

@@ -74,7 +74,7 @@ export const SecondFactorDialog = ({ aim, userName, onClose }: SecondFactorDialo
       alert={aim === 'remove'}
       onClose={onClose}
       title={words[aim].title}
-      description={aim === 'remove' ? 'You will be able to sign in with only your password.' : undefined}
+      description={aim === 'remove' ? 'You will be able to sign in with your password alone.' : undefined}
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>

@@ -111,7 +111,7 @@ const TokenArrivals = ({ tokenId, status }: { readonly tokenId: string; readonly
       {arrivals.length === 0 && (
         <p className="flex items-center gap-2 text-soft">
           <LoaderCircle aria-hidden className="size-4 shrink-0 text-faint motion-safe:animate-spin" />
-          Waiting for a host to use the token. You can close this dialog, because the dashboard also shows the join progress.
+          Waiting for a host to use the token. You can close this dialog. The dashboard also shows the join progress.
         </p>
       )}
       <ul aria-label="Joining hosts" className="flex flex-col gap-3 empty:hidden">

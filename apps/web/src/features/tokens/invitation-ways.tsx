@@ -42,7 +42,7 @@ const WayView = ({ way, issued }: { readonly way: Way; readonly issued: CreateJo
         <>
           <CopyBlock label="Join command" hint="run as root on the new host" text={issued.joinCommand} />
           {issued.installCommand !== null && (
-            <CopyBlock label="Install and join command" hint="installs Quorate from this replica, then joins" text={issued.installCommand} />
+            <CopyBlock label="Install and join command" hint="installs Quorate from this replica, then joins the cluster" text={issued.installCommand} />
           )}
           <p className="text-xs text-soft">
             {issued.installCommand === null && 'Quorate must already be installed on the host. '}The command runs preflight checks and makes no changes if a

@@ -53,7 +53,7 @@ export const TokenForm = ({ id, defaultUses, onSubmit }: TokenFormProps) => {
       <div className="max-w-44">
         <TextField
           label="Maximum uses"
-          hint="Each new replica uses the token once."
+          hint="Each replica that joins counts as one use of the token."
           error={maxUses === null ? `Enter a whole number from 1 to ${MAX_USES}.` : null}
           type="number"
           inputMode="numeric"

@@ -51,7 +51,11 @@ export const UpgradeDialog = ({ refusal, onClose }: UpgradeDialogProps) => {
       look="primary"
       refusal={
         refusal ??
-        (plan.isPending ? 'Checking the installed versions on each host.' : confirm === null ? 'There is nothing to upgrade, or a check has failed.' : null)
+        (plan.isPending
+          ? 'Checking the installed versions on each host.'
+          : confirm === null
+            ? 'Either there is nothing to upgrade, or a check has failed.'
+            : null)
       }
       busy={change.isPending || given.isPending}
       failure={change.failure}
