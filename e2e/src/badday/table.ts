@@ -35,7 +35,7 @@ const INTRODUCTION = `# Failure scenarios
 <!-- Generated from e2e/src/badday/days. Do not edit. Change the sources and run e2e/src/badday/table.test.ts with UPDATE_DOCS=1. -->
 
 This page describes how a three-replica cluster responds to common failures, and whether an operator must act. As a
-rule, a replica whose local state conflicts with a working quorum defers to that quorum.
+rule, if a replica's local state conflicts with that of a healthy majority, the majority takes precedence.
 [Exit reasons](../reference/exit-reasons.md) lists the situations in which a replica exits or stops its etcd member.`;
 
 /** Formats the result of one scenario for the terminal. */
