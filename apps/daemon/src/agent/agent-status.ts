@@ -54,7 +54,7 @@ export const waitForAgentConnection = async (dir: string): Promise<AgentStatus> 
     if (performance.now() > deadline)
       throw new AppError('NODE_UNREACHABLE', {
         message: `the agent has not connected to the cluster: ${status?.heartbeatError ?? 'it has not sent a heartbeat'}`,
-        hint: 'The agent keeps trying. Check that this host can reach port 8443 of the replicas, and read "journalctl -u quorate-agent -n 50".',
+        hint: 'The agent keeps trying to connect. Check that this host can reach port 8443 of the replicas, and read "journalctl -u quorate-agent -n 50".',
       });
     await sleep(POLL_MS);
   }

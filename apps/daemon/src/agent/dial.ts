@@ -192,7 +192,7 @@ const removed = (url: string): AppError => new AppError('CERTIFICATE_REVOKED', {
 const outdated = (url: string, its: number, obeyed: number): AppError =>
   new AppError('GENERATION_FENCED', {
     message: `the replica at ${url} is at generation ${its}, but this node has already connected to generation ${obeyed}`,
-    hint: 'If the newer generation is permanently gone, join this node again. Run "quorate node token create" to get the command.',
+    hint: 'If the newer generation is permanently gone, rejoin this node to the cluster. Run "quorate node token create" to get the command.',
   });
 
 /** Asks the replica that answered last; the next one when that fails, and beside it when it is slow. */

@@ -34,7 +34,7 @@ export const createSwitchboard = (here: Pick<AgentHere, 'clock' | 'logger' | 'si
     if (work === undefined)
       throw new AppError('NODE_UNSCHEDULABLE', {
         message: `this node does not support the operation ${name}`,
-        hint: 'Upgrade Quorate on that node.',
+        hint: 'Upgrade Quorate on the affected node.',
         data: { isFinal: true },
       });
     try {

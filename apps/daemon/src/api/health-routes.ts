@@ -73,7 +73,7 @@ const CHECKED_ROUTES: readonly HealthRoute[] = [
     summary: 'Check whether this replica is the leader, with a custom failure status',
     badStatus: DEFAULT_NOT_LEADER,
     judge: judgeLeader,
-    responses: { 200: 'The check passed.', ...badCode, default: 'The replica is not the leader. The status is the value of `code`.' },
+    responses: { 200: 'The check passed.', ...badCode, default: 'The replica is not the leader. The HTTP status is the value of `code`.' },
   },
   {
     id: 'health.active',
@@ -100,7 +100,7 @@ const CHECKED_ROUTES: readonly HealthRoute[] = [
     summary: 'Check whether this replica is the leader, with a custom failure status',
     badStatus: DEFAULT_NOT_LEADER,
     judge: judgeLeader,
-    responses: { 200: 'The check passed.', ...badCode, default: 'The replica is not the leader. The status is the value of `code`.' },
+    responses: { 200: 'The check passed.', ...badCode, default: 'The replica is not the leader. The HTTP status is the value of `code`.' },
   },
   {
     id: 'raftHealth',

@@ -72,7 +72,8 @@ export const addInstallRoutes = (fastify: FastifyInstance, { caPem, programDir }
   };
   fastify.get(INSTALL_PATHS.ca, FOR_ANYONE, (_request, reply) => reply.type('application/x-pem-file').send(caPem()));
   fastify.get(INSTALL_PATHS.program, FOR_ANYONE, (_request, reply) => {
-    if (!canHandOn(programDir)) throw nothing('this replica cannot provide an installation package because it was not installed from one');
+    if (!canHandOn(programDir))
+      throw nothing('this replica cannot provide an installation package because the replica itself was not installed from a package');
     return tar(reply, ['-C', programDir, '--transform=s,^\\.,quorate,', '.']);
   });
   fastify.get(INSTALL_PATHS.runtime, FOR_ANYONE, (_request, reply) => {

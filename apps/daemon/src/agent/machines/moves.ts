@@ -131,7 +131,7 @@ const leave = async (machine: Machine, { mark, isLive, waitMs, ...input }: z.out
   // A 0.3.2 replica does not pass the size on, so the target would reject the memory. The next attempt may run on another replica.
   if (process !== undefined && process.memoryBytes !== (input.memoryBytes ?? machine.record.spec.memoryBytes))
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `the replica that runs this job needs Quorate 0.4.0 to migrate ${name}`,
+      message: `the replica that runs this job must be upgraded to Quorate 0.4.0 to migrate ${name}`,
       hint: 'Finish upgrading the replicas (see "quorate upgrade plan"), then retry.',
       data: { isFinal: false },
     });

@@ -82,7 +82,7 @@ const snapshotMemoryBytes = (spec: VmSpec, { name, hardware }: { readonly name: 
     .replace('network cards', 'NICs');
   throw new AppError('VM_STATE', {
     message: `snapshot ${name} includes memory, so VM ${spec.name} must have the same hardware as when the snapshot was created (${configuredHardware})`,
-    hint: 'Change the VM to that configuration with "quorate vm set", then retry.',
+    hint: 'Change the VM to the hardware configuration of the snapshot with "quorate vm set", then retry.',
   });
 };
 

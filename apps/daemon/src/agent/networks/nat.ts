@@ -58,7 +58,7 @@ export const requireFreePort = async ({ protocol, hostPort }: Forward, { forward
   if (!ranges.some(([first = 0, last = first]) => hostPort >= first && hostPort <= last))
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `this node does not allow forwarding port ${hostPort} (allowed ports: ${ports || 'none'})`,
-      hint: 'Choose an allowed port, or change node.forward_ports on that node.',
+      hint: 'Choose an allowed port, or change node.forward_ports on the affected node.',
     });
   const trial = protocol === 'tcp' ? createServer((socket) => socket.destroy()).listen(hostPort, address) : createSocket('udp4').bind(hostPort, address);
   try {

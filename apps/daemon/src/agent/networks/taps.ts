@@ -31,7 +31,7 @@ export const createTaps = ({ dir, searchPath }: Pick<AgentHere, 'dir' | 'searchP
       if (!isAppError(cause, 'UNSUPPORTED')) throw cause;
       throw new AppError('NODE_UNSCHEDULABLE', {
         message: 'bridge networks require the "ip" command, which is not installed on this node',
-        hint: 'Run "apt install iproute2" on that node.',
+        hint: 'Run "apt install iproute2" on the affected node.',
         cause,
       });
     });
@@ -65,7 +65,7 @@ export const createTaps = ({ dir, searchPath }: Pick<AgentHere, 'dir' | 'searchP
         if (!master)
           throw new AppError('NODE_UNSCHEDULABLE', {
             message: `bridge ${bridge} does not exist on this node`,
-            hint: 'Create the bridge on that node, or migrate the VM to another node.',
+            hint: 'Create the bridge on the affected node, or migrate the VM to another node.',
           });
         const old = found.some(({ ifname }) => ifname === name) ? [`link delete dev ${name}`] : [];
         return [...old, `tuntap add dev ${name} mode tap user ${process.getuid?.()}`, ...joining(name, master)];

@@ -113,7 +113,7 @@ export const directoryPool = (pool: PoolPlace, { dir, nowMs, sinceMs, promised }
         if (before !== null && before !== pool.name)
           throw new AppError('CONFLICT', {
             message: `${root} is already used by storage pool ${before.slice(0, 40)}`,
-            hint: `Choose another directory. If that pool no longer exists, delete ${MARK} from the directory.`,
+            hint: `Choose another directory. If the pool that used this directory no longer exists, delete ${MARK} from the directory.`,
           });
         // Also one that is marked must take a file.
         await (before === null ? writeFileAtomic(pathOf(MARK), `${pool.name}\n`, { mode: 0o644 }) : writeFile(pathOf(MARK), '', { flag: 'a' }));
@@ -128,7 +128,7 @@ export const directoryPool = (pool: PoolPlace, { dir, nowMs, sinceMs, promised }
         if (found === null || found.isFile()) return found?.size ?? null;
         throw new AppError('POOL_UNUSABLE', {
           message: `${pathOf(name)} is not a regular file`,
-          hint: 'Delete it manually. Quorate does not follow symbolic links in a storage pool.',
+          hint: 'Delete this path manually. Quorate does not follow symbolic links in a storage pool.',
         });
       }),
     describe: (name) => describeFile(pathOf(name), name),

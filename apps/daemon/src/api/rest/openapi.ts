@@ -138,7 +138,7 @@ const headerParameters = ({ rest, type, input }: RestOperation): readonly Json[]
       name: 'If-Match',
       in: 'header',
       required: false,
-      description: 'ETag of the record as you last read it. The request fails if the record has changed since.',
+      description: 'ETag of the record as you last read it. The request fails if the record has changed since then.',
       schema: { type: 'string' },
     },
   ];

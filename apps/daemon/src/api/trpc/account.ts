@@ -27,7 +27,7 @@ import { changeOf, selfProcedure } from './procedures';
 
 const changePassword = selfProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/account/password', status: 200, summary: 'Change your password and sign out your other sessions', tag: 'account' },
+    rest: { method: 'POST', path: '/v1/account/password', status: 200, summary: 'Change your password and sign out of your other sessions', tag: 'account' },
   })
   .input(ChangePasswordInputSchema.strict())
   .output(RevokedSessionsSchema)
@@ -100,7 +100,7 @@ const confirmIdentityLink = selfProcedure
       method: 'POST',
       path: '/v1/account/identity-link/confirm',
       status: 200,
-      summary: 'Finish linking your account to the SSO provider and sign out your other sessions',
+      summary: 'Finish linking your account to the SSO provider and sign out of your other sessions',
       tag: 'account',
     },
   })
@@ -118,7 +118,7 @@ const removeIdentityLink = selfProcedure
       method: 'POST',
       path: '/v1/account/identity-link/remove',
       status: 200,
-      summary: 'Unlink your account from the SSO provider and sign out your other sessions',
+      summary: 'Unlink your account from the SSO provider and sign out of your other sessions',
       tag: 'account',
     },
   })

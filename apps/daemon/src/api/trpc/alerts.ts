@@ -21,7 +21,7 @@ export const alertsRouter = t.router({
         ...rest,
         method: 'GET',
         path: '/v1/alerts',
-        summary: 'List firing and resolved alerts, mutes, and the notification channels that match the search',
+        summary: 'List firing and resolved alerts, mutes, and the alert channels that match the search',
       },
     })
     .input(SearchInputSchema)
@@ -32,21 +32,21 @@ export const alertsRouter = t.router({
     }),
 
   putChannel: adminProcedure
-    .meta({ rest: { ...rest, method: 'PUT', path: '/v1/alerts/channels/{name}', summary: 'Create or replace a notification channel' } })
+    .meta({ rest: { ...rest, method: 'PUT', path: '/v1/alerts/channels/{name}', summary: 'Create or replace an alert channel' } })
     .input(PutChannelInputSchema.strict())
     .output(PutChannelOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.alerts.putChannel(input, changeOf(ctx, signal))),
 
   testChannel: operatorProcedure
     .meta({
-      rest: { ...rest, method: 'POST', path: '/v1/alerts/channels/{name}/test', summary: 'Send a test notification to a channel and wait for delivery' },
+      rest: { ...rest, method: 'POST', path: '/v1/alerts/channels/{name}/test', summary: 'Send a test notification to an alert channel and wait for delivery' },
     })
     .input(ChannelInputSchema.strict())
     .output(ChannelOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.alerts.testChannel(input, changeOf(ctx, signal))),
 
   deleteChannel: adminProcedure
-    .meta({ rest: { ...rest, method: 'DELETE', path: '/v1/alerts/channels/{name}', summary: 'Delete a notification channel' } })
+    .meta({ rest: { ...rest, method: 'DELETE', path: '/v1/alerts/channels/{name}', summary: 'Delete an alert channel' } })
     .input(ChannelInputSchema.strict())
     .output(ChannelInputSchema)
     .mutation(async ({ ctx, input, signal }) => {

@@ -19,7 +19,13 @@ const list = viewerProcedure
 
 const create = viewerProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/api-tokens', status: 201, summary: 'Create an API token and return its secret once', tag: 'access' },
+    rest: {
+      method: 'POST',
+      path: '/v1/api-tokens',
+      status: 201,
+      summary: 'Create an API token and return its secret, which cannot be retrieved again',
+      tag: 'access',
+    },
   })
   .input(CreateApiTokenInputSchema.strict())
   .output(CreateApiTokenOutputSchema)

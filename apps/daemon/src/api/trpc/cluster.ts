@@ -121,7 +121,7 @@ const rebuildMember = operatorProcedure
       method: 'POST',
       path: '/v1/cluster/members/{id}/rebuild',
       status: 202,
-      summary: 'Rebuild a corrupt member by removing it and joining it again with fresh data',
+      summary: 'Rebuild a corrupt member by removing it and adding it back with fresh data',
       tag: 'cluster',
     },
   })

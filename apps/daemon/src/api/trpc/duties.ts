@@ -22,7 +22,7 @@ export const dutiesProcedures = {
         ...rest,
         method: 'PATCH',
         path: '/v1/cluster/members/{id}',
-        summary: "Set a voter's leadership preference, or when a standby replaces a failed voter",
+        summary: "Set a voter's leadership preference, or the delay before a standby replaces a failed voter",
       },
     })
     .input(SetMemberInputSchema.strict())
@@ -52,7 +52,7 @@ export const dutiesProcedures = {
         ...rest,
         method: 'PUT',
         path: '/v1/cluster/members/{id}/maintenance',
-        summary: 'Put a replica in maintenance mode, in which it does not lead, run jobs or trigger alerts',
+        summary: 'Put a replica in maintenance mode, in which it does not act as leader, run jobs or trigger alerts',
       },
     })
     .input(BeginMaintenanceInputSchema.strict())
@@ -72,7 +72,7 @@ export const dutiesProcedures = {
         status: 202,
         method: 'POST',
         path: '/v1/cluster/members/{id}/restart',
-        summary: 'Restart a replica if the cluster keeps quorum without it',
+        summary: 'Restart a replica if the cluster can keep quorum without it',
       },
     })
     .input(RestartMemberInputSchema.strict())

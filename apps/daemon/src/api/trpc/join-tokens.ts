@@ -20,7 +20,7 @@ const createJoinToken = admissionProcedure
       method: 'POST',
       path: '/v1/nodes/join-tokens',
       status: 201,
-      summary: 'Create a join token and return its secret once',
+      summary: 'Create a join token and return its secret, which cannot be retrieved again',
       tag: 'join tokens',
     },
     isOneWrite: true,

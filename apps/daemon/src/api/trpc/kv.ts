@@ -36,13 +36,13 @@ export const kvRouter = t.router({
     .query(async ({ ctx, input, signal }) => ({ ...ageOf(ctx, input), ...(await ctx.services.kv.get(input, signal ?? ctx.closing)) })),
 
   put: operatorProcedure
-    .meta({ rest: { ...ofKey, method: 'PUT', bodyLimitBytes: BODY_MAX_BYTES, summary: 'Set a key, optionally only if it has a given version' } })
+    .meta({ rest: { ...ofKey, method: 'PUT', bodyLimitBytes: BODY_MAX_BYTES, summary: 'Set a key, with an optional version check' } })
     .input(PutKvInputSchema.strict())
     .output(PutKvOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.kv.put(input, changeOf(ctx, signal))),
 
   delete: operatorProcedure
-    .meta({ rest: { ...ofKey, method: 'DELETE', summary: 'Delete a key, optionally only if it has a given version' } })
+    .meta({ rest: { ...ofKey, method: 'DELETE', summary: 'Delete a key, with an optional version check' } })
     .input(DeleteKvInputSchema.strict())
     .output(DeleteKvOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.kv.remove(input, changeOf(ctx, signal))),

@@ -226,7 +226,7 @@ export const refusalOf = (actor: Actor, meta: ProcedureMeta, admissionRole: Role
   if (!roleAllows(actor.role, rule, admissionRole) && rule === 'admission')
     return new AppError('FORBIDDEN', {
       message: `adding hosts to the cluster requires the ${admissionRole} role, but ${actor.name} has the ${actor.role} role`,
-      hint: 'This is restricted because root on a replica has administrator access. To allow operators to add hosts, set membership.admission_role: operator on every replica.',
+      hint: 'Adding hosts is restricted because root on a replica has administrator access. To allow operators to add hosts, set membership.admission_role: operator on every replica.',
       data: { neededRole: admissionRole, role: actor.role, setting: 'membership.admission_role' },
     });
   if (!roleAllows(actor.role, rule, admissionRole))

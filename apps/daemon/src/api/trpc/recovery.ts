@@ -27,7 +27,7 @@ const report = viewerProcedure
       method: 'GET',
       path: '/v1/recovery/report',
       status: 200,
-      summary: 'List which members are reachable and how up to date their Raft logs are',
+      summary: 'Show which members are reachable and how up to date their Raft logs are',
       tag: 'cluster',
     },
   })

@@ -60,7 +60,13 @@ const removeSchedule = operatorProcedure
 
 const runSchedule = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/schedules/{name}/run', status: 202, summary: 'Run a scheduled job now, in addition to its regular runs', tag: 'jobs' },
+    rest: {
+      method: 'POST',
+      path: '/v1/schedules/{name}/run',
+      status: 202,
+      summary: "Enqueue a schedule's job now, without affecting the schedule",
+      tag: 'jobs',
+    },
   })
   .input(ScheduleInputSchema.strict())
   .output(EnqueuedSchema)

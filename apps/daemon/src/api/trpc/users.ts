@@ -27,7 +27,7 @@ const get = adminProcedure
 
 const create = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/users', status: 201, summary: 'Create a user, and return the password once if it was generated', tag: 'access' },
+    rest: { method: 'POST', path: '/v1/users', status: 201, summary: 'Create a user (a generated password is returned only in this response)', tag: 'access' },
   })
   .input(CreateUserInputSchema.strict())
   .output(CreateUserOutputSchema)
@@ -67,7 +67,7 @@ const resetPassword = adminProcedure
       method: 'POST',
       path: '/v1/users/{id}/reset-password',
       status: 200,
-      summary: "Reset a user's password and return the new password once",
+      summary: "Reset a user's password and return the new password, which cannot be retrieved again",
       tag: 'access',
     },
   })

@@ -48,7 +48,7 @@ export const vmBackupsRouter = t.router({
   scan: task('POST', `${ALL}/scan`, 'Scan storage pools and the object store for VM backups and update the backup list')
     .output(ScanVmBackupsOutputSchema)
     .mutation(({ ctx, signal }) => ctx.services.vmBackups.scan(changeOf(ctx, signal))),
-  verify: task('POST', `${ONE}/verify`, 'Verify a VM backup by checking its checksums and booting it in a temporary VM')
+  verify: task('POST', `${ONE}/verify`, 'Verify a VM backup by validating its checksums and booting it in a temporary VM')
     .input(OneVmBackupSchema.strict())
     .output(VmBackupTaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vmBackups.prove(input.id, changeOf(ctx, signal))),

@@ -64,7 +64,7 @@ export const vmsRouter = t.router({
   migrate: task('POST', `${ONE}/migrate`, 'Migrate a VM to another node or storage pool, using live migration if possible')
     .input(MoveVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.move(input, changeOf(ctx, signal))),
-  edit: task('PATCH', ONE, "Update a VM's configuration (a running VM applies the changes at its next start)")
+  edit: task('PATCH', ONE, "Update a VM's configuration (changes to a running VM take effect at its next start)")
     .input(EditVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.edit(input, changeOf(ctx, signal))),
   start: task('POST', `${ONE}/start`, 'Start a VM')

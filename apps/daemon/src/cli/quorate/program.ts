@@ -77,7 +77,7 @@ export const createProgram = (run: Run, write: { readonly out: (text: string) =>
       .configureHelp(HELP_LAYOUT)
       .helpOption('-h, --help', 'show this help')
       .addHelpText('after', command === program ? '' : helpFooter(command));
-    if (command.commands.length > 0) command.helpCommand('help [command]', 'Show the help of a command.');
+    if (command.commands.length > 0) command.helpCommand('help [command]', 'Show help for a command.');
     for (const option of command.options) if (takesOne(option) && !isGlobal(option)) option.argParser(oneOf(option));
   }
   return program;
@@ -99,8 +99,8 @@ Examples:
   quorate vm create web --image tiny --cpus 2 --memory 1G
   quorate vm list -o wide
 
-On a replica, root can run commands without signing in. They use the local admin socket.
-Run "quorate COMMAND --help" for the help of a command.
+On a replica, root can run commands without signing in. These commands use the local admin socket.
+Run "quorate COMMAND --help" for help with a command.
 
 Environment variables:
   QUORATE_ENDPOINTS       default for --endpoint

@@ -23,7 +23,7 @@ import { showSecret } from './show-secret';
 const read = async (session: Session, search?: string): Promise<AlertsOutput> =>
   (await session.connect()).ask(AlertsOutputSchema, (api, at) => api.alerts.list.query(search ? { search } : undefined, at));
 
-const NO_CHANNEL = 'No notification channels are configured, so alerts are not sent. Create one with "quorate alert channel set".\n';
+const NO_CHANNEL = 'No alert channels are configured, so alerts are not sent. Create one with "quorate alert channel set".\n';
 
 const alertsView = ({ alerts, channels, mutes }: AlertsOutput, { terminal }: Session): string => {
   const rows = table<AlertsOutput['alerts'][number]>(
@@ -122,7 +122,7 @@ const findingOf = (text = ''): ConditionCode => {
 };
 
 const channelListCommand: AddCommand = (run) =>
-  withSearchAlone('name, kind, recipients or severity', verb('list', 'List notification channels.', ['quorate alert channel list'])).action(
+  withSearchAlone('name, kind, recipients or severity', verb('list', 'List alert channels.', ['quorate alert channel list'])).action(
     run(async (session, { search }: { readonly search?: string }) => {
       const { channels } = await read(session, search);
       show(session, { channels }, () => foundView(channelsView(channels, session), channels.length, search));
@@ -142,17 +142,20 @@ type SetOptions = {
 };
 
 const channelSetCommand: AddCommand = (run) =>
-  verb('set', 'Create or replace a notification channel. The existing URL and secret are kept unless you specify new values.', [
+  verb('set', 'Create or replace an alert channel. The existing URL and secret are kept unless you specify new values.', [
     'quorate alert channel set pager --kind webhook --url https://hooks.example.net/quorate --severity critical',
     'quorate alert channel set chat --kind slack --url-stdin --quiet-hours 22:00-07:00 --time-zone Europe/Berlin',
     'quorate alert channel set phone --kind ntfy --url https://ntfy.example.net/cluster --secret-stdin',
     'quorate alert channel set mail --kind mail --url smtp://ops@mail.example.net:587 --secret-stdin --from quorate@example.net --to ops@example.net',
   ])
-    .argument('<name>', 'notification channel name')
-    .addOption(new Option('--kind <kind>', 'type of notification channel').choices(CHANNEL_KINDS).makeOptionMandatory())
+    .argument('<name>', 'alert channel name')
+    .addOption(new Option('--kind <kind>', 'type of alert channel').choices(CHANNEL_KINDS).makeOptionMandatory())
     .addOption(new Option('--url <url>', 'destination URL; for email, use smtp://USER@HOST:587 or smtps://USER@HOST').conflicts('urlStdin'))
     .option('--url-stdin', 'read the URL from standard input, for URLs that contain a secret')
-    .option('--secret-stdin', 'read the webhook signing secret, ntfy token or SMTP password from standard input (on the line after the URL with --url-stdin)')
+    .option(
+      '--secret-stdin',
+      'read the webhook signing secret, ntfy token or SMTP password from standard input (from the second line if --url-stdin is also used)',
+    )
     .option('--from <address>', 'sender address for email notifications')
     .option('--to <address...>', 'recipient addresses for email notifications')
     .addOption(new Option('--severity <level>', 'minimum severity of alerts sent to this channel').choices(SeveritySchema.options).default('warning'))
@@ -189,7 +192,7 @@ const quietOf = ({ quietHours, timeZone }: SetOptions) => {
 
 const channelTestCommand: AddCommand = (run) =>
   verb('test', 'Send a test notification from the connected replica and wait until it is delivered.', ['quorate alert channel test pager'])
-    .argument('<name>', 'notification channel name')
+    .argument('<name>', 'alert channel name')
     .action(
       run(async (session, _options, [name = '']) => {
         const input = checkInput(ChannelInputSchema, { name });
@@ -199,28 +202,23 @@ const channelTestCommand: AddCommand = (run) =>
     );
 
 const channelDeleteCommand: AddCommand = (run) =>
-  verb('delete', 'Delete a notification channel.', ['quorate alert channel delete pager --yes'])
-    .argument('<name>', 'notification channel name')
+  verb('delete', 'Delete an alert channel.', ['quorate alert channel delete pager --yes'])
+    .argument('<name>', 'alert channel name')
     .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, { yes }: { yes?: boolean }, [name = '']) => {
         const input = checkInput(ChannelInputSchema, { name });
         const client = await session.connect();
-        if (!yes) await confirm(session, { word: name, doing: `deleting ${name}`, act: 'delete this notification channel', done: 'deleted' });
+        if (!yes) await confirm(session, { word: name, doing: `deleting ${name}`, act: 'delete this alert channel', done: 'deleted' });
         const deleted = await client.ask(ChannelInputSchema, (api, at) => api.alerts.deleteChannel.mutate(input, at));
         show(session, deleted, () => `deleted ${name}\n`);
       }),
     );
 
 /** `quorate alert …`. */
-export const alertCommand = noun('alert', 'List and mute alerts, and manage notification channels.', [
+export const alertCommand = noun('alert', 'List and mute alerts, and manage alert channels.', [
   listCommand,
-  noun('channel', 'Manage notification channels (webhook, Slack, ntfy and email).', [
-    channelListCommand,
-    channelSetCommand,
-    channelTestCommand,
-    channelDeleteCommand,
-  ]),
+  noun('channel', 'Manage alert channels (webhook, Slack, ntfy and email).', [channelListCommand, channelSetCommand, channelTestCommand, channelDeleteCommand]),
   muteCommand,
   unmuteCommand,
 ]);

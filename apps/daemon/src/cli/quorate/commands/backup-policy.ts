@@ -64,10 +64,10 @@ const S3 = {
   bucket: ['<name>', 'S3 bucket name'],
   region: ['<name>', 'S3 region used to sign requests'],
   prefix: ['<prefix/>', 'prefix added to every S3 object name'],
-  access_key_id: ['<id>', 'S3 access key ID; the secret key is prompted for or read with --s3-secret-stdin'],
+  access_key_id: ['<id>', 'S3 access key ID; you are prompted for the secret key unless you use --s3-secret-stdin'],
   path_style: ['<yes|no>', 'use path-style S3 URLs, with the bucket name in the path'],
   continuous: ['<yes|no>', 'enable continuous backup, which uploads changes to the object store every second'],
-  ca_file: ['<path>', "path on each replica of a PEM file with the CAs that sign the object store's certificate"],
+  ca_file: ['<path>', 'path to a PEM file on each replica, with the CA certificates used to verify the object store'],
 } as const satisfies Partial<Record<keyof NonNullable<PlaceWish['s3']>, readonly [string, string]>>;
 type PlaceWish = Pick<z.input<typeof SetBackupPolicyInputSchema>, 'dir' | 's3' | 'ping_url'>;
 

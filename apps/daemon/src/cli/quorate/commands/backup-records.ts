@@ -82,7 +82,7 @@ export const backupDiffCommand: AddCommand = (run) =>
     .option('--prefix <path>', 'compare only records whose path starts with this prefix, such as access/')
     .addOption(new Option('--change <change>', 'show only this type of change').choices([...RECORD_CHANGES]))
     .option('--internal', 'include internal records, such as counters and leases')
-    .option('--record <path>', 'compare the record at this path field by field')
+    .option('--record <path>', 'show a field-by-field comparison of the record at this path')
     .addHelpText(
       'after',
       `

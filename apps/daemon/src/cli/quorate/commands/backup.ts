@@ -256,10 +256,11 @@ const backupStatusCommand: AddCommand = (run) =>
 type VerifyOptions = { readonly replica?: string; readonly wait?: boolean };
 
 const backupVerifyCommand: AddCommand = (run) =>
-  verb('verify', 'Verify a cluster backup by restoring it into a temporary etcd and comparing it with its manifest. Requires the operator role.', [
-    'quorate backup verify quorate-20260606T031500Z.db --wait',
-    'quorate backup verify quorate-20260606T031500Z.db --replica n2',
-  ])
+  verb(
+    'verify',
+    'Verify a cluster backup by restoring it into a temporary etcd instance and comparing the result with the backup manifest. Requires the operator role.',
+    ['quorate backup verify quorate-20260606T031500Z.db --wait', 'quorate backup verify quorate-20260606T031500Z.db --replica n2'],
+  )
     .argument('<backup>', 'backup name, as shown by "quorate backup list"')
     .option('--replica <name>', 'verify the copy on this replica (default: a copy that has not been verified)')
     .option('--wait', 'wait for the job to finish, and exit with the same status as "quorate job wait"')

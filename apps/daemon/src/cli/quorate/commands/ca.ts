@@ -14,8 +14,8 @@ const caBundleCommand: AddCommand = (run) =>
     .addHelpText(
       'after',
       `
-Use the output with --ca-file, in browsers or in Prometheus. If the current context pins a CA fingerprint, it is updated
-to trust all printed certificates.
+Use the output with --ca-file, in browsers or in Prometheus. If the current context pins a CA fingerprint,
+the context is updated to trust all printed certificates.
 
 Examples:
   quorate ca bundle > cluster-cas.crt
@@ -31,7 +31,7 @@ Examples:
     );
 
 const caRotateAbortCommand: AddCommand = (run) =>
-  verb('abort', 'Abort a CA rotation. Possible only before certificates from the new CA are in use. Replicas that already trust both CAs restart again.', [
+  verb('abort', 'Abort a CA rotation. Possible only before certificates from the new CA are in use. Replicas that already trust both CAs will restart again.', [
     'quorate ca rotate abort',
   ]).action(
     run(async (session) => {

@@ -74,7 +74,7 @@ const splitList = (text = ''): string[] =>
     .filter((part) => part !== '');
 
 const databaseCommand: AddCommand = (run) =>
-  verb('database', 'Show the size of the etcd database, usage by record type, and an estimate of when it will be full.', [
+  verb('database', 'Show the size of the etcd database, usage by record type, and the estimated time until the database is full.', [
     'quorate cluster database',
     `quorate cluster database --json | jq '.families[0]'`,
   ]).action(

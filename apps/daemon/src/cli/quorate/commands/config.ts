@@ -15,7 +15,7 @@ const configListCommand: AddCommand = (run) =>
   );
 
 const configRemoveCommand: AddCommand = (run) =>
-  verb('delete', 'Delete a context from this computer. Its API token is not revoked, so run "quorate logout" first.', [
+  verb('delete', 'Delete a context from this computer. Its API token is not revoked, so run "quorate logout" before you delete the context.', [
     'quorate config delete laptop',
     'quorate config delete laptop --yes',
   ])

@@ -72,10 +72,11 @@ export const sendFile = async (
 };
 
 const putCommand: AddCommand = (run) =>
-  verb('put', 'Upload a file and replicate it to all replicas. Returns when a majority has stored it. Run the command again to resume an interrupted upload.', [
-    'quorate file put debian-13.iso',
-    'quorate file put build/disk.qcow2 --name router-4.2.qcow2',
-  ])
+  verb(
+    'put',
+    'Upload a file and replicate it to all replicas. Returns when a majority of the voters has stored the file. Run the command again to resume an interrupted upload.',
+    ['quorate file put debian-13.iso', 'quorate file put build/disk.qcow2 --name router-4.2.qcow2'],
+  )
     .argument('<file>', 'local file to upload')
     .option('--name <name>', 'name of the file in the cluster (default: the local file name)')
     .action(

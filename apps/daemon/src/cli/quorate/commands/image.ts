@@ -90,7 +90,7 @@ const add = async (session: Session, { wait, file: local, clusterFile, ...rest }
   if (local !== undefined) {
     // Not after gigabytes.
     if ((await listOf(client)).images.some((one) => one.name === name && one.phase === 'ready'))
-      throw new AppError('CONFLICT', { message: `image ${name} already exists`, hint: 'Choose a different name, or delete the existing image first.' });
+      throw new AppError('CONFLICT', { message: `image ${name} already exists`, hint: 'Choose a different name, or delete the existing image and retry.' });
     await sendFile(session, client, { file: local, name: own });
   }
   const task = await client

@@ -208,7 +208,7 @@ export const jobEnqueueCommand: AddCommand = (run) =>
     .argument('[kind]', 'job kind: http.request, command.run, or a custom kind handled by your own workers')
     .option('--delay <duration>', 'delay before the job can start, such as 30s or 2h')
     .option('--run-at <time>', 'earliest start time of the job, such as 2026-01-02T03:04:05Z')
-    .option('--after <ids...>', 'start only after these jobs have succeeded; the job is canceled if any of them fails')
+    .option('--after <ids...>', 'jobs that must succeed before this job starts; this job is canceled if any of them fails')
     .option('--unique-key <key>', 'deduplication key; if an unfinished job of the same kind has this key, that job is returned instead')
     .option('--idempotency-key <key>', 'key that makes retries safe; repeating the command with the same key within 24 hours returns the original result')
     .option('--wait', 'wait for the job to finish, and exit with the same status as "quorate job wait"')

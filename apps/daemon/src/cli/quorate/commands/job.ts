@@ -129,7 +129,7 @@ type LogOptions = { readonly follow?: boolean; readonly after: string; readonly 
 type Read = { readonly client: QuorateClient; readonly id: string; readonly after: number };
 
 const jobLogCommand: AddCommand = (run) =>
-  verb('logs', 'Print the logs of all attempts of a job. The last 256 KiB are kept. With --json, prints one JSON object per log line.', [
+  verb('logs', 'Print the logs of all attempts of a job. Only the last 256 KiB of the log is kept. With --json, prints one JSON object per log line.', [
     'quorate job logs 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --timestamps',
     'quorate job logs 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --follow',
     `quorate job logs 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --json | jq -r 'select(.stream == "err").text'`,

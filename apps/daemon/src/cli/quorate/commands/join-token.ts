@@ -18,7 +18,7 @@ const joinTokenCreateCommand: AddCommand = (run) =>
     .option('--ttl <duration>', 'lifetime of the token, from 1m to 24h (default: 1h)')
     .option('--max-uses <n>', 'number of hosts that can join with the token (default: 1)')
     .option('--name <name>', 'description of the token')
-    .option('--standby', 'join hosts as standbys, which replicate all data but do not vote (requires etcd 3.6 or later)')
+    .option('--standby', 'add hosts as standbys, which replicate all data but do not vote (requires etcd 3.6 or later)')
     .action(
       run(async (session, options: CreateOptions) => {
         const { ttl, name, standby } = options;

@@ -158,7 +158,7 @@ const watchCommand: AddCommand = (run) =>
     );
 
 /** `quorate kv …`. */
-export const kvCommand = noun('kv', 'Read, write and watch keys in the replicated key-value store for your applications.', [
+export const kvCommand = noun('kv', 'Read, write and watch keys in the replicated key-value store, which holds data for your applications.', [
   getCommand,
   putCommand,
   deleteCommand,

@@ -75,7 +75,7 @@ const loginWithPassword = async (session: Session, { where, save }: Destination,
   return withSignIn(session, { where, person }, async ({ client, answer: { user } }) => {
     if (user.mustChangePassword) {
       throw new AppError('PASSWORD_CHANGE_REQUIRED', {
-        message: `${user.userName} has a temporary password, which must be changed first`,
+        message: `${user.userName} has a temporary password, which must be changed before signing in`,
         hint: `Run "quorate account password --user ${user.userName}" with the same endpoint, then sign in again.`,
       });
     }

@@ -36,7 +36,7 @@ const LEADERSHIP_WORDS = {
 } as const satisfies Record<Leadership, string>;
 
 export const memberSetCommand: AddCommand = (run) =>
-  verb('set', "Set a voter's leadership preference, or set when a standby automatically replaces a failed voter. Does not change quorum.", [
+  verb('set', "Set a voter's leadership preference, or the delay before a standby automatically replaces a failed voter. Does not change quorum.", [
     'quorate cluster member set quorate-0 --leadership preferred',
     'quorate cluster member set quorate-2 --leadership never      # a witness on a small or remote host',
     'quorate cluster member set quorate-2 --leadership any',
@@ -186,10 +186,11 @@ const tellSafety = async (session: Session, wait: string, ask: () => Promise<Saf
 };
 
 export const failoverSafeCommand: AddCommand = (run) =>
-  verb('failover-safe', 'Check whether another voter could take over without data loss if the leader failed now. Exits with status 0 if so, or 75 if not.', [
-    'quorate cluster failover-safe',
-    'quorate cluster failover-safe --wait 5s --json',
-  ])
+  verb(
+    'failover-safe',
+    'Check whether another voter could take over without data loss if the leader failed now. Exits with status 0 if failover is safe, or 75 if not.',
+    ['quorate cluster failover-safe', 'quorate cluster failover-safe --wait 5s --json'],
+  )
     .option(...WAIT)
     .action(
       run(async (session, { wait }: { wait: string }) => {

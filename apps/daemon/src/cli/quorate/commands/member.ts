@@ -61,7 +61,7 @@ const SILENCE_MS = 60_000;
 
 const memberAddCommand: AddCommand = (run) =>
   new Command('add')
-    .description('Add a newly installed host that is running quorated to this cluster, and wait until it becomes a voter.')
+    .description('Add a newly installed host to this cluster, and wait until the host becomes a voter. The host must be running quorated.')
     .requiredOption('--url <url>', 'API URL of the new host, such as https://host:8080')
     .requiredOption('--credential-file <file>', "file that contains an administrator's bearer token for the new host (not for this cluster)")
     .option('--host-ca-fingerprint <sha256:…>', 'CA fingerprint of the new host, printed by "quorated ca fingerprint" on that host (required for HTTPS)')
@@ -215,7 +215,7 @@ Examples:
   quorate cluster member rebuild quorate-2
   quorate cluster member rebuild quorate-2 --yes --json
 
-First check the host's disk and memory for hardware errors. Send this command to a different replica than the one to rebuild.`,
+Before you rebuild a member, check its host's disk and memory for hardware errors. Send this command to a different replica than the one being rebuilt.`,
     )
     .action(
       run(async (session, options: { yes?: boolean }, [wanted = '']) => {
@@ -259,7 +259,7 @@ const memberRemoveCommand: AddCommand = (run) =>
 
 const endedWords = (certificates: number | null): string => {
   if (certificates === 0)
-    return 'No certificates were on record for this member, so any that it has stay valid until they expire or you rotate the CA ("quorate ca rotate").';
+    return 'No certificates were on record for this member, so its certificates remain valid until they expire or you rotate the CA ("quorate ca rotate").';
   return certificates === null
     ? "The member's certificates will be revoked when another replica detects the removal."
     : `Revoked ${count(certificates, 'certificate')}.`;

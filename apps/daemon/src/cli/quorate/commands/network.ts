@@ -37,7 +37,7 @@ const CARD_COLUMNS: readonly Column<Network['vms'][number]>[] = [
 const rulesView = ({ type, rules }: Network): string => {
   if (type === 'bridge') return 'Traffic on a bridge network is not filtered, so guests can reach the management ports.\n';
   const lists = Object.entries(rules).flatMap(([list, destinations]) => (destinations.length === 0 ? [] : [`${list}: ${destinations.join(', ')}\n`]));
-  return `Management ports and the object store are blocked unless a rule allows them.\n${lists.join('')}`;
+  return `Management ports and the object store are blocked unless a rule allows access.\n${lists.join('')}`;
 };
 
 const networkView = (network: Network, { terminal }: Session): string => {

@@ -25,7 +25,7 @@ const freeOf = (free: number | null): string => (free === null ? 'unknown' : byt
 
 const listView = (nodes: readonly Node[], { terminal }: Session): string => {
   if (nodes.length === 0)
-    return 'No nodes found. To run VMs on a replica, run "sudo quorated node enable" there. To add another host, run "quorate node token create".\n';
+    return 'No nodes found. To run VMs on a replica, run "sudo quorated node enable" on its host. To add another host, run "quorate node token create".\n';
   return table<Node>(
     [
       { title: 'NAME', cell: ({ name }) => name },
@@ -115,9 +115,11 @@ const drainCommand: AddCommand = (run) =>
     );
 
 const cordonCommand: AddCommand = (run) =>
-  verb('cordon', 'Mark a node as unschedulable. No VMs are created on the node or migrated to it. Its existing VMs keep running and can still be started.', [
-    'quorate node cordon rack-4',
-  ])
+  verb(
+    'cordon',
+    'Mark a node as unschedulable. No VMs will be created on the node or migrated to it. Its existing VMs keep running and can still be started.',
+    ['quorate node cordon rack-4'],
+  )
     .argument(...NAME)
     .action(
       run(async (session, _options, [name = '']) => {

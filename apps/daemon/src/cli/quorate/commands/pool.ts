@@ -122,7 +122,7 @@ const createCommand: AddCommand = (run) =>
   )
     .argument('<name>', 'name of the new storage pool')
     .requiredOption('--path <directory>', 'absolute path of the directory, which must already exist on each node')
-    .option('--shared', 'the directory is on shared storage, such as NFS, that all of the nodes mount')
+    .option('--shared', 'mark the pool as shared; its directory must be on storage that all of its nodes mount, such as NFS')
     .action(
       run(async (session, { node: nodes, path, shared = false }: Nodes & { readonly path: string; readonly shared?: boolean }, [name = '']) => {
         const input = checkInput(CreatePoolInputSchema, { name, nodes, path: path.replace(/(?<=.)\/+$/, ''), shared }, 'pool create');
@@ -133,7 +133,7 @@ const createCommand: AddCommand = (run) =>
 
 const editCommand: AddCommand = (run) =>
   withNodes(
-    verb('set', "Replace the list of a storage pool's nodes. Quorate tests the directory and file locking again. Requires the admin role.", [
+    verb('set', 'Replace the list of nodes in a storage pool. Quorate tests the directory and file locking again. Requires the admin role.', [
       'quorate pool set nas --node n1 --node n2 --node n3',
     ]),
   )

@@ -117,7 +117,7 @@ const recoverUndoCommand: AddCommand = (run) =>
 
 /** `quorate recover …`. */
 export const recoverCommand: AddCommand = (run) =>
-  verb('recover', 'Recover from permanent quorum loss with one surviving replica. If quorated is not running, use "quorated recover" instead.')
+  verb('recover', 'Recover from permanent quorum loss by using one surviving replica. If quorated is not running, use "quorated recover" instead.')
     .addCommand(recoverStatusCommand(run))
     .addCommand(recoverReportCommand(run))
     .addCommand(recoverPlanCommand(run))

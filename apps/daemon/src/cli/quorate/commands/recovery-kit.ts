@@ -20,13 +20,13 @@ const recoveryKitCreateCommand: AddCommand = (run) =>
     verb('create', 'Create a recovery kit and write it to a new file. Requires the admin role and your password, unless you run it as root on a replica.')
       .requiredOption('--to <file>', 'output file, created with mode 0600 (must not exist)')
       .option('--passphrase-file <file>', 'read the recovery kit passphrase from the first line of this file (default: prompt for it)')
-      .option('--passphrase-stdin', 'read the passphrase from standard input (on the line after the password with --password-stdin)'),
+      .option('--passphrase-stdin', 'read the passphrase from standard input (from the second line if --password-stdin is also used)'),
   )
     .addHelpText(
       'after',
       `
 The recovery kit contains the private key of the cluster CA and the cluster key. Anyone with the kit and its passphrase has
-full access to the cluster. Store them separately, and not on a replica. Create a new kit after each CA or cluster key rotation.
+full access to the cluster. Store the kit and the passphrase separately, and do not keep either on a replica. Create a new kit after each CA or cluster key rotation.
 To test a kit, run "quorated recovery-kit open FILE".
 
 Examples:
@@ -39,7 +39,7 @@ Examples:
         const { kit } = await deliverSecret(secretFile(out, 'reject'), {
           create: () => create(session, options),
           format: (created) => `${JSON.stringify(created.kit, null, 2)}\n`,
-          recover: () => 'The cluster recorded a recovery kit that you do not have. Run the command again with another --to file.',
+          recover: () => 'The cluster recorded a new recovery kit, but the kit was not saved. Run the command again with a different path for --to.',
         });
         const facts = { file: out, clusterId: kit.clusterId, caFingerprint: kit.caFingerprint, createdAt: kit.createdAt };
         show(session, facts, () => `Wrote ${out}.\nTo test the kit, run this on a host with quorated: quorated recovery-kit open ${out}\n`);
@@ -109,7 +109,7 @@ const problemWords = (problem: KitProblem): string => {
 export const recoveryKitCommand: AddCommand = (run) =>
   verb(
     'recovery-kit',
-    'Manage the recovery kit, an encrypted copy of the cluster CA and cluster key that you need to restore a backup after losing all replicas.',
+    'Manage the recovery kit, an encrypted copy of the cluster CA and cluster key. You need the kit to restore a backup after losing all replicas.',
   )
     .addCommand(recoveryKitCreateCommand(run))
     .addCommand(recoveryKitShowCommand(run));

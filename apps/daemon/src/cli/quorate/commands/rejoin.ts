@@ -38,7 +38,7 @@ const approveCommand: AddCommand = (run) =>
         const isAsking = session.terminal.now() - Date.parse(decided.askedAt) < ASKS_WITHIN_MS;
         const next = isAsking
           ? 'The replica will rejoin within a few seconds. Follow its progress with "quorate cluster status --watch".'
-          : `Its last request was ${ago(decided.askedAt, session.terminal.now())}, so check that quorated is running on that host. If the replica can no longer connect, for example after a CA rotation, join it with a new token from "quorate cluster join-token create".`;
+          : `The replica's last request was ${ago(decided.askedAt, session.terminal.now())}, so check that quorated is running on that host. If the replica can no longer connect, for example after a CA rotation, rejoin it with a new token from "quorate cluster join-token create".`;
         show(session, decided, () => `Approved the rejoin request from ${oneLine(name)}. ${next}\n`);
       }),
     );

@@ -79,7 +79,7 @@ const scheduleResumeCommand: AddCommand = (run) =>
     );
 
 const scheduleRunCommand: AddCommand = (run) =>
-  verb('run', "Enqueue a schedule's job now, even if the schedule is paused. Scheduled runs are not affected. Requires the operator role.", [
+  verb('run', "Enqueue a schedule's job now, even if the schedule is paused. The schedule itself is not affected. Requires the operator role.", [
     'quorate schedule run nightly',
     'quorate schedule run nightly --wait && echo done',
   ])
@@ -117,7 +117,7 @@ const scheduleSetCommand: AddCommand = (run) =>
       )
       .option('--zone <zone>', 'time zone for --cron, such as Europe/Berlin (default: UTC)')
       .addOption(new Option('--every <duration>', 'run at a fixed interval instead of using --cron, such as 30s, 15m or 1d').conflicts('zone'))
-      .option('--kind <kind>', 'kind of job to create on each run'),
+      .option('--kind <kind>', 'kind of job that the schedule creates'),
   )
     .addOption(
       new Option('--missed <policy>', 'how to handle runs missed during downtime: skip them, run once, or run all of them (default: once)').choices([
@@ -126,7 +126,7 @@ const scheduleSetCommand: AddCommand = (run) =>
         'all',
       ]),
     )
-    .addOption(new Option('--overlap <policy>', 'whether to start a run while the previous job is unfinished (default: allow)').choices(['allow', 'skip']))
+    .addOption(new Option('--overlap <policy>', 'whether to create a new job while the previous job is unfinished (default: allow)').choices(['allow', 'skip']))
     .option('--paused', 'pause the schedule')
     .option('--replace', 'replace the schedule entirely instead of keeping the values of omitted options')
     .addHelpText(
@@ -193,7 +193,7 @@ const keptOf = ({ retry, timeoutMs, replica, ...job }: Schedule['job']): Put['jo
 });
 
 const scheduleShowCommand: AddCommand = (run) =>
-  verb('show', "Show a schedule's job, its last run and its next five run times.", [
+  verb('show', 'Show the details of a schedule, including its last run and its next five run times.', [
     'quorate schedule show nightly',
     `quorate schedule show nightly --json | jq -r '.schedule.next[0]'`,
   ])

@@ -11,7 +11,7 @@ export const takeOverCommand: AddCommand = (run) =>
     .addHelpText(
       'after',
       `
-A cluster that was cloned or restored on another host is suspended: you can read and change its data, but it runs no jobs
+A cluster that was cloned or restored on another host starts in a suspended state. You can read and change its data, but it runs no jobs
 and sends no outbound requests. Before you take over, make sure that the original cluster is permanently down.
 Otherwise, both clusters will run the same jobs.
 

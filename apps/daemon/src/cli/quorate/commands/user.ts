@@ -12,7 +12,7 @@ import { showSecret } from './show-secret';
 
 const PAGE = 200;
 
-/** The user with this id or this user name. Throws NOT_FOUND. */
+/** The user with this id or this username. Throws NOT_FOUND. */
 const findUser = async (client: QuorateClient, wanted: string): Promise<User> => {
   for (let cursor: string | undefined; ; ) {
     const page: z.output<typeof ListUsersOutputSchema> = await client.ask(ListUsersOutputSchema, (api, at) =>
@@ -37,7 +37,7 @@ const userCreateCommand: AddCommand = (run) =>
     'quorate user create grace --role operator',
     'quorate user create grace --role viewer --display-name "Grace Hopper" --json | jq -r .password',
   ])
-    .argument('<user>', 'user name (lowercase letters, digits, ".", "_", "-" and "@")')
+    .argument('<user>', 'username (lowercase letters, digits, ".", "_", "-" and "@")')
     .addOption(new Option('--role <role>', 'role of the user').choices([...ROLES]).makeOptionMandatory())
     .option('--display-name <name>', 'display name of the user')
     .option('--password-stdin', 'read the temporary password from standard input')
@@ -76,7 +76,7 @@ Examples:
 
 const userRemoveCommand: AddCommand = (run) =>
   verb('delete', 'Delete a user and revoke all of their sessions and API tokens.', ['quorate user delete grace', 'quorate user delete grace --yes --json'])
-    .argument('<user>', 'user name or ID, as shown by "quorate user list"')
+    .argument('<user>', 'username or ID, as shown by "quorate user list"')
     .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, options: { yes?: boolean }, [wanted = '']) => {
@@ -97,7 +97,7 @@ const userResetPasswordCommand: AddCommand = (run) =>
     "Reset a user's password and print the new one. Also unlocks the account, revokes its sessions, and removes its passkeys and single sign-on (SSO) link.",
     ['quorate user reset-password grace', 'quorate user reset-password grace --disable-2fa --yes --json | jq -r .password'],
   )
-    .argument('<user>', 'user name or ID, as shown by "quorate user list"')
+    .argument('<user>', 'username or ID, as shown by "quorate user list"')
     .option('--disable-2fa', 'also disable two-factor authentication (2FA), for a user who has lost the authenticator app and recovery codes')
     .option('--yes', 'skip the confirmation prompt')
     .action(
@@ -117,7 +117,7 @@ const userResetPasswordCommand: AddCommand = (run) =>
 
 const userShowCommand: AddCommand = (run) =>
   verb('show', 'Show the details of a user.', ['quorate user show ada', 'quorate user show ada --json | jq -r .user.etag'])
-    .argument('<user>', 'user name or ID, as shown by "quorate user list"')
+    .argument('<user>', 'username or ID, as shown by "quorate user list"')
     .action(
       run(async (session, _options, [wanted = '']) => {
         const user = await findUser(await session.connect(), wanted);
@@ -127,7 +127,7 @@ const userShowCommand: AddCommand = (run) =>
 
 const userUnlockCommand: AddCommand = (run) =>
   verb('unlock', 'Unlock an account that was locked after too many failed sign-in attempts.', ['quorate user unlock grace'])
-    .argument('<user>', 'user name or ID, as shown by "quorate user list"')
+    .argument('<user>', 'username or ID, as shown by "quorate user list"')
     .action(
       run(async (session, _options, [wanted = '']) => {
         const client = await session.connect();
@@ -150,7 +150,7 @@ const userUpdateCommand: AddCommand = (run) =>
     'quorate user set grace --role admin',
     'quorate user set grace --disable',
   ])
-    .argument('<user>', 'user name or ID, as shown by "quorate user list"')
+    .argument('<user>', 'username or ID, as shown by "quorate user list"')
     .addOption(new Option('--role <role>', 'role of the user').choices([...ROLES]))
     .option('--display-name <name>', 'display name of the user')
     .addOption(new Option('--disable', "disable the account and revoke the user's sessions").conflicts('enable'))

@@ -70,7 +70,7 @@ const takeCommand: AddCommand = (run) =>
     .addOption(
       new Option(
         '--to <destination>',
-        'where to store the backup (default: the S3 object store of the cluster backups if one is configured, otherwise another node)',
+        'where to store the backup (default: the S3 object store used for cluster backups if one is configured, otherwise another node)',
       ).choices(['node', 'object-store']),
     )
     .option('--node <node>', 'node to store the backup on (default: the node with the most free space)')

@@ -18,7 +18,7 @@ const withShape = (command: Command): Command =>
     .option('--cpus <n>', 'number of vCPUs')
     .option('--memory <size>', 'amount of memory, such as 512M or 4G')
     .option('--network <name[=address]>', 'network for a NIC, with an optional fixed IP address; repeat for more NICs, or use "none" for no NIC', collect)
-    .option('--forward <[udp:]host:guest>', "forward a port of the node to a port on the VM's first NIC; can be repeated", collect)
+    .option('--forward <[udp:]host:guest>', "forward a port on the node to a port on the VM's first NIC; can be repeated", collect)
     .option('--start-order <n>', 'startup order; VMs with lower numbers start first and stop last')
     .option('--ha', 'enable high availability, which restarts the VM on another node if its node fails; requires a shared storage pool');
 
@@ -102,9 +102,9 @@ export const createCommand: AddCommand = (run) =>
       .option('--disk <size>', 'size of the disk, such as 20G (default: the size of the image, or 1G)'),
   )
     .option('--node <node>', 'node to create the VM on (default: the node with the smallest share of its memory allocated)')
-    .option('--pool <pool>', 'storage pool for the disk (default: "local", or with --ha the shared pool with the most free space)')
-    .option('--anti-affinity <vm>', 'avoid placing the new VM on the same node as this VM, if possible; can be repeated', collect)
-    .option('--user <name>', 'user that cloud-init creates in the guest')
+    .option('--pool <pool>', 'storage pool for the disk (default: "local"; with --ha, the shared pool that has the most free space)')
+    .option('--anti-affinity <vm>', 'avoid placing the new VM on the same node as the specified VM, if possible; can be repeated', collect)
+    .option('--user <name>', 'name of the guest user account to create with cloud-init')
     .option('--password-stdin', "read the guest user's password from standard input")
     .option('--ssh-key <file>', 'file with SSH public keys for the guest user; can be repeated', collect)
     .option('--no-start', 'create the VM without starting it')

@@ -53,7 +53,7 @@ const showCommand: AddCommand = (run) =>
     );
 
 const resizeCommand: AddCommand = (run) =>
-  taskVerb('resize', 'Enlarge a disk of a running or stopped VM. Disks cannot shrink. Afterward, extend the partitions and file systems in the guest.', [
+  taskVerb('resize', 'Enlarge a disk of a running or stopped VM. Afterward, extend the partitions and file systems in the guest. Disks cannot be shrunk.', [
     'quorate vm resize web1 40G',
     'quorate vm resize web1 +10G',
   ])
@@ -121,7 +121,7 @@ const migrateCommand: AddCommand = (run) =>
     );
 
 const deleteCommand: AddCommand = (run) =>
-  taskVerb('delete', "Delete a VM with its disks and snapshots. A running VM is powered off first. The VM's backups are kept.", [
+  taskVerb('delete', "Delete a VM with its disks and snapshots. A running VM is powered off before it is deleted. The VM's backups are kept.", [
     'quorate vm delete web1',
     'quorate vm delete web1 --yes',
   ])

@@ -9,7 +9,7 @@ export type PersonOptions = { readonly user?: string; readonly passwordStdin?: b
 /** Adds the options that say who comes. */
 export const withPerson = (command: Command): Command =>
   command
-    .option('--user <name>', 'user name to sign in with (default: prompt for the name)')
+    .option('--user <name>', 'username to sign in with (default: prompt for the name)')
     .option('--password-stdin', 'read the password from the first line of standard input')
     .addOption(new Option('--code <code>', 'six-digit code from your authenticator app, or a recovery code, for two-factor authentication'));
 
@@ -31,5 +31,5 @@ export const readPerson = async (
 const askName = async ({ terminal, signal }: Session): Promise<string> => {
   const name = terminal.canAsk ? (await terminal.ask('User: ', signal)).trim() : '';
   if (name !== '') return name;
-  throw new AppError('INVALID_INPUT', { message: 'a user name is required', hint: 'Specify the user with --user NAME.' });
+  throw new AppError('INVALID_INPUT', { message: 'a username is required', hint: 'Specify the user with --user NAME.' });
 };

@@ -20,7 +20,7 @@ const OPTION_SYNONYMS: Readonly<Record<string, readonly string[]>> = {
 const OPTION_ADVICE: readonly (readonly [command: string, options: readonly string[], advice: string])[] = [
   ['vm create', ['--name'], 'Pass the name as the first argument: "quorate vm create NAME".'],
   ['vm create', ['--start'], 'A new VM starts automatically, unless you pass --no-start.'],
-  ['vm migrate', ['--live', '--online'], 'Omit this option. A running VM is live-migrated whenever that is possible.'],
+  ['vm migrate', ['--live', '--online'], 'Omit this option. A running VM is live-migrated whenever possible.'],
   ['vm resize', ['--cpus', '--memory'], 'To change the vCPUs or the memory, run "quorate vm set NAME --cpus N --memory SIZE".'],
   ['vm resize', ['--size'], 'Pass the size as an argument: "quorate vm resize NAME +10G".'],
   ['vm set', ['--disk'], 'To enlarge a disk, run "quorate vm resize NAME SIZE".'],

@@ -37,7 +37,7 @@ export const scheduleView = (schedule: Schedule, nowMs: number): string => {
     ['attempts', job.retry === null ? null : String(job.retry.attempts)],
     ['timeout', job.timeoutMs === null ? null : formatDuration(job.timeoutMs)],
     ['missed runs', `${MISSED[schedule.missed]} (${schedule.missedTicks} skipped so far)`],
-    ['overlap', schedule.overlap === 'skip' ? 'skip a run while the previous job is unfinished' : 'allowed'],
+    ['overlap', schedule.overlap === 'skip' ? 'skip a run while the previous run is unfinished' : 'allowed'],
     ['last run', last === null ? 'never' : `${moment(last.at, nowMs)}: ${last.jobId}`],
     ['problem', problem === null ? null : `${problem.code}: ${problem.message} (${ago(problem.at, nowMs)})`],
     ['created', `${moment(schedule.createdAt, nowMs)} by ${schedule.createdBy}`],

@@ -17,7 +17,7 @@ export const upgradePlanView = ({ replicas, rounds, missing, gates, notes, confi
       : rounds.map((round, at) => `${at + 1}. ${wordsOf(round)}: ${orderOf(replicas)}\n`).join(''),
     table(gateColumns, gates),
     [...missing, ...notes].map((line) => `- ${oneLine(line)}\n`).join(''),
-    confirm === null && rounds.length > 0 ? 'The upgrade cannot start. Fix the failed checks first.\n' : '',
+    confirm === null && rounds.length > 0 ? 'The upgrade cannot start. Fix the failed checks, then try again.\n' : '',
   ];
   return parts.filter((part) => part !== '').join('\n');
 };
