@@ -29,7 +29,7 @@ export const makeServable = async ({ dataDir, file, binary }: Made, make: () => 
   if (!isTooNew(form, text)) return;
   throw new AppError('ETCD_CHANGE_REFUSED', {
     message: `${basename(file)} was created by etcd ${form}, and etcd ${text} cannot read it`,
-    hint: `Install etcd ${form} on every replica first, or use a backup from before the upgrade to that version.`,
+    hint: `Install etcd ${form} on every replica before you use this backup, or use a backup from before the upgrade to that version.`,
     data: { file, form, version: text, isFinal: true },
   });
 };

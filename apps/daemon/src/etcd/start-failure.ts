@@ -53,7 +53,7 @@ const causes = [
     isLast: true,
     code: 'ETCD_CHANGE_REFUSED',
     message: 'the data contains outdated membership records from an older etcd version, and the installed version cannot start with them',
-    hint: `Install etcd ${SOUND_ETCD} or a newer 3.5 release on every replica first, one at a time. That version corrects the records within seconds. Then upgrade further.`,
+    hint: `Install etcd ${SOUND_ETCD} or a newer 3.5 release on every replica, one at a time. That version corrects the records within seconds. You can then upgrade to a later etcd version.`,
   },
   {
     text: /address already in use/,
@@ -117,7 +117,7 @@ const causes = [
     text: /too many open files/,
     reason: 'file-limit',
     code: 'ETCD_START_FAILED',
-    message: 'etcd reached the limit of open files',
+    message: 'etcd reached its open file limit',
     hint: 'Raise the open file limit with LimitNOFILE= in the systemd unit, or with "ulimit -n" in a shell.',
   },
   {

@@ -23,7 +23,7 @@ export const refuseAwayVolume = async ({ configFile, paths: { dataDir } }: Place
   if ((await isOnOwn(dataDir)) || (await readFileIfExists(join(dataDir, 'identity.json')).catch(() => '')) !== null) return;
   throw new AppError('DATA_DIR_CORRUPT', {
     message: `${dataDir} is empty and is on the system disk, but this replica stored its data on a separate volume that is not mounted`,
-    hint: `Mount the volume, and the replica starts automatically. To start over without that data, delete ${noteOf(configFile)}.`,
+    hint: `Mount the volume. The replica will then start automatically. To start over without that data, delete ${noteOf(configFile)}.`,
     data: { reason: DATA_AWAY },
   });
 };

@@ -181,7 +181,7 @@ const toUnreachable = (cause: unknown, { url, proxy }: { readonly url: URL; read
   if (certificate !== null)
     return new AppError('HOST_UNREACHABLE', {
       message: `cannot verify ${destination}: ${certificate}`,
-      hint: 'Correct the certificate or the trusted CAs. A replica reads NODE_EXTRA_CA_CERTS only when its process starts.',
+      hint: 'Fix the server certificate, or add its CA to the trusted CAs. A replica reads NODE_EXTRA_CA_CERTS only when its process starts.',
       cause,
     });
   const hint = proxy === null ? UNREACHABLE_HINT : 'Check the URL and the log of the proxy.';

@@ -99,7 +99,7 @@ const untilAgain = async (failed: Failed, { ending, pauseMs, sinceMs, signal }: 
           return 'again';
         }
         if (answer?.verdict === 'refused' && ending === 'removed') {
-          logger.warn({ reason: answer.why }, 'the cluster denied the rejoin request of this host');
+          logger.warn({ reason: answer.why }, "the cluster denied this host's rejoin request");
           return 'end';
         }
         if (answer?.verdict === 'waiting' && !isWaiting) {

@@ -24,7 +24,7 @@ export const requireComeback = async (paths: Pick<ReplicaPaths, 'dataDir' | 'caC
   if (over === undefined) return;
   throw new AppError('CERT_INVALID', {
     message: `this replica would fail to restart, because ${over.file} is valid only until ${formatTime(over.notAfter.getTime())} and the replica has no CA key to renew it`,
-    hint: 'Keep this replica running and start another voter. This replica then downloads the CA key and renews its certificates automatically. Restart it afterward.',
+    hint: 'Keep this replica running and start another voter. This replica will then download the CA key and renew its certificates automatically. After the renewal, you can restart this replica.',
     data: { file: over.file },
   });
 };

@@ -11,7 +11,7 @@ export const refuseBesideLiving = async (host: Pick<Seeker, 'config' | 'paths'>)
     const living = answers.filter(({ answer }) => answer?.hasQuorum === true).map(({ url }) => url);
     if (living.length === 0) return;
     throw new AppError('RESTORE_REFUSED', {
-      message: `the cluster of this host is still running (${living.join(' and ')} ${living.length === 1 ? 'reports' : 'report'} quorum), so restoring here would create a second cluster`,
+      message: `the cluster that this host belongs to is still running (${living.join(' and ')} ${living.length === 1 ? 'reports' : 'report'} quorum), so restoring here would create a second cluster`,
       hint: 'To repair only this replica, run "quorate cluster join-token create" on another replica, then run "quorated join --invite qri_… --force" here. To restore the whole cluster, start with "quorate restore plan". To test a restore, add --drill.',
       data: { living },
     });

@@ -129,7 +129,7 @@ const requireKeyOf = async ({ file, kit, paths }: RestoreOptions, takenAt: strin
 const tellClusterToken = ({ config, kit, report }: RestoreOptions): void => {
   if (kit === null || kit.clusterToken === config.etcd.cluster_token) return;
   report(
-    `note: the original cluster used etcd.cluster_token ${kit.clusterToken}, but this host uses ${config.etcd.cluster_token}; use the value of this host on every host that joins`,
+    `note: the original cluster used etcd.cluster_token ${kit.clusterToken}, but this host uses ${config.etcd.cluster_token}; every host that joins must use the same value as this host`,
   );
 };
 

@@ -323,7 +323,7 @@ const createSettings = ({ clock, config, configFile, observer, paths, self }: Re
 const obstacleOf = ({ corrupt, journal }: ReplicaContext, runLog: Pick<RunLog, 'stage'>): string | null => {
   const restore = journal.current();
   if (restore !== null && isUnderWay(restore)) return `restore ${restore.operation.id} is in progress on this replica`;
-  if (corrupt.fence() !== null) return 'the data of this replica is corrupt (it differs from the majority)';
+  if (corrupt.fence() !== null) return 'the data on this replica is corrupt (it differs from the majority)';
   return runLog.stage() === 'joining' ? 'this replica is still joining the cluster' : null;
 };
 

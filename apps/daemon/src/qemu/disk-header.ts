@@ -35,7 +35,10 @@ export const flawOfAlone = async (path: string): Promise<string | null> => {
 /** Resolves to the base that it reads from; null: none. Throws IMAGE_INVALID when it, or that base, leads to any other file, and as `open` does. */
 export const requireHarmless = async ({ path, name, format }: Disk): Promise<Base> => {
   const invalid = (why: string) =>
-    new AppError('IMAGE_INVALID', { message: `${name} ${why}`, hint: 'Quorate did not create the file this way. Check whether it has been tampered with.' });
+    new AppError('IMAGE_INVALID', {
+      message: `${name} ${why}`,
+      hint: 'Quorate does not create disk files like this one. Check whether the file has been tampered with.',
+    });
   const head = await headOf(path);
   if (head === null) throw invalid('is not a regular file');
   if (format === 'raw') return null;

@@ -155,7 +155,7 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
       options: () => ({ needsSetup, oidc: null }),
       setup: async (input, origin) => record('setup', [input, origin], signedIn),
       signIn: async (input, origin) => {
-        if (input.password !== 'correct horse battery') throw new AppError('SIGN_IN_REFUSED', { message: 'the user name or password is incorrect' });
+        if (input.password !== 'correct horse battery') throw new AppError('SIGN_IN_REFUSED', { message: 'the username or password is incorrect' });
         return record('signIn', [input, origin], signedIn);
       },
       refresh: async (who) => record('refresh', [who], signedIn),

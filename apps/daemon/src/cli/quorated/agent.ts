@@ -61,7 +61,7 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
       if (joined === null)
         throw new AppError('CONFIG_INVALID', {
           message: 'this host has not joined a cluster as a node',
-          hint: 'Run "quorate node token create" on a replica, then run the command it prints on this host.',
+          hint: 'Run "quorate node token create" on a replica. Then, on this host, run the printed command.',
         });
       if (unit !== 'absent') return;
       closer.push('status file', () => clearAgentStatus(dir));
@@ -85,7 +85,9 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
   process.stdout.write(`started ${AGENT_UNIT}; waiting for it to connect to the cluster\n`);
   const { qemuVersion } = await waitForAgentConnection(dir);
   const next =
-    qemuVersion === null ? 'To run VMs, install QEMU with "sudo quorated node enable".' : 'To check its status, run "quorate node list" on a replica.';
+    qemuVersion === null
+      ? 'To run VMs, install QEMU with "sudo quorated node enable".'
+      : 'To check the status of the node, run "quorate node list" on a replica.';
   process.stdout.write(`Node ${name} joined the cluster. ${next}\n`);
 };
 

@@ -28,7 +28,10 @@ export const backupVerifyCommand = (): Command =>
       .description('Verify a cluster backup by restoring it into a temporary etcd and checking its contents. Also accepts files from "etcdctl snapshot save".')
       .argument('<file>', 'cluster backup or etcd snapshot file; a manifest in the same directory is used if present'),
   )
-    .option('--scratch <dir>', "directory for the temporary restore (default: the directory of the backup file, or else the system's temporary directory)")
+    .option(
+      '--scratch <dir>',
+      "directory for the temporary restore (default: the directory of the backup file, falling back to the system's temporary directory)",
+    )
     .option('--json', 'print the result as JSON')
     .addHelpText('after', '\nExit status: 0 if all checks passed, 65 if a check failed, or another value if verification could not run.')
     .action((file: string, options: VerifyOptions) => runCommand(() => verify(resolve(file), options)));

@@ -12,7 +12,7 @@ export const caCommand = (): Command => {
   command.addCommand(
     withConfigOptions(
       new Command('init').description(
-        'Create the cluster CA and cluster key for "etcd.mode: bootstrap", unless they exist. Copy the three files to every replica.',
+        'Create the cluster CA and cluster key for "etcd.mode: bootstrap", if they do not already exist. You must then copy the three files to every replica.',
       ),
     )
       .option('--json', 'print the result as JSON')

@@ -24,7 +24,7 @@ export const initCommand = (): Command =>
   withConfigOptions(
     new Command('init').description('Create the first administrator of a new cluster. Uses the local admin socket, so the setup secret is not required.'),
   )
-    .requiredOption('--user <name>', 'user name of the administrator (lowercase letters, digits, ".", "_", "-" and "@")')
+    .requiredOption('--user <name>', 'username of the administrator (lowercase letters, digits, ".", "_", "-" and "@")')
     .option('--display-name <name>', 'display name of the administrator')
     .option('--password-stdin', 'read the password from standard input (default: prompt for it, or generate and print one if there is no terminal)')
     .option('--api-token <file>', 'also create a non-expiring API token and write it to this new file (mode 0600)')

@@ -74,5 +74,6 @@ const forceUndone = async (input: EarlierJoinInput, found: JoinerState, what: st
   await reapOrphan(paths.etcdDataDir);
   const restored = await undoLocally(toInstallPaths(paths));
   say(`rolled back ${what}${restored ? ' and restored the previous local data' : ''}`);
-  if (told === 'untold') say('  failed to notify that cluster; after membership.evict_after, it will remove the learner and the join token can be used again');
+  if (told === 'untold')
+    say('  failed to notify that cluster; it will remove the learner when membership.evict_after has elapsed, and the join token can then be used again');
 };

@@ -214,7 +214,7 @@ const addressCommand = (): Command => {
   command.addCommand(
     withConfigOptions(
       new Command('set').description(
-        'Give this replica the new addresses of other replicas. The replicas share the addresses and update the etcd member list when quorum returns.',
+        'Set the new addresses of other replicas on this replica. The replicas share the addresses and update the etcd member list when quorum returns.',
       ),
     )
       .argument('<name=address...>', 'replica name and its new IP address, hostname or URL')

@@ -25,7 +25,7 @@ export const recoveryKitCommand = (): Command => {
       .addHelpText(
         'after',
         `
-Test a recovery kit after you create it and once a year. To restore a cluster with it, run "quorated restore --from BACKUP --kit FILE".
+Test a recovery kit after you create it, and test it again once a year. To restore a cluster with it, run "quorated restore --from BACKUP --kit FILE".
 
 Examples:
   quorated recovery-kit open quorate-recovery-kit-4f0c0a6f1d7a9b52-20261121.json

@@ -41,7 +41,7 @@ export const restoreCommand = (): Command =>
   withPassphrase(
     withConfigOptions(
       new Command('restore').description(
-        'Restore a cluster backup as a new single-replica cluster on this host. Stop quorated first. Add more replicas afterward with "quorated join".',
+        'Restore a cluster backup as a new single-replica cluster on this host. Stop quorated before you run this command. Add more replicas afterward with "quorated join".',
       ),
     ),
   )
@@ -65,7 +65,7 @@ After the restore, all users must sign in again, and the replicas of the origina
 
 Without --take-over, the command asks whether the restored cluster replaces the original. If it does not, the cluster is
 suspended: you can read and change its data, but it runs no jobs or schedules, sends no outbound requests and does not write
-to the object store. To resume these, run "quorate cluster take-over" or use the dashboard.
+to the object store. To resume these activities, run "quorate cluster take-over" or use the dashboard.
 
 Use this command only if the whole cluster is lost. To repair one replica of a running cluster, use "quorated join … --force".
 

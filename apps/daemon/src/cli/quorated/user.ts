@@ -20,13 +20,13 @@ export const userCommand = (): Command => {
       'reset-password',
       "Reset a user's password and print the new one. Also unlocks the account, revokes its sessions, and removes its passkeys and single sign-on (SSO) link.",
     )
-      .argument('<name>', 'user name')
+      .argument('<name>', 'username')
       .option('--disable-2fa', 'also disable two-factor authentication (2FA), for a user who has lost the authenticator app and recovery codes')
       .action((name: string, options: UserOptions) => runCommand(() => resetPassword(name, options))),
   );
   command.addCommand(
     verb('unlock', 'Unlock an account that was locked after too many failed sign-in attempts.')
-      .argument('<name>', 'user name')
+      .argument('<name>', 'username')
       .action((name: string, options: UserOptions) => runCommand(() => unlock(name, options))),
   );
   return command;

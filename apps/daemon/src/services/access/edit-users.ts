@@ -38,7 +38,7 @@ export const requireUnscoped = (actor: Pick<Actor, 'name' | 'scopes'>, role: Rol
   if (actor.scopes === null || role === 'viewer') return;
   throw new AppError('FORBIDDEN', {
     message: `API token ${actor.name} is limited to the scopes ${actor.scopes.join(', ')}, so it cannot grant the broader role ${role}`,
-    hint: 'Use a token without scopes, or sign in.',
+    hint: 'Use an API token without scopes, or sign in as a user.',
     data: { role, scopes: actor.scopes },
   });
 };
@@ -133,7 +133,7 @@ export const admitAdmin = async (
   const id = before?.id ?? after?.id ?? '';
   if (isAdmin(before) === isAdmin(after)) return {};
   const stored = await deps.users.admins(signal);
-  if (!stored) throw new AppError('SETUP_NEEDED', { message: 'complete the initial setup first to create the first administrator' });
+  if (!stored) throw new AppError('SETUP_NEEDED', { message: 'the initial setup is not complete; complete it to create the first administrator' });
   const others = stored.value.ids.filter((each) => each !== id);
   const ids = isAdmin(after) ? [...others, id] : others;
   if (ids.length === 0) throw new AppError('LAST_ADMIN', { message: 'the last enabled administrator cannot be deleted, disabled or demoted' });

@@ -49,7 +49,7 @@ describe('signing in', () => {
     const errors = [];
     for (const part of [{ userName: 'nobody', ...WRONG }, WRONG, { userName: 'bob', password: bob.password ?? '' }])
       errors.push(await signIn(part).catch((error: unknown) => error));
-    expect(errors).toMatchObject(Array.from({ length: 3 }, () => ({ code: 'SIGN_IN_REFUSED', message: 'the user name or password is incorrect', data: {} })));
+    expect(errors).toMatchObject(Array.from({ length: 3 }, () => ({ code: 'SIGN_IN_REFUSED', message: 'the username or password is incorrect', data: {} })));
   });
 
   it('hashes as often for an unknown name as for a known one', async () => {

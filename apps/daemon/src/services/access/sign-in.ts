@@ -122,5 +122,5 @@ const passSecondFactor = (deps: SignInDeps, stored: StoredUser, code: string | u
 const rehash = async ({ hasher }: SignInDeps, credentials: CredentialsRow, password: string): Promise<CredentialsRow> =>
   credentials.password !== null && hasher.isWeak(credentials.password) ? { ...credentials, password: await hasher.hash(password) } : credentials;
 
-const refused = (): AppError => new AppError('SIGN_IN_REFUSED', { message: 'the user name or password is incorrect' });
+const refused = (): AppError => new AppError('SIGN_IN_REFUSED', { message: 'the username or password is incorrect' });
 const changedByOthers = (): AppError => new AppError('CONFLICT', { message: 'the account is being modified by another request; try again' });

@@ -33,10 +33,10 @@ describe('a channel', () => {
     ['must start with https://', { kind: 'slack', url: 'smtp://mail.example.net' }],
     ['must start with smtp://', { ...MAIL, url: 'https://mail.example.net' }],
     ['requires a sender', { kind: 'mail', url: 'smtp://localhost' }],
-    ['apply only to mail channels', { ...MAIL, kind: 'ntfy', url: 'https://ntfy.example.net/a' }],
+    ['apply only to email alert channels', { ...MAIL, kind: 'ntfy', url: 'https://ntfy.example.net/a' }],
     ['password of SMTP user ada is required', { ...MAIL, url: 'smtp://ada@mail.example.net' }],
     ['instead of including it in the URL', { ...MAIL, url: 'smtp://ada:word@mail.example.net' }],
-    ['requires a user name', { ...MAIL, url: 'smtp://mail.example.net', secret: 'word' }],
+    ['requires a username', { ...MAIL, url: 'smtp://mail.example.net', secret: 'word' }],
   ])('is refused: %s', (why, input) => {
     expect(() => make(input)).toThrow(why);
   });

@@ -17,7 +17,7 @@ type Making = { readonly before: ChannelRow | undefined; readonly sealer: Sealer
 export const makeChannel = (input: PutChannelInput, { before, sealer, by, newSecret }: Making): ChannelRow => {
   const { name, kind, severity, quiet } = input;
   const former = before?.kind === kind ? readable(() => targetOf(before, sealer)) : null;
-  const address = input.url ?? former?.url ?? refuse('url: a URL is required when you create a channel or change its kind');
+  const address = input.url ?? former?.url ?? refuse('url: a URL is required when you create an alert channel or change its kind');
   const url = new URL(address);
   const origin = `${url.protocol}//${url.host}`;
   requireFitting(input, url);
@@ -35,13 +35,13 @@ export const makeChannel = (input: PutChannelInput, { before, sealer, by, newSec
 const requireFitting = ({ kind, from, to, secret }: PutChannelInput, url: URL): void => {
   const isMail = kind === 'mail';
   if (url.protocol.startsWith('smtp') !== isMail)
-    refuse(`url: the URL of ${kind} channels must start with ${isMail ? 'smtp:// or smtps://' : 'https:// or http://'}`);
-  if (isMail && (from === undefined || to.length === 0)) refuse('from, to: a mail channel requires a sender and at least one recipient');
-  if (!isMail && (from !== undefined || to.length > 0)) refuse('from, to: these fields apply only to mail channels');
+    refuse(`url: the URL of ${kind} alert channels must start with ${isMail ? 'smtp:// or smtps://' : 'https:// or http://'}`);
+  if (isMail && (from === undefined || to.length === 0)) refuse('from, to: an email alert channel requires a sender and at least one recipient');
+  if (!isMail && (from !== undefined || to.length > 0)) refuse('from, to: these fields apply only to email alert channels');
   if (isMail && url.password !== '') refuse('url: pass the SMTP password as the secret instead of including it in the URL');
-  if (isMail && readable(() => decodeURIComponent(url.username)) === null) refuse('url: encode a % in the user name as %25');
-  if (isMail && secret !== undefined && url.username === '') refuse('url: a password requires a user name in the URL, as in smtp://USER@HOST:587');
-  if (kind === 'slack' && secret !== undefined) refuse('secret: a Slack channel does not use a secret, because its webhook URL contains the credentials');
+  if (isMail && readable(() => decodeURIComponent(url.username)) === null) refuse('url: encode a % in the username as %25');
+  if (isMail && secret !== undefined && url.username === '') refuse('url: a password requires a username in the URL, as in smtp://USER@HOST:587');
+  if (kind === 'slack' && secret !== undefined) refuse('secret: a Slack alert channel does not use a secret, because its webhook URL contains the credentials');
 };
 
 const refuse = (message: string): never => {

@@ -65,7 +65,7 @@ export const openAlertsRoom = (here: AlertsHere) => {
       const channel = (await store.read({ signal })).channels.find((one) => one.name === name) ?? noChannel(name);
       const words = {
         title: 'Test alert',
-        why: `This test confirms that alerts are delivered to the channel ${name}.`,
+        why: `This test confirms that alerts are delivered to the alert channel ${name}.`,
         evidence: `Test requested by ${actor.name}`,
         remedy: 'No action is required.',
       };
@@ -81,7 +81,7 @@ export const openAlertsRoom = (here: AlertsHere) => {
       if (others.length >= MUTES_MAX)
         throw new AppError('CONFLICT', {
           message: `the limit of ${MUTES_MAX} muted alerts has been reached`,
-          hint: 'Unmute an alert, or mute a health check without a subject to cover all of its alerts.',
+          hint: 'Unmute an alert, or mute all alerts of a health check by omitting the subject.',
         });
       await store.mute(mute, Math.ceil(forMs / 1_000) + MUTE_SPARE_SECONDS, { signal });
       audit.change({ target: auditTargetOf(mute) });
@@ -106,7 +106,7 @@ const editChannels = (here: AlertsHere, store: AlertsStore) => ({
     if (others.length >= CHANNELS_MAX)
       throw new AppError('CONFLICT', {
         message: `the limit of ${CHANNELS_MAX} alert channels has been reached`,
-        hint: 'Delete an unused alert channel first.',
+        hint: 'Delete an unused alert channel before you create another.',
       });
     const making = { sealer: sealerOf(here), by: actor.name, newSecret: once.seed('webhook').toString('base64url') };
     const made: ChannelRow[] = [];

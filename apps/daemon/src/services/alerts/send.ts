@@ -45,14 +45,14 @@ const mailHintOf = (error: unknown, { channel, target }: Sending): string | null
   if (!(error instanceof Error && 'code' in error)) return null;
   const { username, protocol } = new URL(target.url);
   if (error.code === 'EAUTH')
-    return `The mail server rejected the user "${decodeURIComponent(username)}". Check the user in the URL and the secret of the channel.`;
+    return `The mail server rejected the user "${decodeURIComponent(username)}". Check the username in the URL and the password (secret) of the alert channel.`;
   if (error.code === 'EENVELOPE')
     return `The mail server rejected the sender ${channel.from} or the recipients ${channel.to.join(', ')}. If the server requires authentication, use smtp://USER@HOST:587.`;
   const mode =
     protocol === 'smtps:'
       ? 'smtps:// starts with TLS (usually port 465); for STARTTLS use smtp://'
       : 'smtp:// uses STARTTLS (usually port 587); for port 465 use smtps://';
-  return `Check the host and port of the channel. ${mode}. Mail never uses a proxy.`;
+  return `Check the host and port of the alert channel. ${mode}. Mail never uses a proxy.`;
 };
 
 /** The words of the innermost cause: those of the socket, of TLS, of the mail server. */

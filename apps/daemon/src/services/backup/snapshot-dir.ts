@@ -205,7 +205,7 @@ export const roomIn = async (dir: string, sizeBytes: number | null): Promise<num
   });
   const room = free - RESERVE_BYTES;
   if (room >= (sizeBytes ?? 1)) return room;
-  const message = `not enough disk space in ${dir}: ${formatBytes(Math.max(0, room))} available after the reserve${sizeBytes == null ? '' : `, ${formatBytes(sizeBytes)} required`}`;
+  const message = `not enough disk space in ${dir}: ${formatBytes(Math.max(0, room))} available (excluding reserved space)${sizeBytes == null ? '' : `, ${formatBytes(sizeBytes)} required`}`;
   throw new AppError('DISK_FULL', { message, data: { dir, freeBytes: free } });
 };
 

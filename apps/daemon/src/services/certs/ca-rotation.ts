@@ -206,7 +206,7 @@ const requireStartable = (
   if (old.length > 0)
     throw new AppError('CONFLICT', {
       message: `the CA cannot be rotated yet: ${old.map(({ name, id, version }) => `${name || id} runs Quorate ${version ?? '(unknown version)'}`).join(', ')}`,
-      hint: 'Upgrade all replicas first. Older versions cannot authenticate certificates issued by the new CA.',
+      hint: 'Upgrade all replicas before you rotate the CA. Older versions cannot authenticate certificates issued by the new CA.',
     });
 };
 

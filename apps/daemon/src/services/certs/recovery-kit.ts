@@ -50,7 +50,11 @@ export const createRecoveryKits = (deps: RecoveryKitDeps) => {
     /** Throws PASSWORD_REFUSED for a weak passphrase, RATE_LIMITED, CA_KEY_MISSING or CLUSTER_KEY_MISSING where this replica does not hold them. */
     create: async ({ passphrase }: { readonly passphrase: string }, by: string, signal: AbortSignal): Promise<RecoveryKit> => {
       const verdict = checkPassword(passphrase, { userName: '' });
-      if (!verdict.ok) throw new AppError('PASSWORD_REFUSED', { message: `the passphrase ${verdict.reason}`, hint: 'Use five or more randomly chosen words.' });
+      if (!verdict.ok)
+        throw new AppError('PASSWORD_REFUSED', {
+          message: `the passphrase ${verdict.reason}`,
+          hint: 'Use a passphrase of five or more randomly chosen words.',
+        });
       const { ca, clusterKeyId, content } = await collect(deps);
       enter();
       try {

@@ -71,7 +71,7 @@ export const createRebuild = (here: CorruptionHere, { createToken, removeMember,
         message: member.isSelf ? 'a replica cannot rebuild itself' : `no data corruption has been detected on ${member.name || id}`,
         hint: member.isSelf
           ? 'Send the request to another replica.'
-          : 'Only corrupt members can be rebuilt. To replace a healthy member, remove it and join it again.',
+          : 'Only corrupt members can be rebuilt. To replace a healthy member, remove it from the cluster and then add it again.',
       });
     // Before anything changes: it is there, and its etcd is stopped.
     const { name } = await ask(member.replicaUrl, null, signal);

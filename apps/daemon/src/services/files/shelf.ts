@@ -106,7 +106,7 @@ const requireRoom = async (dir: string, neededBytes: number): Promise<void> => {
   const roomBytes = await roomIn(dir);
   if (roomBytes < neededBytes)
     throw new AppError('DISK_FULL', {
-      message: `not enough disk space in ${dir}: ${formatBytes(Math.max(0, roomBytes))} available after the reserve, ${formatBytes(neededBytes)} required`,
+      message: `not enough disk space in ${dir}: ${formatBytes(Math.max(0, roomBytes))} available (excluding reserved space), ${formatBytes(neededBytes)} required`,
     });
 };
 
@@ -215,7 +215,7 @@ async function* read(deps: ShelfDeps, sha256: string, { from, to }: { readonly f
       hash?.update(piece.subarray(0, bytesRead));
       if (bytesRead === 0 || (at === to && hash !== null && hash.digest('hex') !== sha256)) {
         if (!isPart) await putAside(deps, sha256);
-        throw new AppError('FILE_CORRUPT', { message: "this replica's copy of the file is corrupt and will be replaced from another replica" });
+        throw new AppError('FILE_CORRUPT', { message: "this replica's copy of the file is corrupt and will be replaced with a copy from another replica" });
       }
       yield piece.subarray(0, bytesRead);
     }

@@ -122,7 +122,7 @@ const guardOf = async ({ buckets, clock }: AcceptDeps, { once, unique }: Keys, s
 };
 
 const newView = (id: string, job: NewJob | undefined): Job => {
-  if (job === undefined) throw new AppError('INTERNAL', { message: 'a job ID was allocated without a job' });
+  if (job === undefined) throw new AppError('INTERNAL', { message: 'a job ID was allocated, but no job was created for it' });
   const { record } = job;
   return toJob({ id, phase: record.runAtMs === undefined && record.awaits === undefined ? 'queued' : 'scheduled', record, over: null, claim: null });
 };

@@ -218,7 +218,7 @@ const createRoomForJobs = (status: () => EtcdStatus | null, quotaBytes: number):
     if (!hasRoomForJobs({ sizeBytes: Number(now.dbSizeBytes), inUseBytes: Number(now.dbInUseBytes), quotaBytes }, wantedBytes))
       throw new AppError('NO_SPACE', {
         message: 'the etcd database is nearly full, so new jobs are rejected; existing jobs can still be canceled and deleted',
-        hint: 'Run "quorate cluster defrag" and delete the largest data that it lists. Alternatively, increase etcd.quota_backend_bytes on every replica and restart the replicas one at a time.',
+        hint: 'Run "quorate cluster defrag", which lists the data that uses the most space, and delete any data that you no longer need. Alternatively, increase etcd.quota_backend_bytes on every replica and restart the replicas one at a time.',
         data: { outcome: 'not-applied' },
       });
     takenBytes = wantedBytes;

@@ -51,7 +51,7 @@ export const liveAsWorker = async (deps: WorkerDeps, options: WorkerOptions, sto
       logger.info({ worker: worker.id }, 'the job worker reconnected to the cluster and still holds its lease');
       return;
     }
-    logger.warn({ worker: worker.id }, 'the job worker cannot reach the cluster; stopping its running jobs and keeping the finished results');
+    logger.warn({ worker: worker.id }, 'the job worker cannot reach the cluster; stopping its running jobs and keeping the results of finished jobs');
     crew.end(STOP.unsure);
   };
   const keeping = keepLease({ etcd, clock, worker, ttlMs: options.ttlSeconds * 1_000, changed }, life.signal).then(() => lost(STOP.lost));

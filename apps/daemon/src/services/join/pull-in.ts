@@ -189,7 +189,7 @@ const follow = async (deps: PullInDeps, following: Following): Promise<void> => 
   try {
     const failure = await untilOver(deps, following);
     if (failure === null) return;
-    deps.logger.warn({ url: push.url, tokenId: push.tokenId, code: failure.code, reason: failure.message }, 'remote join of a host failed');
+    deps.logger.warn({ url: push.url, tokenId: push.tokenId, code: failure.code, reason: failure.message }, 'failed to join a remote host to the cluster');
     await clear(deps, { tokenId: push.tokenId, actor, reason: `the host aborted the join: ${failure.message}` });
     push.error = failure;
   } catch (error) {

@@ -63,7 +63,7 @@ const parseHostUrl = (text: string): URL => {
   const url = URL.canParse(text) ? new URL(text) : null;
   if (url === null || (url.protocol !== 'https:' && url.protocol !== 'http:') || url.username !== '' || url.search !== '' || url.pathname !== '/')
     throw new AppError('INVALID_INPUT', {
-      message: 'the host URL must have the form https://host:port, without a path, query or user name',
+      message: 'the host URL must have the form https://host:port, without a path, query or username',
       hint: 'Use a URL such as https://10.0.0.12:8080.',
     });
   return url;

@@ -132,8 +132,8 @@ const disarm = async ({ etcd, quotaBytes, signal }: ReclaimDeps, steps: readonly
   const part = Math.floor((100 * largest) / quotaBytes);
   const words =
     largest < DATABASE_WARN_PART * quotaBytes
-      ? 'the cluster accepts writes again'
-      : `the cluster accepts writes again, but ${part}% of the quota is in use; delete unneeded data or increase the quota`;
+      ? 'the cluster is accepting writes again'
+      : `the cluster is accepting writes again, but ${part}% of the quota is in use; delete unneeded data or increase the quota`;
   return { words, bytesBefore: null, bytesAfter: null };
 };
 

@@ -28,7 +28,7 @@ export const promoteMember = async (
   const gate = planPromotion(view, deps.policy, input.id);
   if (!gate.ok) throw notReady(input.id, name, gate.reason);
   if (joins.some(({ value }) => value.id === gate.change.joinId && value.standby))
-    throw notReady(input.id, name, 'the replica is joining as a standby and can be promoted after the join has finished');
+    throw notReady(input.id, name, 'the replica is joining as a standby and can be promoted only after the join has finished');
   if (!(await applyPromotion(deps, gate.change, signal))) throw notReady(input.id, name, 'etcd reports that the learner is not in sync with the leader yet');
   return { promotedId: input.id, name, wasVoter: false, before, after };
 };

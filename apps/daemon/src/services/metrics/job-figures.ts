@@ -34,7 +34,7 @@ export const createJobFigures = (registry: Registry): JobFigures => {
   });
   const pickup = new Histogram({
     name: 'quorate_job_pickup_seconds',
-    help: 'Time from when a job became ready until it started on this replica.',
+    help: 'Time that each ready job waited before it started on this replica.',
     buckets: PICKUP_BUCKETS,
     registers,
   });

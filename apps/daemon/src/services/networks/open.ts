@@ -162,7 +162,10 @@ const requireFilteringNodes = (nodes: readonly NodeInfo[]): void => {
   const alive = nodes.filter(({ isAlive }) => isAlive).map(({ name, quorateVersion }) => ({ name, version: quorateVersion }));
   const old = without('network-rules', alive).map(({ name, version }) => `${name} runs ${version}`);
   if (old.length > 0)
-    throw new AppError('CONFLICT', { message: `these nodes cannot enforce network rules: ${old.join(', ')}`, hint: 'Upgrade Quorate on these nodes first.' });
+    throw new AppError('CONFLICT', {
+      message: `these nodes cannot enforce network rules: ${old.join(', ')}`,
+      hint: 'Upgrade Quorate on these nodes before you set network rules.',
+    });
 };
 
 /** SHA-512 crypt, which every Linux knows. */

@@ -70,9 +70,9 @@ const makeUser = async (
     logRejection(deps.logger, {
       reason: 'the cluster has no administrator yet',
       received: { subject: person.subject },
-      hint: 'Run "quorated init" on a replica first.',
+      hint: 'Run "quorated init" on a replica to create the first administrator.',
     });
-    throw new AppError('SETUP_NEEDED', { message: 'complete the initial setup first to create the first administrator' });
+    throw new AppError('SETUP_NEEDED', { message: 'the initial setup is not complete; complete it to create the first administrator' });
   }
   const user: UserRow = {
     v: 1,

@@ -84,7 +84,7 @@ export const createExchange = (deps: ExchangeDeps) => {
       logRejection(deps.logger, diagnoseMissingRole(person.claims, config));
       throw new AppError('OIDC_REFUSED', {
         message: 'you signed in at the identity provider, but none of your groups has a role in this cluster',
-        hint: 'Ask an administrator. The log of this replica lists the received and the expected groups.',
+        hint: 'Ask an administrator for access. The log of this replica lists the groups that the identity provider sent and the groups that were expected.',
       });
     },
 
@@ -114,7 +114,7 @@ const answerIn = ({ logger }: ExchangeDeps, callbackUrl: string, { redirectUri, 
     reason: 'the response from the identity provider does not match the sign-in that this browser started',
     received: { origin: url?.origin ?? null, stateMatches, error: url?.searchParams.get('error') ?? undefined },
     expected: { origin, stateMatches: true },
-    hint: 'Sign in again in a single tab. If the origins differ, check the redirect URIs of the client at the provider.',
+    hint: 'Sign in again in a single browser tab. If the origins differ, check the redirect URIs of the client at the provider.',
   });
   throw new AppError('OIDC_REFUSED', { message: 'the response from the identity provider does not match the sign-in that this browser started' });
 };
@@ -132,7 +132,7 @@ const createAddressCheck = ({ publicUrls, clock, logger }: ExchangeDeps) => {
         reason: 'the dashboard was opened at an address that no replica advertises',
         received: { redirectUri: url && url.origin + url.pathname },
         expected: { anyOf: allowed },
-        hint: 'Open the dashboard at an expected address, or set listeners.public.advertise_url to the address that users open.',
+        hint: 'Open the dashboard at the advertised URL of a replica, or set listeners.public.advertise_url to the address that users open.',
       });
     }
     throw new AppError('INVALID_INPUT', { message: 'single sign-on works only at the advertised public URL of a replica; open the dashboard at that URL' });

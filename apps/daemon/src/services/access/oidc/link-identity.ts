@@ -49,7 +49,7 @@ export const createIdentityLink = (deps: LinkDeps) => ({
       logRejection(deps.logger, {
         reason: 'account linking was started in a different session',
         received: { user: actor.name },
-        hint: 'Link the account again in a single tab.',
+        hint: 'Link the account again in a single browser tab.',
       });
       throw new AppError('OIDC_REFUSED', {
         message: 'account linking was started in a different session',
@@ -81,7 +81,7 @@ export const createIdentityLink = (deps: LinkDeps) => ({
       if (stored.credentials.value.password === null)
         throw new AppError('CONFLICT', {
           message: 'cannot unlink the identity provider, because this account has no password',
-          hint: 'Ask an administrator to reset your password first.',
+          hint: 'Ask an administrator to reset your password, then unlink the identity provider.',
         });
       if (!isProven) await proveIdentity(deps, { stored, password: input.password }, change);
       if (stored.user.value.oidcSubject === null) return { revoked: 0, change: null };

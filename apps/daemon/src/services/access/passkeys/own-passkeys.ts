@@ -87,7 +87,10 @@ const purposeOf = ({ actor }: ActorChange, { epoch }: CredentialsRow): string =>
 
 const requireRoom = ({ passkeys = [] }: CredentialsRow): PasskeyRow[] => {
   if (passkeys.length < PASSKEYS_MAX) return passkeys;
-  throw new AppError('CONFLICT', { message: `an account can have at most ${PASSKEYS_MAX} passkeys`, hint: 'Delete an existing passkey first.' });
+  throw new AppError('CONFLICT', {
+    message: `an account can have at most ${PASSKEYS_MAX} passkeys`,
+    hint: 'Delete an existing passkey before you add another.',
+  });
 };
 
 const idOf = ({ credentialId }: PasskeyRow): string => createHash('sha256').update(credentialId).digest('hex').slice(0, 12);

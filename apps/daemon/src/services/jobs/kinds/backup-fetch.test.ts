@@ -27,7 +27,7 @@ describe('backup.fetch', () => {
   it('tells how far it is, and what has come', async () => {
     expect(await run(true)).toEqual({
       result: { name: NAME, bytes: 4_194_304, isNew: true },
-      lines: [`note downloaded ${NAME} (4 MiB) with a matching checksum; verification is next`],
+      lines: [`note downloaded ${NAME} (4 MiB) with a matching checksum; the backup will be verified next`],
       steps: [
         { percent: 25, words: '1.0 of 4.0 MiB' },
         { percent: 0, words: '0.0 of 0.0 MiB' },

@@ -27,7 +27,7 @@ export const backupFetchKind = ({ fetch }: FetchKindDeps): DeclaredJobKind =>
       const fetched = await fetch(name, { onProgress, signal });
       log(
         fetched.isNew
-          ? `downloaded ${name} (${formatBytes(fetched.bytes)}) with a matching checksum; verification is next`
+          ? `downloaded ${name} (${formatBytes(fetched.bytes)}) with a matching checksum; the backup will be verified next`
           : `${name} is already on this replica`,
         'note',
       );

@@ -83,7 +83,9 @@ const takeTurn = async ({ etcd, store, clock, votes }: DefragmentDeps, run: JobR
       if (lock !== null) return lock;
       progress({
         percent: null,
-        words: isLeader ? 'waiting for the other members, because the leader is defragmented last' : 'waiting for another member to finish defragmenting',
+        words: isLeader
+          ? 'waiting for the other members to finish defragmenting, because the leader is defragmented last'
+          : 'waiting for another member to finish defragmenting',
       });
       await clock.sleep(LOOK_MS, signal);
       if (!(await wish.keep(signal))) throw new AppError('CONFLICT', { message: 'the job lost its position in the defragmentation queue' });
