@@ -53,7 +53,7 @@ export const createJobsPage = (page: Page): JobsPage => {
     readToTheEnd: () =>
       page.getByRole('region', { name: 'Jobs, scrollable' }).evaluate(async (element, withinMs) => {
         const until = Date.now() + withinMs;
-        while (!element.textContent?.includes('Succeeded jobs are kept') && Date.now() < until) {
+        while (!element.textContent?.includes('Successful jobs are kept') && Date.now() < until) {
           element.scrollTop = element.scrollHeight;
           await new Promise(requestAnimationFrame);
         }

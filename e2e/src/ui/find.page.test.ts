@@ -82,7 +82,7 @@ describe.runIf(hasBrowser)('finding things', () => {
       ['harbour', /^thumbnail.make/, /harbour.jpg/],
       ['drain quorate-1', /^Drain quorate-1/, /Reason/],
       ['create sched', /^Create schedule/, /Cron expression/],
-      ['webhook', /^Create notification channel/, /Quiet hours/],
+      ['webhook', /^Create alert channel/, /Quiet hours/],
     ] as const) {
       await ask(text);
       await page.getByRole('option', { name: option }).click();
@@ -114,7 +114,7 @@ describe.runIf(hasBrowser)('finding things', () => {
   it.each([
     { at: '/jobs?tab=workers', command: 'worker', search: 'THUMB', found: 'thumbnails', gone: 'quorate-1', region: 'Workers' },
     { at: '/jobs?tab=queues', command: 'queue', search: 'paused', found: 'images', gone: 'default', region: 'Queues' },
-    { at: '/alerts', command: 'alert channel', search: 'webhook hooks.', found: 'pager', gone: 'ops@example.net', region: 'Notification channels' },
+    { at: '/alerts', command: 'alert channel', search: 'webhook hooks.', found: 'pager', gone: 'ops@example.net', region: 'Alert channels' },
   ])('searches $region, on the page and by command', async ({ at, command, search, found, gone, region }) => {
     await goAfresh(page, at);
     const list = page.getByRole('region', { name: region, exact: true }).first();

@@ -200,7 +200,7 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
     await expectPage(schedule.getByRole('link')).toBeVisible(shown);
     await schedule.getByRole('button', { name: 'Pause' }).click();
     await jobs.question.getByRole('button', { name: 'Pause' }).click();
-    await expectPage(schedule).toContainText('No runs are scheduled while paused.', shown);
+    await expectPage(schedule).toContainText('No runs are scheduled while the schedule is paused.', shown);
     await schedule.getByRole('link').click();
     await expectPage(jobs.drawer).toContainText('echo tick', shown);
     await jobs.close();

@@ -66,7 +66,7 @@ describe.runIf(hasBrowser)('the structure of the dashboard', () => {
     { name: 'vm-summary', path: '/vms?name=web1', text: 'Last backup' },
     { name: 'replicas', path: '/replicas', text: 'Evict…' },
     { name: 'nodes', path: '/nodes', text: 'KVM' },
-    { name: 'storage', path: '/storage', text: 'Yes, locking' },
+    { name: 'storage', path: '/storage', text: 'Yes, but locking does not work' },
     { name: 'vm-backups', path: '/vm-backups', text: 'Restore…' },
     { name: 'settings', path: '/settings', text: 'Changed from the default' },
   ])('$name: fits a desktop and a phone without hiding data or row actions', async ({ name, path, text }) => {

@@ -20,7 +20,7 @@ const saidOf = ({ displayName, role }: UserRow) => ({ displayName, role });
 const change = (wanted: UserRow, live: KeyValue): Judged => {
   const { value: old } = userCodec.decode(live);
   if (old.userName !== wanted.userName || old.oidcSubject !== wanted.oidcSubject)
-    return { action: 'refused', reason: `now has a different user name or SSO identity (${old.userName})` };
+    return { action: 'refused', reason: `now has a different username or SSO identity (${old.userName})` };
   const fields = compareFields(saidOf(old), saidOf(wanted)).map(({ field }) => field);
   if (fields.length === 0) return { action: 'equal' };
   const row: UserRow = { ...old, ...saidOf(wanted) };
@@ -38,7 +38,7 @@ const comeBack = async (wanted: UserRow, { inSnapshot, inLive }: JudgeContext): 
   const pointers = pointersOf(wanted);
   for (const key of [keys.credentials(wanted.id), ...pointers])
     if ((await inLive(key)) !== null)
-      return { action: 'refused', reason: `has a user name (${wanted.userName}) or SSO identity that now belongs to another user` };
+      return { action: 'refused', reason: `has a username (${wanted.userName}) or SSO identity that now belongs to another user` };
   const made = (key: string, value: Uint8Array): KeyWrite => ({ key, expected: 0n, value, before: null });
   return {
     action: 'create',

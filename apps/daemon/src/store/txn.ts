@@ -59,7 +59,7 @@ export const commit = async (
   options: CommitOptions = {},
 ): Promise<CommitResult> => {
   const witness = txn.then[0];
-  if (!witness || txn.compares.length === 0) throw new AppError('INTERNAL', { message: 'a transaction needs a comparison and a write' });
+  if (!witness || txn.compares.length === 0) throw new AppError('INTERNAL', { message: 'a transaction requires at least one comparison and one write' });
   const sent = await commitUnwitnessed(deps, { ...txn, reads: [witness.key, ...reads] }, options);
   if (sent.ok) return sent;
   const [found = null, ...asked] = sent.reads;

@@ -10,7 +10,7 @@ const order: readonly JoinPhase[] = ['reserved', 'checked', 'learner-added', 'st
 /** Each step ends when the phase `until` is reached. */
 const steps = [
   { label: 'Preflight checks', note: 'the host and the cluster are checked', until: 'checked' },
-  { label: 'Admission', note: 'the token is used and a learner is added', until: 'learner-added' },
+  { label: 'Admission', note: 'the join token is redeemed and a learner is added', until: 'learner-added' },
   { label: 'Start', note: 'etcd starts on the host', until: 'started' },
   { label: 'Replication', note: 'the learner receives the cluster data', until: 'promoted' },
   { label: 'Voter', note: 'the replica counts toward quorum', until: 'promoted' },

@@ -103,7 +103,7 @@ const remove = async (deps: PoolsDeps, { name, confirm }: DeleteImageInput, { ac
     const { value: row, modRevision } = found;
     const users = usersOf(name, vms);
     if (users.length > 0) throw new AppError('IN_USE', { message: `image ${name} is in use by these VMs: ${some(users)}`, data: { vms: users } });
-    if (confirm !== name) throw new AppError('CONFIRMATION_REQUIRED', { message: `to delete image ${name}, confirm with its name` });
+    if (confirm !== name) throw new AppError('CONFIRMATION_REQUIRED', { message: `to delete image ${name}, enter the image name as confirmation` });
     audit.change({ target: name, before: row });
     if (row.phase === 'deleting' && !(await maker.isOver(row.jobId, signal))) return { name, jobId: row.jobId };
     const { enqueue } = await maker.prepare(machinesJob('image.delete', { name }), actor.name);

@@ -196,7 +196,7 @@ const remove = async (deps: PoolsDeps, { name, confirm }: DeletePoolInput, { aud
     if (found === null) throw unknownPool(name);
     const { place, nodes } = found.value;
     const turn = await requireUnused(deps, { name, nodes: null }, signal);
-    if (confirm !== name) throw new AppError('CONFIRMATION_REQUIRED', { message: `to delete storage pool ${name}, confirm with its name` });
+    if (confirm !== name) throw new AppError('CONFIRMATION_REQUIRED', { message: `to delete storage pool ${name}, enter the pool name as confirmation` });
     audit.change({ target: name, before: found.value });
     const scans = [null, ...nodes].map((node) => store.scans.remove(scanIdOf({ pool: name, node })));
     const txn = { compares: [store.pools.unchanged(name, found.modRevision), ...turn.compares], then: [...turn.then, store.pools.remove(name), ...scans] };

@@ -103,7 +103,7 @@ const refuseRemoved = (deps: FenceDeps, known: readonly Later[]): void => {
   if (told === undefined || !deps.isMember || deps.life.lives()) return;
   throw new AppError('MEMBER_REMOVED', {
     message: `replica ${deps.memberName} was removed from the cluster and its certificates were revoked (reported by ${told.url})`,
-    hint: `The replica requests to rejoin automatically. To see the request, run "quorate cluster rejoin list" on another replica. To join manually, run "quorated join --invite qri_… --name ${deps.memberName} --force".`,
+    hint: `The replica automatically sends a rejoin request. To see the request, run "quorate cluster rejoin list" on another replica. To join manually, run "quorated join --invite qri_… --name ${deps.memberName} --force".`,
     data: { permanent: true, url: told.url },
   });
 };

@@ -100,7 +100,7 @@ const begin = async (deps: RecoverDeps, wish: RecoverWish): Promise<RecoveryStat
   if (found?.phase === 'undoing' || found?.phase === 'returning')
     throw new AppError('RECOVERY_UNFINISHED', {
       message: 'a previous recovery on this host has been only partly undone',
-      hint: 'Run "quorated recover undo" again to resume the undo.',
+      hint: 'Run "quorated recover undo" again to finish undoing the recovery.',
     });
   if (found !== null && found.phase !== 'done' && found.phase !== 'undone') return found;
   await refuseOtherVolume(dataDir, etcdDir);

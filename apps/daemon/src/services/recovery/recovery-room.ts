@@ -113,7 +113,7 @@ const apply = async (deps: RecoveryRoomDeps, wish: Wish, signal: AbortSignal): P
   for (const { name, id } of others) await deps.journal.note(`${name || id} has stopped its etcd for the recovery`);
   void carryOn(deps, { others, hands }).catch((thrown: unknown) => {
     // The next start goes on with it.
-    if (!deps.signal.aborted) deps.logger.warn({ err: thrown }, 'the recovery did not complete; it resumes at the next start');
+    if (!deps.signal.aborted) deps.logger.warn({ err: thrown }, 'the recovery did not complete; it will resume the next time quorated starts');
   });
 };
 

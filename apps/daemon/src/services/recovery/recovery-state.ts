@@ -59,7 +59,7 @@ export const refuseUnfinishedRecovery = async (dataDir: string): Promise<void> =
   const isUndo = state.phase === 'undoing' || state.phase === 'returning';
   throw new AppError('RECOVERY_UNFINISHED', {
     message: `${isUndo ? 'undoing the recovery' : 'the recovery'} of this host to generation ${state.toGeneration} has not finished (phase: ${state.phase})`,
-    ...(isUndo ? { hint: 'Run "quorated recover undo" again to resume the undo.' } : {}),
+    ...(isUndo ? { hint: 'Run "quorated recover undo" again to finish undoing the recovery.' } : {}),
     data: { phase: state.phase, toGeneration: state.toGeneration },
   });
 };

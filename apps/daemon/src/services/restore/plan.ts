@@ -122,9 +122,12 @@ const checkFile = ({
   if (manifest !== null && manifest.sha256 !== found.sha256)
     return [line('file', failed("the snapshot is intact, but its SHA-256 does not match the backup's manifest", ANOTHER))];
   const whole = line('file', passed("the snapshot's embedded SHA-256 checksum is valid"));
-  const notYet = 'the backup has not been verified yet; every replica test-restores it before any data is changed';
+  const notYet = 'the backup has not been verified yet; every replica will run a test restore before any data is changed';
   if (verification === null)
-    return [whole, line('verified', { outcome: 'warning', detail: notYet, fix: 'Verify the backup first to find out how long the restore will take.' })];
+    return [
+      whole,
+      line('verified', { outcome: 'warning', detail: notYet, fix: 'To find out how long the restore will take, verify the backup before you start.' }),
+    ];
   if (isVerified(verification)) return [whole, line('verified', passed(`the backup was verified by ${verification.by} on ${formatTime(verification.atMs)}`))];
   const broken = verification.checks.find(({ outcome }) => outcome === 'failed');
   return [whole, line('verified', failed(broken?.detail ?? 'the test restore of the backup failed', ANOTHER))];

@@ -24,7 +24,7 @@ export const planUndoHere = async (record: RestoreRecord | null, on: { readonly 
   if ((phase === 'done' || phase === 'switched' || phase === 'failed') && !(await hasAside(on.etcdDir, id)))
     throw new AppError('RESTORE_REFUSED', {
       message: `the data from before restore ${id} is no longer on this host`,
-      hint: 'Restore a cluster backup instead.',
+      hint: 'This restore cannot be undone. To return to an earlier state, restore a cluster backup.',
     });
   return {
     ...operation,
@@ -43,5 +43,7 @@ export const planUndoHere = async (record: RestoreRecord | null, on: { readonly 
 /** Writes it down: killed in between, nothing has changed. */
 export const undoHere = async (journal: Journal, operation: RestoreOperation): Promise<void> => {
   await journal.begin(operation);
-  await journal.advance(operation.id, 'committed', { text: 'undo requested locally on this host; the previous data is restored at the next start' });
+  await journal.advance(operation.id, 'committed', {
+    text: 'undo requested locally on this host; the previous data will be restored the next time quorated starts',
+  });
 };

@@ -75,7 +75,7 @@ const planResume = (facts: BootFacts): BootPlan => {
 const lostData = (facts: BootFacts): AppError =>
   new AppError('DATA_DIR_CORRUPT', {
     message: `${facts.dataDir}/identity.json identifies this host as member ${facts.identity?.memberName ?? ''}, but ${facts.etcdDir} contains no etcd data`,
-    hint: `If the data is on another disk, mount that disk, and the replica continues automatically. If the disk was replaced, move ${facts.dataDir} elsewhere, run "quorate cluster member remove" on another replica, and join again. If etcd.data_dir was changed, revert the change.`,
+    hint: `If the data is on another disk, mount that disk. The replica will then continue automatically. If the disk was replaced, move ${facts.dataDir} elsewhere, run "quorate cluster member remove" on another replica, and join again. If etcd.data_dir was changed, revert the change.`,
     data: { reason: DATA_AWAY },
   });
 

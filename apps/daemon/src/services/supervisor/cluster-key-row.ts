@@ -55,6 +55,6 @@ const decide = async ({ store, clock, memberName }: SettleClusterKeyDeps, offere
 const diverged = (file: string, fileKeyId: string, rowKeyId: string): AppError =>
   new AppError('CLUSTER_KEY_DIVERGED', {
     message: `the cluster key in ${file} has the ID ${fileKeyId}, but the key ID recorded in etcd is ${rowKeyId}`,
-    hint: `Copy the matching cluster.key from any voter or from the recovery kit to ${file}. If other voters are running, you can delete the file instead, and this replica fetches the key from them.`,
+    hint: `Copy the matching cluster.key from any voter or from the recovery kit to ${file}. If other voters are running, you can delete the file instead. This replica will then fetch the key from them.`,
     data: { file, fileKeyId, rowKeyId },
   });

@@ -103,7 +103,7 @@ const remove = async ({ queue, store }: BackupsDeps, { id, confirm }: DeleteVmBa
     if (found === null || found.value.phase === 'taking') throw unknownBackup(id);
     const { value: row, modRevision } = found;
     if (confirm !== row.vm.name)
-      throw new AppError('CONFIRMATION_REQUIRED', { message: `to delete this backup, confirm with the name of its VM (${row.vm.name})` });
+      throw new AppError('CONFIRMATION_REQUIRED', { message: `to delete this backup, enter the name of its VM (${row.vm.name}) as confirmation` });
     audit.change({ target: id, before: describe({ ...row, proof: null }) });
     if (row.work !== null && !(await maker.isOver(row.work.jobId, signal))) {
       if (row.phase === 'deleting') return { id, jobId: row.work.jobId };

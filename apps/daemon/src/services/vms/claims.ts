@@ -47,7 +47,7 @@ export const createClaims = ({ clock, config, etcd, gate, generation, signal: li
       }
       const record = (await store.look(signal)).vms.find(({ value }) => value.spec.id === id);
       if (record?.value.node !== node || (!isHeld && isToStayStopped(record.value)))
-        throw new AppError('JOB_LEASE_LOST', { message: `this VM is not supposed to run on node ${node}` });
+        throw new AppError('JOB_LEASE_LOST', { message: `this VM must remain stopped or is not assigned to node ${node}` });
       const { name } = record.value.spec;
       // One that still runs within its time is the former holder, and has answered.
       if (!isHeld) await requireFormerRunOut(name, signal);

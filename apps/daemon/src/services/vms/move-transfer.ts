@@ -25,7 +25,7 @@ type SourceProcess = { readonly status: VmStatus; readonly memoryBytes: number; 
 type MarkingDeps = Pick<VmsDeps, 'generation' | 'links'> & { readonly recordPause: () => Promise<void> };
 
 const BUTTON_MS = 120_000;
-const WHY_PAUSED = 'QEMU before 9.0 could lose memory writes in a live migration; stop and start the VM to avoid this pause next time';
+const WHY_PAUSED = 'QEMU versions before 9.0 can lose memory writes during a live migration; stop and start the VM to avoid this pause next time';
 
 /** Everything up to the decision: afterwards the target has all of the machine, and nothing of it runs. */
 export const bring = async (deps: VmsDeps, way: Attempt, at: Working): Promise<Brought> => {

@@ -46,7 +46,7 @@ export const requireQuota = (config: Pick<Config, 'vms'>, { vms }: VmsLook, spec
     if (quota[what] > 0 && after[what] > Math.max(quota[what], before[what]))
       throw new AppError('QUOTA_EXCEEDED', {
         message: `VM ${spec.name} would exceed the ${WORDS[what]} quota: ${show(what, after[what])} required in total, ${show(what, quota[what])} allowed`,
-        hint: `Delete a VM, or increase vms.${SETTINGS[what]} on every replica.`,
+        hint: `Delete a VM, or increase the configuration setting vms.${SETTINGS[what]} on every replica.`,
         data: { needed: after[what], quota: quota[what] },
       });
 };

@@ -63,7 +63,7 @@ export const ACTIONS: readonly Place[] = [
   ['Create schedule', '/jobs?tab=schedules&new=1', 'new cron', 'operator'],
   ['Create key', '/keys?new=1', 'new kv put value', 'operator'],
   ['Upload file', '/files?new=1', 'new put', 'operator'],
-  ['Create notification channel', '/alerts?new=1', 'new alert webhook email e-mail smtp slack mattermost ntfy chat', 'admin'],
+  ['Create alert channel', '/alerts?new=1', 'new notification webhook email e-mail smtp slack mattermost ntfy chat', 'admin'],
   ['Mute an alert or test a channel', '/alerts', 'silence', 'operator'],
   ['Create user', '/access?new=1', 'new add', 'admin'],
   ['Restore deleted user', '/access?removed=1', 'removed undelete', 'admin'],

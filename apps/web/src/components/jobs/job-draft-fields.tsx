@@ -109,7 +109,7 @@ export const JobDraftFields = ({ draft, onDraft, problems, replicas, withDelay }
 const AllowedCommands = ({ commands }: { readonly commands: readonly string[] }) => (
   <p className="text-xs text-soft">
     {commands.length === 0
-      ? 'No replica allows any command yet. List the allowed commands in the configuration key '
+      ? 'No commands are allowed on any replica yet. List the allowed commands in the configuration key '
       : 'Commands allowed on at least one replica: '}
     <code className="font-mono wrap-anywhere">{commands.length === 0 ? 'workers.commands' : commands.join(', ')}</code>.
   </p>

@@ -73,7 +73,7 @@ export const ChannelDialog = ({ edited, taken, onClose }: Closing & { readonly e
     <Dialog
       open
       onClose={onClose}
-      title={edited === null ? 'Create notification channel' : `Edit ${edited.name}`}
+      title={edited === null ? 'Create alert channel' : `Edit ${edited.name}`}
       description="The URL and the secret are stored encrypted and cannot be displayed again."
       footer={
         <>

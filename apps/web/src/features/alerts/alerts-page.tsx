@@ -46,7 +46,7 @@ export const AlertsPage = () => {
   return (
     <>
       <Panel
-        title="Notification channels"
+        title="Alert channels"
         note={fitting.data && `${listed.length} ${search === '' ? 'total' : 'found'}`}
         actions={
           <Button size="small" look="primary" icon={BellPlus} disabledReason={refusalFor('admin')} onClick={() => setDoing({ action: 'set', channel: null })}>
@@ -58,13 +58,13 @@ export const AlertsPage = () => {
         <ListSearch what="channels" placeholder="Name, type or recipient" />
         <ListState
           query={fitting}
-          what="The notification channels"
+          what="The alert channels"
           isEmpty={listed.length === 0}
           empty={
             search !== '' ? (
               <NothingFound search={search} />
             ) : (
-              <Empty icon={BellOff} title="No notification channels">
+              <Empty icon={BellOff} title="No alert channels">
                 <p className="max-w-prose">
                   Create a webhook, Slack, ntfy or email channel to be notified when an alert fires and when it is resolved. Notifications are sent even if the
                   cluster has lost quorum.
@@ -73,7 +73,7 @@ export const AlertsPage = () => {
             )
           }
         >
-          <ul aria-label="Notification channels" className="divide-y divide-line">
+          <ul aria-label="Alert channels" className="divide-y divide-line">
             {listed.map((channel) => (
               <ChannelItem key={channel.name} channel={channel} onAct={(action) => setDoing({ action, channel })} />
             ))}

@@ -48,7 +48,7 @@ const TurnOn = () => {
     <SetRules
       part={{ enabled: true }}
       icon={Power}
-      refusal={isUpToFiles ? `Backups are disabled in the configuration of every replica (${formatList(places)}). Enable them there.` : null}
+      refusal={isUpToFiles ? `Backups are disabled in the configuration of every replica (${formatList(places)}). Enable backups in the configuration.` : null}
     >
       Enable backups
     </SetRules>

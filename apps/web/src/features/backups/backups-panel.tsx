@@ -124,7 +124,7 @@ const BackupsDialogs = ({ snapshots, onNews }: BackupsDialogsProps) => {
         <importDialog.Part
           onClose={() => changeAddress({ import: null })}
           onDone={(made) => {
-            onNews(`${made} was imported and will be verified next.`);
+            onNews(`${made} was imported and will now be verified.`);
             changeAddress({ import: null, name: made });
           }}
         />

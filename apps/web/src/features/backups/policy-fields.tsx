@@ -52,7 +52,7 @@ export const PolicyFields = ({ draft, problems, onChange }: PolicyFieldsProps) =
       </Switch>
       <div className="grid grid-cols-1 gap-3 sm:grid-cols-2">
         {text('interval', 'For example, 30m, 6h or 1d.')}
-        {text('target_age', 'A health check fails if the latest verified backup is older than this.')}
+        {text('target_age', 'A health check fails if the latest verified backup is older than this target age.')}
       </div>
       <fieldset className="flex flex-col gap-2">
         <legend className="mb-1 text-sm font-medium">Retention</legend>
@@ -142,7 +142,7 @@ export const PlaceFields = ({ draft, now, onChange }: PlaceFieldsProps) => {
         'pingUrl',
         'Heartbeat URL',
         now.pingHost === null
-          ? 'Called after each verified backup. Use it with a monitoring service that alerts you when the calls stop.'
+          ? 'This URL is called after each verified backup. Use it with a monitoring service that alerts you when the calls stop.'
           : `Currently set to a URL on ${now.pingHost}. Leave empty to keep the URL, or enter “${NO_PING}” to remove it.`,
       )}
     </>

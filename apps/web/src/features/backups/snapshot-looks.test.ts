@@ -15,7 +15,7 @@ describe('reasonOf', () => {
   });
 
   it('tells waiting from being away', () => {
-    expect(reasonOf(snapshotAt(AT, { state: 'not-yet' }))).toBe('waiting for a test restore');
+    expect(reasonOf(snapshotAt(AT, { state: 'not-yet' }))).toBe('the backup is waiting for a test restore');
     expect(reasonOf(snapshotAt(AT, { state: 'not-yet', copies: [copyOf('r1', { isReachable: false }, 'not-yet')] }))).toBe(
       'all replicas with a copy are offline',
     );

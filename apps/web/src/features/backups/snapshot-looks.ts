@@ -47,9 +47,9 @@ export const reasonOf = (snapshot: Pick<Snapshot, 'state' | 'copies'>): string =
     return count === snapshot.copies.length ? 'passed a test restore' : `${count} of ${snapshot.copies.length} copies passed a test restore`;
   }
   if (snapshot.copies.every(({ isReachable }) => !isReachable)) return 'all replicas with a copy are offline';
-  if (snapshot.state === 'not-yet') return 'waiting for a test restore';
+  if (snapshot.state === 'not-yet') return 'the backup is waiting for a test restore';
   const failed = snapshot.copies.flatMap(({ verification }) => verification.checks).find(({ outcome }) => outcome === 'failed');
-  return failed === undefined ? 'a check did not pass' : failed.detail;
+  return failed === undefined ? 'one of the backup checks did not pass' : failed.detail;
 };
 
 /** The newest measured time to restore it; null: never. */

@@ -108,7 +108,9 @@ const FindRecord = ({ path }: { readonly path: string }) => {
             {search.phase === 'idle' ? 'Find latest backup with this record' : 'Search older backups'}
           </Button>
         )}
-        {search.phase === 'idle' && <span className="text-xs text-faint">Backups are searched from newest to oldest. Each backup takes a few seconds.</span>}
+        {search.phase === 'idle' && (
+          <span className="text-xs text-faint">Backups are searched from newest to oldest. Searching each backup takes a few seconds.</span>
+        )}
       </div>
       {isSearching && <ProgressBar label="Searching backups" percent={null} />}
       <p role="status" className="wrap-anywhere empty:hidden">

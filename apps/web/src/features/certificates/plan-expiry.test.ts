@@ -46,8 +46,8 @@ describe('the time that a certificate has left', () => {
 
   it('says when it is renewed as its replica does it: with a third of its life left', () => {
     const peer = { use: 'peer', isRenewed: true, notBefore: '2025-12-02T00:00:00.000Z', notAfter: '2026-10-28T00:00:00.000Z' } as const;
-    expect(endWords(peer, 250 * DAY)).toBe('Renews in 150 days. No restart is required.');
-    expect(endWords(peer, 90 * DAY)).toBe('Renews within an hour. No restart is required.');
+    expect(endWords(peer, 250 * DAY)).toBe('The certificate will be renewed in 150 days. No restart is required.');
+    expect(endWords(peer, 90 * DAY)).toBe('The certificate will be renewed within an hour. No restart is required.');
   });
 });
 

@@ -101,7 +101,9 @@ export const endWords = (certificate: Pick<Certificate, 'use' | 'isRenewed' | 'n
   if (leftMs <= 0) return 'Restart quorated on this replica to reissue expired certificates. If the replica does not reconnect, rejoin it with a join token.';
   if (tone === 'ok') {
     const untilMs = renewsAtMs({ from: certificate.notBefore, to: certificate.notAfter }) - (Date.parse(certificate.notAfter) - leftMs);
-    return untilMs > 0 ? `Renews in ${countDown(untilMs)}. No restart is required.` : 'Renews within an hour. No restart is required.';
+    return untilMs > 0
+      ? `The certificate will be renewed in ${countDown(untilMs)}. No restart is required.`
+      : 'The certificate will be renewed within an hour. No restart is required.';
   }
   return 'Automatic renewal is overdue. To reissue the certificate, restart quorated on this replica while another voter is running.';
 };

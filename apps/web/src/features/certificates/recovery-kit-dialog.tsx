@@ -120,7 +120,7 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
             onValue={setPassword}
           />
         ) : (
-          <p className="text-xs text-faint">Your account has no password, so this action requires that you signed in within the last ten minutes.</p>
+          <p className="text-xs text-faint">Your account has no password, so you must have signed in within the last ten minutes.</p>
         )}
       </form>
     </Dialog>

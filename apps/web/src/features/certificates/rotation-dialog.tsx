@@ -78,7 +78,7 @@ const CaWords = ({ replicas }: Pick<RotationDialogProps, 'replicas'>) => (
 
 const KeyWords = () => (
   <ul className="flex list-disc flex-col gap-1 pl-5">
-    <li>No replicas restart, and users stay signed in.</li>
+    <li>The rotation does not restart any replicas, and users stay signed in.</li>
     <li>The voters keep the old key to decrypt older backups.</li>
     <li>Create a new recovery kit when the rotation is complete.</li>
   </ul>

@@ -116,7 +116,7 @@ export const RemoveHostDialog = ({ node: { name, used, isReplica }, onClose }: P
     >
       <p>
         {isReplica
-          ? "First set node.enabled to false in the replica's configuration and restart the replica. The replica remains part of the cluster."
+          ? "Before you delete this node, set node.enabled to false in the replica's configuration and restart the replica. The replica remains part of the cluster."
           : "The node's certificate will be revoked. To rejoin, the node needs a new join token."}{' '}
         No data is deleted from the node's disks.
       </p>

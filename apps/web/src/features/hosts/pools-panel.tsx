@@ -133,14 +133,14 @@ const PoolRow = ({ pool, onDeed }: { readonly pool: Pool; readonly onDeed: (deed
 const Sharing = ({ isShared, supportsLocks }: Pool) => {
   if (!isShared) return <span className="block min-w-32 text-soft">No, local to each node</span>;
   const why = supportsLocks
-    ? 'A second node cannot open a disk that is in use.'
+    ? 'File locking prevents a second node from opening a disk that is in use.'
     : supportsLocks === null
       ? 'Testing file locking requires two nodes.'
-      : 'A second node was able to open a disk that was in use.';
+      : 'In the file locking test, a second node was able to open a disk that was in use.';
   return (
     <>
       <ToneMark tone={supportsLocks ? 'ok' : supportsLocks === null ? 'neutral' : 'warning'}>
-        {supportsLocks ? 'Yes, locking works' : supportsLocks === null ? 'Yes, locking not tested' : 'Yes, locking does not work'}
+        {supportsLocks ? 'Yes, locking works' : supportsLocks === null ? 'Yes, locking not tested' : 'Yes, but locking does not work'}
       </ToneMark>
       <span className="block max-w-56 text-xs text-soft">{why}</span>
     </>

@@ -21,7 +21,7 @@ export const describeNext = (job: Job, { isQueuePaused }: { readonly isQueuePaus
     case 'retrying':
       return `Attempt ${job.attempts} of ${job.maxAttempts} failed. The job will be retried ${job.runAt === null ? 'soon' : `at ${job.runAt}`}.${pause}`;
     case 'succeeded':
-      return 'The job succeeded. Succeeded jobs are kept for 7 days.';
+      return 'The job succeeded. Successful jobs are kept for 7 days.';
     case 'failed':
       return `The job failed after ${formatPlural(job.attempts, 'attempt')}. Failed jobs are kept for 30 days and can be retried during that time.`;
     case 'cancelled':

@@ -63,7 +63,7 @@ export const JobListBody = ({
 };
 
 const footerOf = (count: number): string =>
-  `${count === 1 ? '1 job' : `${formatCount(count)} jobs`}. Succeeded jobs are kept for 7 days and failed jobs for 30 days.`;
+  `${count === 1 ? '1 job' : `${formatCount(count)} jobs`}. Successful jobs are kept for 7 days and failed jobs for 30 days.`;
 
 const NothingFits = ({ isFiltered: isNarrowed, onShowAll }: { readonly isFiltered: boolean; readonly onShowAll: () => void }) => (
   <div className="p-4">

@@ -11,7 +11,7 @@ export const FirstStepsPanel = ({ action }: { readonly action: ReactNode }) => (
       </p>
       <ol className="grid gap-4 md:grid-cols-3">
         <Step number={1} title="Create a join token">
-          Create a token with two uses, one for each new replica. By default, the token is valid for one hour.
+          Create a join token that can be used twice, once for each new replica. By default, the token is valid for one hour.
         </Step>
         <Step number={2} title="Run the join command on each new host">
           Install Quorate on the host, then run the join command shown with the token. The command runs preflight checks before it changes anything.

@@ -35,7 +35,7 @@ export const PullInWizard = ({ status, refusal, firstDraft, tokenId, onProgress 
     <ol aria-label="Adopt a running host" className="flex flex-col gap-6">
       <WizardStep number={1} title="Enter the host details" state={isNaming ? 'active' : 'done'}>
         {isAsked ? (
-          <p className="text-soft wrap-anywhere">{draft.url === '' ? 'The host details were entered before this page was loaded.' : draft.url}</p>
+          <p className="text-soft wrap-anywhere">{draft.url === '' ? 'The host details were submitted earlier and are no longer shown.' : draft.url}</p>
         ) : (
           <NameHost steps={steps} refusal={refusal} />
         )}

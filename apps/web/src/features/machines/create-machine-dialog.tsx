@@ -92,7 +92,7 @@ export const CreateMachineDialog = ({ images, taken, onMade, onClose }: CreatePr
       <details>
         <summary className="w-fit rounded-sm font-medium text-accent select-none">Node, storage, network, SSH keys and HA</summary>
         <div className="mt-3 flex flex-col gap-3">
-          <PlaceFields draft={draft} set={set} anyPool={draft.ha ? 'Automatic (shared pool with most free space)' : "Default (the node's local pool)"} />
+          <PlaceFields draft={draft} set={set} anyPool={draft.ha ? 'Automatic (shared pool with the most free space)' : "Default (the node's local pool)"} />
           <NicFields draft={draft} set={set} />
           {takesUser(image) && (
             <TextArea label="SSH keys" rows={2} hint="Enter one public key per line." value={draft.sshKeys} onValue={(sshKeys) => set({ sshKeys })} />
@@ -126,7 +126,7 @@ const UserFields = ({ draft, set }: { readonly draft: MachineDraft; readonly set
       autoComplete="off"
       autoCapitalize="none"
       spellCheck={false}
-      hint="The password is shown one more time after the VM is created."
+      hint="The password will be shown once more after the VM is created."
       value={draft.password}
       onValue={(password) => set({ password })}
     />

@@ -269,7 +269,7 @@ export const DeleteDialog = ({ vm, onClose }: Props) => {
       onClose={onClose}
     >
       <p>
-        {!isOff(vm) && 'If the VM is running, it is powered off first. '}
+        {!isOff(vm) && 'If the VM is running, it will be powered off before it is deleted. '}
         This permanently deletes the VM, including {formatPlural(disks.length, 'disk')}
         {snapshots.length > 0 && ` and ${formatPlural(snapshots.length, 'snapshot')}`}. Backups of the VM are kept.
       </p>

@@ -116,7 +116,7 @@ export const overcommitWords = ({ cpus, diskGib }: Pick<MachineDraft, 'cpus' | '
   return [
     mostCpus > 0 &&
       Number(cpus) > mostCpus &&
-      `No node has more than ${formatPlural(mostCpus, 'CPU')}. A VM with more vCPUs than its node has CPUs runs slower.`,
+      `No node has more than ${formatPlural(mostCpus, 'CPU')}. A VM runs more slowly if its vCPU count exceeds the CPU count of its node.`,
     mostBytes > 0 &&
       Number(diskGib) * 2 ** 30 > mostBytes &&
       `No storage pool has more than ${formatBytes(mostBytes)} free. Disks are thin-provisioned, and the VM is paused if its pool becomes full.`,

@@ -31,7 +31,7 @@ export const useBackupDestination = (vm: Pick<Vm, 'node'>) => {
       <SelectField label="Destination" size="normal" options={destinations} value={chosen?.value ?? ''} onValue={setValue} />
       {chosen?.isOnSameNode && (
         <Notice tone="warning" title="This destination is on the same node as the VM">
-          <p>If the node's disk fails, you lose both the VM and the backup. Prefer another node, shared storage or an object store (S3).</p>
+          <p>If the node's disk fails, you will lose both the VM and the backup. If possible, choose another node, shared storage or an object store (S3).</p>
         </Notice>
       )}
     </>

@@ -19,6 +19,6 @@ describe('danglingReason', () => {
   it('tells stalled, lost and orphaned learners apart', () => {
     expect(danglingReason(learner('stalled'))).toMatch(/not making progress/);
     expect(danglingReason(learner('unreachable'))).toMatch(/unreachable/);
-    expect(danglingReason(learner('unstarted', false))).toMatch(/no active join/);
+    expect(danglingReason(learner('unstarted', false))).toMatch(/No join is in progress/);
   });
 });

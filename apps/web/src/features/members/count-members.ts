@@ -12,7 +12,7 @@ export const countMembers = (members: readonly Member[]): string => {
  */
 export const danglingReason = (member: Member): string | null => {
   if (member.role !== 'learner') return null;
-  if (member.join === null && member.phase !== 'catching-up') return 'This learner has no active join, so it will not be promoted automatically.';
+  if (member.join === null && member.phase !== 'catching-up') return 'No join is in progress for this learner, so it will not be promoted automatically.';
   if (member.phase === 'stalled') return 'This learner is not making progress.';
   if (member.phase === 'unreachable') return 'This learner is unreachable.';
   return null;

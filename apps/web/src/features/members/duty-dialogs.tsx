@@ -168,7 +168,7 @@ export const RestartDialog = ({ member: { id, name, isLeader }, refusal, onClose
       {safety ? <QuorumChange before={safety.before} after={safety.after} /> : !error && <Skeleton className="h-32 w-full" />}
       <Consequences
         lines={[
-          ...(isLeader ? ['The replica transfers leadership first.'] : []),
+          ...(isLeader ? ['The replica transfers leadership before it restarts.'] : []),
           'The replica returns its running jobs to the queue and is unavailable for a few seconds.',
         ]}
       />

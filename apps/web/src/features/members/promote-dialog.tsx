@@ -39,7 +39,7 @@ export const PromoteDialog = ({ member, refusal, onClose, onDone }: MemberDialog
       title={`Promote ${label}?`}
       description={
         member.role === 'standby'
-          ? 'The standby becomes a voter.'
+          ? 'The standby replica will become a voter.'
           : 'Learners are promoted automatically when they have caught up with the leader. This action requests the promotion now.'
       }
       footer={

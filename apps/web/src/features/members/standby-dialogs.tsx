@@ -93,7 +93,7 @@ export const ReplacingDialog = ({ member: { id, name, replacesAfterMs: before = 
           `The standby ${words}.`,
           ...(afterMs === 0
             ? []
-            : ['Replacement requires quorum. A voter in maintenance mode is not replaced. A replaced voter that recovers rejoins as a standby.']),
+            : ['Replacing a failed voter requires quorum. A voter in maintenance mode is not replaced. A replaced voter that recovers rejoins as a standby.']),
         ]}
       />
       {change.failure && <FailureNotice failure={change.failure} what="Failed to change the role" />}

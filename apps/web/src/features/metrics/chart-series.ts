@@ -66,7 +66,7 @@ const looks = {
   },
   lag: {
     title: 'Commit lag',
-    meaning: 'Number of Raft log entries by which each member trails the leader.',
+    meaning: 'Number of Raft log entries by which each member lags behind the leader.',
     format: (value: number) => formatCount(Math.round(value)),
     leastTop: 4,
     steps: WHOLE_STEPS,

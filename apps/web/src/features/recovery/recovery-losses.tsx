@@ -23,7 +23,8 @@ export const RecoveryLosses = ({ plan }: { readonly plan: RecoveryPlanOutput }) 
     {plan.replicasToStop.length > 0 && (
       <Notice tone="warning" title={`${formatList(plan.replicasToStop)} will be stopped`}>
         <p className="text-soft">
-          Before it stops, each replica confirms that there is no quorum. Its data is moved to the set-aside directory. Rejoin each replica after the recovery.
+          Each of these replicas confirms that there is no quorum before it stops. Its data will be moved to the set-aside directory. After the recovery, join
+          each replica to the cluster again.
         </p>
       </Notice>
     )}

@@ -209,8 +209,8 @@ const UndoDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; rea
     >
       <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5">
         <li>Every replica returns to the data it had immediately before {restore.kind === 'undo' ? 'the undo' : 'the restore'} started.</li>
-        <li>Data written since then is moved to the set-aside directory. You can switch back to that data until the next restore.</li>
-        <li>All sessions are revoked. Users must sign in with the passwords that were valid at that time.</li>
+        <li>Any newer data is moved to the set-aside directory. You can switch back to that data until the next restore.</li>
+        <li>All sessions are revoked. Users must sign in with the passwords stored in the previous data.</li>
         <li>Writes are unavailable for a few seconds while the replicas restart.</li>
       </ul>
     </ConfirmDialog>

@@ -100,7 +100,7 @@ const RestoreChanges = ({ plan }: { readonly plan: RestorePlan }) => {
         </Table>
       </div>
       <p className="text-xs text-faint">
-        Lost records were created or modified after the backup. Recovered records were deleted after the backup.
+        Records that were created or modified after the backup count as lost. Records that were deleted after the backup count as recovered.
         {same > 0 && ` ${formatPlural(same, 'other record type')} ${same === 1 ? 'is' : 'are'} unchanged.`}
       </p>
     </div>

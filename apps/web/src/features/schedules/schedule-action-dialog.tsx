@@ -35,7 +35,7 @@ const plans = {
     icon: Play,
     verb: 'Resume',
     done: 'was resumed.',
-    consequences: ['The next job is created at the next scheduled time. Runs that were due during the pause are skipped.'],
+    consequences: ['The next job will be created at the next scheduled time. No jobs are created for times that passed while the schedule was paused.'],
   },
   remove: {
     icon: Trash2,

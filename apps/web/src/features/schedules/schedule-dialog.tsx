@@ -71,7 +71,7 @@ export const ScheduleDialog = ({ edited, refusal, onClose, onDone }: ScheduleDia
       sticky
       onClose={onClose}
       title={edited ? `Edit ${edited.name}` : 'Create schedule'}
-      description="Each scheduled run creates exactly one job in the cluster."
+      description="The schedule creates exactly one job in the cluster at each scheduled time."
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>

@@ -68,7 +68,8 @@ export const ScheduleItem = ({ schedule, refusal, onAct }: ScheduleItemProps) =>
 
 const NextRuns = ({ schedule: { isPaused, next } }: { readonly schedule: Schedule }) => {
   const [first, ...others] = next;
-  if (first === undefined) return <p className="text-soft">{isPaused ? 'No runs are scheduled while paused.' : 'No future runs are scheduled.'}</p>;
+  if (first === undefined)
+    return <p className="text-soft">{isPaused ? 'No runs are scheduled while the schedule is paused.' : 'No future runs are scheduled.'}</p>;
   return (
     <>
       <div className="flex flex-wrap items-baseline gap-x-3">
