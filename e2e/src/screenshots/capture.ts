@@ -29,7 +29,7 @@ export const capture = async (page: Page, screenshot: Screenshot, demo: DemoClus
   await page.waitForTimeout(SETTLE_MS);
   await page.locator(LOADING_PLACEHOLDER).first().waitFor({ state: 'detached' });
 
-  const text = await page.locator('body').innerText();
+  const text = (await page.locator('body').textContent()) ?? '';
   const forbidden = { 'the path of the checkout': repoRoot(), 'the password': readPassword(replica), 'the API token': demo.cluster.adminToken() };
   for (const [description, value] of Object.entries(forbidden)) {
     if (text.includes(value)) throw new Error(`the page shows ${description}`);
