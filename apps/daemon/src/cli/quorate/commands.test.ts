@@ -75,10 +75,10 @@ leader       n1 (6e31), term 4
 reported by  n1 (voter) at 2026-01-02 03:04:05 UTC
 cluster CA   sha256:${'ab'.repeat(32)}
 
-ID    NAME            ROLE           PHASE                                LAG  INDEX   DB SIZE  ETCD    QUORATE  LAST CONTACT  PEER URL
-6e31  n1 (connected)  voter, leader  ready                                  0   1200  20.0 KiB  3.5.16  0.1.0    now           https://n1.example:2380
-6e32  n2              voter          ready                                  0   1200  20.0 KiB  3.5.16  0.1.0    now           https://n2.example:2380
-6e33  n3              voter          ready                                  0   1200  20.0 KiB  3.5.16  0.1.0    now           https://n3.example:2380
+ID    NAME            ROLE           PHASE                               LAG  INDEX   DB SIZE  ETCD    QUORATE  LAST CONTACT  PEER URL
+6e31  n1 (connected)  voter, leader  ready                                 0   1200  20.0 KiB  3.5.16  0.1.0    now           https://n1.example:2380
+6e32  n2              voter          ready                                 0   1200  20.0 KiB  3.5.16  0.1.0    now           https://n2.example:2380
+6e33  n3              voter          ready                                 0   1200  20.0 KiB  3.5.16  0.1.0    now           https://n3.example:2380
 4d    n4              learner        catching-up 62.5%, 1 min 15 s left   37   1200  20.0 KiB  3.5.16  0.1.0    now           https://n4.example:2380
 
 joins in progress
