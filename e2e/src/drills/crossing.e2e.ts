@@ -11,6 +11,7 @@ import { UpgradeOutputSchema } from '@quorate/core/api/upgrade';
 import { ClaimJobsOutputSchema, WorkerSchema } from '@quorate/core/api/workers';
 import { createQuorateClient } from '@quorate/core/client/quorate-client';
 import { QUORATE_VERSION } from '@quorate/core/version';
+import { withCurrentResponseNames } from '@quorate/core/versions/legacy-names';
 import type { AppRouter } from '@quorate/daemon/router';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { buildEarlierRelease, EARLIER_RELEASE } from '../harness/earlier-release';
@@ -36,6 +37,7 @@ const installed = testDir('crossing-installed');
 const programs = {
   executable: (name: 'quorated' | 'quorate') => (name === 'quorated' ? path.join(installed, 'quorated.mjs') : executable(name)),
   childEnv,
+  translateResponse: withCurrentResponseNames,
 };
 const install = (dist: string): void => {
   rmSync(path.join(installed, 'dist'), { recursive: true, force: true });

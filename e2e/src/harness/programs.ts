@@ -2,7 +2,12 @@
 import path from 'node:path';
 import { childEnv, executable, repoRoot } from './paths';
 
-export type Programs = { readonly executable: typeof executable; readonly childEnv: typeof childEnv };
+export type Programs = {
+  readonly executable: typeof executable;
+  readonly childEnv: typeof childEnv;
+  /** Converts the result of an API call to the current field names. Set it if the daemon can be an earlier release. */
+  readonly translateResponse?: (response: unknown) => unknown;
+};
 
 export const OWN_PROGRAMS: Programs = { executable, childEnv };
 

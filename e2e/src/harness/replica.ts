@@ -78,7 +78,7 @@ export type Replica = ReplicaProcess & {
 
 export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica => {
   const { address, dir } = spec;
-  const { executable, childEnv } = spec.programs ?? OWN_PROGRAMS;
+  const { executable, childEnv, translateResponse = (response: unknown) => response } = spec.programs ?? OWN_PROGRAMS;
   const dataDir = path.join(dir, 'data');
   const configFile = path.join(dir, 'quorate.yaml');
   const logFile = path.join(dir, 'quorated.log');
@@ -100,7 +100,7 @@ export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica =
   const callHere = async (call: HttpCall): Promise<unknown> => {
     const answer = await httpCall({ socketPath }, call);
     if (answer.status !== 200) throw new Error(`${call.path} on ${spec.name} answered ${answer.status}: ${answer.text.slice(0, 500)}`);
-    return (jsonOf(answer) as { result: { data: unknown } }).result.data;
+    return translateResponse((jsonOf(answer) as { result: { data: unknown } }).result.data);
   };
   return {
     ...daemon,
