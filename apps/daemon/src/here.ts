@@ -95,7 +95,7 @@ export type Here = {
   /** Resolves when it does. Throws the signal's reason. */
   readonly untilServing: (signal: AbortSignal) => Promise<void>;
   /** Ends this run, for a reason that is on the list, and begins another (`renewed`: as a new process); after `afterMs`, so that an answer can leave before. */
-  readonly restart: (why: RunEnding | 'renewed', afterMs?: number) => void;
+  readonly restart: (why: RunEnding | 'version-changed', afterMs?: number) => void;
 };
 
 /** The offset that keeps fencing tokens rising across restores and recoveries. */

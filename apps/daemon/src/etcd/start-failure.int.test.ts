@@ -90,7 +90,7 @@ describe('an etcd that cannot start says why, at once,', () => {
   it.each(damages)('when %s', async (title, damage) => {
     const { member, ...files } = await withData(`damaged-${damages.findIndex(([one]) => one === title)}`);
     await damage(files);
-    await expect(readiness(member)).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT', data: { reason: 'data-damaged', permanent: true } });
+    await expect(readiness(member)).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT', data: { reason: 'data-corrupt', permanent: true } });
   });
 
   it('when its log lacks what its database holds, unless this version goes on with the database', async () => {

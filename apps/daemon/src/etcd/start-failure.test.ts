@@ -11,13 +11,13 @@ describe('the meaning of the last words of etcd', () => {
     ['fatal discovery failed error=listen tcp 192.0.2.1:2380: bind: cannot assign requested address', 'ETCD_START_FAILED', 'address-not-here', false],
     ['fatal discovery failed error=listen tcp 127.0.0.1:80: bind: permission denied', 'ETCD_START_FAILED', 'permission', false],
     ['warn server error error=the member has been permanently removed from the cluster', 'MEMBER_REMOVED', 'removed-from-cluster', true],
-    ['fatal discovery failed error=walpb: crc mismatch', 'DATA_DIR_CORRUPT', 'data-damaged', true],
-    ['panic: invalid database', 'DATA_DIR_CORRUPT', 'data-damaged', true],
+    ['fatal discovery failed error=walpb: crc mismatch', 'DATA_DIR_CORRUPT', 'data-corrupt', true],
+    ['panic: invalid database', 'DATA_DIR_CORRUPT', 'data-corrupt', true],
     // After it has "repaired" a log by cutting off what it could not read.
-    ['panic: cannot use none as id', 'DATA_DIR_CORRUPT', 'data-damaged', true],
-    ['panic: tocommit(31) is out of range [lastIndex(9)]. Was the raft log corrupted, truncated, or lost?', 'DATA_DIR_CORRUPT', 'data-damaged', true],
-    ['panic failed to recover v3 backend from snapshot error=failed to find database snapshot file', 'DATA_DIR_CORRUPT', 'data-damaged', true],
-    ['fatal discovery failed error=90d0d5a9e8b9a8a5 found data inconsistency with peers', 'DATA_DIR_CORRUPT', 'data-damaged', true],
+    ['panic: cannot use none as id', 'DATA_DIR_CORRUPT', 'data-corrupt', true],
+    ['panic: tocommit(31) is out of range [lastIndex(9)]. Was the raft log corrupted, truncated, or lost?', 'DATA_DIR_CORRUPT', 'data-corrupt', true],
+    ['panic failed to recover v3 backend from snapshot error=failed to find database snapshot file', 'DATA_DIR_CORRUPT', 'data-corrupt', true],
+    ['fatal discovery failed error=90d0d5a9e8b9a8a5 found data inconsistency with peers', 'DATA_DIR_CORRUPT', 'data-corrupt', true],
     ['fatal failed to save Raft hard state and entries error=write /data/member/wal/0.wal: no space left on device', 'ETCD_START_FAILED', 'disk-full', false],
     ['fatal discovery failed error=couldn\'t find local name "a" in the initial cluster configuration', 'ETCD_START_FAILED', 'initial-cluster', false],
     ['fatal discovery failed error=error validating peerURLs: member count is unequal', 'ETCD_START_FAILED', 'initial-cluster', false],
@@ -38,7 +38,7 @@ describe('the meaning of the last words of etcd', () => {
 
   it('is in what killed it, not in warnings about its peers', () => {
     const error = startFailure(exit('fatal discovery failed error=walpb: crc mismatch', 'warn rejected connection error=remote error: tls: bad certificate'));
-    expect(error.data.reason).toBe('data-damaged');
+    expect(error.data.reason).toBe('data-corrupt');
   });
 
   it('is the signal when another process killed etcd, whatever etcd had survived before', () => {

@@ -9,7 +9,7 @@ import type { ErrorCode } from '@quorate/core/errors/codes';
 import type { EtcdExit } from './api';
 
 /** `data.reason` of a DATA_DIR_CORRUPT that only new data help against. */
-export const DATA_DAMAGED = 'data-damaged';
+export const DATA_DAMAGED = 'data-corrupt';
 
 type Cause = {
   readonly text: RegExp;

@@ -35,8 +35,8 @@ const AWAY_PATIENCE_MS = 10 * 60_000;
 const REASONS: { readonly [Name in EndingName]?: RejoinReason } = {
   removed: 'removed',
   'left-behind': 'fenced',
-  'data-damaged': 'damaged',
-  'data-away': 'damaged',
+  'data-corrupt': 'damaged',
+  'data-missing': 'damaged',
 };
 
 /** One for each process: pauses grow while runs go on failing for the same reason. */
@@ -83,12 +83,12 @@ const untilAgain = async (failed: Failed, { ending, pauseMs, sinceMs, signal }: 
   // back in time are judged anew: a cluster that lost its quorum meanwhile may need them.
   const isDue = async (): Promise<boolean> =>
     (await readJoinerState(paths.dataDir).catch(() => null)) !== null ||
-    (ending === 'data-damaged' && failed.failure.data.wentBack !== true
+    (ending === 'data-corrupt' && failed.failure.data.wentBack !== true
       ? (await mark()) !== before
       : ending !== 'removed' && systemClock.monotonic() - beganMs >= pauseMs);
   const reason = REASONS[ending];
   const asker = reason === undefined ? null : await openRejoinAsker(failed, failed.failure).catch(() => null);
-  let [nextAskMs, isWaiting] = [ending === 'data-away' ? sinceMs + AWAY_PATIENCE_MS : beganMs, false];
+  let [nextAskMs, isWaiting] = [ending === 'data-missing' ? sinceMs + AWAY_PATIENCE_MS : beganMs, false];
   try {
     while (!signal.aborted) {
       if (asker !== null && reason !== undefined && systemClock.monotonic() >= nextAskMs) {

@@ -8,7 +8,7 @@ import { requireComeback } from './may-restart';
 import type { RunOptions } from './run-options';
 
 export const localPort = (options: RunOptions, run: Pick<Here, 'restart'> & { readonly runLog: RunLog }): LocalPort => ({
-  restart: () => run.restart('asked-to-restart'),
+  restart: () => run.restart('local-restart-requested'),
   mayRestart: async () => {
     await requireComeback(options.paths, systemClock.now());
     await flagsOfInstalled(options);

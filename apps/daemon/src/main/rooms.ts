@@ -98,7 +98,7 @@ export const openRooms = (context: ReplicaContext, { host, isStopping, keeper, r
   const recovery = openRecoveryRoom(context, {
     peerUrl: host.urls.peer,
     neededMs: context.quorumLostMs,
-    stopEtcd: () => keeper.stop('standing-aside'),
+    stopEtcd: () => keeper.stop('recovery-in-progress'),
     obstacle: () => obstacleOf(context, runLog),
     reportOwn: () => reportHost(context, lookAtWal),
     lookAt,

@@ -87,7 +87,7 @@ export const runReplica = async (options: RunOptions): Promise<RunEnd> => {
   if (options.stop.aborted) onStop();
   const restart: Here['restart'] = (why, afterMs) => {
     const begin = () => {
-      end = why === 'renewed' ? 'renew' : 'restart';
+      end = why === 'version-changed' ? 'renew' : 'restart';
       options.logger.info({ exitReason: why, trigger: endings[why].when }, 'restarting the replica');
       onStop();
     };
@@ -103,7 +103,7 @@ export const runReplica = async (options: RunOptions): Promise<RunEnd> => {
     const failure = toAppError(error);
     if (await takeBackTrial(options.paths.dataDir, failure)) {
       options.logger.warn({ chain: errorChain(failure) }, 'the new etcd version failed to start; rolling back');
-      restart('upgrade-taken-back');
+      restart('upgrade-rolled-back');
       return end;
     }
     runLog.fail(failure);
@@ -158,7 +158,7 @@ const startAndServe = async (given: RunOptions, run: Run): Promise<void> => {
     holdsLog: () => holdsWal(paths.etcdDataDir),
     report,
     restart: run.restart,
-    stopEtcd: async () => opened.keeper?.stop('run-over'),
+    stopEtcd: async () => opened.keeper?.stop('replica-stopping'),
   });
   const opened: Opened = { host, edges, journal, asked, failedJoin, tellNode, permissionProblems, keeper: null, fence: null, relay: null, defragments: false };
   try {
@@ -270,7 +270,7 @@ const joinAndServe = async (options: RunOptions, run: Run, opened: Opened): Prom
     fenceOff: async (fence) => {
       opened.fence = fence;
       run.runLog.step(describeFence(fence));
-      await keeper.stop('data-disowned');
+      await keeper.stop('data-inconsistent');
     },
     edges,
     failedJoin: opened.failedJoin,
@@ -287,7 +287,7 @@ const joinAndServe = async (options: RunOptions, run: Run, opened: Opened): Prom
 
 const stopEtcd = async (keeper: EtcdKeeper, paths: RunOptions['paths']): Promise<void> => {
   const child = keeper.process();
-  await keeper.stop('run-over');
+  await keeper.stop('replica-stopping');
   await noteClosed(paths, await child?.exited);
 };
 

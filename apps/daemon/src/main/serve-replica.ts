@@ -142,7 +142,7 @@ export const serveReplica = async (serving: Serving): Promise<void> => {
   } finally {
     // First of all on the way down: the leader gives leadership away while everything still works, unless all replicas end together.
     if (signal.aborted && restore.isSwitching())
-      context.closer.push('archive data before restore', () => leavePresentData(context, () => keeper.stop('run-over', { graceMs: 0 })));
+      context.closer.push('archive data before restore', () => leavePresentData(context, () => keeper.stop('replica-stopping', { graceMs: 0 })));
     else if (signal.aborted && !recovery.isSwitching())
       context.closer.push('leadership transfer', () => handOverLeadership({ etcd: context.etcd, logger }, successors(context)));
   }

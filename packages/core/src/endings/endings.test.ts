@@ -33,7 +33,7 @@ describe('what a failure comes to', () => {
   );
 
   it('tells data that are away from data that are damaged', () => {
-    expect(endOf('DATA_DIR_CORRUPT', { reason: DATA_AWAY })).toBe('data-away');
-    expect(endOf('DATA_DIR_CORRUPT')).toBe('data-damaged');
+    expect(endOf('DATA_DIR_CORRUPT', { reason: DATA_AWAY })).toBe('data-missing');
+    expect(endOf('DATA_DIR_CORRUPT')).toBe('data-corrupt');
   });
 });

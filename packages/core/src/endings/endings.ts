@@ -17,42 +17,42 @@ export type Ending = {
 
 export const endings = {
   // --- the process
-  'asked-to-stop': {
+  'stop-requested': {
     ends: 'process',
     when: 'The daemon receives SIGTERM or SIGINT',
     decidedBy: 'Any user who is allowed to signal the process',
     lasts: 'Until the daemon is started again',
     backBy: 'The next boot, or "systemctl start quorated"',
   },
-  'not-this-way': {
+  'startup-rejected': {
     ends: 'process',
     when: 'At startup, the configuration is invalid, the data belongs to another member, or another quorated process uses the data directory',
     decidedBy: 'This host, during startup',
     lasts: 'Until an administrator fixes the reported problem',
     backBy: 'Manual: the daemon exits with status 78 or 73 and is not restarted',
   },
-  'first-start-refused': {
+  'first-start-failed': {
     ends: 'process',
     when: 'On the first start, a requirement is missing: etcd, the CA, a free port or a valid join token',
     decidedBy: 'This host, during initial setup',
     lasts: 'Until an administrator fixes the reported problem',
     backBy: 'Manual: the daemon exits with status 73, 77 or 78. If the replica has run before, the daemon retries instead (see "waiting")',
   },
-  'removed-for-good': {
+  'removed-permanently': {
     ends: 'process',
     when: 'The member was removed, and rejoining is disabled (membership.rejoin: never) or an administrator denied the rejoin request',
     decidedBy: 'A quorum of the cluster and an administrator',
     lasts: 'Permanent: the data of the replica cannot be reused',
     backBy: 'Manual: the daemon exits with status 78. Run "quorated join" to add the host as a new member',
   },
-  renewed: {
+  'version-changed': {
     ends: 'process',
     when: '"quorate upgrade" reaches this replica, and a different Quorate version is installed on its host',
     decidedBy: 'The rolling upgrade, one replica at a time, while the other voters have quorum',
     lasts: 'A few seconds',
     backBy: 'Automatic: the daemon re-executes itself (Node.js 22.15 or newer), or exits with status 75 and systemd restarts it',
   },
-  defect: {
+  'internal-error': {
     ends: 'process',
     when: 'An unexpected internal error occurs',
     decidedBy: 'Not applicable',
@@ -82,28 +82,28 @@ export const endings = {
     lasts: 'Until the replica rejoins',
     backBy: 'The replica automatically requests to rejoin, subject to membership.rejoin',
   },
-  'data-damaged': {
+  'data-corrupt': {
     ends: 'run',
     when: "etcd or the daemon detects that the member's data is corrupt",
     decidedBy: 'The local etcd member',
     lasts: 'Until the replica rejoins, or its data is replaced',
     backBy: 'The replica automatically requests to rejoin, subject to membership.rejoin',
   },
-  'data-away': {
+  'data-missing': {
     ends: 'run',
     when: 'The host has a member identity but no etcd data, most likely because a disk is not mounted yet',
     decidedBy: 'This host',
     lasts: 'Until the data is available',
     backBy: 'Automatic, as soon as the data is available. After 10 minutes, the replica also requests to rejoin',
   },
-  'asked-to-restart': {
+  'local-restart-requested': {
     ends: 'run',
     when: '"quorated join" or root on this host requests a restart',
     decidedBy: 'The root user on this host',
     lasts: 'A few seconds',
     backBy: 'Automatic',
   },
-  'restart-wished': {
+  'restart-requested': {
     ends: 'run',
     when: 'An operator requests a restart with "quorate cluster member restart" or from the dashboard',
     decidedBy: 'An operator. Unless the restart is forced, the other voters must have quorum and be up to date',
@@ -138,7 +138,7 @@ export const endings = {
     lasts: 'A few seconds',
     backBy: 'Automatic: the replica restarts with the new etcd version',
   },
-  'upgrade-taken-back': {
+  'upgrade-rolled-back': {
     ends: 'run',
     when: 'The new etcd version fails to start during an upgrade',
     decidedBy: 'This host, before the new version has served any request',
@@ -168,21 +168,21 @@ export const endings = {
   },
 
   // --- etcd alone
-  'etcd-ended': {
+  'etcd-exited': {
     ends: 'etcd',
     when: 'etcd exits unexpectedly after a successful start',
     decidedBy: 'etcd',
     lasts: '0.25 to 30 seconds',
     backBy: 'Automatic: the supervisor keeps restarting etcd (health check ETCD_RESTARTING)',
   },
-  'data-disowned': {
+  'data-inconsistent': {
     ends: 'etcd',
     when: "The member's data differs from the majority at the same revision",
     decidedBy: 'The leader, based on the hashes reported by a majority of voters',
     lasts: "Until the member's data is replaced",
     backBy: 'Automatic if membership.rebuild_corrupt is "automatic". Otherwise, run "quorate cluster member rebuild"',
   },
-  'standing-aside': {
+  'recovery-in-progress': {
     ends: 'etcd',
     when: 'Another surviving replica is recovering the cluster, and this replica has agreed to wait',
     decidedBy: 'An administrator, while the cluster has no quorum',
@@ -196,7 +196,7 @@ export const endings = {
     lasts: 'Less than a second',
     backBy: 'Automatic: the supervisor restarts etcd immediately',
   },
-  'members-elsewhere': {
+  'peer-addresses-changed': {
     ends: 'etcd',
     when: 'etcd has no leader, and the addresses of other members differ from its member list',
     decidedBy: 'This host, after those members have reported their new addresses',
@@ -224,7 +224,7 @@ export const endings = {
     lasts: '1 to 2 seconds',
     backBy: 'Automatic: the supervisor restarts etcd immediately',
   },
-  'run-over': {
+  'replica-stopping': {
     ends: 'etcd',
     when: 'The replica stops or restarts for one of the reasons above',
     decidedBy: 'Depends on why the replica stopped or restarted',
@@ -281,14 +281,14 @@ export type FailedRun = {
 
 /** What a run that failed comes to. Every code has an answer, and it is `waiting` unless there is a reason for another. */
 export const endingOf = ({ code, reason, hasServed, isFirstRun }: FailedRun): EndingName => {
-  if (code === 'INTERNAL') return 'defect';
+  if (code === 'INTERNAL') return 'internal-error';
   if (code === 'GENERATION_FENCED') return 'left-behind';
   if (code === 'MEMBER_REMOVED') return 'removed';
-  if (code === 'DATA_DIR_CORRUPT') return reason === DATA_AWAY ? 'data-away' : 'data-damaged';
-  if (isFirstRun && NOT_THIS_WAY.has(code)) return 'not-this-way';
-  if (isFirstRun && !hasServed && AT_FIRST_START.has(code)) return 'first-start-refused';
+  if (code === 'DATA_DIR_CORRUPT') return reason === DATA_AWAY ? 'data-missing' : 'data-corrupt';
+  if (isFirstRun && NOT_THIS_WAY.has(code)) return 'startup-rejected';
+  if (isFirstRun && !hasServed && AT_FIRST_START.has(code)) return 'first-start-failed';
   return 'waiting';
 };
 
 /** `data.reason` of a DATA_DIR_CORRUPT: there are none, and there were some. */
-export const DATA_AWAY = 'data-away';
+export const DATA_AWAY = 'data-missing';

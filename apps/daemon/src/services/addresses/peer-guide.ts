@@ -42,12 +42,12 @@ export const createPeerGuide = ({ addressBook, closer, observer, self, report, r
       known = now;
       if (!needsRelay(present, relay)) {
         // It may still wait at connections to where they were.
-        if (before !== now) renewEtcd('members-elsewhere');
+        if (before !== now) renewEtcd('peer-addresses-changed');
         return;
       }
       relay = { url: relay?.url ?? (await open()), direct: present.direct };
       report("other replicas have addresses that differ from etcd's member list; restarting etcd to connect to the new addresses");
-      renewEtcd('members-elsewhere', relay);
+      renewEtcd('peer-addresses-changed', relay);
     },
   };
 };

@@ -76,7 +76,7 @@ export const createSafety = (here: SafetyHere, { fitness, mayRestart }: SafetyGi
       if (!safety.isSafe && !force)
         throw new AppError('NOT_SAFE', { message: `It is not safe to restart ${here.self().name}. ${reasons.join(' ')}`, data: { reasons } });
       here.logger.info({ by, force }, 'restart requested');
-      here.restart('restart-wished', RESTART_AFTER_MS);
+      here.restart('restart-requested', RESTART_AFTER_MS);
       return safety;
     } catch (error) {
       stay();

@@ -22,7 +22,7 @@ beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'quorate-keeper-'));
 });
 afterEach(async () => {
-  for (const keeper of keepers.splice(0)) await keeper.stop('run-over');
+  for (const keeper of keepers.splice(0)) await keeper.stop('replica-stopping');
   for (const member of members.splice(0)) {
     member.client.close();
     await member.kill();
@@ -189,7 +189,7 @@ describe('stopping', () => {
     const keeper = keep(member, { spawn });
     await keeper.ready(NEVER);
     const { pid } = member.process();
-    await Promise.all([keeper.stop('run-over'), keeper.stop('run-over')]);
+    await Promise.all([keeper.stop('replica-stopping'), keeper.stop('replica-stopping')]);
     expect(keeper.state.get()).toEqual({ phase: 'stopped' });
     expect(await isProcessAlive(pid, null)).toBe(false);
     expect(spawned).toBe(1);
@@ -200,7 +200,7 @@ describe('stopping', () => {
     const keeper = keep(member);
     await expect.poll(() => keeper.process(), { timeout: 10_000 }).not.toBeNull();
     const startedAt = performance.now();
-    await keeper.stop('run-over');
+    await keeper.stop('replica-stopping');
     expect(performance.now() - startedAt).toBeLessThan(6_000);
     expect(keeper.state.get()).toEqual({ phase: 'stopped' });
     expect(await isProcessAlive(member.process().pid, null)).toBe(false);
@@ -213,7 +213,7 @@ describe('stopping', () => {
     await keeper.ready(NEVER);
     process.kill(member.process().pid, 'SIGKILL');
     await untilPhase(keeper, 'restarting');
-    await keeper.stop('run-over');
+    await keeper.stop('replica-stopping');
     expect(keeper.state.get()).toEqual({ phase: 'stopped' });
   });
 

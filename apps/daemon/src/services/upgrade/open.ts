@@ -250,7 +250,7 @@ const follow = (here: UpgradeHere, { store, logger, lead, status, ...given }: Fo
     mayStart: given.mayStart,
     install: createInstall(here, given.givenPrograms),
     restart: (how) => {
-      if (how === 'again' || program.restarts !== 'person') here.restart(how === 'again' ? 'upgraded' : 'renewed', RESTART_AFTER_MS);
+      if (how === 'again' || program.restarts !== 'person') here.restart(how === 'again' ? 'upgraded' : 'version-changed', RESTART_AFTER_MS);
     },
     failpoint: here.failpoint,
     logger,
@@ -260,7 +260,7 @@ const follow = (here: UpgradeHere, { store, logger, lead, status, ...given }: Fo
   const run = async (signal: AbortSignal): Promise<void> => {
     if (!here.isServing()) {
       if (systemClock.monotonic() - beganMs < TRIAL_MS || !(await takeBackTrial(dataDir, notInTime()))) return;
-      return here.restart('upgrade-taken-back');
+      return here.restart('upgrade-rolled-back');
     }
     if (given.etcdChoice.trial !== null) await endTrial(dataDir);
     await program.look(signal);
