@@ -127,7 +127,7 @@ describe('keys of one’s own, and a look into the hosts', () => {
   it('are gathered in a bundle even then, which names what is missing and holds no secret', async () => {
     const last = present().replica(2);
     const file = path.join(present().dir, 'bundle.json');
-    expect(await said(2, `debug bundle --to ${file}`)).toContain('without log/quorate-0/daemon: replica quorate-0 is not responding');
+    expect(await said(2, `debug bundle --to ${file}`)).toContain('skipped log/quorate-0/daemon: replica quorate-0 is not responding');
     const text = readFileSync(file, 'utf8');
     expect(Object.keys(DebugBundleSchema.parse(JSON.parse(text)).parts)).toEqual(
       expect.arrayContaining(['cluster', 'hosts', 'settings', 'log/quorate-2/etcd']),
