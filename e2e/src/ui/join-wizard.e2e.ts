@@ -135,7 +135,7 @@ describe.runIf(executablePath !== null)('the join page', () => {
     await takePicture(page, 'pull-checked-light');
     await expectAccessible(page);
     await page.getByRole('button', { name: 'Adopt third' }).click();
-    await expectPage(page.getByRole('list', { name: 'Steps of third' })).toBeVisible({ timeout: 40_000 });
+    await expectPage(page.getByRole('list', { name: 'Join steps for third' })).toBeVisible({ timeout: 40_000 });
     await takePicture(page, 'pull-under-way-light');
     await page.reload();
     await expectPage(page.getByText('is now a voter in this cluster')).toBeVisible({ timeout: JOINED_WITHIN_MS });

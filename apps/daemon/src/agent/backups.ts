@@ -1,5 +1,5 @@
 /** What a node does for backups of machines: it copies the disks of one at an instant, and proves a copy by a start. Where they go is the cluster's matter. */
-import { formatBytes } from '@quorate/core/text/format';
+
 import { createHash, randomUUID } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { mkdir, readdir, rm } from 'node:fs/promises';
@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { backupCalls, PROOF_TEXT_MAX } from '@quorate/core/compute/backup-calls';
 import type { VmDisk, VmSpec, Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
 import type { z } from 'zod';
 import { createOneAtATime } from '../kit/one-at-a-time';
 import { requireHarmless } from '../qemu/disk-header';

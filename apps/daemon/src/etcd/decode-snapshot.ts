@@ -1,7 +1,7 @@
-import { formatBytes } from '@quorate/core/text/format';
 import { rename, rm, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
 import { syncDirectory } from '../kit/atomic-file';
 import type { FooterSum } from './footer-sum';
 import { readForm } from './snapshot-codec';

@@ -2,11 +2,12 @@
  * Opens snapshots: each is restored into a throwaway directory of this process and served by an etcd of its own. Whatever way the process ends, its
  * etcd ends with it; a directory that a killed process left behind is removed by the next one.
  */
-import { formatBytes } from '@quorate/core/text/format';
+
 import { randomBytes } from 'node:crypto';
 import { mkdir, readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
 import { z } from 'zod';
 import { readFileIfExists, writeFileAtomic } from '../kit/atomic-file';
 import type { Logger } from '../kit/logger';

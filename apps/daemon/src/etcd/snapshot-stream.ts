@@ -5,14 +5,15 @@
  * again (`Tx.WriteTo` of bbolt). It keeps it open until the call is over. So a process on the same host begins the call, lets it stand, and reads the same
  * bytes from the file itself: etcd neither reads nor hashes nor encrypts them, and whoever writes to it meanwhile notices little.
  */
-import { formatDuration } from '@quorate/core/config/duration';
-import { formatBytes } from '@quorate/core/text/format';
+
 import { type FileHandle, open } from 'node:fs/promises';
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants, type IncomingHttpHeaders } from 'node:http2';
 import { join } from 'node:path';
 import { finished } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { formatDuration } from '@quorate/core/config/duration';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
 import { cancelError, etcdError } from './errors';
 import type { RunningSum } from './footer-sum';
 import { destroySoon } from './grpc-transport';

@@ -2,8 +2,9 @@
  * What etcd's last words mean. etcd says why it cannot start in its log and nowhere else; like errors.ts for answers, this is
  * the only file that matches on those texts.
  */
-import { formatDuration } from '@quorate/core/config/duration';
+
 import { SOUND_ETCD } from '@quorate/core/cluster/etcd-change';
+import { formatDuration } from '@quorate/core/config/duration';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import type { EtcdExit } from './api';

@@ -2,13 +2,14 @@
  * The one place where a stored snapshot becomes etcd's plain file again, whatever lies on the disk: looked at, decoded beside where it is needed, restored.
  * A plain file that is made for it has mode 0600 and is gone afterwards; what a killed process leaves lies where its owner cleans up.
  */
-import { formatBytes } from '@quorate/core/text/format';
+
 import { createHash, type Hash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { type FileHandle, open, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { SnapshotEncoding } from '@quorate/core/backup/encoding';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
 import { type Etcdutl, type RestoreTarget, restoreSnapshot } from './etcdutl';
 import { createFooterSum, type FooterSum } from './footer-sum';
 import { decodeSnapshot, type OpenFileKey, readForm, type SnapshotForm } from './snapshot-codec';

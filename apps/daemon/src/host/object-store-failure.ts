@@ -1,8 +1,8 @@
 /** What an object store refuses, as codes of ours. Stores of many makers answer with the names that S3 gave them, and some with names of their own. */
 
-import { formatTime } from '@quorate/core/text/format';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
+import { formatTime } from '@quorate/core/text/format';
 import { z } from 'zod';
 import { describeCertificateFailure } from '../kit/certificate-failure';
 import { isProxyFailure } from '../kit/proxy-request';

@@ -1,9 +1,10 @@
 /** Sends one file to an object store: at once when it is small, else part by part, so that no more than one part is in memory. */
-import { formatBytes } from '@quorate/core/text/format';
+
 import { createHash } from 'node:crypto';
 import { type FileHandle, open } from 'node:fs/promises';
 import type { CompletedPart, S3Client } from '@aws-sdk/client-s3';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
 import type { OutwardPass } from '../kit/outward-gate';
 import { isMissing, isNotOffered } from './object-store-failure';
 

@@ -1,5 +1,6 @@
 /** OpenSSL's verification errors for a chain that ends at no trusted CA. */
 import { formatTime } from '@quorate/core/text/format';
+
 const UNTRUSTED = new Set([
   'DEPTH_ZERO_SELF_SIGNED_CERT',
   'SELF_SIGNED_CERT_IN_CHAIN',

@@ -1,5 +1,5 @@
-import { formatDuration } from '@quorate/core/config/duration';
 import { spawn } from 'node:child_process';
+import { formatDuration } from '@quorate/core/config/duration';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from './abort';
 

@@ -1,6 +1,7 @@
 /** Frames on one connection: a type, the number of the exchange that they belong to, a length, and so many bytes. Notices when the other end is gone. */
-import { formatBytes } from '@quorate/core/text/format';
+
 import type { Duplex } from 'node:stream';
+import { formatBytes } from '@quorate/core/text/format';
 
 const TYPES = ['ping', 'open', 'progress', 'answer', 'fail', 'cancel', 'leave', 'data', 'end', 'credit'] as const;
 export type FrameType = (typeof TYPES)[number];

@@ -2,9 +2,10 @@
  * Whether this replica would come back from a restart. etcd and the listeners read their certificates when a connection begins: a replica whose
  * certificate has expired goes on with the connections it has, and is locked out the moment it restarts.
  */
-import { formatTime } from '@quorate/core/text/format';
+
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatTime } from '@quorate/core/text/format';
 import type { ReplicaPaths } from '../config/paths';
 import { readClusterCa } from '../pki/ca-files';
 import { leafExpiry, leafFiles } from '../pki/leaf-files';

@@ -1,12 +1,12 @@
 /** Restores a snapshot into this host as its configuration describes it: proven first, then put in place. */
 
-import { formatTime } from '@quorate/core/text/format';
 import { basename } from 'node:path';
 import { snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
 import { isVerified, type Verification } from '@quorate/core/backup/verification';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RecoveryKitContent } from '@quorate/core/recovery/kit';
 import { highest } from '@quorate/core/restore/revision-bump';
+import { formatTime } from '@quorate/core/text/format';
 import { readForm } from '../etcd/snapshot-codec';
 import { findEtcdutl } from '../host/executable';
 import { systemClock } from '../kit/clock';

@@ -4,7 +4,7 @@
  * `fetchPinnedCa` does a TLS handshake and looks at what the other side presents; it sends nothing but, to a host with another CA, the pin, so nothing
  * secret can reach a wrong host. Everything after that goes through `pinnedTlsOptions`, which trusts that one CA.
  */
-import { formatTime } from '@quorate/core/text/format';
+
 import type { X509Certificate } from 'node:crypto';
 import https from 'node:https';
 import { isIP } from 'node:net';
@@ -13,6 +13,7 @@ import { CA_SUCCESSOR_PATH, CaSuccessorOutputSchema } from '@quorate/core/api/ca
 import { formatAddress } from '@quorate/core/config/address';
 import { AppError } from '@quorate/core/errors/app-error';
 import { CLOCK_FAIL_MS } from '@quorate/core/join/checks';
+import { formatTime } from '@quorate/core/text/format';
 import { withTimeout } from '../kit/abort';
 import { requestJson, type TlsOptions } from '../kit/http-json';
 import { shownChain } from '../kit/shown-chain';

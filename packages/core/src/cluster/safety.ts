@@ -1,8 +1,9 @@
 /** Whether the cluster would go on without one member, judged by what every voter says at this moment and not by the picture of a second ago. Pure. */
-import { pluralize } from '../text/format';
+
 import { z } from 'zod';
 import type { Safety } from '../api/duties';
 import type { Condition, ConditionCode } from '../health/condition';
+import { pluralize } from '../text/format';
 import type { Member } from './member';
 import { reportQuorum, toQuorumMember } from './quorum';
 

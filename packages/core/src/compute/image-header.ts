@@ -1,7 +1,8 @@
 /** What the first bytes of a file say of it. An image is judged by them before QEMU sees it: merely opening one can make QEMU open the files that it names. */
-import { formatBytes } from '../text/format';
+
 import type { ImageFormat } from '../api/images';
 import { AppError } from '../errors/app-error';
+import { formatBytes } from '../text/format';
 
 /** Enough to tell all formats apart. */
 export const HEAD_BYTES = 0x8006;

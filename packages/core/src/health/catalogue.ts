@@ -4,9 +4,10 @@
  * A code without an entry does not compile, and neither does an entry whose facts are not declared. Deciding whether a condition holds
  * is `evaluate.ts`; a condition never decides anything itself.
  */
-import { formatBytes, formatTime } from '../text/format';
+
 import type { Maintenance } from '../cluster/member';
 import type { RestorePhase } from '../restore/operation';
+import { formatBytes, formatTime } from '../text/format';
 import { type AddressFacts, aboutAddresses } from './address-conditions';
 import { aboutBackups, type BackupFacts } from './backup-words';
 import type { Condition, ConditionCode } from './condition';

@@ -4,8 +4,9 @@
  * The rules are those of raft: every write that was acknowledged lies in the logs of a majority. As long as a majority of the voters still has its data,
  * nothing is lost and nothing has to be recovered: these are started instead.
  */
-import { formatTime, pluralize } from '../text/format';
+
 import { votesNeeded } from '../cluster/quorum';
+import { formatTime, pluralize } from '../text/format';
 import { compareLogs, type SurvivorReport } from './survivor-report';
 
 /** What was seen of another member from this host. */

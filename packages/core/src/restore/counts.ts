@@ -1,6 +1,7 @@
 /** What a restore brought back, counted by kind, beside what the snapshot held. Pure. */
-import { pluralize } from '../text/format';
+
 import { z } from 'zod';
+import { pluralize } from '../text/format';
 
 export const RestoreCountsSchema = z.object({
   /** All that were compared. */

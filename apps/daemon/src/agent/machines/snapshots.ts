@@ -1,9 +1,10 @@
 /** What changes the disks of a machine: growing them, and snapshots within them. Each is called in the machine's turn. */
-import { formatBytes } from '@quorate/core/text/format';
+
 import { isDeepStrictEqual } from 'node:util';
 import { possibleMemorySizes } from '@quorate/core/compute/guest-memory';
 import { nicAddressesOf, type VmSnapshot, type VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
 import { hardwareOf } from '../../qemu/arguments';
 import { basesOf } from '../../qemu/disk-chain';
 import { type Disks, heldDisks, restingDisks, snapshotIn } from '../../qemu/disks';

@@ -2,7 +2,7 @@
  * A pool that is a directory, behind what every type of pool has to do. It is known by a mark that lies in it: a mount that is away shows an empty directory
  * without one, and that is never written to. What is being made has a name that begins with a dot, until it is whole.
  */
-import { formatBytes } from '@quorate/core/text/format';
+
 import { constants } from 'node:fs';
 import { link, lstat, mkdir, open, readdir, rename, rm, stat, statfs, unlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,6 +10,7 @@ import { readQcow2Header } from '@quorate/core/compute/image-header';
 import type { FoundVolume } from '@quorate/core/compute/pool-calls';
 import type { PoolPlace } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
 import { readFileIfExists, removeFile, syncDirectory, writeFileAtomic } from '../../kit/atomic-file';
 import { randomHex } from '../../kit/ids';
 

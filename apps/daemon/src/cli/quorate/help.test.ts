@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { createProgram } from './program';
-import { allOf } from './usage/tree';
 import { runCommand } from './testing/run-command';
+import { allOf } from './usage/tree';
 
 const program = createProgram(() => async () => undefined, { out: () => undefined });
 const pathOf = (command: (typeof program)['commands'][number]): string[] => (command.parent === null ? [] : [...pathOf(command.parent), command.name()]);

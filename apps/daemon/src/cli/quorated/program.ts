@@ -1,9 +1,9 @@
 /** The command line of `quorated`. */
 
-import { formatBytes } from '@quorate/core/text/format';
 import { resolve } from 'node:path';
 import { FindReplicasOutputSchema, type FoundReplica, type GivenPlace, GivenPlaceSchema } from '@quorate/core/cluster/whereabouts';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { Command, CommanderError } from 'commander';
 import { stringify } from 'yaml';

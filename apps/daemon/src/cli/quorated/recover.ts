@@ -1,10 +1,10 @@
 /** `quorated recover`: when the quorum is lost for good, this host goes on alone. */
 
-import { formatTime } from '@quorate/core/text/format';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RecoveryPlan } from '@quorate/core/recovery/recovery-plan';
 import type { SurvivorReport } from '@quorate/core/recovery/survivor-report';
+import { formatTime } from '@quorate/core/text/format';
 import { Command } from 'commander';
 import { readEnvironment } from '../../config/environment';
 import { resolvePaths } from '../../config/paths';
@@ -13,10 +13,10 @@ import { acquireLock } from '../../kit/file-lock';
 import { keepDone, planHost, type RecoverHost, recoverDeps, reportHost } from '../../main/recover-host';
 import { recoverMember, undoRecovery } from '../../services/recovery/recover-member';
 import { type RecoveryState, readRecoveryState } from '../../services/recovery/recovery-state';
+import { RECOVERY_PHASE_TEXT } from '../phase-text';
 import { confirmed } from './confirmed';
 import { type ConfigOptions, loadFrom, withConfigOptions } from './options';
 import { runCommand } from './print-error';
-import { RECOVERY_PHASE_TEXT } from '../phase-text';
 
 type Options = ConfigOptions & { readonly json?: boolean; readonly report?: readonly string[]; readonly confirm?: string; readonly acceptLoss?: boolean };
 

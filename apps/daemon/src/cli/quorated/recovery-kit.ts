@@ -1,7 +1,7 @@
-import { formatTime } from '@quorate/core/text/format';
 import { mkdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatTime } from '@quorate/core/text/format';
 import { Command } from 'commander';
 import { readFileIfExists, writeFileAtomic } from '../../kit/atomic-file';
 import { checkKit } from '../../pki/recovery-kit';

@@ -10,10 +10,10 @@ import { acquireLock } from '../../kit/file-lock';
 import { lookAtOthers, type RecoverHost } from '../../main/recover-host';
 import { openJournal } from '../../services/restore/journal';
 import { planUndoHere, undoHere } from '../../services/restore/undo-here';
+import { restorePhaseText } from '../phase-text';
 import { confirmed } from './confirmed';
 import { type ConfigOptions, loadFrom, withConfigOptions } from './options';
 import { runCommand } from './print-error';
-import { restorePhaseText } from '../phase-text';
 
 type Options = ConfigOptions & { readonly json?: boolean; readonly confirm?: string };
 

@@ -1,8 +1,8 @@
-import { formatTime, pluralize } from '@quorate/core/text/format';
 import { mkdir } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatTime, pluralize } from '@quorate/core/text/format';
 import { Command, Option } from 'commander';
 import { readEnvironment } from '../../config/environment';
 import { resolvePaths } from '../../config/paths';

@@ -1,9 +1,10 @@
 /** The work of `image.import` and `image.delete`. Each does nothing unless the record of its image names it, and bears being repeated. */
-import { isInService } from '@quorate/core/compute/node';
+
 import type { FileContent } from '@quorate/core/api/files';
 import { type ImageFormat, ownFileOf } from '@quorate/core/api/images';
 import { LOCAL_POOL } from '@quorate/core/api/pools';
 import { HEAD_BYTES, judgeImage } from '@quorate/core/compute/image-header';
+import { isInService } from '@quorate/core/compute/node';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';

@@ -1,13 +1,13 @@
-import { count } from '../view/words';
-import { formatTime } from '@quorate/core/text/format';
 import { BeginSecondFactorOutputSchema, RecoveryCodesOutputSchema, RevokedSessionsSchema } from '@quorate/core/api/access';
 import { ListPasskeysOutputSchema, type Passkey, PasskeyOutputSchema } from '@quorate/core/api/passkeys';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatTime } from '@quorate/core/text/format';
 import { z } from 'zod';
 import { type PersonOptions, readPerson, withPerson } from '../context/person';
 import { signInTo } from '../context/sign-in';
 import { recoveryCodesView } from '../view/access';
 import { table } from '../view/table';
+import { count } from '../view/words';
 import { type AddCommand, askNewPassword, confirm, noun, show, verb } from './command';
 import { showSecret } from './show-secret';
 

@@ -1,8 +1,8 @@
-import { formatTime } from '@quorate/core/text/format';
 import { EventsMessageSchema, ListEventsOutputSchema } from '@quorate/core/api/events';
 import { AppError } from '@quorate/core/errors/app-error';
 import { EVENT_TYPES, type QuorateEvent } from '@quorate/core/events/event';
 import { type EventFilter, eventMatcher, expandTypes } from '@quorate/core/events/event-filter';
+import { formatTime } from '@quorate/core/text/format';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { eventsView } from '../view/events';

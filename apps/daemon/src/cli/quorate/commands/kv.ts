@@ -1,4 +1,3 @@
-import { formatTime } from '@quorate/core/text/format';
 import {
   DeleteKvInputSchema,
   DeleteKvOutputSchema,
@@ -16,6 +15,7 @@ import {
   WatchKvInputSchema,
 } from '@quorate/core/api/kv';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatTime } from '@quorate/core/text/format';
 import type { Session } from '../session';
 import { olderLine, oneLine, table } from '../view/table';
 import { bytes } from '../view/words';

@@ -1,9 +1,9 @@
-import { formatTime } from '@quorate/core/text/format';
 import { readFile } from 'node:fs/promises';
 import { type CreateRecoveryKitOutput, CreateRecoveryKitOutputSchema, type RecoveryKitState, RecoveryKitStateSchema } from '@quorate/core/api/recovery-kit';
 import { AppError } from '@quorate/core/errors/app-error';
 import { assertNever } from '@quorate/core/errors/assert-never';
 import type { KitProblem } from '@quorate/core/recovery/kit';
+import { formatTime } from '@quorate/core/text/format';
 import { deliverSecret, secretFile } from '../../secret-output';
 import type { QuorateClient } from '../client';
 import { chooseWhere } from '../context/connection';

@@ -1,5 +1,5 @@
-import { formatTime } from '@quorate/core/text/format';
 import { ListRejoinsOutputSchema, type Rejoin, RejoinSchema } from '@quorate/core/api/rejoins';
+import { formatTime } from '@quorate/core/text/format';
 import { oneLine, table } from '../view/table';
 import { ago } from '../view/words';
 import { type AddCommand, show, verb } from './command';

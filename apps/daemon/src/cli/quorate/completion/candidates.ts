@@ -1,13 +1,13 @@
 /** What the shell offers for names that only the cluster knows. Hidden: `quorate __complete members`. Quick or silent; never an error on the terminal. */
 import { ListApiTokensOutputSchema, ListSessionsOutputSchema, ListUsersOutputSchema } from '@quorate/core/api/access';
 import { ListSnapshotsOutputSchema } from '@quorate/core/api/backups';
+import { ListImagesOutputSchema } from '@quorate/core/api/images';
 import { ListJobsOutputSchema, ListQueuesOutputSchema } from '@quorate/core/api/jobs';
 import { ListJoinTokensOutputSchema } from '@quorate/core/api/join-tokens';
-import { ListSchedulesOutputSchema } from '@quorate/core/api/schedules';
-import { ListImagesOutputSchema } from '@quorate/core/api/images';
 import { ListNetworksOutputSchema } from '@quorate/core/api/networks';
 import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
 import { ListPoolsOutputSchema } from '@quorate/core/api/pools';
+import { ListSchedulesOutputSchema } from '@quorate/core/api/schedules';
 import { ListVmsOutputSchema } from '@quorate/core/api/vms';
 import type { QuorateClient } from '../client';
 import { createSession, type SessionDeps } from '../session';

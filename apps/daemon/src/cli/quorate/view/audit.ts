@@ -1,5 +1,5 @@
-import { formatTime } from '@quorate/core/text/format';
 import type { AuditEntry, ListAuditOutput, VerifyAuditOutput } from '@quorate/core/api/audit';
+import { formatTime } from '@quorate/core/text/format';
 import { table } from './table';
 
 /** Entries, newest first, and how to see older ones. */

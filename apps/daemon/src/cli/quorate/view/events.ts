@@ -1,6 +1,6 @@
-import { formatTime } from '@quorate/core/text/format';
 import type { ListEventsOutput } from '@quorate/core/api/events';
 import type { QuorateEvent } from '@quorate/core/events/event';
+import { formatTime } from '@quorate/core/text/format';
 import { table } from './table';
 
 /** Events, newest first, and how to see older ones. */

@@ -1,6 +1,7 @@
 /** All of one job. */
-import { formatTime } from '@quorate/core/text/format';
+
 import type { Job } from '@quorate/core/api/jobs';
+import { formatTime } from '@quorate/core/text/format';
 import { progressText } from './jobs';
 import { oneLine, pairs, table } from './table';
 import { moment, seconds } from './words';

@@ -1,5 +1,5 @@
-import { formatTime } from '@quorate/core/text/format';
 import type { KeyRotationStatus } from '@quorate/core/api/key-rotation';
+import { formatTime } from '@quorate/core/text/format';
 import { pairs, table } from './table';
 
 const PHASES: Readonly<Record<KeyRotationStatus['phase'], string>> = {

@@ -1,8 +1,8 @@
-import { formatTime } from '@quorate/core/text/format';
 import type { TrendsOutput } from '@quorate/core/api/diagnostics';
 import type { MetricsOutput, MetricsPoint } from '@quorate/core/api/metrics';
 import { formatDuration } from '@quorate/core/config/duration';
 import { TREND_FIGURES } from '@quorate/core/health/trend-figures';
+import { formatTime } from '@quorate/core/text/format';
 import { oneLine, table } from './table';
 import { bytes, seconds } from './words';
 

@@ -1,8 +1,8 @@
 import type { Recovery, RecoveryPlanOutput, RecoveryReport, RecoveryStatus, Survivor } from '@quorate/core/api/recovery';
 import { formatTime } from '@quorate/core/text/format';
+import { RECOVERY_PHASE_TEXT } from '../../phase-text';
 import { oneLine, pairs, table } from './table';
 import { seconds } from './words';
-import { RECOVERY_PHASE_TEXT } from '../../phase-text';
 
 /** Who is left, and how far the log of each goes. */
 export const recoveryReportView = ({ members }: RecoveryReport): string => table(memberColumns, members);

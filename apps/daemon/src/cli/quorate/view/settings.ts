@@ -1,5 +1,5 @@
-import { formatTime } from '@quorate/core/text/format';
 import type { Setting, SettingsOutput } from '@quorate/core/api/settings';
+import { formatTime } from '@quorate/core/text/format';
 import { pairs, table } from './table';
 
 /** What a replica runs with; `all`: also what has its default. */

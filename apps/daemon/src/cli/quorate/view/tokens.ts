@@ -1,5 +1,5 @@
-import { formatTime } from '@quorate/core/text/format';
 import type { CreateJoinTokenOutput, JoinToken } from '@quorate/core/api/join-tokens';
+import { formatTime } from '@quorate/core/text/format';
 import { pairs, table } from './table';
 import { count, until } from './words';
 

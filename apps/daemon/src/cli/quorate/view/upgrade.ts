@@ -1,7 +1,7 @@
-import { formatTime } from '@quorate/core/text/format';
 import type { UpgradePlan, UpgradeStatus } from '@quorate/core/api/upgrade';
 import type { Gate } from '@quorate/core/cluster/upgrade';
 import { wordsOf } from '@quorate/core/cluster/upgrade';
+import { formatTime } from '@quorate/core/text/format';
 import { oneLine, pairs, table } from './table';
 
 const MARKS = { ok: 'ok', warning: 'note', red: 'FAILED' } as const;
