@@ -1,5 +1,6 @@
 // `npm run bench:jobs`: prepares the checkout and the part of the daemon that is measured, then runs the comparison of job queues.
 import { join, resolve } from 'node:path';
+import { switchToPinnedNode } from './lib/node.mjs';
 import { root, stateDir } from './lib/paths.mjs';
 import { runProgram } from './lib/program.mjs';
 import { printProblem, setup } from './lib/setup.mjs';
@@ -21,6 +22,7 @@ const bundleDaemonParts = async (name, checkout) => {
   });
 };
 
+await switchToPinnedNode();
 try {
   // Bundled, the part that starts etcd cannot tell from its own place where set-up has put that.
   process.env.TEST_ETCD_DIR ??= join(stateDir, 'tools', 'bin');

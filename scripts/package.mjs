@@ -7,9 +7,10 @@ import { parseArgs } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { capture, which } from './lib/exec.mjs';
 import { withSetupLock } from './lib/lock.mjs';
+import { switchToPinnedNode } from './lib/node.mjs';
 import { root, stateDir } from './lib/paths.mjs';
 import { SetupProblem } from './lib/problem.mjs';
-import { chooseEtcdToPack, requireSelfContainedNode } from './lib/runtime.mjs';
+import { chooseEtcdToPack, nodeVersionWarning, requireSelfContainedNode } from './lib/runtime.mjs';
 import { printProblem, setup } from './lib/setup.mjs';
 import { stageInstallation, stageProgram, stageRuntime } from './lib/stage.mjs';
 
@@ -21,6 +22,7 @@ const nodeVersion = process.versions.node;
 const say = (line) => process.stdout.write(`setup   ${line}\n`);
 
 const out = readArguments();
+await switchToPinnedNode();
 try {
   requireTools();
   await requireSelfContainedNode();
@@ -28,7 +30,9 @@ try {
   await setup({ etcd: false });
   say(`packaging Node.js ${nodeVersion} and etcd ${etcd.version} from ${etcd.bin}`);
   await makePackages(etcd);
-  if (etcd.warning !== undefined) process.stderr.write(`\nwarning: ${etcd.warning}\n`);
+  for (const warning of [nodeVersionWarning(), etcd.warning]) {
+    if (warning !== undefined) process.stderr.write(`\nwarning: ${warning}\n`);
+  }
 } catch (error) {
   printProblem(error);
   process.exitCode = 1;

@@ -1,6 +1,8 @@
 // Prepares this checkout for running and testing. `npm start` and `npm test` do it by themselves; the latter also finds Chromium for the browser tests.
+import { switchToPinnedNode } from './lib/node.mjs';
 import { printProblem, setup } from './lib/setup.mjs';
 
+await switchToPinnedNode();
 try {
   await setup();
 } catch (error) {

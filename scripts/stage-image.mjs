@@ -1,14 +1,16 @@
 // The build step of the Dockerfile: builds Quorate and writes the files of the image to .quorate/image/usr.
 import { copyFileSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { switchToPinnedNode } from './lib/node.mjs';
 import { root, stateDir } from './lib/paths.mjs';
-import { chooseEtcdToPack } from './lib/runtime.mjs';
+import { chooseEtcdToPack, nodeVersionWarning } from './lib/runtime.mjs';
 import { whyNotSelfContained } from './lib/self-contained.mjs';
 import { printProblem, setup } from './lib/setup.mjs';
 import { stageInstallation, stageProgram, stageRuntime } from './lib/stage.mjs';
 
 const say = (line) => process.stdout.write(`image   ${line}\n`);
 
+await switchToPinnedNode();
 try {
   const etcd = await chooseEtcdToPack({ say });
   await setup({ etcd: false });
@@ -23,8 +25,10 @@ try {
   // The container can use the base image's Node.js. The copy is what a replica serves to hosts that run the join command.
   const isPortable = (await whyNotSelfContained(process.execPath)) === undefined;
   stageRuntime(image, { node: isPortable ? process.execPath : undefined, etcdBin: etcd.bin });
-  say(`Quorate ${version} with etcd ${etcd.version}`);
-  if (etcd.warning !== undefined) say(`warning: ${etcd.warning}`);
+  say(`Quorate ${version} with Node.js ${process.versions.node} and etcd ${etcd.version}`);
+  for (const warning of [nodeVersionWarning(), etcd.warning]) {
+    if (warning !== undefined) say(`warning: ${warning}`);
+  }
 } catch (error) {
   printProblem(error);
   process.exitCode = 1;

@@ -6,6 +6,7 @@ import { performance } from 'node:perf_hooks';
 import { parseArgs } from 'node:util';
 import { etcdVersions } from './lib/etcd-versions.mjs';
 import { capture } from './lib/exec.mjs';
+import { switchToPinnedNode } from './lib/node.mjs';
 import { etcdVersionsDir, root } from './lib/paths.mjs';
 import { printProblem, setup } from './lib/setup.mjs';
 import { checks, projects } from './lib/steps.mjs';
@@ -15,6 +16,7 @@ import { runVitestProject } from './lib/vitest.mjs';
 const exitUsage = 64;
 
 const { only, all, filters } = readArguments();
+await switchToPinnedNode();
 process.exitCode = await main();
 
 async function main() {

@@ -1,10 +1,11 @@
 // Obtains the pinned etcd release: downloaded from the etcd project, or built with Go.
 import { createHash } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { download } from './download.mjs';
 import { etcdPrograms, inspectEtcd } from './etcd-programs.mjs';
 import { buildEtcd } from './etcd-versions.mjs';
-import { capture, which } from './exec.mjs';
+import { capture } from './exec.mjs';
 import { etcdVersionsDir } from './paths.mjs';
 import { SetupProblem } from './problem.mjs';
 
@@ -22,7 +23,6 @@ export const pinnedEtcd = {
 };
 
 const defaultReleasesUrl = 'https://github.com/etcd-io/etcd/releases/download';
-const downloadTimeoutSeconds = 600;
 
 /**
  * Returns the pinned etcd from an earlier run, or downloads it, or builds it with Go.
@@ -83,21 +83,5 @@ export async function downloadEtcd({ bin, release = pinnedEtcd, releasesUrl = pr
     renameSync(join(dir, name), bin);
   } finally {
     rmSync(dir, { recursive: true, force: true });
-  }
-}
-
-/** Prefers curl, because `fetch` in Node.js 20 ignores HTTPS_PROXY and the system's CA certificates. */
-async function download(url, file) {
-  if (which('curl') !== undefined) {
-    const { status, stderr } = await capture('curl', ['-fsSL', '--connect-timeout', '20', '--max-time', String(downloadTimeoutSeconds), '-o', file, url]);
-    if (status !== 0) throw new SetupProblem(stderr.trim().split('\n')[0]);
-    return;
-  }
-  try {
-    const response = await fetch(url, { signal: AbortSignal.timeout(downloadTimeoutSeconds * 1_000) });
-    if (!response.ok) throw new Error(`the server returned HTTP ${response.status}`);
-    writeFileSync(file, Buffer.from(await response.arrayBuffer()));
-  } catch (error) {
-    throw new SetupProblem(error.cause?.message ?? error.message, { cause: error });
   }
 }

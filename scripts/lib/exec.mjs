@@ -42,12 +42,13 @@ const sameWishMs = 300;
  *
  * @param {string} file
  * @param {string[]} args
- * @param {{ cwd?: string, env?: NodeJS.ProcessEnv, stdin?: 'inherit' | 'ignore' }} [options]
+ * @param {{ cwd?: string, env?: NodeJS.ProcessEnv, stdin?: 'inherit' | 'ignore', detached?: boolean }} [options]
+ *   With `detached: false`, the program stays in this process group and must tolerate a repeated signal.
  * @returns {Promise<number>}
  */
-export function show(file, args, { cwd = root, env = process.env, stdin = 'ignore' } = {}) {
+export function show(file, args, { cwd = root, env = process.env, stdin = 'ignore', detached = true } = {}) {
   return new Promise((resolve) => {
-    const child = spawn(file, args, { cwd, env, stdio: [stdin, 'inherit', 'inherit'], detached: true });
+    const child = spawn(file, args, { cwd, env, stdio: [stdin, 'inherit', 'inherit'], detached });
     let lastAt = Number.NEGATIVE_INFINITY;
     const forward = (signal) => {
       const now = performance.now();

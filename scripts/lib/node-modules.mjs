@@ -66,8 +66,13 @@ function readPackages(file) {
   return JSON.parse(readFileSync(file, 'utf8')).packages;
 }
 
-/** The npm that started this script, else the one on the PATH. */
-function npmCommand() {
+/**
+ * Finds the npm that started this script, or else the one on the PATH.
+ *
+ * @returns {string[]} The executable and its first arguments.
+ * @throws {SetupProblem} if npm is not installed
+ */
+export function npmCommand() {
   const running = process.env.npm_execpath;
   if (running?.endsWith('npm-cli.js')) return [process.execPath, running];
   if (which('npm') === undefined) throw new SetupProblem('npm was not found on the PATH', { detail: 'Install Node.js 20.19 or newer, which includes npm.' });

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { show } from './exec.mjs';
+import { switchToPinnedNode } from './node.mjs';
 import { root } from './paths.mjs';
 import { printProblem, setup } from './setup.mjs';
 
@@ -12,6 +13,7 @@ import { printProblem, setup } from './setup.mjs';
  * @returns {Promise<number>} the exit status to end with
  */
 export async function runProgram({ name, args, describe, needs }) {
+  await switchToPinnedNode();
   let env;
   try {
     ({ env } = await setup(needs));

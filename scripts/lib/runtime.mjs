@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { ensureEtcd, findEtcdOnPath } from './etcd.mjs';
 import { etcdPrograms, isOlder } from './etcd-programs.mjs';
 import { ensurePinnedEtcd, pinnedEtcd } from './etcd-release.mjs';
+import { pinnedNode } from './node-release.mjs';
 import { SetupProblem } from './problem.mjs';
 import { whyNotSelfContained } from './self-contained.mjs';
 
@@ -16,10 +17,19 @@ export async function requireSelfContainedNode(node = process.execPath) {
   throw new SetupProblem(`this Node.js cannot be packaged, because it is not self-contained: ${problem}`, {
     detail: [
       'The packages contain the Node.js that builds them, and other hosts do not have these libraries.',
-      'Install an official Linux build of Node.js 22 or 24, put it first on the PATH, and run the command again.',
+      `Put an official Linux build of Node.js ${pinnedNode.version} first on the PATH, and run the command again.`,
       'The archives at https://nodejs.org/en/download, nvm and the NodeSource packages all provide such a build.',
     ].join('\n'),
   });
+}
+
+/** Returns a warning for a build that contains the Node.js `version`, or undefined if that is the pinned version. */
+export function nodeVersionWarning(version = process.versions.node) {
+  if (version === pinnedNode.version) return undefined;
+  return [
+    `This build contains Node.js ${version} instead of the pinned version ${pinnedNode.version}.`,
+    `Put an official Linux build of Node.js ${pinnedNode.version} first on the PATH, and build again.`,
+  ].join('\n');
 }
 
 /**

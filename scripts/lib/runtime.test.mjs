@@ -9,9 +9,10 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { etcdPrograms } from './etcd-programs.mjs';
 import { downloadEtcd, pinnedEtcd } from './etcd-release.mjs';
 import { etcdVersions } from './etcd-versions.mjs';
+import { pinnedNode } from './node-release.mjs';
 import { root } from './paths.mjs';
 import { SetupProblem } from './problem.mjs';
-import { chooseEtcdToPack, requireSelfContainedNode } from './runtime.mjs';
+import { chooseEtcdToPack, nodeVersionWarning, requireSelfContainedNode } from './runtime.mjs';
 import { findMissingDependencies } from './self-contained.mjs';
 
 const isLinux = process.platform === 'linux';
@@ -60,6 +61,11 @@ describe('the check that a program is self-contained', () => {
       detail: expect.stringContaining('official Linux build of Node.js'),
     });
   });
+});
+
+it('warns about packaging a Node.js version other than the pinned one', () => {
+  expect(nodeVersionWarning(pinnedNode.version)).toBeUndefined();
+  expect(nodeVersionWarning('20.20.2')).toContain('contains Node.js 20.20.2 instead of');
 });
 
 describe.skipIf(!isLinux)('the etcd that is packaged', () => {

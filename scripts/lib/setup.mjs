@@ -85,7 +85,7 @@ async function provideTestTools({ chromium, qemu, debianGuest, require, say }) {
 }
 
 function describe({ etcd, chromium }) {
-  const parts = ['ready'];
+  const parts = ['ready', `Node.js ${process.versions.node}`];
   if (etcd !== undefined) parts.push(`etcd ${etcd.version} from ${etcd.bin}`);
   if (chromium !== undefined) parts.push(`Chromium ${chromium}`);
   return parts.join(', ');
