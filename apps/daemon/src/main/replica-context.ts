@@ -5,6 +5,7 @@ import { connectFor } from '../etcd/grpc-transport';
 import { createSnapshotGate } from '../etcd/snapshot-gate';
 import { createSnapshotStream, type SnapshotSource } from '../etcd/snapshot-stream';
 import type { Here } from '../here';
+import { releaseNodeVersion } from '../host/release-node-version';
 import { createLatch } from '../kit/abort';
 import type { Closer } from '../kit/closer';
 import { createOutwardGate } from '../kit/outward-gate';
@@ -65,6 +66,7 @@ export const createReplicaContext = (options: RunOptions, given: Given) => {
   const sharedEvents = shareEvents(stores.events);
   const newestEvent = createNewestEvent(sharedEvents);
   const outward = openOutwardRoom(own);
+  const nodeVersion = releaseNodeVersion(options.programDir);
   const observer: Observer = createObserver(
     {
       etcd,
@@ -97,6 +99,7 @@ export const createReplicaContext = (options: RunOptions, given: Given) => {
         restore: restoreUnderWay(given.journal.current()),
         disks: disks.now(),
         permissionProblems: given.permissionProblems(),
+        nodeVersion,
       }),
     },
     given.remembered,

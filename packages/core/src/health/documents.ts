@@ -39,6 +39,7 @@ export const conditionDocuments = {
   CA_ROTATION_RUNNING: 'guides/rotate-ca-and-keys#rotate-the-ca',
   UPGRADE_RUNNING: 'guides/upgrade',
   VERSION_SKEW: 'guides/upgrade',
+  RUNTIME_END_OF_LIFE: 'guides/upgrade#upgrade-the-runtime',
   CLOCK_SKEW: 'concepts/failure-scenarios#clock-errors',
   FILE_PERMISSIONS_UNSAFE: 'guides/configuration#permissions-of-keys-and-data',
   CLOCK_BEHIND_DATA: 'concepts/failure-scenarios#clock-errors',

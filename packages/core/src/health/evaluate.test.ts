@@ -316,6 +316,11 @@ describe('evaluateConditions', () => {
       { members: replace('n1', { quorateVersion: '0.10.0', etcdVersion: '3.6.1' }) },
       ['VERSION_SKEW info: Quorate 0.1.0, 0.10.0', 'VERSION_SKEW info: etcd 3.5.30, 3.6.1'],
     ],
+    [
+      'a Node.js version past its end of life',
+      { members: three.map((each) => ({ ...each, quorateVersion: '0.4.0' })), nodeVersion: '23.11.0' },
+      ['RUNTIME_END_OF_LIFE warning: support ended on 2025-06-01'],
+    ],
     ['an unknown version', { members: replace('n1', { quorateVersion: null, etcdVersion: null }) }, []],
     [
       'a certificate with 29 days left',

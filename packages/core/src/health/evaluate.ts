@@ -10,6 +10,7 @@ import { buildCondition, type ConditionFacts, RESTORE_LEFT_MS } from './catalogu
 import type { Condition, Severity } from './condition';
 import { type Disk, judgeDisk } from './disk';
 import type { OutwardHealth } from './outward-words';
+import { evaluateRuntime } from './runtime-end-of-life';
 
 export type HealthView = {
   readonly nowMs: number;
@@ -64,6 +65,8 @@ export type HealthView = {
   readonly tlsFilesProblem: string | null;
   /** Keys or data of this replica that other users can access. */
   readonly permissionProblems?: ConditionFacts['FILE_PERMISSIONS_UNSAFE']['problems'] | undefined;
+  /** The Node.js version of this replica. It is undefined if the replica runs from a source checkout. */
+  readonly nodeVersion?: string | undefined;
   /** Why this replica cannot hold the address of the cluster; null when it can, or there is none. */
   readonly virtualProblem: string | null;
   readonly hasCaKey: boolean;
@@ -344,6 +347,7 @@ const evaluateSelf = (view: HealthView): Condition[] => {
   }
   if (view.tlsFilesProblem !== null) found.push(buildCondition('TLS_FILES_INVALID', { name, reason: view.tlsFilesProblem }));
   if (view.permissionProblems?.length) found.push(buildCondition('FILE_PERMISSIONS_UNSAFE', { name, problems: view.permissionProblems }));
+  found.push(...evaluateRuntime(view, name));
   found.push(...evaluateNodes(view));
   if (view.lackingFiles?.length) found.push(buildCondition('FILES_UNDER_REPLICATED', { name, files: view.lackingFiles }));
   if (self?.role === 'voter' && !view.hasCaKey) found.push(buildCondition('CA_KEY_MISSING', { name }));

@@ -70,6 +70,7 @@ export const exampleFacts: { readonly [Code in ConditionCode]: ConditionFacts[Co
   CLOCK_BEHIND_DATA: { name: 'quorate-0', behindMs: 40 * 86_400_000, latestAt: '2026-02-11T03:04:05.000Z' },
   CLOCK_SKEW: { name: 'quorate-1', offsetMs: -5_000, others: ['quorate-0'], isOutvoted: false },
   VERSION_SKEW: { what: 'etcd', versions: ['3.5.1', '3.6.0'], downgradeTo: null, defects: ['3.5.1'] },
+  RUNTIME_END_OF_LIFE: { name: 'quorate-1', version: '20.20.2', endOfLife: '2026-04-30' },
   FILE_PERMISSIONS_UNSAFE: {
     name: 'quorate-1',
     problems: [{ path: '/etc/quorate/s3-secret', problem: 'has mode 0644', command: 'chmod 0640 /etc/quorate/s3-secret' }],

@@ -15,6 +15,8 @@ export type VersionFacts = {
     readonly downgradeTo: string | null;
     readonly defects: readonly string[];
   };
+  /** `version` is the Node.js version, and `endOfLife` is a date in the form YYYY-MM-DD. */
+  RUNTIME_END_OF_LIFE: { readonly name: string; readonly version: string; readonly endOfLife: string };
 };
 
 export const aboutVersions: { readonly [Code in keyof VersionFacts]: (facts: VersionFacts[Code]) => Omit<Condition, 'code'> } = {
@@ -55,6 +57,14 @@ export const aboutVersions: { readonly [Code in keyof VersionFacts]: (facts: Ver
     evidence: `${what} ${list(versions)}`,
     remedy: remedyOfSkew({ versions, downgradeTo, defects }),
     subject: null,
+  }),
+  RUNTIME_END_OF_LIFE: ({ name, version, endOfLife }) => ({
+    severity: 'warning',
+    title: `${name} runs Node.js ${version}, which has reached its end of life.`,
+    why: 'This Node.js version no longer receives security fixes, and the replica uses it for TLS connections.',
+    evidence: `support ended on ${endOfLife}`,
+    remedy: `Install the latest quorate-runtime package or a supported Node.js version on ${name}. Then restart the quorated service, one replica at a time.`,
+    subject: name,
   }),
 };
 

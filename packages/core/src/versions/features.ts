@@ -48,6 +48,8 @@ export const features = {
   'vm-reboot': '0.4.0',
   /** Cordoned nodes: an older replica would still place VMs on them. */
   'node-cordon': '0.4.0',
+  /** The health check RUNTIME_END_OF_LIFE: an older replica cannot read a status or an alert that has this code. */
+  'runtime-health-check': '0.4.0',
 } as const satisfies Record<string, string>;
 export type Feature = keyof typeof features;
 

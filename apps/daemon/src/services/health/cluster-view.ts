@@ -90,6 +90,7 @@ export const drawCluster = (facts: ClusterFacts): ClusterStatus => {
       certificates: facts.certificates.map(({ file, notAfter, isRenewed }) => ({ file, notAfterMs: notAfter.getTime(), isRenewed })),
       tlsFilesProblem: facts.tlsFilesProblem,
       permissionProblems: facts.permissionProblems,
+      nodeVersion: facts.nodeVersion,
       hasCaKey: facts.hasCaKey,
       hasClusterKey: facts.hasClusterKey,
       unreadableKeys: facts.unreadableKeys,

@@ -85,6 +85,7 @@ export type ClusterFacts = {
   /** Why the operator's own TLS files cannot be used; null when they can, or there are none. */
   readonly tlsFilesProblem: string | null;
   readonly permissionProblems?: HealthView['permissionProblems'];
+  readonly nodeVersion?: HealthView['nodeVersion'];
   readonly hasCaKey: boolean;
   readonly hasClusterKey: boolean;
   /** Newest event this replica has heard of. */

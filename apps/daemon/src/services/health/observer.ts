@@ -66,6 +66,7 @@ export type ObserverDeps = {
     | 'certificates'
     | 'tlsFilesProblem'
     | 'permissionProblems'
+    | 'nodeVersion'
     | 'hasCaKey'
     | 'hasClusterKey'
     | 'links'

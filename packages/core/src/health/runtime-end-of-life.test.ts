@@ -1,0 +1,23 @@
+import { expect, it } from 'vitest';
+import { evaluateRuntime } from './runtime-end-of-life';
+
+const evaluate = (nodeVersion: string | undefined, now: string, otherReplica: string | null = '0.4.0') => {
+  const members = [{ quorateVersion: '0.4.0' }, { quorateVersion: otherReplica }];
+  return evaluateRuntime({ nodeVersion, nowMs: Date.parse(now), members }, 'n0');
+};
+
+it('warns from the day after the end-of-life date', () => {
+  expect(evaluate('24.24.0', '2028-04-30T23:59:59Z')).toEqual([]);
+  expect(evaluate('24.24.0', '2028-05-01T00:00:00Z')).toMatchObject([
+    { code: 'RUNTIME_END_OF_LIFE', severity: 'warning', subject: 'n0', evidence: 'support ended on 2028-04-30' },
+  ]);
+});
+
+it.each(['99.0.0', undefined])('does not warn about the version %s', (version) => {
+  expect(evaluate(version, '2040-01-01')).toEqual([]);
+});
+
+it.each(['0.3.2', null])('does not warn while another replica has the Quorate version %s', (otherReplica) => {
+  expect(evaluate('20.20.2', '2027-01-01')).toHaveLength(1);
+  expect(evaluate('20.20.2', '2027-01-01', otherReplica)).toEqual([]);
+});
