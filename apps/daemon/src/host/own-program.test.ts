@@ -28,6 +28,6 @@ it('notices that another program lies in its place, and which version that is', 
 it('is started again by systemd where systemd started this very process', async () => {
   const at = { file: join(directory, 'none'), executable: '' };
   const inPlace = findExecve() === null ? null : 'itself';
-  expect((await openOwnProgram({ ...at, env: { SYSTEMD_EXEC_PID: String(process.pid) } })).restarts).toBe(inPlace ?? 'supervisor');
+  expect((await openOwnProgram({ ...at, env: { SYSTEMD_EXEC_PID: String(process.pid) } })).restarts).toBe('supervisor');
   expect((await openOwnProgram({ ...at, env: { SYSTEMD_EXEC_PID: '1' } })).restarts).toBe(inPlace ?? 'person');
 });

@@ -73,8 +73,10 @@ export const findExecve = (): Execve | null => {
 };
 
 const howToRestart = (env: Environment): OwnProgram['restarts'] => {
-  if (findExecve() !== null) return 'itself';
-  return isService(env) ? 'supervisor' : 'person';
+  // systemd restarts the daemon through launch.sh, which selects the Node.js of quorate-runtime. A re-executed daemon
+  // would keep the path of its current Node.js.
+  if (isService(env)) return 'supervisor';
+  return findExecve() === null ? 'person' : 'itself';
 };
 
 /** systemd tells the process that it started, and nobody below it, its own id. */

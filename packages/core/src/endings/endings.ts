@@ -50,7 +50,7 @@ export const endings = {
     when: '"quorate upgrade" reaches this replica, and a different Quorate version is installed on its host',
     decidedBy: 'The rolling upgrade, one replica at a time, while the other voters have quorum',
     lasts: 'A few seconds',
-    backBy: 'Automatic: the daemon re-executes itself (Node.js 22.15 or newer), or exits with status 75 and systemd restarts it',
+    backBy: 'Automatic: the daemon exits with status 75 and systemd restarts it. Without systemd, the daemon re-executes itself (Node.js 22.15 or newer)',
   },
   'internal-error': {
     ends: 'process',
