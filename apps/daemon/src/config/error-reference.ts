@@ -57,6 +57,7 @@ const MORE: readonly { readonly task: string; readonly codes: readonly ErrorCode
   { task: 'troubleshooting/full-or-corrupt-database.md#rebuild-a-member-with-inconsistent-data', codes: ['ETCD_CORRUPT'] },
   { task: 'troubleshooting/full-or-corrupt-database.md#fix-a-full-or-read-only-disk', codes: ['DISK_FULL', 'DISK_READ_ONLY'] },
   { task: 'guides/upgrade.md#upgrade-manually', codes: ['ETCD_CHANGE_REFUSED', 'ETCD_VERSION_UNSUPPORTED', 'ETCD_NOT_FOUND'] },
+  { task: 'guides/upgrade.md#from-a-version-before-032', codes: ['UPGRADE_UNSUPPORTED'] },
   { task: 'guides/tls-certificates.md', codes: ['CERT_INVALID', 'CLUSTER_KEY_DIVERGED', 'CLUSTER_KEY_INVALID', 'CLUSTER_KEY_MISSING', 'CA_KEY_MISSING'] },
   { task: 'guides/recovery-kit.md', codes: ['RECOVERY_KIT_REFUSED', 'RECOVERY_KIT_UNREADABLE'] },
   { task: 'guides/restore-a-cluster.md', codes: ['RESTORE_REFUSED'] },

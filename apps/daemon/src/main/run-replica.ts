@@ -52,6 +52,7 @@ import { untilReachable } from './own-place';
 import { withPush } from './pushed-run';
 import { settleRecovery } from './recover-host';
 import { createReplicaContext } from './replica-context';
+import { requireSupportedData } from './require-supported-data';
 import { restoreAtBoot, setGeneration } from './restore-fresh';
 import type { RunOptions } from './run-options';
 import { serveReplica } from './serve-replica';
@@ -129,6 +130,7 @@ const startAndServe = async (given: RunOptions, run: Run): Promise<void> => {
   await openDataDir(paths.dataDir);
   const lock = await acquireLock(join(paths.dataDir, 'quorated.lock'));
   closer.push('lock', () => lock.release());
+  await requireSupportedData(paths);
   const asked = await openAskedJournal({ dataDir: paths.dataDir, clock: systemClock, failpoint: given.failpoint });
   // What a command began is left to it; what was asked of this replica goes on below.
   if (asked.current()?.outcome !== 'open') await refuseUnfinishedRecovery(paths.dataDir);

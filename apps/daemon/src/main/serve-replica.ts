@@ -210,7 +210,7 @@ const bringUp = async (serving: Serving): Promise<void> => {
   const { until, untilOrLater } = createPatience({ signal, background: context.signal, logger, report: runLog.step });
   const status = await until('read the etcd status', () => context.etcd.status({ signal }));
   context.setMemberId(status.memberId.toString(16));
-  await writeIdentity(paths.dataDir, { ...prepared.identity, hasServed: true, servedBy: status.version });
+  await writeIdentity(paths.dataDir, { ...prepared.identity, hasServed: true, servedBy: status.version, quorateVersion: QUORATE_VERSION });
   if (status.isLearner) await standBy(context, signal);
   if (context.ca().keyPem === null) await until('download the CA key', () => takeCaKey(serving));
   const isNewCluster = await untilOrLater('register the cluster CA', () => settleCa(context, signal));

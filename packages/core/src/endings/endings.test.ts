@@ -8,8 +8,8 @@ const endOf = (code: ErrorCode, part: Partial<Parameters<typeof endingOf>[0]> = 
 const endsProcess = (part: Partial<Parameters<typeof endingOf>[0]>) => codes.filter((code) => endings[endOf(code, part)].ends === 'process');
 
 describe('what a failure comes to', () => {
-  it('ends the process of a host that has served for three reasons, and for a defect', () => {
-    expect(endsProcess({})).toEqual(['CONFIG_INVALID', 'DATA_DIR_LOCKED', 'IDENTITY_MISMATCH', 'INTERNAL']);
+  it('ends the process of a host that has served for four reasons, and for a defect', () => {
+    expect(endsProcess({}).toSorted()).toEqual(['CONFIG_INVALID', 'DATA_DIR_LOCKED', 'IDENTITY_MISMATCH', 'INTERNAL', 'UPGRADE_UNSUPPORTED']);
   });
 
   it('ends no later run of a process but for a defect, whatever host it is', () => {

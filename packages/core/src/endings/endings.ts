@@ -26,7 +26,7 @@ export const endings = {
   },
   'startup-rejected': {
     ends: 'process',
-    when: 'At startup, the configuration is invalid, the data belongs to another member, or another quorated process uses the data directory',
+    when: 'At startup, the configuration is invalid, the data belongs to another member or requires an upgrade to 0.3.2 first, or another quorated process uses the data directory',
     decidedBy: 'This host, during startup',
     lasts: 'Until an administrator fixes the reported problem',
     backBy: 'Manual: the daemon exits with status 78 or 73 and is not restarted',
@@ -247,7 +247,7 @@ export type RunEnding = Of<'run'>;
 export type EtcdEnding = Of<'etcd'>;
 
 /** Nothing that passes: a person on this very host has to do something, and whoever started the process is there to read it. */
-const NOT_THIS_WAY: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['CONFIG_INVALID', 'IDENTITY_MISMATCH', 'DATA_DIR_LOCKED']);
+const NOT_THIS_WAY: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['CONFIG_INVALID', 'IDENTITY_MISMATCH', 'DATA_DIR_LOCKED', 'UPGRADE_UNSUPPORTED']);
 
 /** The same on a host that is being set up. On one that has served it may be a mount, an address or a copy that is not there yet. */
 const AT_FIRST_START: ReadonlySet<ErrorCode> = new Set<ErrorCode>([

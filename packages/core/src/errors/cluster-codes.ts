@@ -11,6 +11,12 @@ export const clusterRows = {
     exit: 69,
     remedy: 'Reinstall the etcd version that last used this data. Run "quorate cluster status" to see which version you can upgrade to.',
   },
+  UPGRADE_UNSUPPORTED: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 78,
+    remedy: 'Install and start Quorate 0.3.2 on every replica, and then upgrade to this release.',
+  },
   ETCD_START_FAILED: { http: 503, trpc: 'SERVICE_UNAVAILABLE', exit: 69, remedy: 'Check the last lines of the etcd log for the cause.' },
   ETCD_UNAVAILABLE: {
     http: 503,

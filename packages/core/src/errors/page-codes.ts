@@ -52,6 +52,7 @@ const remedies: Readonly<Record<ErrorCode, string>> = {
   ETCD_NOT_FOUND: '',
   ETCD_VERSION_UNSUPPORTED: '',
   ETCD_CHANGE_REFUSED: '',
+  UPGRADE_UNSUPPORTED: '',
   ETCD_START_FAILED: '',
   ETCD_UNAVAILABLE: '',
   NO_LEADER: '',

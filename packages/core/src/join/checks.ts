@@ -6,6 +6,7 @@
 import type { MemberRole } from '../cluster/member';
 import { ELECTION_PER_ROUND_TRIP, FSYNC_PER_HEARTBEAT, TIMER_PROFILES } from '../cluster/timers';
 import { normalizeUrl } from '../config/address';
+import { isUnsupportedVersion, OLDEST_SUPPORTED_VERSION } from '../versions/oldest-supported';
 import { failCheck, passCheck, warnCheck } from './check-result';
 import { CHECK_IDS, type CheckId, type JoinCheck } from './saga';
 import type { Timers, Versions } from './wire';
@@ -81,13 +82,18 @@ export const evaluateVersions = ({ joiner, cluster }: { readonly joiner: Version
   const fail = (detail: string, fix: string): JoinCheck => failCheck({ ...common, detail, fix, code: 'JOIN_VERSION_INCOMPATIBLE' });
   const etcd = { joiner: parseVersion(joiner.etcd), cluster: parseVersion(cluster.etcd) };
   const quorate = { joiner: parseVersion(joiner.quorate), cluster: parseVersion(cluster.quorate) };
+  const quorateMismatch = `Quorate ${joiner.quorate} cannot join a cluster that runs Quorate ${cluster.quorate}`;
+  if (isUnsupportedVersion(cluster.quorate) && !isUnsupportedVersion(joiner.quorate))
+    return fail(quorateMismatch, `Upgrade the cluster to ${OLDEST_SUPPORTED_VERSION} first, and then to ${minorOf(joiner.quorate)}.`);
+  if (isUnsupportedVersion(joiner.quorate) && !isUnsupportedVersion(cluster.quorate))
+    return fail(
+      quorateMismatch,
+      `Install Quorate ${minorOf(cluster.quorate)} on this host. ` + `If the host already runs a replica, upgrade it to ${OLDEST_SUPPORTED_VERSION} first.`,
+    );
   if (!etcd.joiner || !etcd.cluster || etcd.joiner.major !== etcd.cluster.major || ![0, 1].includes(etcd.joiner.minor - etcd.cluster.minor))
     return fail(`etcd ${joiner.etcd} cannot join a cluster that runs etcd ${cluster.etcd}`, `Install etcd ${minorOf(cluster.etcd)} on this host.`);
   if (!quorate.joiner || !quorate.cluster || quorate.joiner.major !== quorate.cluster.major || quorate.joiner.minor !== quorate.cluster.minor)
-    return fail(
-      `Quorate ${joiner.quorate} cannot join a cluster that runs Quorate ${cluster.quorate}`,
-      `Install Quorate ${minorOf(cluster.quorate)} on this host.`,
-    );
+    return fail(quorateMismatch, `Install Quorate ${minorOf(cluster.quorate)} on this host.`);
   const detail = `etcd ${joiner.etcd} (cluster: ${cluster.etcd}), Quorate ${joiner.quorate} (cluster: ${cluster.quorate})`;
   if (etcd.joiner.minor === etcd.cluster.minor) return passCheck({ ...common, detail });
   return warnCheck({ ...common, detail, fix: `Upgrade etcd on the other replicas to ${minorOf(joiner.etcd)} soon. Mixed versions should be temporary.` });

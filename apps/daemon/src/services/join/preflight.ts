@@ -14,10 +14,12 @@ import {
   evaluateFreeSpace,
   evaluateFsync,
   evaluateRoundTrip,
+  evaluateVersions,
   PREPARE_TIMEOUT_MS,
 } from '@quorate/core/join/checks';
 import type { JoinCheck } from '@quorate/core/join/saga';
 import { type Joiner, type PrepareResponse, PrepareResponseSchema } from '@quorate/core/join/wire';
+import { isUnsupportedVersion } from '@quorate/core/versions/oldest-supported';
 import { parseEndpointUrl, parsePeerUrl } from '../../host/addresses';
 import { dialBack, listenNonce } from '../../host/dial';
 import { freeBytes, isSameFileSystem, measureFsync, nearestDirectory } from '../../host/disk';
@@ -71,7 +73,13 @@ export const runPreflight = async (deps: { readonly clock: Clock }, input: Prefl
       evaluateFreeSpace({ places: await measureSpace(disks.all), dbSizeBytes: response.dbSizeBytes }),
       evaluateDial({ id: 'dial-peer', side: 'joiner', dials }),
     ];
-    return { checks: [...response.checks, ...own], response };
+    // A cluster that is too old rejects this host too, but cannot know which upgrade path to recommend.
+    const clusterChecks = response.checks.map((check) =>
+      check.id === 'versions' && isUnsupportedVersion(response.versions.quorate)
+        ? evaluateVersions({ joiner: joiner.versions, cluster: response.versions })
+        : check,
+    );
+    return { checks: [...clusterChecks, ...own], response };
   } finally {
     await ports.close();
   }

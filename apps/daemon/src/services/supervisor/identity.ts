@@ -22,6 +22,8 @@ export const IdentitySchema = z.object({
   hasServed: z.boolean(),
   /** The etcd that served last; null: not known. */
   servedBy: z.string().nullable().default(null),
+  /** The Quorate version that last served this data. Releases before 0.4.0 do not write this field. */
+  quorateVersion: z.string().optional(),
 });
 export type Identity = z.infer<typeof IdentitySchema>;
 

@@ -71,6 +71,7 @@ export const prepareMember = async (settings: MemberSettings, plan: BootPlan, jo
     joinId: found?.joinId ?? null,
     hasServed: found?.hasServed ?? false,
     servedBy: found?.servedBy ?? null,
+    quorateVersion: found?.quorateVersion,
   };
   if (found !== null && found.clusterId !== ca.clusterId)
     throw new AppError('CA_DIVERGED', {

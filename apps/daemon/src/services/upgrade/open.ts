@@ -16,8 +16,6 @@ import { systemClock } from '../../kit/clock';
 import { onceForEach } from '../../kit/file-mark';
 import { runLoop } from '../../kit/loop';
 import { createOneAtATime } from '../../kit/one-at-a-time';
-import { parseCertificate } from '../../pki/ca';
-import { isRoot } from '../../pki/names';
 import type { AuditedChange } from '../../store/txn';
 import { createUpgradeStore, watchUpgrade } from '../../store/upgrade-store';
 import { dropKept, type EtcdChoice, endTrial, keptDir, readEtcdChoice, takeBackTrial } from './etcd-choice';
@@ -44,21 +42,7 @@ const TRIAL_MS = 180_000;
 
 type UpgradeHere = Pick<
   Here,
-  | 'ca'
-  | 'client'
-  | 'clock'
-  | 'config'
-  | 'etcd'
-  | 'events'
-  | 'failpoint'
-  | 'isServing'
-  | 'logger'
-  | 'observer'
-  | 'paths'
-  | 'restart'
-  | 'searchPath'
-  | 'self'
-  | 'signal'
+  'client' | 'clock' | 'config' | 'etcd' | 'events' | 'failpoint' | 'isServing' | 'logger' | 'observer' | 'paths' | 'restart' | 'searchPath' | 'self' | 'signal'
 > & {
   /** The program of this process. */
   readonly program: OwnProgram;
@@ -138,7 +122,7 @@ const findHere = ({ config, paths, searchPath }: UpgradeHere): OwnUpgradeDeps['f
 
 const start = (here: UpgradeHere, own: Own) => {
   const logger = here.logger.child({ component: 'upgrade' });
-  const room = createUpgradeRoom({ ...leadDeps(here, own), store: own.store, logger, hasRoot: () => isRoot(parseCertificate(here.ca().certPem)) });
+  const room = createUpgradeRoom({ ...leadDeps(here, own), store: own.store, logger });
   const status = async (signal: AbortSignal): Promise<UpgradeOutput> => ({ upgrade: await room.status(signal) });
   follow(here, { ...own, logger, lead: room.lead, status });
   return {

@@ -4,7 +4,8 @@ import type { Programs } from '@quorate/core/cluster/programs';
 import { whyNoStandbyWith } from '@quorate/core/cluster/standby';
 import { type Gate, goalOf, inOrder, judgeGates, redOf, type UpgradeRound, type UpgradeView } from '@quorate/core/cluster/upgrade';
 import { planRounds } from '@quorate/core/cluster/upgrade-rounds';
-import { without } from '@quorate/core/versions/features';
+import { AppError } from '@quorate/core/errors/app-error';
+import { isUnsupportedVersion, OLDEST_SUPPORTED_VERSION, unsupportedUpgradeError } from '@quorate/core/versions/oldest-supported';
 import type { Clock } from '../../kit/clock';
 
 const PATIENCE_MS = 5_000;
@@ -17,8 +18,6 @@ export type PlanDeps = {
   readonly programsOf: (memberId: string, etcdFiles: readonly string[], signal: AbortSignal) => Promise<Programs | null>;
   /** Why no snapshot can be taken; null: one can. */
   readonly snapshotProblem: (signal: AbortSignal) => Promise<string | null>;
-  /** The CA of the cluster has issuing CAs below it. */
-  readonly hasRoot?: () => boolean;
   readonly clock: Pick<Clock, 'now' | 'sleep'>;
 };
 
@@ -32,13 +31,20 @@ export const planForUpgrade = async (deps: PlanDeps, wish: UpgradeWish, signal: 
     etcd: { running: etcd.running, found: etcd.found.flatMap(({ version }) => version ?? []) },
   }));
   const { rounds, missing } = planRounds(offers, { isDowngrade: wish.downgrade });
-  const gates = [
-    ...judgeGates(view).map((gate) => (gate.gate === 'members' && (standbyGate(view, rounds) ?? rootGate(deps, rounds))) || gate),
-    tellGate(told),
+  const replicas = told.map(({ member: { id, name, isLeader }, programs }) => ({
+    memberId: id,
+    name,
+    isLeader,
+    programs: programs && withoutName(programs),
+  }));
+  const unsupported = unsupportedVersionIn({ replicas, rounds: [...rounds] });
+  const gates: Gate[] = [
+    ...judgeGates(view).map((gate) => (gate.gate === 'members' && standbyGate(view, rounds)) || gate),
+    unsupported === null ? tellGate(told) : { gate: 'programs', outcome: 'red', detail: unsupported.message },
     ...(wish.snapshot ? [await snapshotGate(deps, signal)] : []),
   ];
   return {
-    replicas: told.map(({ member: { id, name, isLeader }, programs }) => ({ memberId: id, name, isLeader, programs: programs && withoutName(programs) })),
+    replicas,
     rounds: [...rounds],
     missing: [...missing],
     gates,
@@ -96,18 +102,17 @@ const standbyGate = ({ members }: Pick<UpgradeView, 'members'>, rounds: readonly
   return why === null ? null : { gate: 'members', outcome: 'red', detail: `${why} Promote or remove the standby replicas first` };
 };
 
-const rootGate = ({ hasRoot }: PlanDeps, rounds: readonly UpgradeRound[]): Gate | null => {
-  const [old] = hasRoot?.()
-    ? without(
-        'issuing-cas',
-        rounds.filter(({ program }) => program !== 'etcd'),
-      )
-    : [];
-  return old
-    ? {
-        gate: 'members',
-        outcome: 'red',
-        detail: `Quorate ${old.version} cannot authenticate the replicas of this cluster, because it does not support intermediate CA certificates`,
-      }
-    : null;
+/**
+ * Checks that a plan neither starts from nor leads to a Quorate version that is too old.
+ *
+ * @returns An `UPGRADE_UNSUPPORTED` error, or null if all versions are supported.
+ */
+export const unsupportedVersionIn = (plan: Pick<UpgradePlan, 'replicas' | 'rounds'>): AppError | null => {
+  const downgrade = plan.rounds.find(({ program, version }) => program === 'quorate' && isUnsupportedVersion(version));
+  if (downgrade !== undefined)
+    return new AppError('UPGRADE_UNSUPPORTED', {
+      message: `a downgrade to Quorate ${downgrade.version} is not supported`,
+      hint: `Install Quorate ${OLDEST_SUPPORTED_VERSION} or newer on each host.`,
+    });
+  return unsupportedUpgradeError(plan.replicas.flatMap(({ name, programs }) => (programs ? [{ name, version: programs.quorate.running }] : [])));
 };

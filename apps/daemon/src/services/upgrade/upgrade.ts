@@ -11,7 +11,7 @@ import { assertNever } from '@quorate/core/errors/assert-never';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { Logger } from '../../kit/logger';
 import type { UpgradeStore } from '../../store/upgrade-store';
-import { type PlanDeps, planForUpgrade } from './plan-upgrade';
+import { type PlanDeps, planForUpgrade, unsupportedVersionIn } from './plan-upgrade';
 
 /** A snapshot on its way: `name` as soon as it is taken. */
 export type SnapshotNow = { readonly state: 'under-way' | 'verified' | 'failed'; readonly name: string | null; readonly why: string };
@@ -39,13 +39,15 @@ export const createUpgradeRoom = (deps: UpgradeDeps) => ({
     return found === null ? null : describeUpgrade({ ...(await deps.view()), upgrade: found.value });
   },
 
-  /** Throws CONFLICT, CONFIRMATION_REQUIRED; nothing has changed then. */
+  /** Throws CONFLICT, CONFIRMATION_REQUIRED, UPGRADE_UNSUPPORTED; nothing has changed then. */
   start: async (input: StartUpgradeInput & { readonly by: string; readonly id: string }, signal: AbortSignal): Promise<Upgrade> => {
     const before = await deps.store.get({ signal });
     if (before?.value.id === input.id) return before.value;
     if (before !== null && isUpgrading(before.value) && before.value.held === null)
       throw new AppError('CONFLICT', { message: 'an upgrade is already in progress', hint: 'Run "quorate upgrade status" to see its progress.' });
     const plan = await planForUpgrade(deps, input, signal);
+    const unsupported = unsupportedVersionIn(plan);
+    if (unsupported !== null) throw unsupported;
     requireStartable(plan, input);
     const nowMs = deps.clock.now();
     const upgrade: Upgrade = {
