@@ -60,10 +60,9 @@ describe('a standby', () => {
     expect(withStandby(duties, 'd', { memberId: 'e' })).toMatchObject({ preferred: null, witnesses: [] });
   });
 
-  it('cannot be where an etcd or a Quorate would not put up with it', () => {
+  it('cannot be where an etcd would not put up with it', () => {
     expect(whyNoStandby([member('a'), member('b', { etcdVersion: null })])).toBeNull();
     expect(whyNoStandby([member('a'), member('b', { etcdVersion: '3.5.30' })])).toContain('b runs 3.5.30. That version allows only one learner');
-    expect(whyNoStandby([member('a', { quorateVersion: '0.2.4' })])).toContain('a runs 0.2.4');
     expect(whyNoStandby(Array.from({ length: 8 }, () => standby))).toContain('at most 8 standby replicas');
   });
 });

@@ -4,7 +4,6 @@
  * etcd has no way from voter to learner: a voter that is demoted is removed, and joins again.
  */
 import { formatDuration } from '../config/duration';
-import { features, without } from '../versions/features';
 import type { Duties, Standby } from './duties';
 import { isUp, type Member } from './member';
 import { inNaturalOrder } from './natural-order';
@@ -18,16 +17,14 @@ export const MAX_LEARNERS = 16;
 /** A restart, an upgrade or a slow disk is no death. */
 export const REPLACES_AFTER_MS = { min: 10_000, max: 7 * 86_400_000 } as const;
 
-type Versions = Pick<Member, 'name' | 'etcdVersion' | 'quorateVersion'>;
+type Versions = Pick<Member, 'name' | 'etcdVersion'>;
 
 /** Why these replicas cannot be in one cluster with a standby; null: they can. Versions that are not known do not count. */
 export const whyNoStandbyWith = (replicas: readonly Versions[]): string | null => {
   const oneLearner = replicas.find(({ etcdVersion }) => etcdVersion !== null && inNaturalOrder(etcdVersion, '3.6') < 0);
   if (oneLearner !== undefined)
     return `Standby replicas require etcd 3.6 or newer, but ${oneLearner.name} runs ${oneLearner.etcdVersion}. That version allows only one learner, so a standby would block all other joins.`;
-  const known = replicas.flatMap(({ name, quorateVersion: version }) => (version === null ? [] : [{ name, version }]));
-  const [old] = without('standbys', known);
-  return old === undefined ? null : `Standby replicas require Quorate ${features.standbys} on every replica, but ${old.name} runs ${old.version}.`;
+  return null;
 };
 
 /** Why this cluster cannot have one more standby; null: it can. */

@@ -4,11 +4,11 @@ import type { JoinRecord } from './join-record';
 import type { Joiner } from './wire';
 
 const NOW = 1_000_000;
-const host = (name: string, etcd = '3.6.17') => ({ name, versions: { etcd, quorate: '0.3.1' } }) as Joiner;
+const host = (name: string, etcd = '3.6.17') => ({ name, versions: { etcd, quorate: '0.4.0' } }) as Joiner;
 const join = (name: string, part: Partial<JoinRecord>) =>
   ({ id: name, joiner: host(name), phase: 'checked', admittedAtMs: null, memberId: null, updatedAtMs: NOW, ...part }) as JoinRecord;
 const running = (ageMs = 1_000) => join('a', { phase: 'catching-up', memberId: 'a', admittedAtMs: NOW - ageMs });
-const voter = (etcdVersion: string | null, quorateVersion = '0.3.1') => ({ id: 'f', name: 'first', etcdVersion, quorateVersion });
+const voter = (etcdVersion: string | null) => ({ id: 'f', name: 'first', etcdVersion });
 const scene = (joins: readonly JoinRecord[], seen = voter('3.6.17')): JoinScene => ({ nowMs: NOW, memberIds: ['f', 'a'], seen: [seen], joins });
 
 describe('a second learner', () => {
@@ -18,7 +18,6 @@ describe('a second learner', () => {
 
   it.each([
     ['a voter runs etcd 3.5', scene([running()], voter('3.5.30')), host('b')],
-    ['a voter admits one at a time', scene([running()], voter('3.6.17', '0.3.0')), host('b')],
     ['the version of a voter is not known', scene([running()], voter(null)), host('b')],
     ['no join names the learner', scene([]), host('b')],
     ['the learner runs etcd 3.5', scene([{ ...running(), joiner: host('a', '3.5.30') }]), host('b')],

@@ -4,7 +4,6 @@
  */
 import type { Member } from '../cluster/member';
 import { whyNoStandbyWith } from '../cluster/standby';
-import { without } from '../versions/features';
 import type { JoinRecord } from './join-record';
 import { isJoinLive } from './saga';
 import type { Joiner } from './wire';
@@ -14,7 +13,7 @@ export type JoinScene = {
   /** Of all members, as etcd lists them. */
   readonly memberIds: readonly string[];
   /** As they were last seen. */
-  readonly seen: readonly Pick<Member, 'id' | 'name' | 'etcdVersion' | 'quorateVersion'>[];
+  readonly seen: readonly Pick<Member, 'id' | 'name' | 'etcdVersion'>[];
   readonly joins: readonly JoinRecord[];
 };
 
@@ -29,17 +28,14 @@ const REPORT_HOLDS_MS = 500;
 export const takesSeveralLearners = ({ memberIds, seen, joins }: JoinScene, joiner: Joiner): boolean => {
   const known = memberIds.flatMap((id) => {
     const join = joins.find(({ memberId, phase }) => memberId === id && isJoinLive(phase));
-    return seen.find((one) => one.id === id && one.etcdVersion !== null && one.quorateVersion !== null) ?? (join ? toldBy(join.joiner) : []);
+    return seen.find((one) => one.id === id && one.etcdVersion !== null) ?? (join ? toldBy(join.joiner) : []);
   });
   return known.length === memberIds.length && allTakeCompany([...known, toldBy(joiner)]);
 };
 
-const toldBy = ({ name, versions }: Joiner) => ({ name, etcdVersion: versions.etcd, quorateVersion: versions.quorate });
+const toldBy = ({ name, versions }: Joiner) => ({ name, etcdVersion: versions.etcd });
 
-const allTakeCompany = (replicas: Parameters<typeof whyNoStandbyWith>[0]): boolean => {
-  const versions = replicas.map(({ quorateVersion: version }) => ({ version }));
-  return whyNoStandbyWith(replicas) === null && without('joins-in-company', versions).length === 0;
-};
+const allTakeCompany = (replicas: Parameters<typeof whyNoStandbyWith>[0]): boolean => whyNoStandbyWith(replicas) === null;
 
 /** Whether the next host may be admitted while this join is not over: its etcd runs, and it has only just come. */
 export const makesRoom = (join: JoinRecord, nowMs: number): boolean => join.phase === 'catching-up' && ageOf(join, nowMs) < TOGETHER_MS;

@@ -19,7 +19,6 @@ import {
   RenamePasskeyInputSchema,
 } from '@quorate/core/api/passkeys';
 import { OidcFinishInputSchema, OidcStartOutputSchema } from '@quorate/core/api/session';
-import { requireFeature } from '@quorate/core/versions/features';
 import { z } from 'zod';
 import { callbackOf } from './callback';
 import { t } from './init';
@@ -144,10 +143,7 @@ const passkeys = t.router({
     })
     .input(BeginSecondFactorInputSchema.strict())
     .output(BeginPasskeyOutputSchema)
-    .mutation(({ ctx, input, signal }) => {
-      requireFeature('passkeys', ctx.services.cluster.status().members);
-      return ctx.services.account.beginPasskey({ ...input, pageOrigin: ctx.pageOrigin }, changeOf(ctx, signal));
-    }),
+    .mutation(({ ctx, input, signal }) => ctx.services.account.beginPasskey({ ...input, pageOrigin: ctx.pageOrigin }, changeOf(ctx, signal))),
 
   add: selfProcedure
     .meta({ rest: { method: 'POST', path: PASSKEYS, status: 201, summary: 'Register a passkey that the browser created', tag: 'account' } })

@@ -7,7 +7,6 @@ import {
   RevokeApiTokenInputSchema,
   RevokeApiTokenOutputSchema,
 } from '@quorate/core/api/access';
-import { requireFeature } from '@quorate/core/versions/features';
 import { t } from './init';
 import { changeOf, viewerProcedure } from './procedures';
 
@@ -31,9 +30,6 @@ const create = viewerProcedure
   .output(CreateApiTokenOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
     const change = changeOf(ctx, signal);
-    const { members } = ctx.services.cluster.status();
-    for (const scope of ['kv', 'files'] as const) if (input.scopes?.includes(scope)) requireFeature(scope, members);
-    if (input.scopes?.includes('vms')) requireFeature('machines', members);
     // A session ends; what it leaves behind for ever is the wish of the very person.
     if (input.ttl === null && ctx.actor.kind === 'session') await ctx.services.account.confirm({ password: input.password }, change);
     const made = await ctx.services.apiTokens.create(input, change);

@@ -6,7 +6,6 @@ import {
   ResetBackupPolicyInputSchema,
   SetBackupPolicyInputSchema,
 } from '@quorate/core/api/backup-policy';
-import { requireFeature } from '@quorate/core/versions/features';
 import type { PolicyChanged } from '../../services/backup/edit-policy';
 import type { AuditNotes } from '../../store/txn';
 import { t } from './init';
@@ -46,7 +45,6 @@ const set = adminProcedure
   .input(SetBackupPolicyInputSchema.strict())
   .output(BackupPolicyOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
-    if (input.s3?.continuous === true) requireFeature('continuous-copy', ctx.services.cluster.status().members);
     return noted(ctx, await ctx.services.backupPolicy.set(input, changeOf(ctx, signal)));
   });
 

@@ -19,7 +19,6 @@ import {
   type UnmuteInput,
 } from '@quorate/core/api/alerts';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { requireFeature } from '@quorate/core/versions/features';
 import type { Here } from '../../here';
 import { randomHex } from '../../kit/ids';
 import { type AlertsStore, createAlertsStore } from '../../store/alerts-store';
@@ -101,7 +100,6 @@ export type AlertsRoom = ReturnType<typeof openAlertsRoom>;
 const editChannels = (here: AlertsHere, store: AlertsStore) => ({
   /** Makes it, or replaces it. Throws INVALID_INPUT, CONFLICT, CLUSTER_KEY_MISSING. */
   putChannel: async (input: PutChannelInput, { actor, audit, once, signal }: AuditedChange): Promise<PutChannelOutput> => {
-    requireFeature('alerts', here.observer.feed.get().members);
     const others = (await store.read({ signal })).channels.filter(({ name }) => name !== input.name);
     if (others.length >= CHANNELS_MAX)
       throw new AppError('CONFLICT', {

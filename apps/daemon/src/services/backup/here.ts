@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import type { EnqueueJob } from '@quorate/core/api/jobs';
 import { isUp } from '@quorate/core/cluster/member';
 import type { OutwardRow } from '@quorate/core/outward/lineage';
-import { without } from '@quorate/core/versions/features';
 import type { ReplicaPaths } from '../../config/paths';
 import { createSnapshotOpener, removeLeftOpen } from '../../etcd/open-snapshot';
 import type { StreamSnapshot } from '../../etcd/snapshot-api';
@@ -64,12 +63,6 @@ export const replicasNow = ({ observer }: Pick<Here, 'observer'>): readonly Repl
   observer.feed
     .get()
     .members.map(({ name, phase, role, isSelf, isLeader }) => ({ name, isReachable: isSelf || isUp({ phase }), isLeader, isStandby: role === 'standby' }));
-
-/** Whether a replica is there that knows only the short names of snapshots; one whose version is not known is none. */
-export const hasOldReaders = ({ observer }: Pick<Here, 'observer'>): boolean => {
-  const versions = observer.feed.get().members.flatMap(({ quorateVersion: version }) => (version === null ? [] : [{ version }]));
-  return without('snapshot-digits', versions).length > 0;
-};
 
 /** The life of the cluster that goes on now. */
 export const lineageNow = ({ ca, generation, generationSinceMs }: Pick<Here, 'ca' | 'generation' | 'generationSinceMs'>) => ({

@@ -14,6 +14,7 @@ import { startTestEtcd, type TestEtcd } from '../../etcd/testing/start-test-etcd
 import { isSignedBy } from './snapshot-dir';
 import { takeSnapshot } from './take-snapshot';
 import { streamOf, TEST_KEY, takingFrom, upstreamStatus } from './testing/taking';
+import { publishSnapshot } from './write-snapshot';
 
 const RECORDS = 400;
 let etcd: TestEtcd;
@@ -70,13 +71,14 @@ describe('a snapshot that was taken', () => {
   it('takes the next second that is free, and never the place of a file that is there', async () => {
     const nowMs = Date.UTC(2026, 5, 6, 3, 15);
     const taking = { ...takingFrom(etcd), clock: { ...takingFrom(etcd).clock, now: () => nowMs } };
-    await writeFile(join(dir, snapshotNameAt(nowMs + 1_000)), 'somebody else');
-    const old = { ...taking, hasOldReaders: () => true };
     const { name, sha256 } = await takeSnapshot(taking, plain());
     expect(name).toBe(snapshotNameAt(nowMs, sha256));
-    const names = [(await takeSnapshot(old, plain())).name, (await takeSnapshot(old, plain())).name];
-    expect(names).toEqual([snapshotNameAt(nowMs), snapshotNameAt(nowMs + 2_000)]);
-    expect(await readFile(join(dir, snapshotNameAt(nowMs + 1_000)), 'utf8')).toBe('somebody else');
+    const occupied = join(dir, snapshotNameAt(nowMs + 1_000, sha256));
+    await writeFile(occupied, 'somebody else');
+    const temporary = join(dir, 'temporary');
+    await writeFile(temporary, 'another backup');
+    expect(await publishSnapshot(temporary, { dir, atMs: nowMs, sha256 })).toBe(snapshotNameAt(nowMs + 2_000, sha256));
+    expect(await readFile(occupied, 'utf8')).toBe('somebody else');
   });
 
   it('has no signature where the cluster key is not at hand', async () => {

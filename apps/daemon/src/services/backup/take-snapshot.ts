@@ -25,7 +25,7 @@ import type { ClusterKey } from '../../pki/seal';
 import type { BackupsStore } from '../../store/backups-store';
 import { countFamilies, type FamilyCounts } from '../../store/key-families';
 import type { BackupsNow } from './backups-now';
-import { type BackupHere, hasOldReaders } from './here';
+import type { BackupHere } from './here';
 import type { OwnState } from './own-state';
 import type { MountGuard } from './policy-here';
 import { listSnapshots, readSnapshots, removeSnapshot, requireRoom, signManifest, temporaryNameOf, toDirFailure } from './snapshot-dir';
@@ -208,8 +208,6 @@ export type TakeDeps = MountGuard & {
   /** Whose snapshot it is. */
   readonly of: () => Omit<NonNullable<Manifest['cluster']>, 'memberId'>;
   readonly quorateVersion: string;
-  /** Whether a replica is in the cluster that knows only the short names. */
-  readonly hasOldReaders?: () => boolean;
 };
 
 export type Taking = Pick<BackupHere, 'backupPolicy' | 'ca' | 'clock' | 'clusterKey' | 'etcd' | 'generation' | 'observer' | 'self' | 'streamSnapshot'>;
@@ -226,7 +224,6 @@ export const takingHere = (here: Taking): Omit<TakeDeps, 'encoding'> => ({
     return { clusterId, generation: here.generation, caFingerprint, replica: here.self().name };
   },
   quorateVersion: QUORATE_VERSION,
-  hasOldReaders: () => hasOldReaders(here),
 });
 
 type TakeOptions = {
@@ -267,7 +264,7 @@ export const takeSnapshot = async (deps: TakeDeps, options: TakeOptions): Promis
     const wish = { temporary, compression, key, databaseBytes: ofBytes, bytesPerSecond: options.bytesPerSecond, isUrgent: options.isUrgent };
     const file = await writeStored(deps, wish, { onBytes: progressOf(options, ofBytes), signal });
     const counted = await counting;
-    const name = await publishSnapshot(temporary, { dir, atMs: takenAtMs, sha256: deps.hasOldReaders?.() === true ? '' : file.sha256 });
+    const name = await publishSnapshot(temporary, { dir, atMs: takenAtMs, sha256: file.sha256 });
     const durationMs = Math.round(deps.clock.monotonic() - startedAt);
     const manifest = describe(deps, { ...file, name, origin: options.origin, takenAtMs, durationMs, status, counted });
     await writeFileAtomic(join(dir, manifestNameOf(name)), `${JSON.stringify(manifest, null, 2)}\n`);

@@ -245,7 +245,7 @@ const begun = (work: Promise<void>): Promise<void> => {
  */
 export const publishSnapshot = async (
   temporary: string,
-  { dir, atMs, sha256 }: { readonly dir: string; readonly atMs: number /** Of the file; empty: its name is to be without. */; readonly sha256: string },
+  { dir, atMs, sha256 }: { readonly dir: string; readonly atMs: number; readonly sha256: string },
 ): Promise<string> => {
   for (let at = atMs; ; at += SECOND_MS) {
     const name = snapshotNameAt(at, sha256);

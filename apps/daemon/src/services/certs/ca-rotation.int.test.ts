@@ -204,12 +204,6 @@ describe('beginning', () => {
     await expect(start('00000000000000a3')).rejects.toMatchObject({ code: 'CONFLICT', message: expect.stringContaining('already') });
   });
 
-  it('is refused while an older replica might not be able to sign with the new key', async () => {
-    cluster.versions.set('b', '0.1.0');
-    await expect(start()).rejects.toMatchObject({ code: 'CONFLICT', message: expect.stringContaining('b runs Quorate 0.1.0') });
-    expect(await cluster.store.get()).toBeNull();
-  });
-
   it('is refused by the very write when a replica is admitted in between', async () => {
     await server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.admission, value: new TextEncoder().encode('x') }] });
     await expect(start()).rejects.toMatchObject({ code: 'CONFLICT' });

@@ -17,7 +17,6 @@ import {
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
 import { formatTime } from '@quorate/core/text/format';
-import { without } from '@quorate/core/versions/features';
 import type { Clock } from '../../kit/clock';
 import type { Logger } from '../../kit/logger';
 import type { ClusterCa } from '../../pki/api';
@@ -30,8 +29,6 @@ export type LeadMember = RotatingMember & {
   /** Or a standby: it holds the keys. */
   readonly isVoter: boolean;
   readonly isSelf: boolean;
-  /** Of Quorate; null while it is not known. */
-  readonly version: string | null;
 };
 
 export type CaRotationDeps = {
@@ -201,12 +198,6 @@ const requireStartable = (
     throw new AppError('CONFLICT', {
       message: `the CA can be rotated only when all members are reachable voters and no replica is joining${wrong.length > 0 ? `; check ${wrong.map(({ name, id }) => name || id).join(', ')}` : ''}`,
       hint: 'Start all replicas, wait for joins to finish, and retry.',
-    });
-  const old = without('issuing-cas', members());
-  if (old.length > 0)
-    throw new AppError('CONFLICT', {
-      message: `the CA cannot be rotated yet: ${old.map(({ name, id, version }) => `${name || id} runs Quorate ${version ?? '(unknown version)'}`).join(', ')}`,
-      hint: 'Upgrade all replicas before you rotate the CA. Older versions cannot authenticate certificates issued by the new CA.',
     });
 };
 

@@ -140,14 +140,13 @@ const leadDeps = (here: CaHere): Omit<CaRotationDeps, 'isRestoring' | 'isUpgradi
   certFile: here.paths.caCertFile,
   ca: here.ca,
   members: () =>
-    here.observer.feed.get().members.map(({ id, name, phase, role, isLeader, isSelf, quorateVersion }) => ({
+    here.observer.feed.get().members.map(({ id, name, phase, role, isLeader, isSelf }) => ({
       id,
       name,
       isReady: phase === 'ready',
       isLeader,
       isSelf,
       isVoter: role !== 'learner',
-      version: quorateVersion,
     })),
   joins: () => here.observer.feed.get().joins.length,
   createCa: (clusterId) => createClusterCa({ now: here.clock.now, clusterId }),

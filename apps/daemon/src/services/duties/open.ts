@@ -11,7 +11,6 @@ import { describeReplacing, withStandby } from '@quorate/core/cluster/standby';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EventType } from '@quorate/core/events/event';
 import { formatTime } from '@quorate/core/text/format';
-import { requireFeature } from '@quorate/core/versions/features';
 import type { Here } from '../../here';
 import type { AuditedChange } from '../../store/txn';
 import { createFitness, type FitnessHere } from './fitness';
@@ -95,7 +94,6 @@ const requireAble = (members: readonly Member[], id: string): Member => {
   const member = findMember(members, id);
   if (member.role === 'learner')
     throw new AppError('MEMBER_NOT_READY', { message: `${member.name || id} is a learner, and this operation applies only to voters` });
-  requireFeature('duties', members);
   return member;
 };
 

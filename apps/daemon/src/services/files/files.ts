@@ -3,7 +3,6 @@ import { Readable } from 'node:stream';
 import type { DeleteFileInput, FileContent, FileUpload, GetFileOutput, ListFilesOutput, StoredFile } from '@quorate/core/api/files';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
-import { requireFeature } from '@quorate/core/versions/features';
 import type { Here } from '../../here';
 import { raceAbort } from '../../kit/abort';
 import type { ByteRange, Transfer, TransferTickets } from '../../kit/transfer-tickets';
@@ -12,7 +11,7 @@ import type { AuditedChange } from '../../store/txn';
 import { type Answer, bytesAt, describeFile, hasWhole, isMajority, nobodyHas, type Part, type Peers } from './peers';
 import type { Shelf } from './shelf';
 
-type FilesDeps = Pick<Here, 'clock' | 'config' | 'observer'> & {
+type FilesDeps = Pick<Here, 'clock' | 'config'> & {
   readonly store: FilesStore;
   readonly shelf: Shelf;
   readonly peers: Peers;
@@ -143,7 +142,6 @@ const admit = (deps: FilesDeps, { what, leave }: { readonly what: Transfer; read
 const beginUpload = async (deps: FilesDeps, wanted: FileContent, { actor, audit, signal }: Omit<AuditedChange, 'once'>): Promise<FileUpload> => {
   const { store, peers, clock } = deps;
   const { name, sha256, sizeBytes } = wanted;
-  requireFeature('files', deps.observer.feed.get().members);
   audit.change({ target: name });
   for (;;) {
     const seen = await store.read(signal);

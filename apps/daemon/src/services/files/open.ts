@@ -73,7 +73,7 @@ export const openFilesRoom = (here: FilesHere, { isRestoring }: { readonly isRes
   });
   const imagesOf = async (file: string, at: AbortSignal) =>
     (await createPoolsStore(here.etcd).images.all(at)).flatMap(({ value }) => (value.file === file ? [value.name] : []));
-  const deps = { store, shelf, peers, tickets, clock, config, observer, imagesOf, wake };
+  const deps = { store, shelf, peers, tickets, clock, config, imagesOf, wake };
   return {
     files: createFiles(deps),
     forRooms: filesForRooms(deps),

@@ -73,7 +73,7 @@ const startThree = async (): Promise<readonly [Replica, Replica, Replica]> => {
 
 /** One key for all replicas. */
 const clusterKey = createClusterKey().key;
-const vault = createPayloadVault({ key: () => clusterKey, isUnderstood: () => true });
+const vault = createPayloadVault({ key: () => clusterKey });
 
 const wish = (n: number, part: object = {}) => EnqueueJobSchema.parse({ kind: 'video.encode', payload: { n }, ...part });
 const enqueue = async ({ jobs }: Replica, wishes: ReturnType<typeof wish>[]): Promise<string[]> =>

@@ -4,7 +4,6 @@ import { reportDependableQuorum } from '@quorate/core/cluster/quorum';
 import { itemsIn } from '@quorate/core/config/address';
 import { AppError } from '@quorate/core/errors/app-error';
 import { hasRoomForJobs } from '@quorate/core/health/database-room';
-import { type Feature, without } from '@quorate/core/versions/features';
 import type { EtcdStatus } from '../../etcd/api';
 import type { EnqueueOne, Fencing, Here } from '../../here';
 import type { DeclaredJobKind } from '../../kit/job-kind';
@@ -65,7 +64,7 @@ export const openJobsRoom = (here: JobsHere, backups: Backups, others: readonly 
   const { clock, config, etcd, observer, signal } = here;
   const { workers } = config;
   const replica = here.self().name;
-  const vault = createPayloadVault({ key: here.clusterKey, isUnderstood: understands(observer, 'sealed-payloads') });
+  const vault = createPayloadVault({ key: here.clusterKey });
   const arePagesUnderstood = createPagesUnderstood({
     members: () => observer.feed.get().members,
     storedVersions: () => readStoredVersions(etcd, signal),
@@ -189,14 +188,6 @@ const kindsOf = (here: JobsHere, backups: Backups): readonly DeclaredJobKind[] =
     storagePoolScanKind({ pools: itemsIn(workers.pools), directory: here.paths.scans, clock }),
   ];
 };
-
-/** One that is away, and whose version nobody knows, does not count: secrets would lie open for as long. */
-const understands =
-  ({ feed }: JobsHere['observer'], feature: Feature) =>
-  (): boolean => {
-    const versions = feed.get().members.flatMap(({ quorateVersion: version }) => (version === null ? [] : [{ version }]));
-    return without(feature, versions).length === 0;
-  };
 
 // Refuses new jobs before the database is full, so that cancelling, deleting, signing in and the audit log go on.
 

@@ -10,7 +10,7 @@ import type { ClusterKey } from '../../pki/seal';
 /** A payload as it is stored. */
 export type KeptPayload = { readonly payload: Payload; readonly sealed?: string | undefined };
 export type PayloadVault = {
-  /** `marked`: fields that are secret as a whole. Throws INVALID_INPUT, CONFLICT, CA_KEY_MISSING. */
+  /** `marked`: fields that are secret as a whole. Throws INVALID_INPUT, CA_KEY_MISSING. */
   readonly keep: (kind: string, payload: Payload, marked?: readonly string[]) => KeptPayload;
   /** Whole again. Throws CA_KEY_MISSING, DECRYPTION_FAILED. */
   readonly open: (kind: string, kept: KeptPayload) => Payload;
@@ -19,11 +19,9 @@ export type PayloadVault = {
 type VaultDeps = {
   /** Null on a replica that has not received it. */
   readonly key: () => ClusterKey | null;
-  /** False while a replica runs that could not open it. */
-  readonly isUnderstood: () => boolean;
 };
 
-export const createPayloadVault = ({ key, isUnderstood }: VaultDeps): PayloadVault => {
+export const createPayloadVault = ({ key }: VaultDeps): PayloadVault => {
   const sealer = () => {
     const found = key();
     if (found === null)
@@ -42,13 +40,6 @@ export const createPayloadVault = ({ key, isUnderstood }: VaultDeps): PayloadVau
           hint: 'Provide the actual secret values. A schedule keeps its stored secrets only if the rest of its payload is unchanged.',
         });
       if (secret === null) return { payload };
-      if (!isUnderstood()) {
-        if (marked.length === 0) return { payload };
-        throw new AppError('CONFLICT', {
-          message: 'secret payload fields are not available yet, because a replica runs an older version that would expose them',
-          hint: 'Upgrade every replica first.',
-        });
-      }
       return { payload: shown, sealed: sealer().seal(JSON.stringify(secret), payloadContext(kind)) };
     },
     open: (kind, { payload, sealed }) =>

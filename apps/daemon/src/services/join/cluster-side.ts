@@ -224,7 +224,7 @@ const spend = async (deps: ClusterSideDeps, input: SpendInput, signal: AbortSign
 const requireFitForStandbys = (deps: ClusterSideDeps, { standby }: JoinTokenRow, { name, versions }: Joiner): void => {
   const members = deps.members?.() ?? [];
   if (!standby && !members.some(({ role }) => role === 'standby')) return;
-  const why = whyNoStandbyWith([{ name, etcdVersion: versions.etcd, quorateVersion: versions.quorate }]) ?? (standby ? whyNoStandby(members) : null);
+  const why = whyNoStandbyWith([{ name, etcdVersion: versions.etcd }]) ?? (standby ? whyNoStandby(members) : null);
   if (why !== null) throw new AppError('JOIN_VERSION_INCOMPATIBLE', { message: why });
 };
 

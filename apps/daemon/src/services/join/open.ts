@@ -3,7 +3,6 @@ import { whyNoStandby } from '@quorate/core/cluster/standby';
 import type { RejoinTicket } from '@quorate/core/join/rejoin';
 import type { JoinPhase } from '@quorate/core/join/saga';
 import { QUORATE_VERSION } from '@quorate/core/version';
-import { requireFeature } from '@quorate/core/versions/features';
 import type { Here } from '../../here';
 import { undoJoin } from './cluster-side';
 import { createHostJoin, type HostJoinDeps } from './host-join';
@@ -80,7 +79,6 @@ export const openJoinRoom = (here: JoinHere, given: Given) => {
     clusterToken,
     replicaUrls,
     whyNoStandby: () => whyNoStandby(observer.feed.get().members),
-    requireNodes: () => requireFeature('machines', observer.feed.get().members),
     handsOn: () => (given.canHandOn() ? createHash('sha256').update(ca().certPem).digest('hex') : null),
   });
   const reports: JoinReports = new Map();

@@ -28,8 +28,6 @@ type TokensDeps = {
   readonly handsOn: () => string | null;
   /** Why the cluster can have no further standby; null: it can. */
   readonly whyNoStandby?: () => string | null;
-  /** Throws when the cluster can have no nodes yet. */
-  readonly requireNodes?: () => void;
 };
 
 const defaultClusterToken = lazy(() => ConfigSchema.parse({}).etcd.cluster_token);
@@ -39,7 +37,6 @@ export const createJoinTokens = (deps: TokensDeps) => ({
     const isNode = input.kind === 'node';
     if (isNode && input.standby)
       throw new AppError('INVALID_INPUT', { message: 'the standby option applies only to join tokens for replicas, not to tokens for nodes' });
-    if (isNode) deps.requireNodes?.();
     const why = input.standby ? (deps.whyNoStandby?.() ?? null) : null;
     if (why !== null)
       throw new AppError('CONFLICT', {

@@ -8,7 +8,6 @@ import type { DeleteKvInput, KvEntry, ListKvInput, ListKvOutput, PutKvInput } fr
 import { searched } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
-import { requireFeature } from '@quorate/core/versions/features';
 import type { Here } from '../../here';
 import { createOneAtATime } from '../../kit/one-at-a-time';
 import type { HistoryId } from '../../store/history-id';
@@ -56,7 +55,6 @@ export const openKvRoom = ({ clock, config, etcd, historyId, maxAgeMs, observer 
     },
     /** Throws STALE_EDIT, QUOTA_EXCEEDED, CONFLICT. */
     put: async ({ key, value, ifVersion }: PutKvInput, asked: AuditedChange) => {
-      requireFeature('kv', observer.feed.get().members);
       const decide = (look: KvLook): KvRow => {
         requireVersion(look, { key, ifVersion });
         const row: KvRow = { ...look.row, v: 1, value, version: look.nextVersion, atMs: Math.round(clock.now()), by: asked.actor.name };

@@ -48,7 +48,6 @@ export const openNetworksRoom = (here: NetworksHere, sources: FilterSources) => 
     get: async (name: string, signal: AbortSignal): Promise<Network> => (await show([named(name, (await store.all(signal)).rows)], signal))[0] as Network,
     /** Throws INVALID_INPUT, IN_USE, QUOTA_EXCEEDED. */
     create: async (input: CreateNetworkInput, { actor, audit, once, signal }: AuditedChange): Promise<Network> => {
-      requireFeature('machines', observer.feed.get().members);
       const [{ name }, id] = [input, once.seed('network').toString('hex', 0, 12)];
       audit.change({ target: name });
       for (;;) {

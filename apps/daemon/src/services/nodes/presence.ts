@@ -5,7 +5,6 @@ import { nodeCalls } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { HealthView } from '@quorate/core/health/evaluate';
 import { pluralize } from '@quorate/core/text/format';
-import { requireFeature } from '@quorate/core/versions/features';
 import type { Here, NodeLinks } from '../../here';
 import { withTimeout } from '../../kit/abort';
 import { runLoop } from '../../kit/loop';
@@ -13,7 +12,7 @@ import type { KnownNodes, NodeRow, NodesStore } from '../../store/nodes-store';
 import { commit } from '../../store/txn';
 import { type Caller, serialOfKey } from './admission';
 
-export type PresenceHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'signal' | 'untilServing'> & {
+export type PresenceHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'signal' | 'untilServing'> & {
   readonly setSharedUserNodes: (names: readonly string[]) => void;
   readonly setSilentNodes: (silent: HealthView['silentNodes']) => void;
 };
@@ -97,7 +96,6 @@ export const openPresence = (here: PresenceHere, { store, links, onChange }: Giv
     const found = await store.get(name, at);
     // The node of a joining replica is created once the join can no longer be undone.
     if (found === null && publicKeyPem === null && !(await isFullMember(name, at))) return { everyMs: FOLLOW_AGAIN_MS };
-    if (found === null) requireFeature('machines', here.observer.feed.get().members);
     const before: NodeRow = found?.value ?? { v: 1, name, publicKeyPem, facts, isAlive: false, sinceMs: 0, isDrained: false, joinedAtMs: clock.now() };
     if (before.publicKeyPem !== publicKeyPem) throw new AppError('CONFLICT', { message: `another host is already registered as node ${name}` });
     const alive = await store.alive(name, ttlSeconds, at);

@@ -8,7 +8,7 @@ import type { PoolRow, PoolsStore } from '../../store/pools-store';
 import type { VmBackupsStore } from '../../store/vm-backups-store';
 import type { VmsStore } from '../../store/vms-store';
 
-export type PoolsHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'gate' | 'observer' | 'proxySettings' | 'signal'>;
+export type PoolsHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'gate' | 'proxySettings' | 'signal'>;
 
 /** What other rooms do for this one. */
 export type Neighbours = {

@@ -1,7 +1,6 @@
 /** What people do with images. Adding and deleting are jobs, each written together with the record that names it. */
 import { type AddImageInput, type DeleteImageInput, type Image, type ImageTask, type ListImagesOutput, ownFileOf, TINY_IMAGE } from '@quorate/core/api/images';
 import { AppError } from '@quorate/core/errors/app-error';
-import { requireFeature } from '@quorate/core/versions/features';
 import { machinesJob } from '../../kit/machines-job';
 import type { ImageRow } from '../../store/pools-store';
 import type { AuditedChange } from '../../store/txn';
@@ -59,7 +58,6 @@ const add = async (deps: PoolsDeps, input: AddImageInput, { actor, audit, once, 
   const { name, url = null, format = null } = input;
   const { maker } = deps.queue();
   const taken = new AppError('CONFLICT', { message: `image ${name} already exists`, hint: 'Choose a different name, or delete the existing image first.' });
-  requireFeature('machines', deps.observer.feed.get().members);
   if (name === TINY_IMAGE) throw taken;
   const source = await sourceOf(deps, input, signal);
   for (;;) {

@@ -12,7 +12,6 @@ import {
 import { poolCalls } from '@quorate/core/compute/pool-calls';
 import { ownVolumesOf, type PoolPlace } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { requireFeature } from '@quorate/core/versions/features';
 import { withTimeout } from '../../kit/abort';
 import { MACHINES_RETRY, machinesJob } from '../../kit/machines-job';
 import { type PoolRow, type ScanRow, scanIdOf } from '../../store/pools-store';
@@ -90,7 +89,6 @@ export const createPools = (deps: PoolsDeps) => {
     remove: (input: DeletePoolInput, change: AuditedChange): Promise<{ name: string }> => remove(deps, input, change),
     /** Throws NOT_FOUND. */
     scan: async (name: string, { actor, audit, once, signal }: AuditedChange): Promise<PoolTask> => {
-      requireFeature('machines', deps.observer.feed.get().members);
       await findPool(deps, name, signal);
       audit.change({ target: name });
       const asking = { by: actor.name, idempotencyKey: once.seed('scan').toString('hex'), signal };
@@ -109,7 +107,6 @@ const summaryOf = (scans: readonly ScanRow[]): Pool['lastScan'] => {
 
 /** Before anything is asked of these nodes. */
 const requireNodes = async (deps: PoolsDeps, nodes: readonly string[], signal: AbortSignal): Promise<void> => {
-  requireFeature('machines', deps.observer.feed.get().members);
   const all = await deps.nodes(deps.gate.pass(signal));
   const stranger = nodes.find((node) => !all.some(({ name }) => name === node));
   if (stranger !== undefined)

@@ -3,9 +3,9 @@ import { describe, expect, it } from 'vitest';
 import type { Journal } from './journal';
 import { nextGeneration, reachedNow } from './reached';
 
-const reachedWith = (quorate: string, before?: string) => {
+const reachedWith = (before?: string) => {
   const journal = { current: () => ({ operation: { reachedRevision: before } }) } as Journal;
-  const readinessOf = async () => ({ versions: { quorate } }) as RestoreReadiness;
+  const readinessOf = async () => ({}) as RestoreReadiness;
   const voters = ['n0', 'n1'].map((name) => ({ name, peerUrl: '', replicaUrl: '' }));
   return reachedNow(
     { selfName: 'n0', journal, readinessOf, host: async () => ({}), store: { revision: async () => 70n } },
@@ -16,7 +16,7 @@ const reachedWith = (quorate: string, before?: string) => {
 
 describe('the revision that a restore goes beyond', () => {
   it('is the present one, or that of a restore that was taken back', async () => {
-    expect([await reachedWith('0.2.5'), await reachedWith('0.2.5', '50')]).toEqual([{ reachedRevision: '70' }, { reachedRevision: '1000000050' }]);
+    expect([await reachedWith(), await reachedWith('50')]).toEqual([{ reachedRevision: '70' }, { reachedRevision: '1000000050' }]);
   });
 
   it('is that of a recovery that another voter has undone, whose generation is not used again either', async () => {
@@ -26,9 +26,5 @@ describe('the revision that a restore goes beyond', () => {
     const voters = ['n0', 'n1'].map((name) => ({ name, peerUrl: '', replicaUrl: '' }));
     const { signal } = new AbortController();
     expect([await reachedNow(own, voters, signal), await nextGeneration(own, voters, signal)]).toEqual([{ reachedRevision: '1000000060' }, 3]);
-  });
-
-  it('is not said beside an older replica, which would raise the snapshot by another amount', async () => {
-    expect(await reachedWith('0.2.4')).toEqual({});
   });
 });

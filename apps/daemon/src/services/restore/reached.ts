@@ -2,7 +2,6 @@
 import type { RestoreOperation, RestoreVoter } from '@quorate/core/restore/operation';
 import { beginningOf, highest } from '@quorate/core/restore/revision-bump';
 import type { RestoreReadiness } from '@quorate/core/restore/wire';
-import { without } from '@quorate/core/versions/features';
 import type { RestoreStore } from '../../store/restore-store';
 import type { Journal } from './journal';
 
@@ -14,17 +13,10 @@ type Knowing = {
   readonly readinessOf: (replicaUrl: string, signal: AbortSignal) => Promise<RestoreReadiness>;
 };
 
-/** Nothing while a voter would not go by it. A restore that was taken back has had higher revisions than the data that are served now. */
+/** A restore that was taken back has had higher revisions than the data that are served now. */
 export const reachedNow = async (own: Knowing, voters: readonly RestoreVoter[], signal: AbortSignal): Promise<Pick<RestoreOperation, 'reachedRevision'>> => {
   // Asked, not remembered: just after another restore nothing is known of the others yet.
   const others = await Promise.all(voters.flatMap(({ name, replicaUrl }) => (name === own.selfName ? [] : [own.readinessOf(replicaUrl, signal)])));
-  if (
-    without(
-      'rising-revisions',
-      others.map(({ versions }) => ({ version: versions.quorate })),
-    ).length > 0
-  )
-    return {};
   const recovered = [await own.host(), ...others].map((one) => BigInt(one.recovered?.firstRevision ?? 0));
   return { reachedRevision: String(highest([await own.store.revision(signal), beginningOf(own.journal.current()?.operation), ...recovered])) };
 };

@@ -55,7 +55,7 @@ const handClock = (startMs: number): Clock & { readonly turn: (ms: number) => vo
 };
 
 const clusterKey = createClusterKey().key;
-const vault = createPayloadVault({ key: () => clusterKey, isUnderstood: () => true });
+const vault = createPayloadVault({ key: () => clusterKey });
 
 /** Names that schedules may be bound to. */
 const members = new Set(['n1', 'n2', 'n3']);

@@ -93,11 +93,7 @@ const notesOn = (programs: readonly Programs[], rounds: readonly UpgradeRound[])
 /** Null: no standby is in the way of these rounds. */
 const standbyGate = ({ members }: Pick<UpgradeView, 'members'>, rounds: readonly UpgradeRound[]): Gate | null => {
   const name = 'the upgraded cluster';
-  const goals = rounds.map(({ program, version }) => ({
-    name,
-    etcdVersion: program === 'etcd' ? version : null,
-    quorateVersion: program === 'etcd' ? null : version,
-  }));
+  const goals = rounds.map(({ program, version }) => ({ name, etcdVersion: program === 'etcd' ? version : null }));
   const why = members.some(({ isStandby }) => isStandby) ? whyNoStandbyWith(goals) : null;
   return why === null ? null : { gate: 'members', outcome: 'red', detail: `${why} Promote or remove the standby replicas first` };
 };

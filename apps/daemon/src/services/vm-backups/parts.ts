@@ -25,7 +25,6 @@ import { choosePlace, proveBackup, takeBackup, unknownVm } from './take';
 export const createParts = (here: BackupsHere, neighbours: Neighbours) => {
   const deps: BackupsDeps = { ...here, ...neighbours, store: createVmBackupsStore(here.etcd), vms: createVmsStore(here.etcd) };
   const enqueue = async (job: ReturnType<typeof machinesJob>, { actor, once, signal }: AuditedChange): Promise<string> => {
-    requireFeature('machines', deps.observer.feed.get().members);
     return (await deps.queue().maker.enqueue(job, { by: actor.name, idempotencyKey: once.seed(job.kind).toString('hex'), signal })).job.id;
   };
   return {

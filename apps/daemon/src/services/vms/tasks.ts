@@ -7,7 +7,6 @@ import type { VmTask } from '@quorate/core/api/vms';
 import type { NodeCall } from '@quorate/core/compute/link';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isJobOver } from '@quorate/core/jobs/phase';
-import { requireFeature } from '@quorate/core/versions/features';
 import { z } from 'zod';
 import type { JobRun } from '../../kit/job-kind';
 import { machinesJob } from '../../kit/machines-job';
@@ -74,7 +73,6 @@ export type Asking = Pick<Change, 'actor' | 'signal'> & Partial<Pick<Change, 'on
  */
 export const beginTask = async (deps: VmsDeps, { name, kind, plan }: TaskWish, { actor, once, signal }: Asking): Promise<VmTask> => {
   const { generation, store } = deps;
-  requireFeature('machines', deps.observer.feed.get().members);
   const asked = once?.seed(`task of ${name}`).toString('hex', 0, 8) ?? '';
   const along = once?.along;
   for (;;) {

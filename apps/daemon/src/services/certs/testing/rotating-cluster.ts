@@ -38,8 +38,6 @@ export type RotatingCluster = {
   readonly caRow: ReturnType<typeof createCaStore>;
   readonly events: string[];
   readonly joins: { count: number };
-  /** Of Quorate, by name of the replica, where they are not all the same. */
-  readonly versions: Map<string, string>;
   readonly remove: () => Promise<void>;
 };
 
@@ -60,8 +58,7 @@ export const createRotatingCluster = async (etcd: RecordsEtcd, names: readonly s
   const replicas: RotatingReplica[] = [];
   const events: string[] = [];
   const joins = { count: 0 };
-  const versions = new Map<string, string>();
-  const members = () => replicas.map((replica) => toMember(replica, versions));
+  const members = () => replicas.map(toMember);
 
   const createReplica = async (name: string, index: number): Promise<RotatingReplica> => {
     const files = { certFile: join(dir, name, 'ca', 'cluster-ca.crt'), keyFile: join(dir, name, 'ca', 'cluster-ca.key') };
@@ -155,10 +152,10 @@ export const createRotatingCluster = async (etcd: RecordsEtcd, names: readonly s
     logger: silentLogger,
     recordEvent: ({ type }) => events.push(type),
   });
-  return { replicas, room, store, caRow, events, joins, versions, remove: () => rm(dir, { recursive: true, force: true }) };
+  return { replicas, room, store, caRow, events, joins, remove: () => rm(dir, { recursive: true, force: true }) };
 };
 
-const toMember = ({ id, name, isUp }: RotatingReplica, versions: ReadonlyMap<string, string>): LeadMember => {
+const toMember = ({ id, name, isUp }: RotatingReplica): LeadMember => {
   const isFirst = id === '1';
-  return { id, name, isReady: isUp(), isLeader: isFirst, isSelf: isFirst, isVoter: true, version: versions.get(name) ?? '1.0.0' };
+  return { id, name, isReady: isUp(), isLeader: isFirst, isSelf: isFirst, isVoter: true };
 };
