@@ -6,8 +6,6 @@ import type { Compare, EtcdClient, KeyValue, Op } from '../etcd/api';
 import { homeKeyOf } from './jobs-pages';
 import { claimCodec, drop, encodeJson, type Home, readOrNull, unchanged, workerCodec } from './jobs-records';
 import { keys } from './keys';
-import { createCodec } from './records';
-import { ReplicaRowSchema } from './replicas-store';
 import { commit, grantLease } from './txn';
 
 export type JobsEtcd = Pick<EtcdClient, 'txn' | 'status' | 'get' | 'range' | 'watch' | 'leaseGrant' | 'leaseRevoke' | 'leaseKeepAliveOnce'>;
@@ -85,12 +83,6 @@ export const followCrew = async function* (etcd: Pick<JobsEtcd, 'range' | 'watch
     }
     yield crewOf([...members.values()], events.at(-1)?.kv.modRevision ?? revision);
   }
-};
-
-/** What each replica ran when it last wrote its row; null: that cannot be read. */
-export const readStoredVersions = async (etcd: Pick<JobsEtcd, 'range'>, signal: AbortSignal): Promise<readonly (string | null)[]> => {
-  const { kvs } = await etcd.range({ prefix: keys.replicas }, { signal });
-  return kvs.map((kv) => readOrNull(kv, createCodec(ReplicaRowSchema).decode)?.quorateVersion ?? null);
 };
 
 /** A job that a claim names. */

@@ -8,8 +8,6 @@ import { AppError } from '../errors/app-error';
 
 /** The version of Quorate that brought each. */
 export const features = {
-  /** Jobs in pages: an older replica would not find them, and cancel those that come after them. */
-  'job-pages': '0.3.0',
   /** VM backups include the cloud-init seed: an older replica would restore the seed as a second disk. */
   'seed-in-vm-backups': '0.4.0',
   /** Allow and deny rules of networks: an older replica would not send them to nodes, and would keep them when it deletes a network. */

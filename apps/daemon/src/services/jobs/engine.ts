@@ -38,8 +38,6 @@ export type EngineDeps = {
   readonly notes?: JobNotes;
   /** For secrets in payloads; they stay as they are when absent. */
   readonly vault?: PayloadVault;
-  /** False while a replica is in the cluster that cannot read pages; absent: its worker alone tells of one. */
-  readonly arePagesUnderstood?: () => boolean;
   /** The fencing offset as last read. Null or absent means that none is stored. */
   readonly fenceOffset?: () => FenceOffset | null;
   readonly calm?: WorkerDeps['calm'];
@@ -68,7 +66,7 @@ export type JobsEngine = {
 };
 
 export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): JobsEngine => {
-  const { etcd, clock, logger, random, signal, notes = NO_NOTES, vault = openVault, arePagesUnderstood = () => true } = deps;
+  const { etcd, clock, logger, random, signal, notes = NO_NOTES, vault = openVault } = deps;
   const { replica } = options;
   const kinds = new Map(options.kinds.map((kind) => [kind.kind, kind]));
   const buckets = createBuckets(etcd);
@@ -78,7 +76,7 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
   let id = '';
   const fenceOffset = () => deps.fenceOffset?.() ?? NO_FENCE_OFFSET;
   const board = createBoard({ etcd, clock, logger, signal, fenceOffset }, () => id);
-  const home = (): OwnHome => (board.crew().revision > 0n && board.crew().older.length === 0 && arePagesUnderstood() ? 'own' : 'live');
+  const home = (): OwnHome => (board.crew().revision > 0n && board.crew().older.length === 0 ? 'own' : 'live');
   const dependents = createDependents({ etcd, buckets, clock, logger, home, withLane: createTurns(createLane(etcd, `${replica}-d0`)) }, signal);
   const queueIds = new Map<string, Promise<string>>();
   const writer = createWriter({ lanes, clock, signal, random, home, notes });

@@ -7,7 +7,6 @@ import { hasRoomForJobs } from '@quorate/core/health/database-room';
 import type { EtcdStatus } from '../../etcd/api';
 import type { EnqueueOne, Fencing, Here } from '../../here';
 import type { DeclaredJobKind } from '../../kit/job-kind';
-import { readStoredVersions } from '../../store/jobs-worker-store';
 import { createJobsIndex } from '../../store/log-indexes';
 import { createJobsEngine } from './engine';
 import { createExternalWorkers } from './external-workers';
@@ -23,7 +22,6 @@ import { httpRequestKind } from './kinds/http-request';
 import { compactKind } from './kinds/maintenance-compact';
 import { defragmentKind } from './kinds/maintenance-defragment';
 import { storagePoolScanKind, withDirectoryScans } from './kinds/storage-pool-scan';
-import { createPagesUnderstood } from './pages-understood';
 import { createPayloadVault } from './payload-vault';
 import { createQueueSettings } from './queue-settings';
 
@@ -65,11 +63,6 @@ export const openJobsRoom = (here: JobsHere, backups: Backups, others: readonly 
   const { workers } = config;
   const replica = here.self().name;
   const vault = createPayloadVault({ key: here.clusterKey });
-  const arePagesUnderstood = createPagesUnderstood({
-    members: () => observer.feed.get().members,
-    storedVersions: () => readStoredVersions(etcd, signal),
-    nowMs: clock.monotonic,
-  });
   const engine = createJobsEngine(
     {
       etcd,
@@ -79,7 +72,6 @@ export const openJobsRoom = (here: JobsHere, backups: Backups, others: readonly 
       signal,
       notes: here.jobNotes,
       vault,
-      arePagesUnderstood,
       fenceOffset: here.fencing.current,
       calm: observer.calm,
     },

@@ -36,7 +36,7 @@ afterEach(async () => {
 });
 
 type Handler = (n: number, run: JobRun) => Promise<JobResult> | JobResult;
-type How = { readonly etcd?: EtcdClient; readonly concurrency?: number; readonly arePagesUnderstood?: () => boolean };
+type How = { readonly etcd?: EtcdClient; readonly concurrency?: number };
 
 /** Without a handler it only takes jobs in. */
 const start = (replica: string, handler: Handler | null, { etcd = server.client, concurrency = 100, ...how }: How = {}) => {
@@ -230,13 +230,20 @@ describe('the sweep', () => {
   });
 });
 
-describe('while a replica of an older version is in the cluster', () => {
-  it('jobs are written as it reads them; they are listed among those in pages, and taken over', async () => {
-    let isUnderstood = false;
-    const idle = start('n1', null, { arePagesUnderstood: () => isUnderstood });
+describe('jobs in the format of versions before 0.3.0', () => {
+  /** While a worker of such a version is registered, the queue writes new jobs to `live/`. */
+  const registerOldWorker = () => {
+    const record = { v: 1, replica: 'n9', startedAtMs: 0 } as const;
+    return registerWorker(server.client, { id: 'n9-old', ttlSeconds: 60, record }, NEVER);
+  };
+
+  it('are listed among jobs in pages, and run after the old worker has left', async () => {
+    const worker = await registerOldWorker();
+    const idle = start('n1', null);
     const older = await idle.enqueue(150, (n) => ({ priority: n === 149 ? 1 : 5 }));
     expect([(await below(keys.jobs.lives)).length, await below(keys.jobs.pages)]).toEqual([150, []]);
-    isUnderstood = true;
+    await unregisterWorker(server.client, worker, NEVER);
+    await expect.poll(idle.engine.home, poll).toBe('own');
     const newer = await idle.enqueue(20, (n) => ({ priority: n === 19 ? 0 : 5 }));
     expect(idsOf(await idle.all('queued', 60))).toEqual([newer[19], older[149], ...older.slice(0, -1), ...newer.slice(0, -1)]);
     expect(await idle.jobs.cancel(older[0] ?? '', NEVER)).toMatchObject({ phase: 'cancelled' });
@@ -254,13 +261,15 @@ describe('while a replica of an older version is in the cluster', () => {
       await server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.jobs.claim('n9-old', seq, true), value: Buffer.from('busy') }] });
       return server.client.txn(...call);
     };
-    const n1 = start('n1', () => null, { etcd: { ...server.client, txn }, arePagesUnderstood: () => false });
+    const worker = await registerOldWorker();
+    const n1 = start('n1', () => null, { etcd: { ...server.client, txn } });
     await n1.enqueue(2, (n) => (n === 0 ? { priority: 0 } : { replica: 'n1' }));
     await expect.poll(async () => (await n1.all('succeeded')).map(({ replica }) => replica), poll).toEqual(['n1']);
+    await unregisterWorker(server.client, worker, NEVER);
   });
 
-  it('its worker alone keeps pages off, until it is gone', async () => {
-    const worker = await registerWorker(server.client, { id: 'n9-old', ttlSeconds: 60, record: { v: 1, replica: 'n9', startedAtMs: 0 } }, NEVER);
+  it('are written only while a worker of such a version is registered', async () => {
+    const worker = await registerOldWorker();
     const { engine, enqueue } = start('n1', null);
     await enqueue(1);
     expect(await below(keys.jobs.pages)).toEqual([]);
