@@ -1,9 +1,8 @@
 // The arrows of ARCHITECTURE.md as code: who may import whom, and who may touch the machine.
 import { isBuiltin } from 'node:module';
 import { findCycles } from './cycles.mjs';
-import { readImports, resolveImport } from './imports.mjs';
+import { parseSource, resolveImport } from './imports.mjs';
 import { isGenerated, isStaircase, placeOf } from './rooms.mjs';
-import { splitSource } from './source-text.mjs';
 
 /**
  * Checks every source of the repository.
@@ -15,8 +14,9 @@ export function checkImports(sources) {
   const problems = [];
   const edges = new Map();
   for (const [path, text] of sources) {
-    const source = { path, place: placeOf(path), ...splitSource(text) };
-    const imports = readImports(source.code).map((one) => ({
+    const source = { path, text, place: placeOf(path), ...parseSource(path, text) };
+    problems.push(...source.syntaxErrors.map((message) => `${path}: syntax error: ${message}`));
+    const imports = source.imports.map((one) => ({
       ...one,
       to: resolveImport({ from: path, target: one.target, has: (file) => sources.has(file) }),
     }));
@@ -28,7 +28,7 @@ export function checkImports(sources) {
     }
     for (const one of imports) {
       const broken = brokenArrow(source, one) ?? forbiddenPackage(source, one);
-      if (broken !== undefined) problems.push(`${path}:${one.line} imports ${one.target}: ${broken}`);
+      if (broken !== undefined) problems.push(`${path}:${lineAt(text, one.offset)} imports ${one.target}: ${broken}`);
     }
     problems.push(...spelledKeys(source));
   }
@@ -63,7 +63,7 @@ function brokenStep(from, to) {
   return undefined;
 }
 
-function forbiddenPackage({ place }, { target, clause }) {
+function forbiddenPackage({ place }, { target, names }) {
   if (place.test) return undefined;
   if (place.package === 'core') {
     if (isBuiltin(target)) return 'core must not import Node.js built-in modules';
@@ -71,7 +71,7 @@ function forbiddenPackage({ place }, { target, clause }) {
   }
   if (place.package !== 'daemon') return undefined;
   if (/^(?:node:)?child_process$/.test(target) && !maySpawn(place)) return 'only etcd/process and kit/exec may start processes';
-  if (/^(?:node:)?process$/.test(target) && /\benv\b/.test(clause) && place.room !== 'config') return 'only config may read environment variables';
+  if (/^(?:node:)?process$/.test(target) && names.includes('env') && place.room !== 'config') return 'only config may read environment variables';
   return undefined;
 }
 
@@ -80,9 +80,13 @@ function maySpawn({ inside }) {
 }
 
 /** The words `process.env` and `process.exit` are the linter's affair (`biome.json`). */
-function spelledKeys({ path, place, literals }) {
+function spelledKeys({ path, text, place, literals }) {
   if (place.test || place.inside === 'store/keys.ts') return [];
   return literals
     .filter(({ value }) => value.startsWith('/quorate/'))
-    .map(({ line }) => `${path}:${line} contains an etcd key literal; define keys in store/keys.ts`);
+    .map(({ offset }) => `${path}:${lineAt(text, offset)} contains an etcd key literal; define keys in store/keys.ts`);
+}
+
+function lineAt(text, offset) {
+  return text.slice(0, offset).split('\n').length;
 }

@@ -108,6 +108,18 @@ describe('the import check', () => {
     expect(check({ 'apps/daemon/src/kit/x.ts': "// import { leaf } from '../pki/leaf';\nconst hint = \"import { leaf } from '../pki/leaf'\";" })).toEqual([]);
   });
 
+  it.each(["import '../pki/leaf';", "export * from '../pki/leaf';", "const leaf = await import('../pki/leaf');", "const leaf = require('../pki/leaf');"])(
+    'reports the line of %s',
+    (statement) => {
+      const problems = check({ 'apps/daemon/src/kit/x.ts': `// ${'…'.repeat(40)}\n\n${statement}\n\n` });
+      expect(problems).toEqual([expect.stringContaining('kit/x.ts:3 imports ../pki/leaf')]);
+    },
+  );
+
+  it('reports a file that cannot be parsed', () => {
+    expect(check({ 'apps/daemon/src/kit/x.ts': 'import {' })).toEqual([expect.stringContaining('syntax error')]);
+  });
+
   it('lets tests use a neighbour, and not a higher step', () => {
     const imports = { 'apps/daemon/src/etcd/x.int.test.ts': "import { leaf } from '../pki/leaf';" };
     expect(check(imports)).toEqual([]);

@@ -1,30 +1,55 @@
 // Finds what a source file imports and which file of the repository that is.
 import { posix } from 'node:path';
-
-const sideEffect = /^[ \t]*import\s*(['"])([^'"\n]+)\1/gm;
-const statement = /^[ \t]*(?:import|export)\b[^;'"`]*?\bfrom\s*(['"])([^'"\n]+)\1/gm;
-const call = /\b(?:import|require)\(\s*(['"])([^'"\n]+)\1/g;
+import { parseSync, Visitor } from 'oxc-parser';
 
 /**
- * Every import of a file: statements, re-exports, dynamic imports, import types.
- *
- * @param {string} code source without comments
- * @returns {{ target: string, typeOnly: boolean, clause: string, line: number }[]}
+ * @typedef {object} Import
+ * @property {string} target The module specifier, such as `../kit/clock`.
+ * @property {string[]} names The imported or re-exported names, without default and namespace imports.
+ * @property {boolean} typeOnly True if the whole import is a type import.
+ * @property {boolean} isDynamic True for calls of `import()` and `require()`.
+ * @property {number} offset The position in the source, in UTF-16 code units.
  */
-export function readImports(code) {
-  const found = [];
-  for (const match of code.matchAll(statement)) {
-    const clause = match[0].trim();
-    found.push({ target: match[2], typeOnly: /^(?:import|export)\s+type\b/.test(clause), clause, line: lineAt(code, match.index) });
-  }
-  for (const match of [...code.matchAll(sideEffect), ...code.matchAll(call)]) {
-    found.push({ target: match[2], typeOnly: false, clause: match[0], line: lineAt(code, match.index) });
-  }
-  return found;
-}
 
-function lineAt(code, index) {
-  return code.slice(0, index).split('\n').length;
+/**
+ * Parses a JavaScript or TypeScript file and returns its imports and string literals. Imports include re-exports,
+ * `import()` types, and calls of `import()` and `require()` with a constant specifier.
+ *
+ * @param {string} path The file's path. Its extension selects the syntax.
+ * @param {string} text The file's content.
+ * @returns {{ imports: Import[], literals: { value: string, offset: number }[], syntaxErrors: string[] }}
+ *   The value of a template literal is its text up to the first substitution.
+ */
+export function parseSource(path, text) {
+  const { program, errors } = parseSync(path, text);
+  const imports = [];
+  const literals = [];
+  const addImport = (node, source, details) => {
+    if (typeof source?.value !== 'string') return;
+    const defaults = { names: [], typeOnly: false, isDynamic: false };
+    imports.push({ ...defaults, ...details, target: source.value, offset: node.start });
+  };
+  const addStatement = (node) => {
+    const names = (node.specifiers ?? [])
+      .filter(({ type }) => type === 'ImportSpecifier' || type === 'ExportSpecifier')
+      .map(({ imported, local }) => (imported ?? local).name);
+    addImport(node, node.source, { names, typeOnly: (node.importKind ?? node.exportKind) === 'type' });
+  };
+  new Visitor({
+    ImportDeclaration: addStatement,
+    ExportAllDeclaration: addStatement,
+    ExportNamedDeclaration: addStatement,
+    TSImportType: (node) => addImport(node, node.source, { typeOnly: true }),
+    ImportExpression: (node) => addImport(node, node.source, { isDynamic: true }),
+    CallExpression: (node) => {
+      if (node.callee.name === 'require') addImport(node, node.arguments[0], { isDynamic: true });
+    },
+    Literal: ({ value, start }) => {
+      if (typeof value === 'string') literals.push({ value, offset: start });
+    },
+    TemplateLiteral: ({ quasis, start }) => literals.push({ value: quasis[0].value.raw, offset: start }),
+  }).visit(program);
+  return { imports, literals, syntaxErrors: errors.map(({ message }) => message) };
 }
 
 /**
