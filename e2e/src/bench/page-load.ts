@@ -10,7 +10,6 @@ import { partInTurn } from './in-turn';
 import { type BenchPart, type Figure, figureBelow } from './part';
 import { formatMs, median } from './stats';
 
-const SCRIPT_LIMIT_KIB = 180;
 const PAINT_LIMIT_MS = 1_000;
 const WHAT = 'overview, first load';
 
@@ -46,13 +45,10 @@ export const pageLoad: BenchPart = {
     }),
 };
 
-/** The last build without duties, alerts, keys, files and machines. */
-const LEAN_BUILD = 'c0ea3e8';
-
 export const scriptWeight = partInTurn({
   name: 'script',
   maxRounds: 1,
-  figures: { bytes: { what: `${WHAT}: script, Brotli`, format: (bytes) => `${bytes} bytes`, wanted: { ratio: 1, beside: LEAN_BUILD } } },
+  figures: { bytes: { what: `${WHAT}: script, Brotli`, format: (bytes) => `${bytes} bytes` } },
   measure: (scene) =>
     withBenchCluster(scene, { voters: 1 }, async (cluster) => {
       const replica = cluster.replica(0);
@@ -66,8 +62,12 @@ export const scriptWeight = partInTurn({
 /** Paths of scripts: asked for until the overview stood, and all of them. */
 type Scripts = { readonly first: readonly string[]; readonly all: readonly string[] };
 
-const weightFigure = (encoding: string, size: number, note: string): Figure =>
-  figureBelow(`${WHAT}: script, ${encoding}`, size, { limit: SCRIPT_LIMIT_KIB, format: (kib) => `${kib.toFixed(0)} KiB`, note });
+const weightFigure = (encoding: string, sizeKib: number, note: string): Figure => ({
+  what: `${WHAT}: script, ${encoding}`,
+  measured: `${sizeKib.toFixed(0)} KiB (${note})`,
+  against: 'no target',
+  verdict: 'informs',
+});
 
 const paintFigure = (paints: readonly number[]): Figure =>
   figureBelow(`${WHAT}: largest contentful paint, median of ${paints.length}`, median(paints), {

@@ -1,6 +1,6 @@
 /** What both ends of a console's WebSocket go by. */
-import { isErrorCode } from '#codes';
 import { AppError } from '../errors/app-error';
+import { isErrorCode } from '../errors/codes';
 
 export const CONSOLE_PROTOCOL = 'binary';
 /** The largest message that a viewer may send. */

@@ -1,7 +1,7 @@
 /** One question to one endpoint over tRPC's HTTP form; every refusal becomes the AppError it describes. Knows nothing of other endpoints. */
 
-import { isErrorCode } from '#codes';
 import { AppError, isAppError } from '../errors/app-error';
+import { isErrorCode } from '../errors/codes';
 import type { Problem } from '../errors/problem';
 import { currentErrorCode } from '../versions/legacy-names';
 import { describeReason } from './failure-reason';

@@ -1,5 +1,4 @@
-import { errorRow } from '#codes';
-import type { ErrorCode } from './codes';
+import { type ErrorCode, errorRow } from './codes';
 
 export type AppErrorOptions = {
   /** What was being done, or what is wrong; never repeats the message of `cause`. */

@@ -3,7 +3,6 @@
  *
  * A code without a row does not compile: `ErrorCode` is derived from the table. Adding a code is adding a row,
  * and every edge (HTTP, tRPC, exit status, printed remedy) follows.
- * `page-codes.ts` names every code too: pages load that instead of this table.
  *
  * Exit statuses follow sysexits(3): 64 usage, 65 data, 69 unavailable, 70 internal, 73 cannot create, 75 try again,
  * 77 no permission, 78 configuration.
