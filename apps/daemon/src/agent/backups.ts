@@ -13,7 +13,6 @@ import type { z } from 'zod';
 import { createOneAtATime } from '../kit/one-at-a-time';
 import { requireHarmless } from '../qemu/disk-header';
 import { heldDisks } from '../qemu/disks';
-import { writeEmptyDisk } from '../qemu/empty-disk';
 import type { Launcher } from '../qemu/launcher';
 import { copyLive, endLeftOver } from '../qemu/live-backup';
 import type { Qemu } from '../qemu/probe';
@@ -71,7 +70,7 @@ const take = async (
     for (const [index, { volume }] of spec.disks.entries()) {
       const to = { path: targets[index] ?? '', format: 'qcow2' } as const;
       if (sizes === null) await requireHarmless({ ...volume, path: pools.pathOf(volume) });
-      if (sizes !== null) await writeEmptyDisk({ ...to, sizeBytes: sizes[index] ?? 0, base: null });
+      if (sizes !== null) await pools.tool.create({ ...to, sizeBytes: sizes[index] ?? 0, base: null }, signal);
       else await pools.tool.convert({ from: { path: pools.pathOf(volume), format: volume.format }, to, base: null }, { signal, onPercent });
     }
     if (qmp === null || runName === null) return;
@@ -120,7 +119,8 @@ const prove = async (deps: Deps, { cpus, memoryBytes, disks, seed }: Proving, { 
     const overlays: VmDisk[] = [];
     for (const { volume } of disks) {
       const sizeBytes = (await pools.driverOf(volume.pool).describe(volume.name))?.virtualBytes ?? 0;
-      await writeEmptyDisk({ path: pathOf(volume), format: 'qcow2', sizeBytes, base: { name: pools.pathOf(volume), format: 'qcow2' } });
+      const base = { name: pools.pathOf(volume), format: 'qcow2' };
+      await pools.tool.create({ path: pathOf(volume), format: 'qcow2', sizeBytes, base }, signal);
       overlays.push({ volume, sizeBytes, image: null });
     }
     const nothing = { iso: null, seed: null, nics: [], ha: false, startOrder: 0, snapshots: [], createdAt: '', createdBy: '' };

@@ -1,4 +1,5 @@
 /** `qemu-img` and `qemu-io`, for volumes that no machine has open. Paths are absolute, and a format is always stated. */
+import { open } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
@@ -8,6 +9,7 @@ import { namesDataFile } from './disk-header';
 type Disk = { readonly path: string; readonly format: 'qcow2' | 'raw' };
 /** `name`: of a file beside the one that reads from it, so that the two may lie at another path on another host. */
 type Base = { readonly name: string; readonly format: string };
+type NewDisk = Disk & { readonly sizeBytes: number; readonly base: Base | null };
 type Run = { readonly signal: AbortSignal; readonly onPercent?: (percent: number) => void };
 
 const SHORT_MS = 60_000;
@@ -34,6 +36,21 @@ export const createDiskTool = (searchPath: string) => {
   };
   const info = ({ path, format }: Disk, signal: AbortSignal) => start('qemu-img', ['info', '-f', format, '--output=json', path], { signal });
   return {
+    /**
+     * Creates an empty disk with `qemu-img create` and flushes it. An existing file is overwritten, and a new file gets
+     * mode 0600. The base is not opened, so it does not have to exist yet.
+     */
+    create: async ({ path, format, sizeBytes, base }: NewDisk, signal: AbortSignal): Promise<void> => {
+      const backing = base === null ? [] : ['-u', '-b', base.name, '-F', base.format];
+      // If qemu-img created the file, other users could read it.
+      const file = await open(path, 'w', 0o600);
+      try {
+        await img(['create', '-q', '-f', format, ...backing, path, String(sizeBytes)], { signal });
+        await file.sync();
+      } finally {
+        await file.close();
+      }
+    },
     /** Overwrites `to`, and has it on disk at the end. With `base` only what `from` has of its own is copied. */
     convert: ({ from, to, base }: { readonly from: Disk; readonly to: Disk; readonly base: Base | null }, { signal, onPercent }: Run) => {
       const backing = base === null ? [] : ['-B', base.name, '-F', base.format];

@@ -41,12 +41,11 @@ export const poolStreams = {
 };
 
 export const volumeCalls = {
-  /** Never overwrites: finding it made is success. `base`: of the same pool; it may come later. Nodes before 0.3.2 do not say `hasBase`. Throws POOL_FULL. */
-  create: nodeCall(
-    'volume.create',
-    OfVolume.extend({ sizeBytes: Bytes.positive(), base: VolumeSchema.nullable() }),
-    z.object({ hasBase: z.boolean().optional() }),
-  ),
+  /**
+   * Creates an empty volume, and succeeds without a change if the volume exists. `base` is a volume in the same pool.
+   * A 0.3.2 replica makes this call before it has copied the base. Throws POOL_FULL.
+   */
+  create: nodeCall('volume.create', OfVolume.extend({ sizeBytes: Bytes.positive(), base: VolumeSchema.nullable() }), Nothing),
   /** `sizeBytes`: its length; null: it is not there. */
   look: nodeCall('volume.look', OfVolume, z.object({ sizeBytes: Bytes.nullable(), freeBytes: z.number() })),
   /** Throws IN_USE while a process has it. */

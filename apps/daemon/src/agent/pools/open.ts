@@ -10,7 +10,6 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { untilAborted } from '../../kit/abort';
 import { requireHarmless } from '../../qemu/disk-header';
 import { createDiskTool, type DiskTool } from '../../qemu/disk-tool';
-import { writeEmptyDisk } from '../../qemu/empty-disk';
 import type { AgentHere, Run } from '../here';
 import { directoryPool, type PoolDriver } from './directory';
 import { duplexOf, serveVolumes } from './streams';
@@ -40,11 +39,10 @@ export const openPools = (here: PoolsHere) => {
   };
   handlePools(here, hands);
   serveVolumes(here, { ...hands, requireIdle });
-  here.handle(volumeCalls.create, async ({ volume, sizeBytes, base }) => {
-    const driver = driverOf(volume.pool);
-    const length = base && driver.lengthOf(base.name).catch(() => null);
-    await driver.make(volume.name, (path) => writeEmptyDisk({ path, format: volume.format, sizeBytes, base }));
-    return base === null ? {} : { hasBase: (await length) !== null };
+  here.handle(volumeCalls.create, async ({ volume, sizeBytes, base }, { signal }) => {
+    const create = (path: string) => tool.create({ path, format: volume.format, sizeBytes, base }, signal);
+    await driverOf(volume.pool).make(volume.name, create);
+    return {};
   });
   here.handle(volumeCalls.look, async ({ volume }) => {
     const driver = driverOf(volume.pool);
@@ -105,7 +103,7 @@ const handlePools = ({ handle, serve }: PoolsHere, { driverOf, tool }: Hands): v
   serve(poolStreams.trial, async ({ pool, trial, part }, signal) => {
     const [driver, name, over] = [driverOf(pool), prefixOf(trial) + part, new AbortController()];
     const until = AbortSignal.any([signal, over.signal]);
-    await driver.make(name, (path) => writeEmptyDisk({ path, format: 'qcow2', sizeBytes: 2 ** 20, base: null }));
+    await driver.make(name, (path) => tool.create({ path, format: 'qcow2', sizeBytes: 2 ** 20, base: null }, until));
     const held = tool.hold(driver.pathOf(name), until);
     // What cannot be removed now is swept later.
     const gone = held

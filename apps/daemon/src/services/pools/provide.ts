@@ -20,13 +20,7 @@ export type ReadyImage = {
   readonly sizeBytes: number;
   readonly virtualBytes: number | null;
 };
-/** `use`: what takes only the name of the base, and may tell that it is there. It must bear being repeated. */
-type Wish = {
-  readonly image: string;
-  readonly node: string;
-  readonly pool: PoolPlace;
-  readonly use?: ((base: Volume) => Promise<{ readonly hasBase?: boolean | undefined }>) | undefined;
-};
+type Wish = { readonly image: string; readonly node: string; readonly pool: PoolPlace };
 type Named = Pick<ReadyImage, 'format' | 'name' | 'sha256'>;
 
 export const baseNameOf = ({ name, sha256, format }: Named): string => `image-${name}@${sha256.slice(0, 16)}.${format}`;
@@ -67,21 +61,18 @@ export const createProviding = (deps: PoolsDeps) => {
       const { format, virtualBytes, sizeBytes } = await findReady(deps, name, signal);
       return { name, kind: format === 'iso' ? ('iso' as const) : ('disk' as const), virtualBytes, sizeBytes };
     },
-    /** One call when it is there. Throws the same, and as `writeVolume` and `use` do. */
-    provideImage: async ({ image: name, node, pool, use }: Wish, run: JobRun) => {
+    /** One call when it is there. Throws the same, and as `writeVolume` does. */
+    provideImage: async ({ image: name, node, pool }: Wish, run: JobRun) => {
       const { signal } = run;
       const image = await findReady(deps, name, signal);
       const volume = baseOf(image, pool);
       const isThere = async () => (await links.call({ node, call: volumeCalls.look }, { volume }, { signal })).sizeBytes !== null;
-      // A node of 0.3.0 refuses it without the base.
-      const early = await use?.(volume).catch(() => undefined);
-      if (early?.hasBase === true) return volume;
+      if (await isThere()) return volume;
       const key = `${node} ${pool.name} ${volume.name}`;
       const lane = lanes.get(key) ?? createOneAtATime();
       const bring = async () => (await isThere()) || writeVolume(links, { node, volume, as: 'image', ...bytesOf(deps, image, signal) }, run);
       lanes.set(key, lane);
       await lane(bring, signal).finally(() => lanes.delete(key));
-      if (early === undefined) await use?.(volume);
       return volume;
     },
   };

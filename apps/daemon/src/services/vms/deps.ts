@@ -96,12 +96,7 @@ export type Neighbours = {
   readonly queue: () => Queue;
 };
 
-type ImageWish = {
-  readonly image: string;
-  readonly node: string;
-  readonly pool: PoolPlace;
-  readonly use?: ((base: Volume) => Promise<{ readonly hasBase?: boolean | undefined }>) | undefined;
-};
+type ImageWish = { readonly image: string; readonly node: string; readonly pool: PoolPlace };
 type VolumeAt = { readonly node: string; readonly volume: Volume };
 type Guard = { readonly compares: readonly Compare[]; readonly ops: (jobId: string) => readonly Op[]; readonly written: (revision: bigint) => void };
 type Queue = {

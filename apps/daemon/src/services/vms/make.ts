@@ -192,13 +192,13 @@ export const makingKinds = (deps: VmsDeps, watch: (task: VmTask) => void): reado
       const { row, run, call } = at;
       // Whoever wrote it may have died at that, and the repeat of its request is only given the answer.
       if (deps.begun.jobId !== run.id) watch({ name: row.spec.name, node: row.node, jobId: run.id });
-      const wishFor = (image: string, { pool }: Volume) => ({ image, node: row.node, pool });
+      const provideImage = (image: string, { pool }: Volume) => deps.pools.provideImage({ image, node: row.node, pool }, run);
       let { spec } = row;
       for (const { volume, sizeBytes, image } of spec.disks) {
-        const create = (base: Volume | null) => call(volumeCalls.create, { volume, sizeBytes, base });
-        await (image === null ? create(null) : deps.pools.provideImage({ ...wishFor(image, volume), use: create }, run));
+        const base = image === null ? null : await provideImage(image, volume);
+        await call(volumeCalls.create, { volume, sizeBytes, base });
         if (iso === null || spec.iso !== null) continue;
-        spec = { ...spec, iso: { image: iso, volume: await deps.pools.provideImage(wishFor(iso, volume), run) } };
+        spec = { ...spec, iso: { image: iso, volume: await provideImage(iso, volume) } };
         await saveUnder(deps, { name: spec.name, run }, (now) => ({ ...now, spec }));
       }
       await writeSeed(at, { instanceId: spec.id, cloudInit: user });
