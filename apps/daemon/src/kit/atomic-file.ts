@@ -63,8 +63,7 @@ export const syncDirectory = async (directory: string): Promise<void> => {
   try {
     await handle.sync();
   } finally {
-    // Nothing was written: nobody waits for it.
-    handle.close().catch(() => undefined);
+    await handle.close();
   }
 };
 

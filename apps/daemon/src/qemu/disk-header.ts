@@ -21,8 +21,7 @@ const headOf = async (path: string): Promise<Buffer | null> => {
     const { buffer, bytesRead } = await file.read(Buffer.alloc(HEAD_BYTES), 0, HEAD_BYTES, 0);
     return buffer.subarray(0, bytesRead);
   } finally {
-    // Nothing was written: nobody waits for it.
-    file?.close().catch(() => undefined);
+    await file?.close();
   }
 };
 

@@ -134,12 +134,12 @@ export class Machine {
     for (const one of this.pending) one.abort(new AppError('CANCELLED', { message: `VM ${this.record.spec.name} ${why}` }));
   }
 
-  /** Changes the record, on disk too; when that fails it is as it was. `first`: how, if it has none yet. */
-  async save(change: Partial<MachineRecord>, first: 'write' | 'draft' = 'write'): Promise<void> {
+  /** Changes the record, on disk too; when that fails it is as it was. */
+  async save(change: Partial<MachineRecord>): Promise<void> {
     const before = Object.fromEntries(Object.keys(change).map((key) => [key, this.record[key as keyof MachineRecord]]));
     this.record = { ...this.record, ...change };
     try {
-      await this.write(first);
+      await this.write({ mayCreate: true });
     } catch (error) {
       this.record = { ...this.record, ...before };
       throw error;
@@ -149,15 +149,14 @@ export class Machine {
   /** Changes the record, and writes it if that can be done: a full disk must not keep a machine from being stopped. */
   async note(change?: Partial<MachineRecord>): Promise<void> {
     if (change !== undefined) this.record = { ...this.record, ...change };
-    await this.write(null).catch((err: unknown) => this.around.logger.warn({ vm: this.record.spec.name, err }, 'failed to save the VM state'));
+    await this.write({ mayCreate: false }).catch((err: unknown) => this.around.logger.warn({ vm: this.record.spec.name, err }, 'failed to save the VM state'));
   }
 
-  private write(first: 'write' | 'draft' | null): Promise<void> {
+  private write({ mayCreate }: { readonly mayCreate: boolean }): Promise<void> {
     return this.writes(async () => {
       const { record } = this;
-      const how = this.written === null ? first : 'write';
-      if (record === this.written || how === null) return;
-      await usingReservedSpace(this.dir, async () => this.around.records[how](record));
+      if (record === this.written || (this.written === null && !mayCreate)) return;
+      await usingReservedSpace(this.dir, () => this.around.records.write(record));
       this.written = record;
     }, NEVER);
   }

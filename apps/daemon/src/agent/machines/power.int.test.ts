@@ -1,6 +1,6 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -129,20 +129,17 @@ describe.skipIf(qemuHere === null)('a machine', () => {
     await expect(without.call(vmCalls.start, without.make())).rejects.toMatchObject({ code: 'QEMU_MISSING' });
   });
 
-  it('that is new has a draft of its record before its process and the flushed one before the answer', async () => {
+  it('has its record on disk before its process starts', async () => {
     const own = detachedLauncher('');
-    const seen = (dir: string) => ({ text: readFileSync(join(dir, 'machine.json'), 'utf8'), inode: statSync(join(dir, 'machine.json')).ino });
-    const drafts: ReturnType<typeof seen>[] = [];
-    const launch: Launcher['launch'] = (wish) => {
-      drafts.push(seen(wish.dir));
-      return own.launch(wish);
+    const recordsAtLaunch: unknown[] = [];
+    const launch: Launcher['launch'] = (request) => {
+      recordsAtLaunch.push(JSON.parse(readFileSync(join(request.dir, 'machine.json'), 'utf8')));
+      return own.launch(request);
     };
     const node = await openTestNode({ launcher: { ...own, launch } });
     const vm = node.make();
     await node.call(vmCalls.start, vm);
-    expect(JSON.parse(drafts[0]?.text ?? '')).toMatchObject({ run: { spec: vm.spec } });
-    expect(seen(vm.dir).text).toBe(drafts[0]?.text);
-    expect(seen(vm.dir).inode).not.toBe(drafts[0]?.inode);
+    expect(recordsAtLaunch).toMatchObject([{ run: { spec: vm.spec } }]);
   });
 
   it('is neither started nor changed when its disk leads to another file than its image', async () => {

@@ -54,11 +54,9 @@ export const launch = async (machine: Machine, spec: VmSpec, { signal, board = n
   let isLaunched = false;
   try {
     rmSync(join(dir, FILES.hostStops), { force: true });
-    const [isNew, looked] = [!machine.isKept, basesOf(spec, around.pathOf)];
-    // Before the process: whoever dies from here on, the next agent looks for it.
-    const saved = machine.save({ spec, run, ...machine.stated({ state: isIncoming ? 'migrating' : 'running' }) }, 'draft');
-    await Promise.allSettled([saved, looked]);
-    const [bases] = await Promise.all([looked, saved]);
+    // The record is flushed before QEMU starts, so that the next agent finds the process if this agent dies.
+    await machine.save({ spec, run, ...machine.stated({ state: isIncoming ? 'migrating' : 'running' }) });
+    const bases = await basesOf(spec, around.pathOf);
     // A guest that is migrated here keeps the seed that it booted with.
     if (!isIncoming) await around.updateSeed(spec, signal);
     const { args } = await around.networks.connect(spec, { dir, uid: null }, signal);
@@ -68,8 +66,7 @@ export const launch = async (machine: Machine, spec: VmSpec, { signal, board = n
     const command = [system, ...qemuArguments({ spec: sized, accel, pathOf: around.pathOf, bases, network: args, board, isIncoming, runsAtOnce })];
     const found = await launchQemu(around.launcher, { spec, name: run.name, dir, command, disks, others, signal });
     isLaunched = true;
-    // The disk takes the record of a new one while QEMU begins.
-    const [qmp] = await Promise.all([found && answering(machine.follow(found, run), signal), isNew && machine.save({})]);
+    const qmp = found === null ? null : await answering(machine.follow(found, run), signal);
     if (qmp === null) throw new AppError('QEMU_FAILED', { message: 'QEMU has exited' });
     if (!runsAtOnce) await (andThen === undefined ? letRun(machine, signal) : andThen(qmp));
     machine.keepWatch();

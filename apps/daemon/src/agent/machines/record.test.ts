@@ -7,7 +7,7 @@ import { silentLogger } from '../../kit/logger';
 import { openRecords } from './record';
 
 it.for([
-  ['an empty draft in silence', '', 0],
+  ['an empty file left by 0.3.2 without an error', '', 0],
   ['a damaged record with an error', '{', 1],
 ] as const)('passes over %s', async ([, text, errors]) => {
   const root = mkdtempSync(join(tmpdir(), 'records-'));

@@ -1,5 +1,4 @@
 /** What a node keeps of its machines: a directory for each, and the fences of those that it has forgotten. */
-import { mkdirSync, writeFileSync } from 'node:fs';
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MoveMarkSchema } from '@quorate/core/compute/move-calls';
@@ -45,7 +44,7 @@ export const openRecords = async (root: string, logger: Logger) => {
   const read = async <S extends z.ZodType>(file: string, schema: S): Promise<z.output<S> | null> => {
     try {
       const text = await readFileIfExists(file);
-      // Empty: a draft that a power cut has overtaken.
+      // Version 0.3.2 did not flush a VM's first record at once, so a power failure could leave an empty file.
       return text === null || text === '' ? null : schema.parse(JSON.parse(text));
     } catch (err) {
       logger.error({ file, err }, 'failed to read a VM state file');
@@ -66,11 +65,6 @@ export const openRecords = async (root: string, logger: Logger) => {
     write: async (record: MachineRecord): Promise<void> => {
       await mkdir(dirOf(record.spec.id), { recursive: true, mode: 0o700 });
       await writeFileAtomic(join(dirOf(record.spec.id), FILE), JSON.stringify(record));
-    },
-    /** A first record, which has none to lose: it outlasts the agent, but not a power cut. Nothing may be answered before `write` has followed. */
-    draft: (record: MachineRecord): void => {
-      mkdirSync(dirOf(record.spec.id), { recursive: true, mode: 0o700 });
-      writeFileSync(join(dirOf(record.spec.id), FILE), JSON.stringify(record), { mode: 0o600 });
     },
     /** Its fence stays, so that a late call cannot bring it back. */
     forget: async (id: string, fence: string): Promise<void> => {
