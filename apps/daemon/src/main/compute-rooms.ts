@@ -51,7 +51,6 @@ export const openComputeRooms = (context: ReplicaContext, { fencing, files, poli
     links: nodes.links,
     nodes: nodes.all,
     fencing,
-    lastNodes: nodes.last,
     pools: storage,
     networks,
     backups: backups.forMachines,

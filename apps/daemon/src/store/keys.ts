@@ -14,8 +14,6 @@ export const keysIn = (kind: StoredKind) => ({ prefix: `${ROOT}/${kind}/`, keyOf
 /** Of kinds that are one record, or share transactions with others. */
 export const keys = {
   root: `${ROOT}/`,
-  /** Above all kinds that are about machines. */
-  compute: `${ROOT}/compute/`,
   /** Certificate of the cluster CA: compared with the file on every boot. */
   ca: `${ROOT}/ca`,
   /** Id of the key that secrets are sealed with: compared with the file on every boot. */

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Op } from '../etcd/api';
 import { startTestEtcd, type TestEtcd } from '../etcd/testing/start-test-etcd';
 import { keysIn } from './keys';
-import { createVmsStore, followLook, type VmRow, type VmsLook } from './vms-store';
+import { createVmsStore, type VmRow, type VmsLook } from './vms-store';
 
 const over = new AbortController();
 const { signal } = over;
@@ -20,26 +20,23 @@ const rowOf = (name: string): VmRow => {
   const rest = { iso: null, seed: null, nics: [], ha: false, startOrder: 100, snapshots: [], createdAt: '2026-01-01T00:00:00.000Z', createdBy: 'ada' };
   return { v: 1, spec: { id: randomUUID(), name, cpus: 1, memoryBytes: 2 ** 24, disks: [], ...rest }, node: 'n1', wanted: 'running', task: null };
 };
-const writeOn = async (look: VmsLook | null, ...ops: Op[]) =>
-  look !== null && (await server.client.txn({ compares: look.turn.compares, then: [...look.turn.then, ...ops] }, { signal })).succeeded;
-const seen = (look: VmsLook | null) => look && { vms: look.vms, unreadable: look.unreadable, compares: look.turn.compares };
+const writeOn = async (look: VmsLook, ...ops: Op[]) =>
+  (await server.client.txn({ compares: look.turn.compares, then: [...look.turn.then, ...ops] }, { signal })).succeeded;
 
-describe('a look that is followed', () => {
-  it('becomes what a read gives, and holds only while nobody else has taken the turn', async () => {
+describe('reading all VM records', () => {
+  it('lists unreadable records, and rejects a write that is based on an outdated read', async () => {
     const store = createVmsStore(server.client);
     await writeOn(await store.look(signal), store.put(rowOf('m')), store.put(rowOf('z')));
-    const last = followLook(server.client, signal);
-    const caughtUp = async () => expect.poll(() => seen(last())).toEqual(seen(await store.look(signal)));
-    expect(last()).toBeNull();
-    await caughtUp();
 
-    const old = last();
+    const outdated = await store.look(signal);
     const junk = (key: string): Op => ({ kind: 'put', key, value: Buffer.from('{') });
     const others = [junk(keysIn('compute/vms').keyOf('broken')), junk(keysIn('compute/vm-backups').keyOf('other'))];
-    expect(await writeOn(old, store.put(rowOf('a')), store.remove('z'), ...others)).toBe(true);
-    expect(await writeOn(old, store.put(rowOf('late')))).toBe(false);
-    await caughtUp();
-    expect([last()?.vms.map(({ value }) => value.spec.name), last()?.unreadable]).toEqual([['a', 'm'], ['broken']]);
-    expect(await writeOn(last(), store.put(rowOf('b')))).toBe(true);
+    expect(await writeOn(outdated, store.put(rowOf('a')), store.remove('z'), ...others)).toBe(true);
+    expect(await writeOn(outdated, store.put(rowOf('late')))).toBe(false);
+
+    const current = await store.look(signal);
+    expect(current.vms.map(({ value }) => value.spec.name)).toEqual(['a', 'm']);
+    expect(current.unreadable).toEqual(['broken']);
+    expect(await writeOn(current, store.put(rowOf('b')))).toBe(true);
   });
 });

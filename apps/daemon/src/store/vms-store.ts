@@ -5,9 +5,9 @@
 import { randomUUID } from 'node:crypto';
 import { VmSpecSchema } from '@quorate/core/compute/vm';
 import { z } from 'zod';
-import type { Compare, EtcdClient, KeyValue, Op } from '../etcd/api';
+import type { Compare, Op } from '../etcd/api';
 import { confirmedRead } from './confirmed-read';
-import { keys, keysIn } from './keys';
+import { keysIn } from './keys';
 import { createCodec, createRecords, type RecordsEtcd, readable, type Stored } from './records';
 import type { Txn } from './txn';
 
@@ -69,32 +69,23 @@ const turnAfter = (revision: bigint): Txn => ({
   then: [{ kind: 'put', key: TURN, value: Buffer.from(JSON.stringify({ v: 1, by: randomUUID() })) }],
 });
 
-/** `record` null: it cannot be read. */
-type Read = { readonly name: string; readonly record: VmRecord | null };
-
-const readOf = (kv: KeyValue): Read => {
-  const value = readable(vmCodec, kv);
-  return { name: kv.key.slice(VMS.prefix.length), record: value && { value, modRevision: kv.modRevision } };
-};
-
-const lookOf = (read: readonly Read[], at: Pick<VmsLook, 'revision' | 'turn'>): VmsLook => ({
-  vms: read.flatMap(({ record }) => record ?? []),
-  unreadable: read.flatMap(({ name, record }) => (record === null ? [name] : [])),
-  ...at,
-});
-
 export const createVmsStore = (etcd: RecordsEtcd) => {
   const records = createRecords(etcd, { schema: RowSchema, ...VMS });
-  const readTurn = async (signal: AbortSignal): Promise<Txn> => turnAfter((await confirmedRead(etcd, () => etcd.get(TURN, { signal })))?.modRevision ?? 0n);
   return {
     /** Throws RECORD_UNREADABLE. */
     get: (name: string, signal: AbortSignal): Promise<VmRecord | null> => records.get(name, { signal }),
-    turn: readTurn,
-    /** The turn is read first, here or by the caller: whatever comes between the two reads makes it fail. */
-    look: async (signal: AbortSignal, known?: Txn): Promise<VmsLook> => {
-      const turn = known ?? (await readTurn(signal));
+    /** Reads all VM records. The turn is read first, so that a change between the two reads fails its comparison. */
+    look: async (signal: AbortSignal): Promise<VmsLook> => {
+      const turn = await confirmedRead(etcd, () => etcd.get(TURN, { signal }));
       const { kvs, revision } = await confirmedRead(etcd, () => etcd.range({ prefix: VMS.prefix }, { signal }));
-      return lookOf(kvs.map(readOf), { revision, turn });
+      const vms: VmRecord[] = [];
+      const unreadable: string[] = [];
+      for (const kv of kvs) {
+        const value = readable(vmCodec, kv);
+        if (value === null) unreadable.push(kv.key.slice(VMS.prefix.length));
+        else vms.push({ value, modRevision: kv.modRevision });
+      }
+      return { vms, unreadable, revision, turn: turnAfter(turn?.modRevision ?? 0n) };
     },
     turnAfter,
     /** Parts of transactions. 0: there is none. */
@@ -108,39 +99,3 @@ export const createVmsStore = (etcd: RecordsEtcd) => {
   };
 };
 export type VmsStore = ReturnType<typeof createVmsStore>;
-
-/**
- * A look without a read: as this member had it a moment ago, or null. One that is too old does no harm: what is written with its turn does not hold. It is
- * followed from the first call on, and anew from the next one when that has failed.
- */
-export const followLook = (etcd: Pick<EtcdClient, 'range' | 'watch'>, signal: AbortSignal): (() => VmsLook | null) => {
-  const records = new Map<string, Read>();
-  /** `revision` 0: nothing is known. */
-  let [turn, revision, isFollowed] = [0n, 0n, false];
-  const take = (kv: KeyValue, isThere: boolean): void => {
-    if (kv.key === TURN) turn = isThere ? kv.modRevision : 0n;
-    else if (isThere && kv.key.startsWith(VMS.prefix)) records.set(kv.key, readOf(kv));
-    else records.delete(kv.key);
-  };
-  const follow = async (): Promise<void> => {
-    const first = await etcd.range({ prefix: TURN, serializable: true }, { signal });
-    const { kvs } = await etcd.range({ prefix: VMS.prefix, serializable: true, revision: first.revision }, { signal });
-    for (const kv of [...first.kvs, ...kvs]) take(kv, true);
-    revision = first.revision;
-    // One watch for both: no turn is known before the records that were written with it.
-    for await (const { events } of etcd.watch({ prefix: keys.compute, fromRevision: revision + 1n, signal })) {
-      for (const { kind, kv } of events) take(kv, kind === 'put');
-      revision = events.at(-1)?.kv.modRevision ?? revision;
-    }
-  };
-  const forget = (): void => {
-    [turn, revision, isFollowed] = [0n, 0n, false];
-    records.clear();
-  };
-  return () => {
-    if (!isFollowed) follow().then(forget, forget);
-    isFollowed = true;
-    const read = [...records.values()].sort((one, other) => (one.name < other.name ? -1 : 1));
-    return revision === 0n ? null : lookOf(read, { revision, turn: turnAfter(turn) });
-  };
-};

@@ -113,11 +113,11 @@ export const openNodesRoom = (here: NodesHere, given: Given) => {
     links,
     /** By name, as recorded now. */
     all: async (at: AbortSignal): Promise<readonly NodeInfo[]> => (await store.list(at)).map(infoOf),
-    /** The same as a watch last told it, each with what holds while it is so; null: it has told nothing yet. */
+    /** Returns the nodes from the watch cache, sorted by name, or null if the cache is not filled yet. */
     last: () => {
       const records = presence.known()?.records;
       const all = records && [...records].sort(([one], [other]) => (one < other ? -1 : 1));
-      return all?.map(([name, { value, modRevision }]) => ({ ...infoOf(value), unchanged: store.unchanged(name, modRevision) })) ?? null;
+      return all?.map(([, { value }]) => infoOf(value)) ?? null;
     },
     door: { generation, join, link },
     forPeople: createNodes({ ...here, ...given, store, links }),

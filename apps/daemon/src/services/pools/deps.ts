@@ -33,11 +33,8 @@ export type PoolsDeps = PoolsHere & Neighbours & { readonly store: PoolsStore; r
 export type KnownPool = Pick<PoolRow, 'place' | 'nodes' | 'isShared' | 'locksHold'> & { readonly createdAt: string | null; readonly createdBy: string | null };
 
 /** `local` first. A node that was removed has none of them any more. */
-/** `nodes`: all, of a caller that reads them anyway. `isLocal`: only the pool that has no record is asked for. */
-export type PoolsWish = { readonly nodes?: Promise<readonly { readonly name: string }[]>; readonly isLocal?: boolean };
-
-export const knownPools = async ({ nodes, store }: PoolsDeps, signal: AbortSignal, wish: PoolsWish = {}): Promise<readonly KnownPool[]> => {
-  const [all, records] = await Promise.all([wish.nodes ?? nodes(signal), wish.isLocal ? [] : store.pools.all(signal)]);
+export const knownPools = async ({ nodes, store }: PoolsDeps, signal: AbortSignal): Promise<readonly KnownPool[]> => {
+  const [all, records] = await Promise.all([nodes(signal), store.pools.all(signal)]);
   const names = all.map(({ name }) => name);
   return [
     { place: { name: LOCAL_POOL, type: 'dir', path: null }, nodes: names, isShared: false, locksHold: null, createdAt: null, createdBy: null },

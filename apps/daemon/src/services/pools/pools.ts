@@ -17,7 +17,7 @@ import { MACHINES_RETRY, machinesJob } from '../../kit/machines-job';
 import { type PoolRow, type ScanRow, scanIdOf } from '../../store/pools-store';
 import { type AuditedChange, commit } from '../../store/txn';
 import type { VmRecord } from '../../store/vms-store';
-import { findPool, type KnownPool, knownPools, type PoolsDeps, type PoolsWish, some, unknownPool } from './deps';
+import { findPool, type KnownPool, knownPools, type PoolsDeps, some, unknownPool } from './deps';
 import { lookIntoPool } from './scan';
 import { provePool, unmark } from './trial';
 
@@ -67,9 +67,9 @@ export const createPools = (deps: PoolsDeps) => {
     (await describe([await findPool(deps, name, signal)], signal))[0] ?? Promise.reject(unknownPool(name));
   return {
     /** For placement: free bytes as last heard. A node is asked only when it never was, or had little. */
-    usable: async (signal: AbortSignal, wish?: PoolsWish) =>
+    usable: async (signal: AbortSignal) =>
       Promise.all(
-        (await knownPools(deps, signal, wish)).map(async ({ place, isShared, locksHold, nodes }) => ({
+        (await knownPools(deps, signal)).map(async ({ place, isShared, locksHold, nodes }) => ({
           ...{ place, isShared, locksHold },
           nodes: await Promise.all(nodes.map(async (node) => ({ node, freeBytes: await freeBytesOf(place, node, signal) }))),
         })),

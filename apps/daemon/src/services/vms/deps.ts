@@ -8,7 +8,7 @@ import type { NetworkPlace, PoolPlace, VmNic, Volume } from '@quorate/core/compu
 import type { Compare, Op } from '../../etcd/api';
 import type { Fencing, Here, NodeLinks } from '../../here';
 import type { JobRun } from '../../kit/job-kind';
-import type { VmRow, VmsLook, VmsStore } from '../../store/vms-store';
+import type { VmRow, VmsStore } from '../../store/vms-store';
 import type { Claims } from './claims';
 
 /** The kinds of jobs that are tasks. */
@@ -60,13 +60,8 @@ export type Neighbours = {
   readonly links: NodeLinks;
   readonly fencing: Pick<Fencing, 'raiseAbove'>;
   readonly nodes: (signal: AbortSignal) => Promise<readonly (PlacedNode & { readonly isAlive: boolean })[]>;
-  /** As they were a moment ago, each with what holds while it is so; null: not known. */
-  readonly lastNodes: () => readonly (PlacedNode & { readonly isAlive: boolean; readonly unchanged: Compare })[] | null;
   readonly pools: {
-    readonly usable: (
-      signal: AbortSignal,
-      of: { readonly nodes: Promise<readonly { readonly name: string }[]>; readonly isLocal: boolean },
-    ) => Promise<readonly UsablePool[]>;
+    readonly usable: (signal: AbortSignal) => Promise<readonly UsablePool[]>;
     /** Throws NOT_FOUND. */
     readonly image: (name: string, signal: AbortSignal) => Promise<UsableImage>;
     readonly carryVolume: (way: { readonly from: VolumeAt; readonly to: VolumeAt }, run: JobRun) => Promise<void>;
@@ -111,8 +106,6 @@ export type VmsDeps = VmsHere &
   Neighbours & {
     readonly store: VmsStore;
     readonly claims: Claims;
-    /** As it was a moment ago; null: not known. */
-    readonly lastLook: () => VmsLook | null;
     /** The job of the last task that began on this replica. */
     readonly begun: { jobId: string | null };
   };

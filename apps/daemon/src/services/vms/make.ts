@@ -1,7 +1,6 @@
 /** New machines: from an image, empty, as a copy of another, or from a backup. Everything that can be refused is, before anything is written. */
 import { randomBytes } from 'node:crypto';
 import { TINY_IMAGE } from '@quorate/core/api/images';
-import { LOCAL_POOL } from '@quorate/core/api/pools';
 import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
 import type { CloneVmInput, CreateVmInput, VmTask } from '@quorate/core/api/vms';
 import { type Seed, SeedUserSchema, seedCalls } from '@quorate/core/compute/network-calls';
@@ -75,8 +74,7 @@ const needsSeed = (image: UsableImage | null): boolean => image !== null && imag
 const planCreate = async (deps: VmsDeps, input: CreateVmInput, asking: Asking): Promise<TaskPlan> => {
   const { signal } = asking;
   const { name, cpus, memoryBytes, ha, startOrder, start, spread, cloudInit = null, nics: wishes = DEFAULT_NICS } = input;
-  const isLocal = (input.pool ?? LOCAL_POOL) === LOCAL_POOL && !ha;
-  const now = await survey(deps, signal, asking.once?.along === undefined ? {} : { isHopeful: true, isLocal });
+  const now = await survey(deps, signal);
   const [image, iso, nics, user] = await Promise.all([
     input.image === undefined ? null : requireImage(deps, { name: input.image, kind: 'disk' }, signal),
     input.iso === undefined ? null : requireImage(deps, { name: input.iso, kind: 'iso' }, signal),
@@ -92,7 +90,7 @@ const planCreate = async (deps: VmsDeps, input: CreateVmInput, asking: Asking): 
   const seed = cloudInit !== null || needsSeed(image) ? volume(pool, 'seed', 'raw') : null;
   const spec = { ...fields, cpus, memoryBytes, disks, iso: null, seed, nics: [...nics], ha, startOrder };
   requireQuota(deps.config, now.look, spec);
-  return { records: [fresh(spec, node, start)], payload: { iso: iso?.name ?? null, user }, secrets: ['user'], turn: now.turnOn(node) };
+  return { records: [fresh(spec, node, start)], payload: { iso: iso?.name ?? null, user }, secrets: ['user'], turn: now.look.turn };
 };
 
 /** On the node and in the pools of the original, which is held still meanwhile. It has addresses of its own, and no forwards: those are taken. */

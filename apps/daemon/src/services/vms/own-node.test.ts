@@ -9,7 +9,7 @@ const NODE = { name: 'n1', state: 'ready', isAlive: true, memoryBytes: 2 ** 30, 
 const arrange = (enabled: boolean) => {
   const clock = createFakeClock();
   const nodes: (typeof NODE)[] = [];
-  const deps = { clock, config: ConfigSchema.parse({ node: { enabled } }), lastNodes: () => null, nodes: async () => nodes };
+  const deps = { clock, config: ConfigSchema.parse({ node: { enabled } }), nodes: async () => nodes };
   const outcome = waitForFirstNode(deps, signal).then(
     () => 'continued',
     (error: unknown) => error,

@@ -1,7 +1,7 @@
 /** The parts of the room, put together. Loaded when the first node links or the first caller asks. */
 import type { JobRun } from '../../kit/job-kind';
 import { createRateLimit } from '../../kit/rate-limit';
-import { createVmsStore, followLook } from '../../store/vms-store';
+import { createVmsStore } from '../../store/vms-store';
 import { createClaims } from './claims';
 import type { Neighbours, TaskKindName, VmsDeps, VmsHere } from './deps';
 import { superviseClaims } from './failover';
@@ -28,7 +28,6 @@ export const createParts = (here: VmsHere, neighbours: Neighbours) => {
     logger: here.logger.child({ component: 'vms' }),
     store,
     claims,
-    lastLook: followLook(here.etcd, here.signal),
     begun: { jobId: null },
   };
   superviseClaims(deps);

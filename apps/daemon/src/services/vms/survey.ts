@@ -3,7 +3,6 @@ import { isInService } from '@quorate/core/compute/node';
 import { type PlacementWish, placeVm, whyPinned } from '@quorate/core/compute/placement';
 import type { VmNic, VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { Txn } from '../../store/txn';
 import type { UsablePool, VmsDeps } from './deps';
 
 type Wish = Omit<PlacementWish, 'lacks' | 'pools'> & {
@@ -12,22 +11,10 @@ type Wish = Omit<PlacementWish, 'lacks' | 'pools'> & {
   readonly nics: readonly VmNic[];
 };
 
-/**
- * What spares reads. `isHopeful`: machines and nodes are taken as watches last told them, by one who asks anew where that refuses or does not hold.
- * `isLocal`: of the pools only the one that every node has matters.
- */
-type Sparing = { readonly isHopeful?: boolean; readonly isLocal?: boolean };
-
-export const survey = async (deps: VmsDeps, signal: AbortSignal, { isHopeful = false, isLocal = false }: Sparing = {}) => {
-  const [lastLook, lastNodes] = isHopeful ? [deps.lastLook(), deps.lastNodes()] : [null, null];
-  // Before the rest: who removes a node or a pool afterwards changes the turn.
-  const turn = lastLook?.turn ?? (await deps.store.turn(signal));
-  const allNodes = lastNodes === null ? deps.nodes(signal) : Promise.resolve(lastNodes);
-  const [look, nodes, pools] = await Promise.all([
-    lastLook ?? deps.store.look(signal, turn),
-    allNodes,
-    deps.pools.usable(signal, { nodes: allNodes, isLocal }),
-  ]);
+export const survey = async (deps: VmsDeps, signal: AbortSignal) => {
+  // The VMs are read first. If a node or pool is removed after this read, the comparison in `look.turn` fails.
+  const look = await deps.store.look(signal);
+  const [nodes, pools] = await Promise.all([deps.nodes(signal), deps.pools.usable(signal)]);
   const vms = look.vms.flatMap(({ value: { spec, node, wanted, move, task } }) => {
     const isMoving = move !== undefined && move.to !== node && task?.kind === 'vm.move';
     return (isMoving ? [node, move.to] : [node]).map((on) => ({ name: spec.name, node: on, memoryBytes: spec.memoryBytes, isRunning: wanted === 'running' }));
@@ -45,11 +32,6 @@ export const survey = async (deps: VmsDeps, signal: AbortSignal, { isHopeful = f
   const othersThan = (name: string) => look.vms.flatMap(({ value }) => (value.spec.name === name ? [] : [value]));
   return {
     look,
-    /** The turn, for what is placed on this node. */
-    turnOn: (node: string): Txn => ({
-      ...turn,
-      compares: [...turn.compares, ...(lastNodes ?? []).flatMap(({ name, unchanged }) => (name === node ? [unchanged] : []))],
-    }),
     othersThan,
     nodes,
     pools,

@@ -117,7 +117,6 @@ export const startReplica = (etcd: EtcdClient, { nodes, generation = 1, beforeCo
 const inventoryOf = (nodes: readonly FakeNode[]) => ({
   nodes: async () =>
     nodes.map(({ name, isAlive, memoryBytes }) => ({ name, isAlive, memoryBytes, state: isAlive ? 'ready' : 'not-ready', qemuVersion: '7.2.0' })),
-  lastNodes: () => null,
   pools: { usable: async () => [{ place: SHARED_POOL, isShared: true, nodes: nodes.map(({ name }) => ({ node: name, freeBytes: null })) }] },
   networks: { lacks: async () => null, places: async () => [] },
 });
