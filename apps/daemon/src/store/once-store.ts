@@ -74,14 +74,6 @@ export const createOnceStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant
 
   const unknown = (id: string) => [keys.onceMutation(id), keys.onceAnswer(id)].map((key) => ({ kind: 'create-revision' as const, key, equals: 0n }));
 
-  /** What makes a transaction the whole of a mutation. `id` null: it has no key. */
-  const wholeOf = async (id: string | null, write: CommitOptions) => {
-    const lease = id === null ? 0n : await shared.now(write);
-    const keep = (answer: AnswerRow | null): Op[] =>
-      id === null || answer === null ? [] : [{ kind: 'put', key: keys.onceAnswer(id), value: answers.encode(answer), lease }];
-    return { compares: id === null ? [] : unknown(id), keep, failed: shared.forget };
-  };
-
   const commitBeginning = async (txn: Txn & { readonly reads: readonly string[] }, { replica }: MutationRow, { fence, signal }: Beginning) => {
     signal?.throwIfAborted();
     if (fence === undefined) return commitShared(txn);
@@ -147,15 +139,19 @@ export const createOnceStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant
     /** Writes a whole mutation, and its first answer. `id` null: it has no key. False: nothing is written, for something is known of the id, or the
      * change itself does not hold. */
     whole: async ({ id, change, answer }: Whole, write: Pick<CommitOptions, 'signal'>): Promise<boolean> => {
-      const { compares, keep } = await wholeOf(id, write);
+      const compares = id === null ? [] : unknown(id);
+      const answerOps: Op[] = [];
+      if (id !== null && answer !== null) {
+        const lease = await shared.now(write);
+        answerOps.push({ kind: 'put', key: keys.onceAnswer(id), value: answers.encode(answer), lease });
+      }
       write.signal?.throwIfAborted();
-      const { ok } = await commitShared({ compares: [...change.compares, ...compares], then: [...change.then, ...keep(answer)] }).catch((error: unknown) => {
+      const { ok } = await commitShared({ compares: [...change.compares, ...compares], then: [...change.then, ...answerOps] }).catch((error: unknown) => {
         shared.forget();
         throw error;
       });
       return ok;
     },
-    wholeOf,
     /** What `reads` of a settlement that did not hold tell: null when the row is gone without an answer. */
     foundIn: (reads: readonly (KeyValue | null)[]): Begun | null => begunFrom(reads[0] ?? null, reads[1] ?? null),
     /** Mutations without an entry, by id. */

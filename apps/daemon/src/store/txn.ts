@@ -32,9 +32,6 @@ export type Txn = { readonly compares: readonly Compare[]; readonly then: readon
 /** Takes a transaction, to be committed with others, later and all at once. */
 export type Together = (txn: Txn) => void;
 
-/** What goes along in the one transaction of a mutation: `opsFor` is told its answer, and `written` that it is applied. */
-export type Along = { readonly compares: readonly Compare[]; readonly opsFor: (answer: unknown) => readonly Op[]; readonly written: () => void };
-
 type TxnDeps = { readonly etcd: Pick<EtcdClient, 'txn' | 'status' | 'get'> };
 
 /** Between a copy that failed and the next, unless another member leads before that. */
@@ -249,8 +246,6 @@ export type Once = {
   readonly isRepeat: boolean;
   /** Of a mutation that declares `isOneWrite`: takes its one write, to be committed with the audit entry; without it, it commits by itself. */
   readonly together?: Together;
-  /** Of a mutation that declares `writesItself`, in its first run. Where its transaction does not hold it refuses, and is run again without. */
-  readonly along?: Along;
 };
 
 /** What a mutation tells the audit log beyond its input. Secrets are left out by name and form, so a record may be given as it is. */

@@ -117,8 +117,6 @@ export type ProcedureMeta = {
    * time, when that commit finds something changed.
    */
   readonly isOneWrite?: true;
-  /** The same where that transaction is somebody else's to commit: it takes `once.along` with it. Its entry has nothing of `audit`. */
-  readonly writesItself?: true;
   /** Nothing that holds its signal goes on after its answer, so the next request may have the same: see `briefSignal`. True of all with `isOneWrite`. */
   readonly isBrief?: true;
   /** Of a mutation: the writes that it counts as in the window of writes (`procedures.ts`), by its input; 1 when absent, 0: it may wait for long, and does not count. */

@@ -123,8 +123,7 @@ const runOnce = async ({ ctx, path, meta, getRawInput, signal }: Passing, next: 
     const outcome: Outcome = result.ok ? { ok: true, data: result.data } : { ok: false, error: appErrorOf(result.error) };
     return ranOf(call, noted, outcome);
   };
-  const way = { isOneWrite: meta?.isOneWrite === true, writesItself: meta?.writesItself === true };
-  const run = { key: record === 'once' ? ctx.idempotencyKey : null, execute, signal: signal ?? ctx.closing, ...way };
+  const run = { key: record === 'once' ? ctx.idempotencyKey : null, execute, signal: signal ?? ctx.closing, isOneWrite: meta?.isOneWrite === true };
   const outcome = await (ctx.actor === null ? runOpen(call, execute) : runRecorded(call, run)).catch((error: unknown) => {
     throw toTrpcError(toAppError(error));
   });
@@ -264,7 +263,7 @@ export const recordRefusal = async (ctx: ApiContext, refused: { path: string; ra
   await services.mutations.refused({ ...plannedOf(call), code: refused.error.code }).catch(() => undefined);
 };
 
-type Run = Pick<Mutation, 'key' | 'signal' | 'isOneWrite' | 'writesItself'> & { readonly execute: (once: Once) => Promise<Ran> };
+type Run = Pick<Mutation, 'key' | 'signal' | 'isOneWrite'> & { readonly execute: (once: Once) => Promise<Ran> };
 
 const runRecorded = async (call: Call, { execute, ...run }: Run): Promise<Outcome> => {
   const { ctx, rawInput } = call;

@@ -55,7 +55,6 @@ export const vmsRouter = t.router({
   console: openConsole,
 
   create: task('POST', '/v1/vms', 'Create a VM and, by default, start it')
-    .meta({ writesItself: true })
     .input(CreateVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.create(input, changeOf(ctx, signal))),
   clone: task('POST', `${ONE}/clone`, 'Clone a stopped VM')

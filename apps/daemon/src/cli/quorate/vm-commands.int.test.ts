@@ -153,7 +153,7 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
     expect([await names(), await volumes('copy'), await volumes('deaf')]).toEqual([['web'], 0, 0]);
   });
 
-  it('writes a new machine, its job and its audit entry at once, and each once however many ask together', async () => {
+  it('creates one VM, one job and one audit entry for concurrent requests with the same idempotency key', async () => {
     const create = async (name: string, key?: string) => {
       const answer = await rest('POST', '/v1/vms', { body: { name, memoryBytes: 2 ** 24, start: false, nics: [] }, ...(key && { key }) });
       return { status: answer.status, task: (await answer.json()) as VmTask };

@@ -19,11 +19,10 @@ import type { Ends } from './settle';
 
 /** A job to be, with everything decided but its id. */
 export type NewJob = { readonly queueId: string; readonly priority: number; readonly record: JobRecord };
-/** What must hold for these jobs to be new, and what keeps it so. `written` hears that they are, before any of them begins here. */
+/** What must hold for these jobs to be new, and what keeps it so. */
 export type Guard = {
   readonly compares: readonly Compare[];
   readonly ops: (ids: readonly string[]) => readonly Op[];
-  readonly written?: ((revision: bigint) => void) | undefined;
 };
 
 /** A claim that goes with what writes its jobs; one of its three ends follows. */
@@ -183,11 +182,7 @@ export const createWriter = ({ lanes, clock, signal, random, home: homeNow, note
     };
     if (batch.calls.length > 1) crowded.set(batch, setTimeout(waitNoMore, GATHER.ms));
     try {
-      const isWritten = await writeBatch(batch, async (write) => {
-        const result = await lane.write(write, { signal, untilSure: false });
-        if (result.ok) for (const { guard } of batch.calls) guard?.written?.(result.revision);
-        return result;
-      });
+      const isWritten = await writeBatch(batch, (write) => lane.write(write, { signal, untilSure: false }));
       for (const { count } of isWritten ? batch.sheets : []) notes.enqueued(count);
       for (const { resolve, ids } of batch.calls) resolve(isWritten ? ids : null);
     } catch (error) {

@@ -17,7 +17,7 @@ type MakerDeps = {
   readonly etcd: JobsEtcd;
   readonly clock: Pick<Clock, 'now'>;
 };
-type Guard = { readonly compares: readonly Compare[]; readonly ops: (jobId: string) => readonly Op[]; readonly written?: (revision: bigint) => void };
+type Guard = { readonly compares: readonly Compare[]; readonly ops: (jobId: string) => readonly Op[] };
 
 export const createJobMaker = ({ engine, service, etcd, clock }: MakerDeps) => ({
   /** Throws as taking a job in does. What comes back writes it; null: the guard does not hold, nothing was written. */
@@ -26,8 +26,8 @@ export const createJobMaker = ({ engine, service, etcd, clock }: MakerDeps) => (
     const { payload, sealed } = job.record;
     return {
       kept: { payload, ...(sealed === undefined ? {} : { sealed }) },
-      enqueue: async ({ compares, ops, written }: Guard): Promise<string | null> =>
-        (await engine.enqueuer.enqueue([job], { compares, ops: ([id = '']) => ops(id), written }))?.[0] ?? null,
+      enqueue: async ({ compares, ops }: Guard): Promise<string | null> =>
+        (await engine.enqueuer.enqueue([job], { compares, ops: ([id = '']) => ops(id) }))?.[0] ?? null,
     };
   },
   /** Whether two payloads of a kind say the same, secrets included; as sealed they differ each time. */

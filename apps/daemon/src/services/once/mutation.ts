@@ -29,8 +29,6 @@ export type Mutation = {
   readonly signal: AbortSignal;
   /** All that it changes goes through `together`, where it is given one. */
   readonly isOneWrite: boolean;
-  /** All that it changes is one transaction, which takes `along` where it is given that. */
-  readonly writesItself?: boolean;
   /** The lease of the address at which it came in. Its first transaction compares it: refused with NOT_ACTIVE, it has written nothing. */
   readonly fence?: Fence | undefined;
 };

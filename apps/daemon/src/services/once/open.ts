@@ -15,7 +15,7 @@ import type { Here } from '../../here';
 import { randomHex } from '../../kit/ids';
 import { type AnswerRow, createOnceStore, type MutationRow, type OnceStore } from '../../store/once-store';
 import type { Stored } from '../../store/records';
-import type { Along, Txn } from '../../store/txn';
+import type { Txn } from '../../store/txn';
 import {
   answerToKeep,
   contextOf,
@@ -61,8 +61,7 @@ export const createOnce = (deps: OnceDeps) => {
   const inFlight = new Map<string, Promise<unknown>>();
 
   const execute = async (request: Request, run: Run): Promise<Outcome> => {
-    const { isOneWrite, writesItself } = request.mutation;
-    const whole = isOneWrite || writesItself ? await (isOneWrite ? runOneWrite : runOwnWrite)(deps, request, run) : null;
+    const whole = request.mutation.isOneWrite ? await runOneWrite(deps, request, run) : null;
     if (whole !== null) return whole;
     const held = await begin(deps, request);
     if ('answer' in held) return held.answer;
@@ -266,35 +265,5 @@ const runOneWrite = async (deps: OnceDeps, request: Request, run: Run): Promise<
   const isWritten = await deps.store.whole({ id: digest === null ? null : id, change: whole, answer }, { signal: mutation.signal });
   if (!isWritten) return null;
   deps.onAuditOwed();
-  return outcome;
-};
-
-/**
- * The same for a mutation whose one transaction is not ours to commit, such as that of a job: entry and answer go along in it. Resolves as `runOneWrite` does, and
- * to its failure where nobody knows whether that transaction was applied.
- */
-const runOwnWrite = async (deps: OnceDeps, request: Request, run: Run): Promise<Outcome | null> => {
-  const { id, digest, mutation } = request;
-  const startedAtMs = deps.clock.now();
-  const { compares, keep, failed } = await deps.store.wholeOf(digest === null ? null : id, { signal: mutation.signal });
-  const write = { isSent: false, isApplied: false };
-  const along: Along = {
-    compares: [...compares, ...(mutation.fence ? [mutation.fence] : [])],
-    opsFor: (data) => {
-      write.isSent = true;
-      const outcome = { ok: true, data } as const;
-      const entry = entryOf(mutation, { outcome, target: mutation.entry.target, before: null, after: null, endsStore: false });
-      return [deps.oweAudit(entry), ...keep(answerToKeep(deps, { id, digest, startedAtMs, outcome }))];
-    },
-    written: () => {
-      write.isApplied = true;
-      deps.onAuditOwed();
-    },
-  };
-  const { outcome } = await run({ once: { seed: seedOf(deps, request), isRepeat: false, along } });
-  deps.failpoint('once:ran');
-  if (write.isApplied) return outcome;
-  if (outcome.ok || !write.isSent || !isDefectOrOutage(outcome.error)) return null;
-  failed();
   return outcome;
 };

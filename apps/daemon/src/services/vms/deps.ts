@@ -93,7 +93,7 @@ export type Neighbours = {
 
 type ImageWish = { readonly image: string; readonly node: string; readonly pool: PoolPlace };
 type VolumeAt = { readonly node: string; readonly volume: Volume };
-type Guard = { readonly compares: readonly Compare[]; readonly ops: (jobId: string) => readonly Op[]; readonly written: (revision: bigint) => void };
+type Guard = { readonly compares: readonly Compare[]; readonly ops: (jobId: string) => readonly Op[] };
 type Queue = {
   readonly maker: { readonly prepare: (job: EnqueueJob, by: string) => Promise<{ readonly enqueue: (guard: Guard) => Promise<string | null> }> };
   readonly jobs: {
@@ -102,10 +102,4 @@ type Queue = {
   };
 };
 
-export type VmsDeps = VmsHere &
-  Neighbours & {
-    readonly store: VmsStore;
-    readonly claims: Claims;
-    /** The job of the last task that began on this replica. */
-    readonly begun: { jobId: string | null };
-  };
+export type VmsDeps = VmsHere & Neighbours & { readonly store: VmsStore; readonly claims: Claims };

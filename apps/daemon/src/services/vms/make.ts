@@ -188,8 +188,8 @@ export const makingKinds = (deps: VmsDeps, watch: (task: VmTask) => void): reado
     shape: { iso: z.string().nullable(), user: SeedUserSchema.nullable() },
     work: async ({ iso, user }, at) => {
       const { row, run, call } = at;
-      // Whoever wrote it may have died at that, and the repeat of its request is only given the answer.
-      if (deps.begun.jobId !== run.id) watch({ name: row.spec.name, node: row.node, jobId: run.id });
+      // The replica that accepted the request may have died, so this replica also watches for a failure of the job.
+      watch({ name: row.spec.name, node: row.node, jobId: run.id });
       const provideImage = (image: string, { pool }: Volume) => deps.pools.provideImage({ image, node: row.node, pool }, run);
       let { spec } = row;
       for (const { volume, sizeBytes, image } of spec.disks) {

@@ -22,14 +22,7 @@ const SETTLED_MS = 5_000;
 export const createParts = (here: VmsHere, neighbours: Neighbours) => {
   const store = createVmsStore(here.etcd);
   const claims = createClaims({ ...here, store });
-  const deps: VmsDeps = {
-    ...here,
-    ...neighbours,
-    logger: here.logger.child({ component: 'vms' }),
-    store,
-    claims,
-    begun: { jobId: null },
-  };
+  const deps: VmsDeps = { ...here, ...neighbours, logger: here.logger.child({ component: 'vms' }), store, claims };
   superviseClaims(deps);
   const { soon, watch } = createReconciling(deps);
   const { start, reboot, ...lifecycle } = createLifecycle(deps);

@@ -68,15 +68,16 @@ const ACCEPTS_ADOPTED_VM: readonly TaskKindName[] = ['vm.start', 'vm.edit', 'vm.
 export type Asking = Pick<Change, 'actor' | 'signal'> & Partial<Pick<Change, 'once'>>;
 
 /**
- * Records the task and enqueues its job, once for a request. Throws what `plan` does, and as a write does. With `once.along` it is for a new machine, and
- * tries once, in the hope that the name is free: what else there is, the next run of the request finds out.
+ * Writes the VM's record and enqueues its job in one transaction. If the record already names the job of the same
+ * request, that job is returned, so a request can be retried on any replica.
+ *
+ * @throws The errors of `plan`, and those of an etcd write.
  */
 export const beginTask = async (deps: VmsDeps, { name, kind, plan }: TaskWish, { actor, once, signal }: Asking): Promise<VmTask> => {
   const { generation, store } = deps;
   const asked = once?.seed(`task of ${name}`).toString('hex', 0, 8) ?? '';
-  const along = once?.along;
   for (;;) {
-    const found = along === undefined ? await store.get(name, signal) : null;
+    const found = await store.get(name, signal);
     if (asked !== '' && found?.value.task?.asked === asked) return { name, node: found.value.node, jobId: found.value.task.jobId };
     if (found !== null && !isConfirmed(deps, found.value)) {
       await confirm(deps, found, signal);
@@ -85,24 +86,18 @@ export const beginTask = async (deps: VmsDeps, { name, kind, plan }: TaskWish, {
     const { records, payload, secrets, turn } = await plan(found);
     const job = { ...machinesJob(kind, { ...payload, name }), secrets };
     const { enqueue } = await deps.queue().maker.prepare(job, actor.name);
-    const taskOf = (jobId: string): VmTask => ({ name, node: records[0].value.node, jobId });
     const unchanged = records.map(({ value, modRevision }) => store.unchanged(value.spec.name, modRevision));
     // Failover and clean-up have no `once`. A node can trigger those, so they must not make an adopted VM count.
     const accepted = once !== undefined && ACCEPTS_ADOPTED_VM.includes(kind) ? { isAdopted: undefined } : {};
-    let rows: readonly VmRow[] = [];
     const jobId = await enqueue({
-      compares: [...unchanged, ...(turn?.compares ?? []), ...(along?.compares ?? [])],
+      compares: [...unchanged, ...(turn?.compares ?? [])],
       ops: (id) => {
-        rows = records.map(({ value }) => ({ ...value, ...accepted, generation, task: { jobId: id, kind, isDone: false, asked, generation } }));
-        return [...rows.map(store.put), ...(turn?.then ?? []), ...(along?.opsFor(taskOf(id)) ?? [])];
-      },
-      written: () => {
-        deps.begun.jobId = rows[0]?.task?.jobId ?? null;
-        along?.written();
+        const task = { jobId: id, kind, isDone: false, asked, generation };
+        const puts = records.map(({ value }) => store.put({ ...value, ...accepted, generation, task }));
+        return [...puts, ...(turn?.then ?? [])];
       },
     });
-    if (jobId !== null) return taskOf(jobId);
-    if (along !== undefined) throw new AppError('CONFLICT', { message: `the cluster state changed while the operation on VM ${name} was being prepared` });
+    if (jobId !== null) return { name, node: records[0].value.node, jobId };
   }
 };
 

@@ -5,6 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { claimAsks } from '@quorate/core/compute/claims';
+import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { ProcessState, VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { ConfigSchema } from '@quorate/core/config/schema';
@@ -118,7 +119,7 @@ const inventoryOf = (nodes: readonly FakeNode[]) => ({
   nodes: async () =>
     nodes.map(({ name, isAlive, memoryBytes }) => ({ name, isAlive, memoryBytes, state: isAlive ? 'ready' : 'not-ready', qemuVersion: '7.2.0' })),
   pools: { usable: async () => [{ place: SHARED_POOL, isShared: true, nodes: nodes.map(({ name }) => ({ node: name, freeBytes: null })) }] },
-  networks: { lacks: async () => null, places: async () => [] },
+  networks: { planNics: async () => [], lacks: async () => null, places: async () => [] },
 });
 
 const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
@@ -136,6 +137,7 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
     requireAlive();
     return { vms: [...node.vms.values()].map((vm) => ({ spec: vm.spec, status: statusOf(vm), fence: vm.fence })) };
   });
+  handle(volumeCalls.create, async () => ({}));
   handle(vmCalls.undefine, async ({ id }) => {
     node.vms.delete(id);
     return {};
