@@ -7,7 +7,7 @@ import type { Replica } from '../harness/replica';
 import { overviewStands, signIn, withBenchPage } from './bench-browser';
 import { withBenchCluster } from './bench-cluster';
 import { partInTurn } from './in-turn';
-import { type BenchPart, type Figure, figureBelow } from './part';
+import { type BenchPart, type Figure, figureBelow, figureWithoutTarget } from './part';
 import { formatMs, median } from './stats';
 
 const PAINT_LIMIT_MS = 1_000;
@@ -62,12 +62,8 @@ export const scriptWeight = partInTurn({
 /** Paths of scripts: asked for until the overview stood, and all of them. */
 type Scripts = { readonly first: readonly string[]; readonly all: readonly string[] };
 
-const weightFigure = (encoding: string, sizeKib: number, note: string): Figure => ({
-  what: `${WHAT}: script, ${encoding}`,
-  measured: `${sizeKib.toFixed(0)} KiB (${note})`,
-  against: 'no target',
-  verdict: 'informs',
-});
+const weightFigure = (encoding: string, size: number, note: string): Figure =>
+  figureWithoutTarget(`${WHAT}: script, ${encoding}`, `${size.toFixed(0)} KiB (${note})`);
 
 const paintFigure = (paints: readonly number[]): Figure =>
   figureBelow(`${WHAT}: largest contentful paint, median of ${paints.length}`, median(paints), {

@@ -31,6 +31,14 @@ export type BenchPart = { readonly name: string; readonly takesTurns?: true; rea
 
 export const notMeasured = (what: string, why: string): Figure => ({ what, measured: 'not measured', against: why, verdict: 'informs' });
 
+/** Returns a row for a measurement that has no target. `measured` is the formatted value with its unit. */
+export const figureWithoutTarget = (what: string, measured: string): Figure => ({
+  what,
+  measured,
+  against: 'no target',
+  verdict: 'informs',
+});
+
 /** A figure held against an upper bound in the same unit. */
 export const figureBelow = (
   what: string,

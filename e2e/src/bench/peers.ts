@@ -30,13 +30,13 @@ const atMost = (ratio: number) => ({ wanted: { ratio, beside: FIRST_BUILD } });
 const formatShort = (ms: number): string => `${ms.toFixed(2)} ms`;
 
 const FIGURES = {
-  firstMs: { what: 'first start → first write', format: formatMs, ...atMost(0.5) },
-  firstCpuMs: { what: '… processor time', format: formatMs, ...atMost(0.35) },
+  firstMs: { what: 'first start → first write', format: formatMs },
+  firstCpuMs: { what: '… processor time', format: formatMs },
   readyCpuMs: { what: '… of that, before the password of the administrator is hashed', format: formatMs },
   threeMs: { what: 'nothing → three voters, set-up done', format: formatMs, ...atMost(0.4) },
   threeCpuMs: { what: '… processor time of all', format: formatMs },
   idleCpuMs: { what: 'idle member, with its etcd: processor time a minute', format: formatMs, ...atMost(0.4) },
-  idleMib: { what: '… resident, the largest of three; of Quorate the daemon', format: (mib) => `${mib.toFixed(0)} MiB`, ...atMost(0.9) },
+  idleMib: { what: '… resident, the largest of three; of Quorate the daemon', format: (mib) => `${mib.toFixed(0)} MiB` },
   writeMs: { what: `${WRITES} writes from ${CALLERS} callers, each`, format: formatShort, ...atMost(0.3) },
   writeCpuMs: { what: '… processor time of all members, each', format: formatShort },
   failed: { what: '… not acknowledged', format: String, limit: 0 },

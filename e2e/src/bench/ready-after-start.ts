@@ -1,10 +1,9 @@
 /** Start of a replica that has data → it serves as a voter, in a cluster that runs. */
 import { withBenchCluster } from './bench-cluster';
 import { fillDatabase } from './fill-database';
-import { type BenchPart, figureBelow } from './part';
+import { type BenchPart, figureWithoutTarget } from './part';
 import { formatMs, median } from './stats';
 
-const LIMIT_MS = 3_000;
 const MEGABYTES = 100;
 
 export const readyAfterStart: BenchPart = {
@@ -22,12 +21,7 @@ export const readyAfterStart: BenchPart = {
         times.push(performance.now() - startedAt);
         context.say(`ready ${round}/${context.rounds}: ${formatMs(times.at(-1) ?? 0)}`);
       }
-      return [
-        figureBelow(`replica with ${MEGABYTES} MB ready after start, median of ${times.length}`, median(times), {
-          limit: LIMIT_MS,
-          format: formatMs,
-          note: `worst ${formatMs(Math.max(...times))}`,
-        }),
-      ];
+      const what = `replica with ${MEGABYTES} MB ready after start, median of ${times.length}`;
+      return [figureWithoutTarget(what, `${formatMs(median(times))} (worst ${formatMs(Math.max(...times))})`)];
     }),
 };

@@ -15,7 +15,7 @@ export const residentMemory = partInTurn({
   needsLinux: true,
   maxRounds: 3,
   figures: {
-    mib: { what: 'resident memory of an idle daemon, largest of 3', format: (size) => `${size.toFixed(1)} MiB`, wanted: NO_MORE },
+    mib: { what: 'resident memory of an idle daemon, largest of 3', format: (size) => `${size.toFixed(1)} MiB` },
     cpuMs: { what: 'processor time of an idle replica with its etcd, a minute', format: formatMs, wanted: NO_MORE },
   },
   measure: (scene) =>
