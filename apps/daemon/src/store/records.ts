@@ -4,7 +4,6 @@ import { keepUnknown, withUnknown } from '@quorate/core/versions/unknown-fields'
 import type { z } from 'zod';
 import type { EtcdClient, KeyValue, Op } from '../etcd/api';
 import { systemClock } from '../kit/clock';
-import { compileWhenHot } from '../kit/hot-schemas';
 import { confirmedRead } from './confirmed-read';
 import { type CommitOptions, commitOrJoin, grantLease, type Together } from './txn';
 
@@ -25,8 +24,6 @@ export type RecordWrite = CommitOptions & {
 
 /** Records that are read at once. */
 const PAGE = 1_000;
-/** When the schema of a kind is compiled: neither the start of a new cluster nor an idle one reads so many. */
-const HOT = { records: 100, withinMs: 2_000 };
 const UTF_8 = new TextDecoder();
 
 /** Converts a validated record to the form in which it is stored. The schema must accept that form. */
@@ -98,14 +95,11 @@ export const createCodec = <S extends z.ZodType>(
   toStored: ToStored<z.output<S>> = (record) => record,
   fromStored: FromStored = (stored) => stored,
 ): Codec<z.output<S>> => {
-  const used = compileWhenHot([schema], HOT.records, HOT.withinMs);
   return {
     encode: (value) => {
-      used();
       return Buffer.from(JSON.stringify(toStored(withUnknown(value, schema.parse(value)) as z.output<S>)));
     },
     decode: (kv) => {
-      used();
       const raw = fromStored(readJson(kv));
       if (isTooDeep(raw)) throw unreadable(kv.key, tooDeep());
       const parsed = schema.safeParse(raw);

@@ -117,8 +117,6 @@ export type ProcedureMeta = {
    * time, when that commit finds something changed.
    */
   readonly isOneWrite?: true;
-  /** Nothing that holds its signal goes on after its answer, so the next request may have the same: see `briefSignal`. True of all with `isOneWrite`. */
-  readonly isBrief?: true;
   /** Of a mutation: the writes that it counts as in the window of writes (`procedures.ts`), by its input; 1 when absent, 0: it may wait for long, and does not count. */
   readonly writes?: (rawInput: unknown) => number;
 };

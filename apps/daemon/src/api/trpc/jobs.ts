@@ -91,7 +91,6 @@ const enqueueJob = operatorProcedure
   .meta({
     rest: { method: 'POST', path: '/v1/jobs', aliases: ['/v1/tasks'], bodyLimitBytes: JOB_BODY_MAX_BYTES, status: 202, summary: 'Enqueue a job', tag: 'jobs' },
     record: 'never',
-    isBrief: true,
   })
   .input(EnqueueJobSchema.strict())
   .output(EnqueuedSchema)

@@ -10,8 +10,7 @@ import type { Consistency } from '@quorate/core/api/consistency';
 import { isTooDeep, tooDeep } from '@quorate/core/api/depth';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { errorRow } from '@quorate/core/errors/codes';
-import { TRPCError } from '@trpc/server';
-import { type MiddlewareResult, middlewareMarker } from '@trpc/server/unstable-core-do-not-import';
+import { TRPCError, type TRPCMiddlewareFunction } from '@trpc/server';
 import { isEtcdFailure } from '../../etcd/errors';
 import type { Actor } from '../../services/access/actor';
 import { auditWord } from '../../services/audit/redact-input';
@@ -95,10 +94,11 @@ export const onceMiddleware = t.middleware<Recorded>((passing) => {
   return withRoom(passing, () => inWindow(passing, () => (passing.meta?.record === 'never' ? runUnrecorded(passing, next) : runOnce(passing, next))));
 });
 
-type Next = (ctx: Recorded) => Promise<MiddlewareResult<Recorded>>;
+type MiddlewareResult = Awaited<ReturnType<TRPCMiddlewareFunction<ApiContext, ProcedureMeta, object, Recorded, unknown>>>;
+type Next = (ctx: Recorded) => Promise<MiddlewareResult>;
 
 /** Throws what it failed with. */
-const runUnrecorded = async ({ ctx }: Passing, next: Next): Promise<MiddlewareResult<Recorded>> => {
+const runUnrecorded = async ({ ctx }: Passing, next: Next): Promise<MiddlewareResult> => {
   if (ctx.actor !== null && ctx.isAtClusterAddress === true) await ctx.services?.active.requireActive();
   const result = await next(UNRECORDED);
   if (!result.ok) throw result.error;
@@ -106,7 +106,7 @@ const runUnrecorded = async ({ ctx }: Passing, next: Next): Promise<MiddlewareRe
 };
 
 /** Throws what it failed with. */
-const runOnce = async ({ ctx, path, meta, getRawInput, signal }: Passing, next: Next): Promise<MiddlewareResult<Recorded>> => {
+const runOnce = async ({ ctx, path, meta, getRawInput, signal }: Passing, next: Next): Promise<MiddlewareResult> => {
   const noted: Noted = { ...NOTHING };
   const audit = notesInto(noted);
   // What is open to everybody answers with sessions: such an answer is never kept, whoever asks.
@@ -115,7 +115,7 @@ const runOnce = async ({ ctx, path, meta, getRawInput, signal }: Passing, next: 
   const refusal = mutations.refusal?.() ?? null;
   if (refusal !== null) throw toTrpcError(refusal);
   const call: Call = { mutations, ctx, path, rawInput: await getRawInput() };
-  const results: MiddlewareResult<Recorded>[] = [];
+  const results: MiddlewareResult[] = [];
   const execute = async (once: Once): Promise<Ran> => {
     Object.assign(noted, NOTHING);
     const result = await next({ once, audit });
@@ -130,7 +130,9 @@ const runOnce = async ({ ctx, path, meta, getRawInput, signal }: Passing, next: 
   // The very error of this run where there was one: tRPC may have said more of it.
   const own = results.at(-1);
   if (!outcome.ok) throw own?.ok === false && outcome.error.data.outcome !== 'unknown' ? own.error : toTrpcError(outcome.error);
-  return { ok: true, marker: middlewareMarker, data: outcome.data };
+  // A repeated request gets the stored result without calling `next`. The cast omits tRPC's marker, which only makes
+  // the compiler check that a middleware returns the result of `next`.
+  return { ok: true, data: outcome.data } as MiddlewareResult;
 };
 
 /** Everything is refused while the replica starts. */
@@ -167,8 +169,7 @@ const withStatus = (error: unknown): unknown => {
 };
 
 /**
- * Lets through whom the declaration of the procedure admits; what a known caller was refused is written down. All in one middleware: tRPC copies the call and
- * its context for each.
+ * Lets through whom the declaration of the procedure admits; what a known caller was refused is written down.
  */
 const gatedProcedure = t.procedure
   .use(async (passing) => {

@@ -78,7 +78,7 @@ export const createAccessCache = ({ view, dataDir, clusterId, logger }: CacheDep
     const lines = text.split('\n').map(parseJson);
     // A crash in the middle of the last one is a crash before it.
     if (lines.length > 1 && lines.at(-1) === null) lines.pop();
-    const { data } = z.array(text.length <= SMALL ? CacheSchema : z.compile(CacheSchema)).safeParse(lines);
+    const { data } = z.array(CacheSchema).safeParse(lines);
     if (data === undefined) logger.warn({ file }, 'failed to read the user and session cache; waiting for etcd instead');
     else if (data.every((line) => line.clusterId === clusterId)) view.remember(data.map((line) => ({ ...line, revision: BigInt(line.revision) })));
   };

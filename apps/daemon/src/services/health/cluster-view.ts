@@ -151,9 +151,8 @@ const describeMember = (facts: ClusterFacts, member: CachedMember, context: Memb
   const applied = indexOf(facts, member.id);
   const behind = applied === null || context.leaderIndex === null ? null : Number(context.leaderIndex - applied);
   return {
-    // Not the spread first: V8 makes new hidden classes for all that is added behind one, each time, and they are the garbage that stays longest.
-    isLeader: member.id === context.leaderId,
     ...member,
+    isLeader: member.id === context.leaderId,
     peerUrls: [...member.peerUrls],
     ...dutiesOf(facts.duties, member.name, facts.nowMs),
     isSelf,
