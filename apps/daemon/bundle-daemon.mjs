@@ -1,44 +1,28 @@
-/**
- * Bundles `quorated` into a directory: the executable, which is small, its program, and the program's code cache (src/cli/program-file.ts).
- */
-import { execFile } from 'node:child_process';
+import { writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { bundleOptions } from './bundle-options.mjs';
 
 const source = (file) => join(import.meta.dirname, 'src/cli', file);
 
 /**
- * @param {string} directory
- * @param {import('esbuild').BuildOptions} [more]
- * @returns {Promise<{ executable: string, inputs: readonly string[] }>} inputs: every file that the program is made of
+ * Bundles `quorated` into the small executable `quorated.mjs` and the program `quorated-program.js`.
+ *
+ * Both file names are fixed, because replicas that run 0.3.2 reject an upgrade package that lacks either file.
+ *
+ * @param {string} directory The output directory.
+ * @param {import('esbuild').BuildOptions} [more] Options that override `bundleOptions`.
+ * @returns {Promise<{ executable: string, inputs: readonly string[] }>} The executable's path and the program's sources.
  */
 export async function bundleDaemon(directory, more = {}) {
-  const [executable, program, cacheWriter] = ['quorated.mjs', 'quorated-program.js', 'write-code-cache.mjs'].map((file) => resolve(directory, file));
+  const options = { ...bundleOptions, ...more };
+  const executable = resolve(directory, 'quorated.mjs');
+  const program = resolve(directory, 'quorated-program.js');
   const [{ metafile }] = await Promise.all([
-    build({
-      ...bundleOptions,
-      ...more,
-      ...asFunction,
-      entryPoints: [source('quorated/program.ts')],
-      outfile: program,
-      metafile: true,
-    }),
-    build({ ...bundleOptions, ...more, entryPoints: [source('quorated.ts')], outfile: executable }),
+    build({ ...options, entryPoints: [source('quorated/program.ts')], outfile: program, metafile: true }),
+    build({ ...options, entryPoints: [source('quorated.ts')], outfile: executable }),
   ]);
-  const { outputFiles } = await build({ ...bundleOptions, entryPoints: [source('write-code-cache.ts')], outfile: cacheWriter, write: false });
-  await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', outputFiles[0].text, program], { env: {} });
+  // This file makes Node.js load the program as an ES module wherever it is installed.
+  await writeFile(resolve(directory, 'package.json'), '{ "type": "module" }\n');
   return { executable, inputs: Object.keys(metafile.inputs) };
 }
-
-/** The form that `loadProgram` evaluates. */
-const asFunction = {
-  format: 'cjs',
-  charset: 'ascii',
-  banner: { js: '(function (exports, require, module, moduleUrl) {' },
-  footer: { js: '})' },
-  define: { 'import.meta.url': 'moduleUrl' },
-  // A script has nobody who would resolve an import.
-  supported: { 'dynamic-import': false },
-};

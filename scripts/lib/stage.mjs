@@ -15,8 +15,7 @@ const units = ['quorated.service', 'quorate-agent.service', 'quorate-install.ser
 export function stageProgram(dir, build) {
   mkdirSync(dir, { recursive: true });
   const built = join(root, 'apps/daemon/dist');
-  // The code cache is that of one version of Node.js, and differs from build to build.
-  for (const file of readdirSync(built).filter((one) => !/\.(?:map|cache)$/.test(one))) copyFileSync(join(built, file), join(dir, file));
+  for (const file of readdirSync(built).filter((one) => !one.endsWith('.map'))) copyFileSync(join(built, file), join(dir, file));
   cpSync(join(root, 'apps/web/out'), join(dir, 'web'), { recursive: true });
   for (const file of [...units, 'launch.sh', 'install.sh']) copyFileSync(join(root, 'deploy', file), join(dir, file));
   copyFileSync(join(root, 'LICENSE'), join(dir, 'LICENSE'));

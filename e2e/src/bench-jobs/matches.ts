@@ -33,7 +33,7 @@ const BULK = 1_000;
 /** Jobs that one process runs at once. BullMQ and graphile-worker are fastest around 100, ours waits for two commits meanwhile. */
 const CONCURRENCY = { ours: 500, beside: 500, raw: 0, bullmq: 100, 'graphile-worker': 100, 'pg-boss': 100 } as const;
 const WARM_UP_MS = 1_500;
-/** A daemon turns V8's optimizing compiler on when it has been busy for three seconds, and is at its pace three later. */
+/** Version 0.3.2 needs six seconds of load to reach full speed. Later versions get the same time, for comparison. */
 const DAEMON_WARM_UP_MS = 6_000;
 
 const loadOf = (workload: Workload, ms: number): Load => {

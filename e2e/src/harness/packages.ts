@@ -25,7 +25,8 @@ export const makeOtherVersion = async (packages: string, { version, to, more = '
   for (const name of ['quorated-program.js', 'quorate.mjs']) {
     const file = path.join(dir, 'quorate', name);
     const text = readFileSync(file, 'latin1').replaceAll(`"${QUORATE_VERSION}"`, `"${version}"`);
-    writeFileSync(file, name === 'quorate.mjs' ? text : text.replace('moduleUrl) {', `moduleUrl) {${more}`), 'latin1');
+    // The extra code goes after the first line, which is the shebang.
+    writeFileSync(file, name === 'quorate.mjs' ? text : text.replace('\n', `\n${more}\n`), 'latin1');
   }
   await run('tar', '-czf', to, '-C', dir, 'quorate');
   rmSync(dir, { recursive: true });

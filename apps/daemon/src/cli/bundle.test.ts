@@ -13,13 +13,6 @@ import { bundleOptions } from '../../bundle-options.mjs';
 import { startTestStore } from '../host/testing/test-store';
 
 const TIMEOUT_MS = 60_000;
-/** As it ends: eight megabytes of young objects that all live, then how much room V8 made for young objects. */
-const BURST = `process.on('exit', () => {
-  const held = Array.from({ length: 80 }, () => Array.from({ length: 12_500 }, () => ({})));
-  const young = require('node:v8').getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space');
-  require('node:fs').writeFileSync(process.env.BURST_FILE, String(held.length && young.space_size));
-});`;
-const MIB = 1024 * 1024;
 
 const bundled: { directory: string; program: string; inputs: readonly string[] } = { directory: '', program: '', inputs: [] };
 
@@ -28,17 +21,10 @@ beforeAll(async () => {
   const { executable, inputs } = await bundleDaemon(bundled.directory);
   bundled.program = executable;
   bundled.inputs = inputs;
-  await writeFile(join(bundled.directory, 'burst.cjs'), BURST);
 }, TIMEOUT_MS);
 afterAll(() => rm(bundled.directory, { recursive: true, force: true }));
 
 const run = (...args: readonly string[]) => promisify(execFile)(process.execPath, args, { env: {} });
-
-const youngBytesAfterBurst = async (...args: readonly string[]): Promise<number> => {
-  const file = join(bundled.directory, 'young');
-  await promisify(execFile)(process.execPath, ['--require', join(bundled.directory, 'burst.cjs'), ...args], { env: { BURST_FILE: file } });
-  return Number(await readFile(file, 'utf8'));
-};
 
 describe('the bundle of the daemon', () => {
   it('holds the messages of zod in English alone', () => {
@@ -110,22 +96,13 @@ describe('the bundle of the daemon', () => {
     expect(left).toEqual([]);
   });
 
-  it('needs nothing beside its own files, and not the code cache of another version of Node', { timeout: TIMEOUT_MS }, async () => {
+  it('runs from a copy of its own files and prints no warnings', { timeout: TIMEOUT_MS }, async () => {
     const elsewhere = join(bundled.directory, 'elsewhere');
     await mkdir(elsewhere);
-    for (const file of ['quorated.mjs', 'quorated-program.js']) await copyFile(join(bundled.directory, file), join(elsewhere, file));
-    expect((await run(join(elsewhere, 'quorated.mjs'), '--version')).stdout).toMatch(/^\d+\.\d+\.\d+\n$/);
-  });
-
-  it('is loaded with its code cache', { timeout: TIMEOUT_MS }, async () => {
-    const contents = `
-      import { keepMemorySmall } from '../kit/small-memory';
-      import { loadProgram } from './program-file';
-      keepMemorySmall();
-      console.log(loadProgram(process.argv[2]).isCached);`;
-    const loader = join(bundled.directory, 'loader.mjs');
-    await build({ ...bundleOptions, stdin: { contents, resolveDir: import.meta.dirname }, outfile: loader });
-    expect((await run(loader, join(bundled.directory, 'quorated-program.js'))).stdout).toBe('true\n');
+    for (const file of ['quorated.mjs', 'quorated-program.js', 'package.json']) await copyFile(join(bundled.directory, file), join(elsewhere, file));
+    const { stdout, stderr } = await run(join(elsewhere, 'quorated.mjs'), '--version');
+    expect(stdout).toMatch(/^\d+\.\d+\.\d+\n$/);
+    expect(stderr).toBe('');
   });
 
   it('makes certificates with the package that it evaluates late', { timeout: TIMEOUT_MS }, async () => {
@@ -155,11 +132,6 @@ describe('the bundle of the daemon', () => {
     } finally {
       await store.stop();
     }
-  });
-
-  it('makes no more room for young objects after a burst, as a plain program does', { timeout: TIMEOUT_MS }, async () => {
-    expect(await youngBytesAfterBurst('--eval', '0')).toBeGreaterThan(16 * MIB);
-    expect(await youngBytesAfterBurst(bundled.program, 'version')).toBeLessThanOrEqual(16 * MIB);
   });
 });
 

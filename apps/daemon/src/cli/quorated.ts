@@ -1,14 +1,16 @@
-/** `quorated`: the daemon, and what an administrator of this host does without a running one. */
-import { fileURLToPath } from 'node:url';
-import { keepMemorySmall, withRoomToStart } from '../kit/small-memory';
-import { loadProgram } from './program-file';
+/** The `quorated` executable. It sets up the process and then runs the program bundle that is installed beside it. */
+import { setFlagsFromString } from 'node:v8';
 
-keepMemorySmall();
+// V8's defaults trade memory for speed. This flag is set here, before the program loads, so that it applies however
+// the daemon is started. A rolling upgrade does not replace the launcher script or the systemd unit.
+setFlagsFromString('--optimize-for-size');
+
 // A reader such as `head` can close the pipe early. The command continues without output, so that a join or restore is not
 // left half done. A secret that cannot be written is still reported, because `deliverSecret` checks its own writes.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code !== 'EPIPE') throw error;
 });
-const file = fileURLToPath(new URL('./quorated-program.js', import.meta.url));
-const { exports } = withRoomToStart((compiled) => loadProgram(file, compiled));
-await (exports as typeof import('./quorated/program')).runProgram(process.argv.slice(2));
+
+const programUrl = new URL('./quorated-program.js', import.meta.url);
+const { runProgram }: typeof import('./quorated/program') = await import(programUrl.href);
+await runProgram(process.argv.slice(2));

@@ -58,7 +58,10 @@ export const skimRecords = (bytes: Buffer, onRecord: (type: number, data: Uint8A
   return { offset, end };
 };
 
-/** A full file has some 400,000 records, and the code of a start is interpreted: of each only length and type are read. All are offsets; -1: there is none. */
+/**
+ * Reads only the length and type of each record, because a full file has about 400,000 records. The results are byte
+ * offsets, or -1 if there is no such record.
+ */
 const walkFrames = (bytes: Buffer) => {
   const others: number[] = [];
   let [offset, last, beforeLast, entry, entryBefore, state] = [0, -1, -1, -1, -1, -1];

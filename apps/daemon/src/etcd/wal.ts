@@ -5,7 +5,6 @@
 import { open, readdir, readFile, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { expectHardWork } from '../kit/small-memory';
 import { encodeWalRecord, readNumbers, scanWalFile, skimRecords, varintField, WAL_RECORD, type WalEnd } from './wal-record';
 
 export type WalFacts = {
@@ -30,7 +29,6 @@ export const walDirOf = (etcdDir: string): string => join(etcdDir, 'member', 'wa
 
 /** Checks every byte: some five files of 64 MB, after a while of use. Throws DATA_DIR_CORRUPT when there is no log, or when it is damaged. */
 export const readWal = async (etcdDir: string): Promise<WalFacts> => {
-  expectHardWork();
   const directory = walDirOf(etcdDir);
   const files = await filesOf(directory);
   const facts = blank();

@@ -9,7 +9,6 @@ import { rememberVolume } from '../host/data-volume';
 import { removeFile } from '../kit/atomic-file';
 import { systemClock } from '../kit/clock';
 import { coalesce } from '../kit/coalesce';
-import { fitMemory } from '../kit/fit-memory';
 import { type Loop, runLoop } from '../kit/loop';
 import { saveCaKey } from '../pki/ca-files';
 import { ensureLeaves } from '../pki/leaf-files';
@@ -87,8 +86,6 @@ export const serveReplica = async (serving: Serving): Promise<void> => {
     edges.services ??= startRooms(context, rooms, { host, edges, isStopping: () => signal.aborted });
   };
   accessRoom.start(life);
-  // From now on, also while etcd waits for a quorum.
-  fitMemory({ signal: life, logger });
   const sinceMs = systemClock.monotonic();
   const look = async (at: AbortSignal): Promise<void> => {
     await context.observer.look(at);

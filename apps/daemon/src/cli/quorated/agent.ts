@@ -18,7 +18,6 @@ import { systemClock as clock } from '../../kit/clock';
 import { createCloser } from '../../kit/closer';
 import { openDataDir } from '../../kit/data-dir';
 import { exec } from '../../kit/exec';
-import { fitMemory } from '../../kit/fit-memory';
 import { createLogger } from '../../kit/logger';
 import { untilInterrupted } from './interrupt';
 import { type ConfigOptions, loadFrom } from './options';
@@ -68,7 +67,6 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
       const onHeartbeat = createAgentStatusWriter(dir, logger);
       const dial = await startAgent(here, { config: config.node, membership: ownMembership(here, joined), onHeartbeat });
       dial(joined.replicaUrls);
-      fitMemory({ signal, logger });
       logger.info({ name: joined.name }, 'ready');
       await notifyUnit(env.NOTIFY_SOCKET, { ready: true, status: `running as node ${joined.name}` });
       await untilAborted(signal);

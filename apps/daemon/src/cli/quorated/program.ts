@@ -76,7 +76,7 @@ Examples:
 };
 
 /** What only the daemon needs. The other commands would spend half of their time on evaluating it. */
-export const loadDaemon = (): Promise<typeof import('./serve')> => import('./serve');
+const loadDaemon = (): Promise<typeof import('./serve')> => import('./serve');
 
 const serveCommand = (): Command =>
   withConfigOptions(

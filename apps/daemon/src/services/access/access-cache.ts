@@ -10,7 +10,6 @@ import { readFileIfExists, writeFileAtomic } from '../../kit/atomic-file';
 import { systemClock } from '../../kit/clock';
 import type { Logger } from '../../kit/logger';
 import { type Loop, runLoop } from '../../kit/loop';
-import { expectHardWork } from '../../kit/small-memory';
 import { ApiTokenRowSchema } from '../../store/api-tokens-store';
 import { SessionRowSchema } from '../../store/sessions-store';
 import { UserRowSchema } from '../../store/users-store';
@@ -88,8 +87,6 @@ export const createAccessCache = ({ view, dataDir, clusterId, logger }: CacheDep
       const text = await readFileIfExists(file);
       if (text === null) return;
       if (text.length <= SMALL) return remember(text);
-      // All of it is read twice, here and from etcd, before anybody could notice a busy time.
-      expectHardWork();
       void whenLarge().then(
         () => view.revision() === 0n && remember(text),
         () => undefined,

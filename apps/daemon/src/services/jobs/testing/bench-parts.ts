@@ -11,10 +11,8 @@ import type { EtcdClient } from '../../../etcd/api';
 import { createEtcdClient } from '../../../etcd/client';
 import { createTestMember, testCerts } from '../../../etcd/testing/test-member';
 import { systemClock } from '../../../kit/clock';
-import { fitMemory } from '../../../kit/fit-memory';
 import { anyKind } from '../../../kit/job-kind';
 import { silentLogger } from '../../../kit/logger';
-import { keepMemorySmall } from '../../../kit/small-memory';
 import { openPass } from '../../../kit/testing/open-pass';
 import { keys } from '../../../store/keys';
 import { createJobsEngine } from '../engine';
@@ -84,12 +82,9 @@ type Handler = (payload: { readonly at: number }) => Promise<void> | void;
 
 /** The engine of one replica. */
 export const connectOurs = async (options: OursOptions, handler: Handler) => {
-  // As the daemon does.
-  keepMemorySmall();
   const client = connect(options);
   const [over, stop] = [new AbortController(), new AbortController()];
   setMaxListeners(0, over.signal);
-  fitMemory({ signal: over.signal, logger: silentLogger });
   const schema = z.object({ at: z.number(), text: z.string() });
   const run = async (payload: z.output<typeof schema>): Promise<null> => {
     await handler(payload);
