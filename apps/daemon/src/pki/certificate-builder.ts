@@ -2,7 +2,7 @@ import { randomBytes, sign, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { BACKDATE_MS } from '@quorate/core/cluster/certificate-life';
 import { AppError } from '@quorate/core/errors/app-error';
-import forge from 'node-forge';
+import type Forge from 'node-forge';
 import type { CertificateContent, CertificateUse } from './api';
 import { writeEcCertificate } from './ec-certificate';
 import { keyTypeOf } from './keys';
@@ -43,7 +43,7 @@ export const buildCertificate = async (spec: CertificateSpec): Promise<string> =
     use: spec.use.kind === 'ca' ? spec.use : { ...spec.use, hosts: [...new Set(spec.use.hosts.map(canonicalHost))] },
   };
   const isRsaAlone = [spec.publicKeyPem, spec.issuerKeyPem].every((pem) => keyTypeOf(pem) === 'rsa');
-  const certificate = isRsaAlone ? writeRsaCertificate(content) : await writeEcCertificate(content);
+  const certificate = isRsaAlone ? await writeRsaCertificate(content) : await writeEcCertificate(content);
   // Through Node once: proves that it parses, and gives the PEM one spelling (line ends, width).
   return new X509Certificate(certificate).toString();
 };
@@ -68,17 +68,19 @@ const randomSerial = (): string => {
 };
 
 /** Makes forge lay out the bytes to be signed without signing them: its own RSA would block the process for a tenth of a second each time. */
-const NO_KEY = { sign: () => '' } as unknown as forge.pki.rsa.PrivateKey;
+const NO_KEY = { sign: () => '' } as unknown as Forge.pki.rsa.PrivateKey;
 
 /** Writes a certificate for an RSA key that an RSA key signs, with node-forge. PEM. */
-const writeRsaCertificate = (content: CertificateContent): string => {
+const writeRsaCertificate = async (content: CertificateContent): Promise<string> => {
+  // node-forge is large, and clusters with elliptic-curve keys never need it.
+  const { default: forge } = await import('node-forge');
   const certificate = forge.pki.createCertificate();
   const issuer = content.issuerCertPem === null ? certificate : forge.pki.certificateFromPem(content.issuerCertPem);
   certificate.publicKey = forge.pki.publicKeyFromPem(content.publicKeyPem);
   certificate.serialNumber = content.serialNumber;
   certificate.validity.notBefore = content.notBefore;
   certificate.validity.notAfter = content.notAfter;
-  certificate.setSubject(content.subject.map((attribute) => ({ ...attribute, valueTagClass: forge.asn1.Type.UTF8 as unknown as forge.asn1.Class })));
+  certificate.setSubject(content.subject.map((attribute) => ({ ...attribute, valueTagClass: forge.asn1.Type.UTF8 as unknown as Forge.asn1.Class })));
   certificate.setIssuer(issuer.subject.attributes);
   const issuerKeyId = issuer.generateSubjectKeyIdentifier().getBytes();
   certificate.setExtensions([...useExtensions(content.use), { name: 'subjectKeyIdentifier' }, { name: 'authorityKeyIdentifier', keyIdentifier: issuerKeyId }]);

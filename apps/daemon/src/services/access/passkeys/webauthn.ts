@@ -1,11 +1,13 @@
 /** The checks of the protocol, which are those of SimpleWebAuthn. Loaded when the first passkey is shown, not before. */
 import type { AddPasskeyInput, PasskeyProof } from '@quorate/core/api/passkeys';
 import { verifyAuthenticationResponse, verifyRegistrationResponse } from '@simplewebauthn/server';
+import { decodeAttestationObject } from '@simplewebauthn/server/helpers';
 
 type Expected = { readonly challenge: string; readonly origin: string; readonly rpId: string };
 
 /** Null: it is no answer to this challenge. Nobody is asked who built the authenticator. */
 export const verifyMade = async (made: AddPasskeyInput['credential'], expected: Expected, algorithms: number[]) => {
+  if (!isAttestationWithoutCertificates(made.attestation)) return null;
   const answer = await verifyRegistrationResponse({
     ...expecting(expected),
     supportedAlgorithmIDs: algorithms,
@@ -25,6 +27,20 @@ export const verifyProof = async (proof: PasskeyProof, expected: Expected, publi
     response: { ...envelope(id), response: { clientDataJSON, authenticatorData, signature } },
   }).catch(() => null);
   return answer?.verified === true ? { counter: answer.authenticationInfo.newCounter, isVerified: answer.authenticationInfo.userVerified } : null;
+};
+
+/**
+ * Accepts the two forms that a browser sends when no attestation is requested: "none" and self attestation (WebAuthn
+ * Level 2, section 5.1.3). Verifying a certificate chain could download revocation lists from URLs that the caller chose.
+ */
+export const isAttestationWithoutCertificates = (attestationBase64Url: string): boolean => {
+  try {
+    const attestation = decodeAttestationObject(new Uint8Array(Buffer.from(attestationBase64Url, 'base64url')));
+    const format = attestation.get('fmt');
+    return format === 'none' || (format === 'packed' && attestation.get('attStmt').get('x5c') === undefined);
+  } catch {
+    return false;
+  }
 };
 
 const expecting = ({ challenge, origin, rpId }: Expected) => ({
