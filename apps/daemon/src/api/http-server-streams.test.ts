@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
-import { eventStream, restDialect } from './rest/event-stream';
+import { eventStream } from './rest/event-stream';
 import { clusterStatus, fakeServices } from './testing/fake-services';
 import { asAdmin, type ServedPublic, servePublic } from './testing/serve-public';
 
@@ -50,7 +50,8 @@ describe('event streams', () => {
     const { url, services } = await serve();
     const stop = new AbortController();
     const stream = reader(await fetch(url + path, { headers: { ...asAdmin, accept: 'text/event-stream' }, signal: stop.signal }));
-    expect(await stream.until(/"raftTerm":"4"/)).toContain('id: 2026-01-02T03:04:05.000Z');
+    await stream.until(/"raftTerm":"4"/);
+    await stream.until(/id: 2026-01-02T03:04:05.000Z/);
     services.publish(clusterStatus({ raftTerm: '5', observedAt: '2026-01-02T03:04:06.000Z' }));
     await stream.until(/"raftTerm":"5"/);
     expect(await stream.until(/id: 2026-01-02T03:04:06.000Z/)).toContain('data: ');
@@ -60,7 +61,7 @@ describe('event streams', () => {
 
   it('over tRPC have a pulse for whom asks: more pings than the time of this test has room for otherwise', async () => {
     const [{ url }, stop] = [await serve(), new AbortController()];
-    await reader(await fetch(`${url}/trpc/cluster.watch?pulse`, { headers: asAdmin, signal: stop.signal })).until(/(event: ping\ndata: \n\n){4}/);
+    await reader(await fetch(`${url}/trpc/cluster.watch?pulse`, { headers: asAdmin, signal: stop.signal })).until(/(event: ping\ndata: \n\n+){4}/);
     stop.abort();
   });
 
@@ -73,7 +74,7 @@ describe('event streams', () => {
         isLeft = true;
       }
     })();
-    const stream = eventStream(events, { dialect: restDialect('r'), signal: new AbortController().signal });
+    const stream = eventStream(events, { requestId: 'r', signal: new AbortController().signal });
     await once(stream, 'readable');
     await setImmediate();
     expect(taken).toBeLessThanOrEqual(1);
@@ -91,7 +92,7 @@ describe('event streams', () => {
       yield { term: 4 };
     };
     let text = '';
-    for await (const piece of eventStream(events(), { dialect: restDialect('r'), signal: new AbortController().signal, pingMs: 1 })) {
+    for await (const piece of eventStream(events(), { requestId: 'r', signal: new AbortController().signal, pingMs: 1 })) {
       text += piece;
       if (text.includes('keepalive')) speak();
     }

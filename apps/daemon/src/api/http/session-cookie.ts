@@ -33,8 +33,8 @@ export const registerSessionCookie = async (fastify: FastifyInstance): Promise<v
   fastify.addHook('onSend', (request, reply, payload, done) => {
     const wish = wishes.get(request);
     if (wish === undefined) return done();
-    // tRPC's adapter answers with a Response, whose status Fastify takes over only after this hook. To name that class loads all of Node's fetch.
-    if ((typeof payload === 'object' && payload !== null && payload instanceof Response ? payload.status : reply.statusCode) >= 400) return done();
+    // tRPC's adapter answers with a Response, whose status Fastify takes over only after this hook.
+    if ((payload instanceof Response ? payload.status : reply.statusCode) >= 400) return done();
     const secure = request.protocol === 'https';
     reply.header(
       'set-cookie',

@@ -1,15 +1,14 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { errorRow } from '@quorate/core/errors/codes';
-import { type FastifyTRPCPluginOptions, fastifyTRPCPlugin } from '@trpc/server/adapters/fastify';
+import { type FastifyTRPCPluginOptions, fastifyRequestHandler, fastifyTRPCPlugin } from '@trpc/server/adapters/fastify';
 import type { FastifyInstance, FastifyPluginAsync, FastifyRequest } from 'fastify';
 import type { Logger } from '../../kit/logger';
 import { declaredProcedures } from '../rest/operations';
 import type { ApiContext } from '../trpc/init';
-import { type AppRouter, appRouter } from '../trpc/router';
+import { type AppRouter, appRouter, pulseRouter } from '../trpc/router';
 import { appErrorOf } from '../trpc/trpc-error';
 import { BODY_LIMIT_BYTES } from './app';
 import { headersOf, logFailure } from './problem-reply';
-import { answerPlainCall, plainCallIn } from './trpc-direct';
 
 /** Most calls in one batch. */
 const MAX_BATCH = 16;
@@ -32,18 +31,20 @@ export const registerTrpc = async (fastify: FastifyInstance, deps: TrpcDeps): Pr
         return context;
       },
       responseMeta: ({ errors }) => {
-        const [first] = errors.map(appErrorOf);
-        if (first === undefined) return {};
-        return errors.length === 1 ? { status: errorRow(first.code).http, headers: new Headers(headersOf(first)) } : {};
+        // The adapter replaces the Vary and Cache-Control headers that the listener's hooks have set.
+        const headers = { vary: 'Origin', 'cache-control': 'no-store' };
+        const [error] = errors.map(appErrorOf);
+        if (error === undefined || errors.length > 1) return { headers: new Headers(headers) };
+        return { status: errorRow(error.code).http, headers: new Headers({ ...headers, ...headersOf(error) }) };
       },
       onError: ({ error, path, req }) => logFailure(deps.logger, appErrorOf(error), { requestId: req.id, procedure: path ?? null }),
     },
   };
-  await fastify.register(withHooks(options, deps));
+  await fastify.register(withHooks(options));
 };
 
 const withHooks =
-  (options: FastifyTRPCPluginOptions<AppRouter>, deps: TrpcDeps): FastifyPluginAsync =>
+  (options: FastifyTRPCPluginOptions<AppRouter>): FastifyPluginAsync =>
   async (scope) => {
     scope.addHook('onRoute', (route) => {
       route.bodyLimit = LARGEST_BODY_BYTES;
@@ -51,17 +52,9 @@ const withHooks =
     // What is declared too long is not read at all; what does not say how long it is, is measured.
     scope.addHook('onRequest', async (request) => checkBody(request, Number(request.headers['content-length'] ?? 0)));
     scope.addHook('preValidation', async (request) => checkBody(request, typeof request.body === 'string' ? Buffer.byteLength(request.body) : 0));
-    scope.addHook('preHandler', (request, reply, goOn) => {
-      const asked = plainCallIn(request);
-      if (asked === null) return goOn();
-      // What is refused before a procedure is called, tRPC refuses in its own words.
-      deps
-        .context(request)
-        .then(
-          (ctx) => answerPlainCall(reply, asked, { ctx, logger: deps.logger }),
-          () => goOn(),
-        )
-        .catch(() => reply.raw.destroy());
+    scope.get<{ Querystring: { pulse?: string } }>('/trpc/cluster.watch', async (req, res) => {
+      const router = req.query.pulse === undefined ? appRouter : pulseRouter;
+      await fastifyRequestHandler({ ...options.trpcOptions, router, req, res, path: 'cluster.watch' });
     });
     await scope.register(fastifyTRPCPlugin, options);
   };

@@ -7,11 +7,9 @@ import { lazyFor } from '../../kit/lazy';
 import { SSE_PING_MS } from '../trpc/init';
 import { appErrorOf } from '../trpc/trpc-error';
 
-/** What a stream says beside its events, which REST and tRPC put differently. */
-export type Dialect = { readonly opening: string; readonly ping: string; readonly ending: string; readonly failure: (error: unknown) => string };
-
 type StreamOptions = {
-  readonly dialect: Dialect;
+  /** Identifies the request in the `problem` event that reports a failure. */
+  readonly requestId: string;
   /** Aborts when the client is gone. */
   readonly signal: AbortSignal;
   /** Longest silence. Default 10,000. */
@@ -21,13 +19,11 @@ type StreamOptions = {
 /** The pings of all streams lie on one beat. */
 const BEAT_MS = 2_000;
 
-/** Comments in long silences, and at a failure one `problem` event. What is no event ends no block: many clients hand out an empty event for one without data. */
-export const restDialect = (requestId: string): Dialect => ({
-  opening: 'retry: 1000\n',
-  ping: ': keepalive\n',
-  ending: '',
-  failure: (error) => `event: problem\ndata: ${JSON.stringify(toProblem(appErrorOf(error), requestId))}\n\n`,
-});
+// These lines do not end with a blank line, because many clients report a block without data as an empty event.
+const OPENING = 'retry: 1000\n';
+const KEEPALIVE = ': keepalive\n';
+
+const problemEvent = (error: unknown, requestId: string): string => `event: problem\ndata: ${JSON.stringify(toProblem(appErrorOf(error), requestId))}\n\n`;
 
 /** Answers with the values of a subscription. */
 export const sendEvents = (reply: FastifyReply, events: unknown, options: StreamOptions): FastifyReply => {
@@ -36,7 +32,7 @@ export const sendEvents = (reply: FastifyReply, events: unknown, options: Stream
 };
 
 /** The text of an event stream (WHATWG server-sent events): one `message` event per value with its id. A slow reader slows the source down; nothing piles up here. */
-export const eventStream = (events: AsyncIterable<unknown>, { dialect, signal, pingMs = SSE_PING_MS }: StreamOptions): Readable => {
+export const eventStream = (events: AsyncIterable<unknown>, { requestId, signal, pingMs = SSE_PING_MS }: StreamOptions): Readable => {
   let [isBegun, isFull] = [false, false];
   let goOn = (): void => undefined;
   let silence: NodeJS.Timeout | undefined;
@@ -47,18 +43,16 @@ export const eventStream = (events: AsyncIterable<unknown>, { dialect, signal, p
     if (!stream.push(text)) isFull = true;
     silence = setTimeout(ping, untilBeat(pingMs, Math.min(BEAT_MS, pingMs), performance.now()));
   };
-  const ping = (): void => void (isFull ? silence?.refresh() : say(dialect.ping));
-  const pour = async (): Promise<string> => {
-    say(dialect.opening);
+  const ping = (): void => void (isFull ? silence?.refresh() : say(KEEPALIVE));
+  const pour = async (): Promise<void> => {
+    say(OPENING);
     for await (const value of events) {
       say(eventText(value));
       if (isFull && !stream.destroyed) await new Promise<void>((resolve) => (goOn = resolve));
       if (stream.destroyed || signal.aborted) break;
     }
-    return dialect.ending;
   };
-  const end = (last: string): void => {
-    if (last !== '' && !signal.aborted) say(last);
+  const end = (): void => {
     clearTimeout(silence);
     stream.push(null);
   };
@@ -69,7 +63,9 @@ export const eventStream = (events: AsyncIterable<unknown>, { dialect, signal, p
       if (isBegun) return;
       isBegun = true;
       pour()
-        .catch((error: unknown) => (signal.aborted ? '' : dialect.failure(error)))
+        .catch((error: unknown) => {
+          if (!signal.aborted) say(problemEvent(error, requestId));
+        })
         .then(end, () => stream.destroy());
     },
     destroy: (error, done) => {

@@ -9,7 +9,7 @@ import { callProcedure } from '../trpc/call';
 import type { ApiContext } from '../trpc/init';
 import { registerAuditExport } from './audit-export';
 import { type Decoders, decodeParams, decodersOf, mergeInputs } from './decode';
-import { restDialect, sendEvents } from './event-stream';
+import { sendEvents } from './event-stream';
 import { registerMetricsExposition } from './metrics-exposition';
 import { type RestOperation, restOperations } from './operations';
 import { registerSnapshotFiles } from './snapshot-files';
@@ -42,7 +42,7 @@ const addRoute = (fastify: FastifyInstance, operation: RestOperation, deps: Rest
       if (operation.input === null && (ctx.actor !== null || operation.access === 'open' || operation.acceptsCookie)) await getRawInput();
       const { answer, signal } = callProcedure({ path: operation.procedure, ctx, getRawInput }, reply);
       const result = await answer;
-      if (type === 'subscription') return sendEvents(reply, result, { dialect: restDialect(ctx.requestId), signal });
+      if (type === 'subscription') return sendEvents(reply, result, { requestId: ctx.requestId, signal });
       const etag = etagOf(result);
       if (etag !== null) reply.header('etag', etag);
       const location = locationOf(rest.status, result);

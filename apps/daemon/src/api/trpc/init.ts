@@ -123,14 +123,21 @@ export type ProcedureMeta = {
 
 /** Milliseconds between the comments that keep an event stream alive through proxies, and after which a client thinks it dead. */
 export const SSE_PING_MS = 10_000;
-export const SSE_CLIENT = { reconnectAfterInactivityMs: 25_000 };
+const SSE_CLIENT = { reconnectAfterInactivityMs: 25_000 };
 
-export const t = initTRPC
-  .context<ApiContext>()
-  .meta<ProcedureMeta>()
-  .create({
-    isDev: false,
-    sse: { ping: { enabled: true, intervalMs: SSE_PING_MS }, client: SSE_CLIENT },
-    // `data.problem` is the very body that REST answers with: code, hint, data, requestId.
-    errorFormatter: ({ shape, error, ctx }) => ({ ...shape, data: { ...shape.data, problem: problemOf(error, ctx?.requestId ?? '') } }),
-  });
+/** Creates a tRPC instance whose subscriptions send a ping after `pingMs` milliseconds without an event. */
+export const createTrpc = (pingMs: number) =>
+  initTRPC
+    .context<ApiContext>()
+    .meta<ProcedureMeta>()
+    .create({
+      isDev: false,
+      sse: { ping: { enabled: true, intervalMs: pingMs }, client: SSE_CLIENT },
+      // `data.problem` is the same body that REST returns, with the code, hint, data and request ID.
+      errorFormatter: ({ shape, error, ctx }) => ({
+        ...shape,
+        data: { ...shape.data, problem: problemOf(error, ctx?.requestId ?? '') },
+      }),
+    });
+
+export const t = createTrpc(SSE_PING_MS);

@@ -14,7 +14,7 @@ import { diagnosticsRouter } from './diagnostics';
 import { eventsRouter } from './events';
 import { filesRouter } from './files';
 import { imagesRouter } from './images';
-import { t } from './init';
+import { createTrpc, t } from './init';
 import { jobsRouter } from './jobs';
 import { joinTokensRouter } from './join-tokens';
 import { kvRouter } from './kv';
@@ -34,7 +34,7 @@ import { vmBackupsRouter } from './vm-backups';
 import { vmsRouter } from './vms';
 import { workersRouter } from './workers';
 
-export const appRouter = t.router({
+const routes = {
   session: sessionRouter,
   account: accountRouter,
   access: accessRouter,
@@ -70,7 +70,14 @@ export const appRouter = t.router({
   nodes: nodesRouter,
   networks: networksRouter,
   diagnostics: diagnosticsRouter,
-});
+};
+
+export const appRouter = t.router(routes);
+
+/** This interval is shorter than the client's `PROBE_EVERY_MS`, so the client does not probe a healthy replica. */
+const PULSE_MS = 500;
+/** Serves `cluster.watch?pulse`. It is a separate router because tRPC sets the ping interval per router. */
+export const pulseRouter = createTrpc(PULSE_MS).router(routes);
 
 /** All that the page and the client need to know, as a type. */
 export type AppRouter = typeof appRouter;
