@@ -1,9 +1,4 @@
 /** The `quorated` executable. It sets up the process and then runs the program bundle that is installed beside it. */
-import { setFlagsFromString } from 'node:v8';
-
-// V8's defaults trade memory for speed. This flag is set here, before the program loads, so that it applies however
-// the daemon is started. A rolling upgrade does not replace the launcher script or the systemd unit.
-setFlagsFromString('--optimize-for-size');
 
 // A reader such as `head` can close the pipe early. The command continues without output, so that a join or restore is not
 // left half done. A secret that cannot be written is still reported, because `deliverSecret` checks its own writes.
