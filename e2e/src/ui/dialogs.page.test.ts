@@ -56,7 +56,7 @@ const ROWS: readonly Row[] = [
   { name: 'snapshot-delete', path: `/backups?name=${SNAPSHOT}`, button: 'Delete…', shows: /permanently deleted from/ },
   { name: 'snapshot-import', path: '/backups?import=1', shows: 'Import backup' },
   { name: 'backup-policy', path: '/backups?policy=edit', shows: 'No restart is required.' },
-  { name: 'restore', path: `/backups?restore=${SNAPSHOT}`, shows: 'same CA, keys and versions' },
+  { name: 'restore', path: `/backups?restore=${SNAPSHOT}`, shows: 'has matching keys and versions' },
   { name: 'browse', path: `/backups?browse=${SNAPSHOT}`, shows: 'schedules/nightly' },
   { name: 'browse-record', path: `/backups?browse=${SNAPSHOT}&record=schedules%2Fnightly`, shows: 'Differs from the live data' },
   { name: 'browse-compare', path: `/backups?browse=${SNAPSHOT}&view=compare`, shows: 'schedules/gone' },
