@@ -29,7 +29,9 @@ export const suggest = (parent: Command, words: readonly string[]): readonly Sug
   const found = correct(parent, words).map(listInsteadOfShow);
   if (found.length > 0) return found.toSorted((a, b) => rankOf(impactOf(a.command)) - rankOf(impactOf(b.command))).slice(0, MAX_SUGGESTIONS);
   const create = childOf(parent, 'create');
-  const isName = interpret(parent, words[0] ?? '').readings.length === 0;
+  const firstOption = words.findIndex((word) => word.startsWith('-'));
+  const fitsArguments = (firstOption === -1 ? words.length : firstOption) <= (create?.registeredArguments.length ?? 0);
+  const isName = fitsArguments && interpret(parent, words[0] ?? '').readings.length === 0;
   return create !== undefined && isName && NOUNS_THAT_IMPLY_CREATE.includes(pathOf(parent).join(' ')) ? [{ command: create, args: words }] : [];
 };
 
@@ -44,7 +46,7 @@ const correct = (start: Command, typed: readonly string[]): readonly Suggestion[
   const [word, next, ...others] = rest;
   if (isLeaf(parent) || word === undefined || word.startsWith('-')) return [{ command: parent, args: rest }];
   // kubectl puts the verb first: "delete vm web".
-  const noun = childOf(parent, next) ?? childOf(parent, next?.replace(/s$/, ''));
+  const noun = childOf(parent, next) ?? childOf(parent, next?.replace(/s$/, '')) ?? nestedNoun(parent, next);
   const matches = match(parent, word);
   const isNounFirst = matches.some((command) => !isLeaf(command));
   const reordered = noun === undefined || isLeaf(noun) || isNounFirst ? [] : correct(noun, [word, ...others]);
@@ -54,6 +56,10 @@ const correct = (start: Command, typed: readonly string[]): readonly Suggestion[
   if (matches.length === 0 && verb !== undefined && isLeaf(verb)) return [{ command: verb, args: [word, ...others] }];
   return matches.flatMap((command) => correct(command, rest.slice(1)));
 };
+
+/** Finds a noun further down, so that "delete snapshot" is read as "vm snapshot delete" and not as "vm delete". */
+const nestedNoun = (parent: Command, name: string | undefined): Command | undefined =>
+  name === undefined ? undefined : closest(commandsNamed(parent, name).filter((command) => !isLeaf(command)))[0];
 
 /** Returns the commands below `parent` that an unknown word may stand for. */
 const match = (parent: Command, word: string): readonly Command[] => {
@@ -75,8 +81,9 @@ const interpret = (parent: Command, typed: string): { readonly readings: readonl
   const all = vocabulary(parent).map((known) => ({ ...known, distance: distanceTo(text, known.word) }));
   const nearest = Math.min(...all.map(({ distance }) => distance));
   const maxEdits = text.length < MIN_LENGTH_FOR_TWO_EDITS ? 1 : 2;
-  // A known word is not a misspelling. A harmful word needs a close match.
-  const limitOf = ({ rank }: Reading): number => (nearest === 0 ? 0 : rank >= rankOf('forces') ? 1 : maxEdits);
+  // A known word is not a misspelling. A harmful word needs a close match, and two letters are too few for that.
+  const maxHarmfulEdits = text.length < MIN_PREFIX_LENGTH ? 0 : 1;
+  const limitOf = ({ rank }: Reading): number => (nearest === 0 ? 0 : rank >= rankOf('forces') ? maxHarmfulEdits : maxEdits);
   return {
     readings: all.filter((reading) => reading.distance <= limitOf(reading)).toSorted((a, b) => a.distance - b.distance),
     maxRank: Math.min(...all.filter(({ distance }) => distance === nearest).map(({ rank }) => rank)),

@@ -71,6 +71,7 @@ describe('suggestions', () => {
     ['nodes undrain n1', '"quorate node uncordon n1"'],
     ['get vms', '"quorate vm list"'],
     ['delete vm web', '"quorate vm delete web"'],
+    ['delete snapshot web first', '"quorate vm snapshot delete web first"'],
     ['start web', '"quorate vm start web"'],
     ['snapshot create web first', '"quorate vm snapshot create web first"'],
     ['member list', '"quorate cluster member list"'],
@@ -82,12 +83,18 @@ describe('suggestions', () => {
     expect(await errorOf(line)).toContain(`Did you mean ${suggestion}?`);
   });
 
-  it.each(['vm rename a b', 'user rename a b', 'backup policy reboot', 'node reboot n1', 'vm snapshot rename a b'])(
-    'suggests nothing for "%s"',
-    async (line) => {
-      expect(await errorOf(line)).toContain('--help" to list the available commands');
-    },
-  );
+  it.each([
+    'vm rename a b',
+    'user rename a b',
+    'backup policy reboot',
+    'node reboot n1',
+    'vm snapshot rename a b',
+    'vm re web',
+    'vm de web',
+    'vm snapshot re web first',
+  ])('suggests nothing for "%s"', async (line) => {
+    expect(await errorOf(line)).toContain('--help" to list the available commands');
+  });
 
   it.each([
     ['vm resize web --memory 2G', 'quorate vm set NAME'],
