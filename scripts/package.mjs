@@ -147,6 +147,8 @@ async function makeClient(dir, version) {
   writeFileSync(join(dir, 'index.d.ts'), `${published}\n${renderClientTypes()}`);
   copyFileSync(join(root, 'deploy/client/README.md'), join(dir, 'README.md'));
   copyFileSync(join(root, 'LICENSE'), join(dir, 'LICENSE'));
+  // The bundle contains tRPC, whose MIT license must be distributed with it.
+  copyFileSync(join(root, 'node_modules/@trpc/client/LICENSE'), join(dir, 'LICENSE-trpc'));
   const about = {
     name: 'quorate-client',
     version,

@@ -1,6 +1,6 @@
 'use client';
 
-import { createIdempotencyKey } from '@quorate/core/client/api-proxy';
+import { createIdempotencyKey } from '@quorate/core/client/idempotency-key';
 import type { OutcomeCheck } from '@quorate/core/client/unknown-outcome';
 import { type UseMutationOptions, type UseMutationResult, useMutation, useQueryClient } from '@tanstack/react-query';
 import { useEffect, useState } from 'react';

@@ -2,11 +2,11 @@
  * A typed client of a Quorate cluster for browsers, scripts and tools: give it the addresses of one or more replicas; calls and streams move to another
  * when the serving one dies, and a change happens once. See README.md.
  */
-import type { TRPCClient } from '@trpc/client';
+import { createTRPCClient, type TRPCClient } from '@trpc/client';
 import type { AnyRouter } from '@trpc/server';
-import { createApiProxy } from './api-proxy';
 import type { CallDeps, Credentials } from './call';
 import { createEndpointList } from './endpoints';
+import { failoverLink } from './failover-link';
 import { type ClientPorts, platformPorts } from './ports';
 import { createProber } from './prober';
 import { createServing, type ServingState } from './serving';
@@ -40,7 +40,7 @@ export type ServingView = {
 
 export type QuorateClient<Router extends AnyRouter> = { readonly api: TRPCClient<Router>; readonly serving: ServingView };
 
-/** Throws INVALID_INPUT for a missing or false address. Failed calls throw an AppError; `toClientError` gives it its type. */
+/** Throws INVALID_INPUT for a missing or false address. For a failed call, `toClientError` returns the AppError. */
 export const createQuorateClient = <Router extends AnyRouter>({
   endpoints,
   known = [],
@@ -58,7 +58,7 @@ export const createQuorateClient = <Router extends AnyRouter>({
     credentials: typeof credentials === 'string' ? { get: () => credentials } : credentials,
   };
   return {
-    api: createApiProxy<Router>(deps),
+    api: createTRPCClient<Router>({ links: [failoverLink(deps)] }),
     serving: {
       state: serving.state,
       subscribe: serving.subscribe,

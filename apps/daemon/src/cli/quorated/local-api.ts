@@ -1,6 +1,7 @@
 /** Questions to the daemon on this host over its admin socket, as the local administrator. */
-import { createIdempotencyKey } from '@quorate/core/client/api-proxy';
+
 import type { Question as Call } from '@quorate/core/client/exchange';
+import { createIdempotencyKey } from '@quorate/core/client/idempotency-key';
 import { platformPorts } from '@quorate/core/client/ports';
 import { isOutcomeUnknown, markIfUnknown, mayHaveApplied, type OutcomeCheck, sendUntilKnown } from '@quorate/core/client/unknown-outcome';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';

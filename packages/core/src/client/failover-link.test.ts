@@ -1,6 +1,9 @@
+import { isTRPCClientError } from '@trpc/client';
 import type { AnyRouter } from '@trpc/server';
 import { describe, expect, it, vi } from 'vitest';
 import { AppError, isAppError } from '../errors/app-error';
+import { toClientError } from './client-error';
+import type { CallContext } from './failover-link';
 import { createQuorateClient } from './quorate-client';
 import { createFakeCluster, createStream, okBody, refusalBody } from './testing/fake-cluster';
 
@@ -18,9 +21,8 @@ type Listener = {
 };
 type Leaf = {
   readonly query: (input?: unknown, options?: { signal?: AbortSignal }) => Promise<unknown>;
-  readonly mutate: (input?: unknown) => Promise<unknown>;
+  readonly mutate: (input?: unknown, options?: { context: CallContext }) => Promise<unknown>;
   readonly subscribe: (input: unknown, on: Listener) => { readonly unsubscribe: () => void };
-  readonly fetch: () => unknown;
 };
 type Api = { readonly noun: { readonly verb: Leaf; readonly deep: { readonly verb: Leaf } } };
 
@@ -36,46 +38,67 @@ const listen = (api: Api, signal?: AbortSignal) => {
     ...(signal && { signal }),
     onStarted: () => told.push('started'),
     onData: (data) => told.push(data),
-    onError: (error) => told.push(isAppError(error) ? error.code : 'not an AppError'),
+    onError: (error) => told.push(toClientError(error).code),
     onComplete: () => told.push('complete'),
-    onConnectionStateChange: ({ state, error }) => told.push(isAppError(error) ? `${state} after ${error.code}` : state),
+    onConnectionStateChange: ({ state, error }) => told.push(error ? `${state} after ${toClientError(error).code}` : state),
   });
   return { told, subscription };
 };
 
-describe('a name of the API', () => {
-  it('is the path of the call, however deep', async () => {
+describe('a query or mutation through the failover link', () => {
+  it('is sent to the path of its procedure and returns the result', async () => {
     const { api, cluster } = open();
-    await api.noun.verb.query();
+    cluster.replica(r1).answer = () => okBody('result');
+    expect(await api.noun.verb.query()).toBe('result');
     await api.noun.deep.verb.mutate({ a: 1 });
     expect(cluster.asked.map(({ path }) => path)).toEqual(['/trpc/noun.verb', '/trpc/noun.deep.verb']);
     expect(cluster.asked[1]?.body).toBe('{"a":1}');
   });
 
-  it('is the same part each time it is named, so that whoever follows its stream does not open that again with every rendering', () => {
-    const { api } = open();
-    expect(api.noun).toBe(api.noun);
-    expect(api.noun.deep.verb).toBe(api.noun.deep.verb);
-    expect(api.noun.deep.verb).not.toBe(api.noun.verb);
-  });
-
-  it('that ends in no verb is refused', () => {
-    expect(() => open().api.noun.verb.fetch()).toThrow('invalid call "noun.verb.fetch": it must end with query, mutate or subscribe');
-  });
-
-  it('is not called by awaiting it', async () => {
+  it('gets a new idempotency key for each mutation, unless the caller provides one', async () => {
     const { api, cluster } = open();
-    await Promise.all([api, api.noun, api.noun.verb]);
-    expect(cluster.asked).toEqual([]);
+    await api.noun.verb.query();
+    await api.noun.verb.mutate();
+    await api.noun.verb.mutate();
+    await api.noun.verb.mutate(undefined, { context: { idempotencyKey: 'from-caller' } });
+    const keys = cluster.asked.map(({ headers }) => headers.get('idempotency-key'));
+    const generated = expect.stringMatching(/^[0-9a-f]{32}$/);
+    expect(keys).toEqual([null, generated, generated, 'from-caller']);
+    expect(keys[1]).not.toBe(keys[2]);
   });
-});
 
-describe('a call', () => {
-  it('that is refused throws an AppError', async () => {
+  it('keeps its idempotency key when it fails over to another replica', async () => {
+    const { api, cluster } = open();
+    cluster.replica(r1).answer = () => refusalBody('STOPPING', 503);
+    cluster.replica(r1).isReady = false;
+    cluster.replica(r2).answer = () => okBody('from r2');
+    expect(await api.noun.verb.mutate()).toBe('from r2');
+    const [first, ...retries] = cluster.asked.map(({ headers }) => headers.get('idempotency-key'));
+    expect(first).toEqual(expect.any(String));
+    expect(new Set(retries)).toEqual(new Set([first]));
+  });
+
+  it('omits the direction that tRPC adds to the input of an infinite query', async () => {
+    const { api, cluster } = open();
+    const fetch = vi.fn(cluster.fetch);
+    const client = createQuorateClient<AnyRouter>({ endpoints: [r1], credentials: 'qrt_api_x', ports: { fetch } });
+    await (client.api as unknown as Api).noun.verb.query({ cursor: 'next', direction: 'forward' });
+    expect(new URL(String(fetch.mock.calls[0]?.[0])).searchParams.get('input')).toBe('{"cursor":"next"}');
+    await api.noun.verb.mutate({ direction: 'forward' });
+    expect(cluster.asked[1]?.body).toBe('{"direction":"forward"}');
+  });
+
+  it('fails with a TRPCClientError that has the AppError as its cause and repeats its fields', async () => {
     const { api, cluster } = open();
     cluster.replica(r1).answer = () => refusalBody('MEMBER_NOT_FOUND', 404);
     const thrown = await api.noun.verb.query().catch((error: unknown) => error);
-    expect(isAppError(thrown) && thrown.code).toBe('MEMBER_NOT_FOUND');
+    expect(isTRPCClientError(thrown) && isAppError(thrown.cause, 'MEMBER_NOT_FOUND')).toBe(true);
+    expect(thrown).toMatchObject({
+      code: 'MEMBER_NOT_FOUND',
+      message: 'said MEMBER_NOT_FOUND',
+      hint: 'do this',
+      data: { requestId: 'req-1' },
+    });
   });
 
   it('ends with its signal, for the reason of that', async () => {
@@ -89,7 +112,7 @@ describe('a call', () => {
   });
 });
 
-describe('a stream', () => {
+describe('a subscription through the failover link', () => {
   it('tells when it connects, when it is open, and what comes', async () => {
     const { api, cluster } = open();
     const stream = createStream();

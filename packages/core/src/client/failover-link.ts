@@ -1,0 +1,103 @@
+/**
+ * The terminating tRPC link of the Quorate client. The link adds an idempotency key to each mutation and passes
+ * operations to `call.ts` and `follow.ts`, which implement retries and failover.
+ *
+ * @see https://trpc.io/docs/client/links#creating-a-custom-link
+ */
+import { type Operation, type OperationResultObserver, TRPCClientError, type TRPCLink } from '@trpc/client';
+import type { AnyRouter } from '@trpc/server';
+import { observable } from '@trpc/server/observable';
+import { type CallDeps, call } from './call';
+import { toClientError } from './client-error';
+import type { Question } from './exchange';
+import { follow } from './follow';
+import { createIdempotencyKey } from './idempotency-key';
+import { type OutcomeCheck, sendUntilKnown } from './unknown-outcome';
+
+/** The options that the link reads from a call's context: `api.vms.create.mutate(input, { context })`. */
+export type CallContext = {
+  /** Mutations with the same key are applied only once. By default, each mutation gets a new key. */
+  readonly idempotencyKey?: string;
+  /** Marks the call that renews the access token. If this call is rejected, the link does not renew the token. */
+  readonly isRenewal?: boolean;
+  /** Resends a mutation with the same key while its outcome is unknown. */
+  readonly checkOutcome?: OutcomeCheck;
+};
+
+type Observer = OperationResultObserver<AnyRouter, unknown>;
+
+/**
+ * Creates the link that sends queries, mutations and subscriptions to the current replica.
+ *
+ * A failed operation reports a `TRPCClientError`, as tRPC requires. Its `cause` is the `AppError`, which
+ * `toClientError` returns, and it has the `code`, `hint` and `data` of that `AppError`.
+ */
+export const failoverLink =
+  (deps: CallDeps): TRPCLink<AnyRouter> =>
+  () =>
+  ({ op }) =>
+    observable((observer) => {
+      if (op.type === 'subscription') return subscribe(deps, op, observer);
+      void send(deps, op).then(
+        (data) => {
+          observer.next({ result: { type: 'data', data } });
+          observer.complete();
+        },
+        (error: unknown) => observer.error(toLinkError(error)),
+      );
+      return undefined;
+    });
+
+const send = (deps: CallDeps, op: Operation): Promise<unknown> => {
+  const { idempotencyKey, isRenewal, checkOutcome }: CallContext = op.context;
+  const signal = op.signal ?? new AbortController().signal;
+  const request: Question =
+    op.type === 'mutation'
+      ? { kind: 'mutation', path: op.path, input: op.input, key: idempotencyKey ?? createIdempotencyKey() }
+      : { kind: 'query', path: op.path, input: omitPageDirection(op.input), key: null };
+  const attempt = (isResend: boolean) => call(deps, request, { signal, mayRenew: isRenewal !== true, isResend });
+  if (checkOutcome === undefined) return attempt(false);
+  return sendUntilKnown(attempt, { ports: deps.ports, check: checkOutcome, signal });
+};
+
+/**
+ * tRPC's `infiniteQueryOptions` adds `direction: 'forward'` to the input of every page. The API pages in one direction
+ * only and rejects unknown fields, so the field must not be sent.
+ */
+const omitPageDirection = (input: unknown): unknown => {
+  if (typeof input !== 'object' || input === null || !('direction' in input)) return input;
+  const { direction, ...rest } = input;
+  return direction === 'forward' ? rest : input;
+};
+
+/** Starts a subscription and returns the function that stops it. */
+const subscribe = (deps: CallDeps, op: Operation, observer: Observer): (() => void) => {
+  const unsubscribed = new AbortController();
+  observer.next({ result: { type: 'state', state: 'connecting', error: null } });
+  void follow(deps, {
+    path: op.path,
+    input: op.input,
+    signal: op.signal ? AbortSignal.any([op.signal, unsubscribed.signal]) : unsubscribed.signal,
+    onOpen: () => {
+      observer.next({ result: { type: 'started' } });
+      observer.next({ result: { type: 'state', state: 'pending', error: null } });
+    },
+    onEvent: (event) => {
+      const data: unknown = JSON.parse(event.data);
+      // tRPC delivers an event that the server sent with `tracked()` together with its ID.
+      const value = event.lastEventId === '' ? data : { id: event.lastEventId, data };
+      observer.next({ result: { type: 'data', data: value } });
+    },
+    onLost: (error) => observer.next({ result: { type: 'state', state: 'connecting', error: toLinkError(error) } }),
+  }).then(
+    () => observer.complete(),
+    (error: unknown) => observer.error(toLinkError(error)),
+  );
+  return () => unsubscribed.abort();
+};
+
+const toLinkError = (thrown: unknown): TRPCClientError<AnyRouter> => {
+  const cause = toClientError(thrown);
+  const error = new TRPCClientError<AnyRouter>(cause.message, { cause });
+  return Object.assign(error, { code: cause.code, hint: cause.hint, data: cause.data });
+};
