@@ -75,7 +75,9 @@ function inTree(tree, path) {
 
 /** Makes `initrd.gz`: all of the guest but its kernel. */
 async function packGuest({ dir, tree }) {
-  const [guest, busybox, shelf] = [join(dir, 'guest'), inTree(tree, 'bin/busybox'), inTree(tree, 'lib/modules')];
+  const guest = join(dir, 'guest');
+  const busybox = inTree(tree, 'bin/busybox');
+  const shelf = inTree(tree, 'lib/modules');
   for (const name of ['bin', 'modules']) mkdirSync(join(guest, name), { recursive: true });
   cpSync(guestFiles, guest, { recursive: true });
   cpSync(busybox, join(guest, 'bin/busybox'));

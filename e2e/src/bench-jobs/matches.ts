@@ -49,7 +49,8 @@ type Contest = { readonly contender: Role['contender']; readonly targets: readon
 const runContest = async ({ contender, targets, loads }: Contest, { seconds, say }: How): Promise<Result> => {
   const result: Result = {};
   for (const shift of SHIFTS) {
-    const [first, wanted] = [shift[0], shift.filter((one) => loads.includes(one))];
+    const first = shift[0];
+    const wanted = shift.filter((one) => loads.includes(one));
     if (wanted.length === 0) continue;
     const part = { contender, work: first !== 'bulk enqueue', concurrency: CONCURRENCY[contender], jobMs: first === 'single, 5 ms jobs' ? 5 : 0 };
     const team = await startTeam(targets.map((target) => ({ ...part, target })));

@@ -56,7 +56,8 @@ export const makeTokens = async (cluster: Cluster, count: number): Promise<{ rea
 const callAtOnce = async (cluster: Cluster, call: HttpCall, goesOn: (begun: number) => boolean): Promise<number> => {
   const agent = new Agent({ keepAlive: true });
   const whole = { ...call, method: 'POST', token: cluster.adminToken(), agent, timeoutMs: 60_000 } as const;
-  let [begun, timedOut] = [0, 0];
+  let begun = 0;
+  let timedOut = 0;
   const caller = async (): Promise<void> => {
     while (goesOn(begun)) {
       begun += 1;

@@ -52,7 +52,8 @@ const withDashboards = async ({ follower, token, isWatchful }: Audience, windowM
   const closing = new AbortController();
   setMaxListeners(0, closing.signal);
   const follow = (path: string) => open(`${follower.publicUrl}/trpc/${path}`, token, closing.signal);
-  const [streams, failures]: [Stream[], unknown[]] = [[], []];
+  const streams: Stream[] = [];
+  const failures: unknown[] = [];
   try {
     for (let opened = 0; opened < DASHBOARDS; opened += 1) {
       const [status, events] = await Promise.all([follow(`cluster.watch${isWatchful ? '?pulse' : ''}`), follow('events.watch'), sleep(APART_MS)]);

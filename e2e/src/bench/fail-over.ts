@@ -51,7 +51,8 @@ const figures = ({ quorate, etcd }: { readonly quorate: readonly number[]; reado
     { name: 'p50', share: 0.5, limit: P50_LIMIT_MS },
     { name: 'p99', share: 0.99, limit: P99_LIMIT_MS },
   ].map(({ name, share, limit }) => {
-    const [ours, theirs] = [percentile(quorate, share), percentile(etcd, share)];
+    const ours = percentile(quorate, share);
+    const theirs = percentile(etcd, share);
     return {
       what: `leader killed → next acknowledged write, ${name} of ${quorate.length}`,
       measured: formatMs(ours),
@@ -84,7 +85,8 @@ export const killLeader = async (endpoints: readonly WriteEndpoint[], look?: (se
     what: 'a leader',
   });
   const others = endpoints.filter((one) => one !== leader);
-  const [killedAt, killedAtMs] = [performance.now(), Date.now()];
+  const killedAt = performance.now();
+  const killedAtMs = Date.now();
   const gone = leader.kill();
   let acknowledgedMs: number | null = null;
   for (let attempt = 0; acknowledgedMs === null; attempt += 1) {

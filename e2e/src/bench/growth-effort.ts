@@ -19,7 +19,8 @@ export const growthEffort = partInTurn({
   },
   measure: (scene) =>
     withBenchCluster(scene, { voters: 0, count: 2 }, async (cluster) => {
-      const [first, joiner] = [cluster.replica(0), cluster.replica(1)];
+      const first = cluster.replica(0);
+      const joiner = cluster.replica(1);
       first.ensureConfig();
       first.start();
       await first.waitReady();

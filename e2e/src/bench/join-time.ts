@@ -30,7 +30,8 @@ const row = (what: string, times: readonly number[], limit: number): Figure =>
   });
 
 const rounds = async (context: BenchContext, cluster: Cluster, label: string): Promise<readonly number[]> => {
-  const [first, joiner] = [cluster.replica(0), cluster.replica(1)];
+  const first = cluster.replica(0);
+  const joiner = cluster.replica(1);
   const times: number[] = [];
   for (let round = 1; round <= context.rounds; round += 1) {
     await cluster.grow(joiner, { timeoutMs: 60_000 });

@@ -21,8 +21,11 @@ import { turns } from './in-turn';
 import { type BenchContext, type BenchPart, type Figure, figureBelow, notMeasured } from './part';
 import { formatMs, median } from './stats';
 
-const [IDLE, ADOPTED, IMAGES] = [50, 20, 1_000];
-const [SETTLE_MS, IDLE_MS] = [20_000, 30_000];
+const IDLE = 50;
+const ADOPTED = 20;
+const IMAGES = 1_000;
+const SETTLE_MS = 20_000;
+const IDLE_MS = 30_000;
 /** Both sides are watched alike, from outside. */
 const CLOSELY = { timeoutMs: 60_000, everyMs: 2 };
 const run = promisify(execFile);
@@ -119,7 +122,8 @@ const starts = async (home: Replica, { rounds, dir, say }: BenchContext): Promis
     const ended = once(qemu, 'exit');
     return watchStart(sinceMs, () => cwd).finally(() => qemu.kill('SIGKILL') && ended);
   };
-  const [own, other]: [Start[], Start[]] = [[], []];
+  const own: Start[] = [];
+  const other: Start[] = [];
   for (const [round, side] of turns([own, other], rounds).entries()) {
     await sleep(300);
     const start = await (side === own ? byQuorate : byHand)(round);
@@ -135,9 +139,11 @@ const starts = async (home: Replica, { rounds, dir, say }: BenchContext): Promis
 const scan = async (home: Replica, { rounds, dir, say }: BenchContext): Promise<Figure> => {
   const model = path.join(dir, 'model.qcow2');
   await run('qemu-img', ['create', '-f', 'qcow2', model, '1G']);
-  const [own, other]: [number[], number[]] = [[], []];
+  const own: number[] = [];
+  const other: number[] = [];
   for (let round = 0; round < Math.min(rounds, 3); round += 1) {
-    const [name, pool] = [`scanned-${round}`, path.join(dir, `scanned-${round}`)];
+    const name = `scanned-${round}`;
+    const pool = path.join(dir, `scanned-${round}`);
     mkdirSync(pool);
     await home.tell('pools.create', { name, path: pool, nodes: [home.name] });
     for (let image = 0; image < IMAGES; image += 1) copyFileSync(model, path.join(pool, `${image}.qcow2`));

@@ -90,7 +90,8 @@ const load = async (page: Page, url: string): Promise<{ readonly scripts: Script
   const paintMs = await page.evaluate(() => (window as unknown as { largestPaintMs?: number }).largestPaintMs);
   if (paintMs === undefined) throw new Error('the browser told of no contentful paint');
   // An earlier build, measured beside this one, has its charts unfolded.
-  const [chart, fold] = [page.locator('main figure canvas').first(), page.getByRole('button', { name: 'Metrics' })];
+  const chart = page.locator('main figure canvas').first();
+  const fold = page.getByRole('button', { name: 'Metrics' });
   await chart.or(fold).waitFor();
   if (await fold.isVisible()) await fold.click();
   await chart.waitFor();

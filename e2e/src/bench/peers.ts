@@ -19,9 +19,13 @@ import { formatMs, median } from './stats';
 
 /** The build that was first measured beside its peers. */
 const FIRST_BUILD = '9d9fb8d';
-const [RUNS, WRITES, CALLERS] = [3, 1_000, 64];
+const RUNS = 3;
+const WRITES = 1_000;
+const CALLERS = 64;
 /** A daemon gives memory back when it has been idle for a while. */
-const [SETTLE_MS, PEER_SETTLE_MS, IDLE_MS] = [20_000, 2_000, 30_000];
+const SETTLE_MS = 20_000;
+const PEER_SETTLE_MS = 2_000;
+const IDLE_MS = 30_000;
 
 /** After this a write counts as not acknowledged. */
 const WRITE_MS = 15_000;
@@ -56,7 +60,8 @@ export const peers: BenchPart = {
       ({ code }) => code === 0,
       () => false,
     );
-    const [own, other] = [quorate(scene), beside && quorate({ ...scene, build: beside })];
+    const own = quorate(scene);
+    const other = beside && quorate({ ...scene, build: beside });
     const others = [etcdAlone(scene), ...(hasNats ? [nats(scene)] : [])];
     const measured: { readonly of: Contender; readonly values: Values }[] = [];
     for (const of of turns([own, ...(other ? [other] : []), ...others], Math.min(rounds, RUNS))) {
@@ -88,7 +93,8 @@ const quorate = (scene: BenchScene): Contender => ({
       const home = cluster.replica(0);
       const pidsNow = () => cluster.replicas.flatMap((replica) => replica.pid() ?? []);
       home.ensureConfig();
-      const [sinceMs, commandsMs] = [performance.now(), endedCommandsMs()];
+      const sinceMs = performance.now();
+      const commandsMs = endedCommandsMs();
       home.start();
       await waitFor(() => home.output().includes('"msg":"ready"'), { timeoutMs: 60_000, everyMs: 10, what: 'the first replica' });
       const readyCpuMs = spentBy(pidsNow());
@@ -142,8 +148,10 @@ const atRestAndAtWork = async ({ pids, write }: Members, settleMs: number): Prom
   await sleep(IDLE_MS);
   const idleCpuMs = ((spentBy(pids) - restedMs) * 60_000) / IDLE_MS / pids.length;
   const idleMib = Math.max(...pids.map((pid) => residentBytes(pid) ?? Number.NaN)) / 2 ** 20;
-  const [sinceMs, beforeMs] = [performance.now(), spentBy(pids)];
-  let [left, failed] = [WRITES, 0];
+  const sinceMs = performance.now();
+  const beforeMs = spentBy(pids);
+  let left = WRITES;
+  let failed = 0;
   const caller = async (): Promise<void> => {
     while (left > 0) {
       left -= 1;

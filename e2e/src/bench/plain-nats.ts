@@ -23,7 +23,8 @@ export const startPlainNats = async ({ dir, wholeLoopback }: { readonly dir: str
   const addressOf = (index: number) => replicaAddress({ block: BLOCK, first: FIRST_HOST, wholeLoopback }, index);
   const routeOf = (index: number) => `nats://${addressOf(index).host}:${addressOf(index).peerPort}`;
   const pids = [0, 1, 2].map((index) => {
-    const [{ host, clientPort }, name] = [addressOf(index), `n${index}`];
+    const { host, clientPort } = addressOf(index);
+    const name = `n${index}`;
     const together = ['--cluster_name', 'bench', '--cluster', routeOf(index), '--routes', [0, 1, 2].map(routeOf).join(',')];
     const command = ['nats-server', '--name', name, '--addr', host, '--port', String(clientPort), '--jetstream', '--store_dir', path.join(dir, name)];
     return group.start({ command: [...command, ...together], env: childEnv(), logFile: path.join(dir, `${name}.log`), deathSignal: 'SIGKILL' }).pid;
@@ -49,7 +50,8 @@ const dial = async ({ host, clientPort }: ReplicaAddress) => {
   await once(socket, 'connect');
   socket.write('CONNECT {"verbose":false}\r\nSUB answers.* 1\r\n');
   const waiting = new Map<string, (isGood: boolean) => void>();
-  let [asked, answering] = [0, ''];
+  let asked = 0;
+  let answering = '';
   createInterface({ input: socket, crlfDelay: Number.POSITIVE_INFINITY }).on('line', (line) => {
     waiting.get(answering)?.(!line.includes('"error"'));
     waiting.delete(answering);

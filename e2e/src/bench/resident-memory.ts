@@ -6,7 +6,8 @@ import { withBenchCluster } from './bench-cluster';
 import { partInTurn } from './in-turn';
 import { formatMs } from './stats';
 
-const [SETTLE_MS, IDLE_MS] = [20_000, 30_000];
+const SETTLE_MS = 20_000;
+const IDLE_MS = 30_000;
 /** The last build without duties, alerts, keys, files and machines. */
 const NO_MORE = { ratio: 1, beside: 'c0ea3e8' };
 

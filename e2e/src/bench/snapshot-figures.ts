@@ -97,7 +97,8 @@ const besideUpstream = (scene: BenchScene, { content, compression }: Wish): Prom
     const replica = cluster.replica(0);
     await fillDatabase(replica, MEGABYTES.snapshot, content);
     const file = path.join(scene.dir, 'upstream.db');
-    const [ours, theirs]: [number[], number[]] = [[], []];
+    const ours: number[] = [];
+    const theirs: number[] = [];
     let name = '';
     for (let at = 0; at < TAKEN; at += 1) {
       theirs.push(await saveAlone(replica, file));

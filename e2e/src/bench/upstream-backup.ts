@@ -32,7 +32,8 @@ export const restoreByHand = async (scene: BenchScene, file: string, count = 1):
     const address = replicaAddress({ block: BLOCK, first: 11, wholeLoopback: scene.wholeLoopback }, index);
     return { name: `m${index}`, address, peerUrl: `http://${address.host}:${address.peerPort}` };
   });
-  const [first, second] = [path.join(scene.dir, 'by-hand-1'), path.join(scene.dir, 'by-hand-2')];
+  const first = path.join(scene.dir, 'by-hand-1');
+  const second = path.join(scene.dir, 'by-hand-2');
   const group = createProcessGroup();
   try {
     const running = await Promise.all(members.map((member) => restoreMember({ group, members, file, dir: first }, member)));

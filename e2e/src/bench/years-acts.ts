@@ -26,7 +26,8 @@ export const timed = async (work: () => Promise<unknown>): Promise<number> => {
 export const call =
   (route: string): Act =>
   async (cluster) => {
-    const [replica, token] = [cluster.replica(1), cluster.adminToken()];
+    const replica = cluster.replica(1);
+    const token = cluster.adminToken();
     await cluster.replica(0).tell('kv.put', { key: 'bench', value: String(performance.now()) });
     const answer = await replica.call({ path: route, token, timeoutMs: PATIENCE_MS });
     expectStatus(route, answer, 200);

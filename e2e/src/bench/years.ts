@@ -74,7 +74,8 @@ export const years: BenchPart = {
 async function* measure(bench: Bench, amounts: Amounts): AsyncGenerator<Figure> {
   const { filled, empty, rounds } = bench;
   const few = Math.min(rounds, FEW);
-  const [young, old] = [await build(bench, empty, null), await build(bench, filled, amounts)];
+  const young = await build(bench, empty, null);
+  const old = await build(bench, filled, amounts);
   yield await whatIsIn(filled, amounts);
   yield row('token redeemed → voter, the faster of two', { filled: old.joinMs, empty: young.joinMs });
   yield row('what fills the database, counted for the first time', await inTurn(bench, countRecords, 1));
@@ -97,7 +98,8 @@ async function* measure(bench: Bench, amounts: Amounts): AsyncGenerator<Figure> 
   await copyingEnded(empty, A_PAGE.snapshots);
   await countRecords(filled);
   for (const [route, pair] of beside) {
-    const [figure, page] = [row(`GET ${route}`, pair, LIMITS.call), await calls(bench, route)];
+    const figure = row(`GET ${route}`, pair, LIMITS.call);
+    const page = await calls(bench, route);
     yield { ...figure, against: `${figure.against}; beside a page of each ${format(page.filled)} to ${format(page.empty)}, ratio ${ratio(page)}` };
   }
   yield* backups(bench);

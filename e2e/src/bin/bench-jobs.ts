@@ -112,7 +112,8 @@ const main = async (): Promise<number> => {
 /** The words around the tables stay as they are. */
 const within = (file: string, text: string): string => {
   const present = readIfThere(file);
-  const [before, after] = [present.indexOf(MARKS.begin), present.indexOf(MARKS.end)];
+  const before = present.indexOf(MARKS.begin);
+  const after = present.indexOf(MARKS.end);
   if (before < 0 || after < before) return text;
   return `${present.slice(0, before + MARKS.begin.length)}\n\n${text}\n${present.slice(after)}`;
 };

@@ -44,7 +44,8 @@ describe('a session', () => {
 
   it('follows events over the death of its replica, without a gap and without a repeat', { timeout: 60_000 }, async () => {
     const cluster = present();
-    const [first, second] = [cluster.replica(0), cluster.replica(1)];
+    const first = cluster.replica(0);
+    const second = cluster.replica(1);
     const before = follow(first, { token: session.accessToken });
     await waitFor(async () => before.messages.length > 0 || undefined, { timeoutMs: 5_000, what: 'the first message' });
     const seen = await cluster.mint(second, { name: 'seen' });
@@ -71,7 +72,9 @@ describe('a session', () => {
 
   it('ends on all replicas when it ends on one, open streams included', { timeout: 40_000 }, async () => {
     const cluster = present();
-    const [first, second, third] = [cluster.replica(0), cluster.replica(1), cluster.replica(2)];
+    const first = cluster.replica(0);
+    const second = cluster.replica(1);
+    const third = cluster.replica(2);
     const open = follow(third, { token: session.accessToken });
     await waitFor(async () => open.messages.length > 0 || undefined, { timeoutMs: 5_000, what: 'the first message' });
     expectStatus('signing out', await second.call({ method: 'POST', path: '/v1/session/end', body: {}, token: session.accessToken }), 200);

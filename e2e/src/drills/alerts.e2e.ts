@@ -81,7 +81,8 @@ describe('alerts', () => {
   });
 
   it('tell of a killed replica once, and once that it is back; also when it is the one that would have told', async () => {
-    const [one, before] = [present().replica(0), await outages()];
+    const one = present().replica(0);
+    const before = await outages();
     const ofIt = () => hooks().filter(({ code }) => code !== 'ALERTS_FAILING');
     heard.length = 0;
     const killedAtMs = Date.now();
@@ -97,7 +98,9 @@ describe('alerts', () => {
   });
 
   it('tell of a lost quorum while it is lost, and write down afterwards what happened when', async () => {
-    const [survivor, first, second] = [present().replica(1), present().replica(2), present().replica(0)];
+    const survivor = present().replica(1);
+    const first = present().replica(2);
+    const second = present().replica(0);
     const before = await outages();
     heard.length = 0;
     await first.killAll();

@@ -77,7 +77,9 @@ describe('backups of a host that is lost', () => {
 
   it('are listed and given out by the others when it is gone with its disk', { timeout: 120_000 }, async () => {
     const cluster = present();
-    const [lost, second, third] = [cluster.replica(0), cluster.replica(1), cluster.replica(2)];
+    const lost = cluster.replica(0);
+    const second = cluster.replica(1);
+    const third = cluster.replica(2);
     await lost.killAll();
     rmSync(dirOf(lost), { recursive: true });
     for (const via of [second, third]) {
@@ -109,7 +111,8 @@ describe('backups of a host that is lost', () => {
 
   it('come back from the object store when no host has them any more', { timeout: 180_000 }, async () => {
     const cluster = present();
-    const [first, second] = [cluster.replica(0), cluster.replica(1)];
+    const first = cluster.replica(0);
+    const second = cluster.replica(1);
     await Promise.all(cluster.replicas.map((one) => one.killAll()));
     for (const one of cluster.replicas) rmSync(dirOf(one), { recursive: true });
     for (const one of cluster.replicas) one.start();
@@ -125,7 +128,9 @@ describe('backups of a host that is lost', () => {
 
   it('are deleted everywhere, by one that was away when it is back', { timeout: 180_000 }, async () => {
     const cluster = present();
-    const [first, second, third] = [cluster.replica(0), cluster.replica(1), cluster.replica(2)];
+    const first = cluster.replica(0);
+    const second = cluster.replica(1);
+    const third = cluster.replica(2);
     await third.killAll();
     await waitFor(async () => (await shown(first).catch(() => undefined))?.copies.some(({ isReachable }) => !isReachable), {
       timeoutMs: 30_000,

@@ -29,7 +29,9 @@ describe('the continuous copy', () => {
   const fileOf = (name: string): string => path.join(present().dir, name);
   const copyAt = async (replica: Replica) => BackupStatusOutputSchema.parse(await replica.ask('backups.status')).status.continuous;
   const acknowledged: { readonly id: string; readonly atMs: number }[] = [];
-  let [isWriting, destroyedAtMs, token] = [true, 0, ''];
+  let isWriting = true;
+  let destroyedAtMs = 0;
+  let token = '';
   afterAll(() => {
     isWriting = false;
   });
@@ -62,7 +64,8 @@ describe('the continuous copy', () => {
     const writing = keepWriting();
     await expect.poll(() => acknowledged.length, SOON).toBeGreaterThan(10);
     const { replica: name } = (await copyAt(present().replica(0))) ?? {};
-    const [bringer, other] = [three().find((one) => one.name === name), three().find((one) => one.name !== name)];
+    const bringer = three().find((one) => one.name === name);
+    const other = three().find((one) => one.name !== name);
     // The worst moment: it leads as well.
     await bringer?.quorate(['cluster', 'leader', 'transfer', bringer.name, '--yes']);
     await bringer?.killAll();

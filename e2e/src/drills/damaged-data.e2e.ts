@@ -47,7 +47,8 @@ describe('a replica with a damaged', () => {
 
   it.each(Object.keys(DAMAGES))('%s is a voter again within half a minute, and the damaged files are kept', { timeout: 180_000 }, async (what) => {
     const cluster = present();
-    const [first, victim] = [cluster.replica(0), cluster.replica(2)];
+    const first = cluster.replica(0);
+    const victim = cluster.replica(2);
     const names = cluster.replicas.map(({ name }) => name);
     if (!first.isRunning()) await cluster.found();
     const before = (await cluster.waitVoters(first, names)).members.find(({ name }) => name === victim.name)?.id;

@@ -48,7 +48,9 @@ describe('replicas with duties', () => {
     expect(await member('set', witness.name, '--leadership', 'never')).toContain('is a witness');
     expect((await replica(0).quorate(['cluster', 'member', 'set', replica(1).name, '--leadership', 'never'])).stderr).toContain('at most 1 can be a witness');
     await waitFor(async () => (await memberOf(witness, witness)).leadership === 'never', { ...WAIT, what: 'the witness to know it' });
-    const [{ id }, answers, over] = [await memberOf(witness), new Set<number>(), new AbortController()];
+    const { id } = await memberOf(witness);
+    const answers = new Set<number>();
+    const over = new AbortController();
     const asking = (async () => {
       for (; !over.signal.aborted; await sleep(10)) answers.add((await witness.call({ path: '/api/leader-check' })).status);
     })();
@@ -68,7 +70,8 @@ describe('replicas with duties', () => {
 
   it('the preferred one leads, but not under maintenance, when it takes no job and is not missed', async () => {
     const { replica, replicas, status, leader } = present();
-    const [via, one] = [replica(0), replica(2)];
+    const via = replica(0);
+    const one = replica(2);
     await member('set', one.name, '--leadership', 'preferred');
     await untilLeads(one);
     const writes = startClientWrites(present());
@@ -77,7 +80,8 @@ describe('replicas with duties', () => {
     const enqueue = async ({ name }: Replica) =>
       EnqueuedSchema.parse(await via.tell('jobs.enqueue', { kind: 'command.run', replica: name, payload: { command: '/bin/true' } })).job.id;
     const phaseOf = async (id: string) => JobSchema.parse(await via.ask('jobs.show', { id })).phase;
-    const [bound, other] = [await enqueue(one), await enqueue(via)];
+    const bound = await enqueue(one);
+    const other = await enqueue(via);
     await waitFor(async () => (await phaseOf(other)) === 'succeeded', { ...WAIT, what: 'a later job of another replica to run' });
 
     await one.stop();
@@ -157,7 +161,9 @@ describe.each(Object.entries(slowness))('a leader whose %s is slow', (what, slow
     await begin();
     const { replicas, leader } = present();
     const slow = await leader(replicas);
-    const [writes, over, beganMs] = [startClientWrites(present()), new AbortController(), Date.now()];
+    const writes = startClientWrites(present());
+    const over = new AbortController();
+    const beganMs = Date.now();
     const slowing = slowDown(slow.etcdPid() ?? Number.NaN, over.signal);
     try {
       const hasGone = () => slow.log().find((line) => line.msg === 'leadership transferred');

@@ -15,7 +15,9 @@ describe('files on every replica', () => {
   const at = (index: number) => present().replica(index);
   const said = async (index: number, args: string) => expectSuccess(args, await at(index).quorate(args.split(' '))).stdout;
   const sumOf = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
-  const [image, pieced, late] = [randomBytes(12 * MB), randomBytes(3 * MB), randomBytes(MB)];
+  const image = randomBytes(12 * MB);
+  const pieced = randomBytes(3 * MB);
+  const late = randomBytes(MB);
   const local = (name: string, bytes?: Buffer): string => {
     if (bytes) writeFileSync(path.join(present().dir, name), bytes);
     return path.join(present().dir, name);

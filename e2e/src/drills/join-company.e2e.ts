@@ -12,7 +12,9 @@ import { dieAt, expectKilled, startOver } from './crash-and-repeat';
 /** A new cluster of one. The second host is at the door by the time that the first one starts, however slow this machine is. */
 const comeTogether = async (cluster: Cluster, how: { readonly first?: StartOptions; readonly second?: StartOptions } = {}) => {
   await startOver(cluster);
-  const [home, first, second] = [cluster.replica(0), cluster.replica(1), cluster.replica(2)];
+  const home = cluster.replica(0);
+  const first = cluster.replica(1);
+  const second = cluster.replica(2);
   for (const joiner of [first, second]) expectSuccess(`quorated join on ${joiner.name}`, await cluster.join(joiner));
   second.start(how.second);
   await waitFor(() => second.output().includes('waiting for another replica'), { timeoutMs: 30_000, what: `${second.name} to wait for its turn` });

@@ -17,7 +17,8 @@ describe('an admitting replica that dies', () => {
   it.each(CASES)('once the join is %s, each in turn, comes back, and the joiner becomes a voter', { timeout: 120_000 }, async (inTurn) => {
     const cluster = present();
     const points = inTurn.split(', ');
-    const [first, joiner] = [cluster.replica(0), cluster.replica(1)];
+    const first = cluster.replica(0);
+    const joiner = cluster.replica(1);
     await startOver(cluster);
     await first.stop();
     first.start(dieAt(`admit:${points[0]}`));
@@ -42,7 +43,8 @@ describe('an admitting replica that dies', () => {
   it('before the joiner could start its etcd lets it wait and say why, and become a voter when both are back', { timeout: 90_000 }, async () => {
     const cluster = present();
     await startOver(cluster);
-    const [first, joiner] = [cluster.replica(0), cluster.replica(1)];
+    const first = cluster.replica(0);
+    const joiner = cluster.replica(1);
     const minted = await cluster.mint(first, { name: 'nobody there' });
     expectSuccess('quorated join', await cluster.join(joiner, { minted }));
     joiner.start(dieAt('joiner:installed'));

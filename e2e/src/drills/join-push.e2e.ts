@@ -69,7 +69,8 @@ describe('a push', () => {
 
   it('makes the host a voter, followed by the command', { timeout: 90_000 }, async () => {
     const cluster = present();
-    const [first, host] = [cluster.replica(0), cluster.replica(1)];
+    const first = cluster.replica(0);
+    const host = cluster.replica(1);
     const config = readFileSync(host.configFile, 'utf8');
     const credentialFile = path.join(cluster.dir, 'host-credential');
     const credential = credentialOf(host);
@@ -85,7 +86,8 @@ describe('a push', () => {
 
   it('brings a host in under another name, which stays after a restart', { timeout: 90_000 }, async () => {
     const cluster = present();
-    const [first, host] = [cluster.replica(0), cluster.replica(2)];
+    const first = cluster.replica(0);
+    const host = cluster.replica(2);
     await startFresh(host);
     const state = PullInStateSchema.parse(expectStatus('pushing', await pushAnswer(cluster, host, { name: 'third' }), 202));
     expect((await followToVoter(first, state)).name).toBe('third');
@@ -110,7 +112,8 @@ describe('a push', () => {
 
   it('that fails after the host restarted leaves it with its own data, and both sides tell why', { timeout: 60_000 }, async () => {
     const cluster = present();
-    const [first, host] = [cluster.replica(0), cluster.replica(3)];
+    const first = cluster.replica(0);
+    const host = cluster.replica(3);
     const asked = PullInStateSchema.parse(expectStatus('pushing', await pushAnswer(cluster, host, {}), 202));
     // At once, before the host is back: a command of its own would take as long to begin.
     const revoking = await first.call({ method: 'DELETE', path: `/v1/nodes/join-tokens/${asked.tokenId}`, token: cluster.adminToken() });
@@ -128,7 +131,8 @@ describe('a push', () => {
 
   it('ends with a voter although the replica that pushed dies in the middle', { timeout: 120_000 }, async () => {
     const cluster = present();
-    const [first, host] = [cluster.replica(0), cluster.replica(3)];
+    const first = cluster.replica(0);
+    const host = cluster.replica(3);
     const state = PullInStateSchema.parse(expectStatus('pushing', await pushAnswer(cluster, host, {}), 202));
     await first.killAll();
     // While a voter is down etcd adds nobody: the host waits for that, not for whoever pushed it.

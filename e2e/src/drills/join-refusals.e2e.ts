@@ -62,7 +62,8 @@ describe('a join that must not be', () => {
 
   it('is refused when the peer URL is taken', { timeout: 30_000 }, async () => {
     const cluster = present();
-    const [first, joiner] = [cluster.replica(0), cluster.replica(1)];
+    const first = cluster.replica(0);
+    const joiner = cluster.replica(1);
     await withConfig(
       joiner.configFile,
       (text) => text.replace(joiner.peerUrl, first.peerUrl),
@@ -114,7 +115,8 @@ describe('a join that must not be', () => {
 
   it('under another name than one that is not finished is refused, and with --force undoes that one completely', { timeout: 60_000 }, async () => {
     const cluster = present();
-    const [first, joiner] = [cluster.replica(0), cluster.replica(1)];
+    const first = cluster.replica(0);
+    const joiner = cluster.replica(1);
     const findLearner = async () => (await cluster.members(first)).members.find((member) => member.role === 'learner')?.id;
     const learner = await waitFor(findLearner, { timeoutMs: 10_000, what: 'the learner to be listed' });
     const refused = await cluster.join(joiner, { minted, again: true, name: 'other' });

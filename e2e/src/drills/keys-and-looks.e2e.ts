@@ -93,7 +93,10 @@ describe('keys of one’s own, and a look into the hosts', () => {
           (error: Error) => error.message,
         );
         if (refusal !== null) expect(refusal).toContain('the request requires version');
-        else [own, done] = [own + 1, done + 1];
+        else {
+          own += 1;
+          done += 1;
+        }
         if (refusal === null && done === EACH) await present().replica(0).killAll();
       }
     };

@@ -42,7 +42,9 @@ describe.skipIf(!hasQemu())('a move', () => {
     count += 1;
   };
 
-  let [isOver, overlaps, watched] = [false, 0, Promise.resolve()];
+  let isOver = false;
+  let overlaps = 0;
+  let watched = Promise.resolve();
   /** One runs before and after a look at the other: a hand-over between two looks is no overlap. */
   const watch = async (): Promise<void> => {
     const runs = async (dir: string | undefined) => dir !== undefined && (await askMachine(dir).catch(() => null)) === 'running';
@@ -117,7 +119,8 @@ describe.skipIf(!hasQemu())('a move', () => {
 
 const type = async (dir: string, keys: string, answer: string): Promise<void> => {
   const log = () => readFileSync(path.join(dir, 'console.log'), 'utf8');
-  const [before, fd] = [log().length, openSync(dir, 'r')];
+  const before = log().length;
+  const fd = openSync(dir, 'r');
   const socket = connect(`/proc/self/fd/${fd}/serial.sock`);
   try {
     await once(socket, 'connect');

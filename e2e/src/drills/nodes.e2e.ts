@@ -40,7 +40,8 @@ describe.runIf(hasQemu())('nodes that are no replicas', { timeout: 180_000 }, ()
       expect(await countOf(name, type)).toBe(count);
       return Date.parse(told.at) - signalledMs;
     };
-    const [silentMs, backMs] = [await tookMs('SIGSTOP', 'not-ready'), await tookMs('SIGCONT', 'ready')];
+    const silentMs = await tookMs('SIGSTOP', 'not-ready');
+    const backMs = await tookMs('SIGCONT', 'ready');
     process.stderr.write(`${when}, heartbeat 2 s: not ready after ${silentMs} ms, ready again after ${backMs} ms\n`);
   };
 
@@ -56,7 +57,8 @@ describe.runIf(hasQemu())('nodes that are no replicas', { timeout: 180_000 }, ()
     mkdirSync(pool);
     await at().sharePool('shared', { path: pool, nodes: ['one', 'other'] });
     for (const node of ['one', 'other']) await at().task('create', { name: `on-${node}`, node, image: 'tiny', memoryBytes: 2 ** 24, nics: [], ha: true });
-    const [stays, leaves] = [await at().vm('on-one'), await at().vm('on-other')];
+    const stays = await at().vm('on-one');
+    const leaves = await at().vm('on-other');
     await said('backup create --replica quorate-0 --wait');
     await add('late');
     await said('node delete gone --yes');

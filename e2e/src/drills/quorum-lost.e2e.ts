@@ -62,7 +62,9 @@ describe('a cluster that lost its quorum for good', () => {
 
   it('loses two with their disks; what is left says how far it goes', { timeout: 60_000 }, async () => {
     const cluster = present();
-    const [survivor, one, other] = [cluster.replica(0), cluster.replica(1), cluster.replica(2)];
+    const survivor = cluster.replica(0);
+    const one = cluster.replica(1);
+    const other = cluster.replica(2);
     await Promise.all([one.killAll(), other.killAll()]);
     // Their disks are only believed to be lost: they come back later.
     renameSync(one.dir, oldDirOf(cluster, 1));

@@ -17,7 +17,8 @@ describe('the node of a replica', () => {
   const eventTypes = async ({ name }: Replica) => (await present().events(present().replica(0), name)).map(({ type }) => type);
 
   it('is created when the replica is promoted, and the learner logs no failures until then', async () => {
-    const [first, joiner] = [present().replica(0), present().replica(1)];
+    const first = present().replica(0);
+    const joiner = present().replica(1);
     first.ensureConfig();
     // The only daemon that could promote the learner freezes, while its etcd keeps running.
     first.start({ env: { QUORATE_FAILPOINT: 'freeze:admit:catching-up' } });
@@ -47,7 +48,8 @@ describe('the node of a replica', () => {
   });
 
   it('is removed together with its replica', async () => {
-    const [first, leaving] = [present().replica(0), present().replica(1)];
+    const first = present().replica(0);
+    const leaving = present().replica(1);
     await present().remove(first, leaving.name);
     await untilNodes(first.name);
     expect(await eventTypes(leaving)).toContain('node.removed');

@@ -108,7 +108,9 @@ describe('three replicas with a tenth of a CPU each', () => {
   });
 
   it('still report a frozen replica, a dead one and the lost quorum', async () => {
-    const [survivor, frozen, dead] = [present().replica(0), present().replica(1), present().replica(2)];
+    const survivor = present().replica(0);
+    const frozen = present().replica(1);
+    const dead = present().replica(2);
     limits.push(limitWithCgroup(survivor, SHARE) ?? limitWithSignals(survivor, { share: SHARE, periodMs: 500 }));
     const isUnreachable = ({ name }: Replica, { members }: ClusterStatus) => members.some((member) => member.name === name && member.phase === 'unreachable');
     frozen.pause();

@@ -26,10 +26,13 @@ describe('a standby', () => {
 
   it('is what a voter becomes without a restart, and lets another one join', async () => {
     const { found, join, replica, replicas, waitVoters, status, adminToken } = present();
-    const [first, far, spare] = [await found(), replica(2), replica(3)];
+    const first = await found();
+    const far = replica(2);
+    const spare = replica(3);
     await waitVoters(first, ['quorate-0', 'quorate-1', 'quorate-2']);
     expect((await first.quorate(['cluster', 'member', 'demote', far.name, '--yes'])).stderr).toContain('MEMBER_REMOVE_UNSAFE');
-    const [pid, writes] = [far.pid(), startClientWrites({ replicas: replicas.slice(0, 2), adminToken })];
+    const pid = far.pid();
+    const writes = startClientWrites({ replicas: replicas.slice(0, 2), adminToken });
     expect(await run(first, 'cluster', 'member', 'demote', far.name, '--yes', '--force')).toContain('is now a standby');
     await far.waitReady(WAIT);
     expect(far.pid()).toBe(pid);
@@ -45,7 +48,8 @@ describe('a standby', () => {
   });
 
   it('reads what was acknowledged elsewhere, writes, and gives space back', async () => {
-    const [voter, standby] = [present().replica(0), present().replica(3)];
+    const voter = present().replica(0);
+    const standby = present().replica(3);
     for (let round = 0; round < 20; round += 1) {
       const [writer, reader] = round % 2 === 0 ? [voter, standby] : [standby, voter];
       await writer.tell('kv.put', { key: 'master', value: String(round) });
@@ -125,7 +129,8 @@ describe('a standby', () => {
 });
 
 describe('a cluster with a standby', () => {
-  const [from, to] = [otherEtcd('3.6'), otherEtcd('3.7')];
+  const from = otherEtcd('3.6');
+  const to = otherEtcd('3.7');
   const programs = withEtcd(OWN_PROGRAMS, from.dir);
   const present = useCluster('standbys-renewed', { count: 4, founders: 3, block: 135, story: true, programs, config: { promoteInterval: '1s' } });
   const run = async (via: Replica, ...args: string[]) => expectSuccess(args.join(' '), await via.quorate(args, { timeoutMs: 240_000 })).stdout;
@@ -140,7 +145,8 @@ describe('a cluster with a standby', () => {
 
   it('gets another CA and another cluster key, which the standby holds as the voters do', { timeout: 400_000 }, async () => {
     const { found, join, replica, replicas, status, waitVoters } = present();
-    const [first, standby] = [await found(), replica(3)];
+    const first = await found();
+    const standby = replica(3);
     await waitVoters(first, ['quorate-0', 'quorate-1', 'quorate-2']);
     const { invitation } = JSON.parse(await run(first, 'cluster', 'join-token', 'create', '--standby', '--json'));
     expectSuccess('join', await join(standby, { invitation }));

@@ -21,12 +21,14 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
   const backups = async () => ListVmBackupsOutputSchema.parse(await at(1).ask('vmBackups.list', {})).backups;
   /** Types at the console once the guest has greeted, and leaves at the first thing that it says of its disk. */
   const typed = async (name: string, keys: string): Promise<string | undefined> => {
-    let [text, isTyped] = ['', false];
+    let text = '';
+    let isTyped = false;
     const answer = (more: string): string | null => {
       text += more;
       if (isTyped) return /disk \d+\s/.test(text) ? '\u001d' : null;
       if (!text.includes('I)gnore')) return null;
-      [text, isTyped] = ['', true];
+      text = '';
+      isTyped = true;
       return keys;
     };
     await at(1).quorate(['vm', 'console', name], { answer });

@@ -60,7 +60,8 @@ describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 },
     const starts = await startsOf(name);
     const sinceMs = Date.now();
     await fault();
-    let [goneMs, isOver] = [Number.POSITIVE_INFINITY, false];
+    let goneMs = Number.POSITIVE_INFINITY;
+    let isOver = false;
     const watching = (async () => {
       while (!isOver && isAlive(pid)) await sleep(10);
       if (!isAlive(pid)) goneMs = uptimeMs();
@@ -77,7 +78,8 @@ describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 },
   it('lie in a pool whose locks do not hold', async () => {
     const cluster = present();
     await cluster.found();
-    const [storage, pool] = [path.join(cluster.dir, 'storage'), path.join(cluster.dir, 'pool')];
+    const storage = path.join(cluster.dir, 'storage');
+    const pool = path.join(cluster.dir, 'pool');
     for (const dir of [storage, pool]) mkdirSync(dir);
     for (let index = 0; index < HOSTS; index += 1) {
       const command = ['unshare', '--mount', 'bindfs', '-f', '-o', 'attr_timeout=0,entry_timeout=0', storage, pool];
@@ -142,7 +144,8 @@ describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 },
     await host.kill();
     // Asked for while its claim still runs.
     await at().task('stop', { name: 'late' });
-    const [first, second] = [await at().untilEvent('zdb', 'vm.started'), await at().untilEvent('web', 'vm.started')];
+    const first = await at().untilEvent('zdb', 'vm.started');
+    const second = await at().untilEvent('web', 'vm.started');
     expect(bornMs(await pidOf('zdb'))).toBeLessThan(bornMs(await pidOf('web')));
     expect([first.detail, second.detail].filter((detail) => detail.includes(host.name))).toEqual([]);
     for (const name of ['off', 'late']) expect((await at().events(name)).map(({ type }) => type)).toEqual(['vm.created', 'vm.stopped']);
@@ -183,7 +186,8 @@ describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 },
     const isOff = async () => (await askMachine(dir, 'system_powerdown').catch(() => null)) === null && (await at().vm('zdb')).state === 'powered-off';
     await waitFor(isOff, { timeoutMs: 60_000, what: 'the guest to power off' });
     await at().task('start', { name: 'off' });
-    const [pid, starts] = [await pidOf('off'), await startsOf('off')];
+    const pid = await pidOf('off');
+    const starts = await startsOf('off');
     const away = [1, 2].map((index) => present().replica(index));
     const resume = (): void => {
       for (const replica of away) replica.resume();
@@ -204,15 +208,18 @@ describe.runIf(hasQemu())('three replicas that are nodes', { timeout: 180_000 },
   it('run the machine of their leader elsewhere when its daemon and its etcd freeze', async () => {
     const cluster = present();
     await cluster.found();
-    const [pool, nodes] = [path.join(cluster.dir, 'pool'), cluster.replicas.map(({ name }) => name)];
+    const pool = path.join(cluster.dir, 'pool');
+    const nodes = cluster.replicas.map(({ name }) => name);
     mkdirSync(pool);
     await Promise.all(nodes.map((name) => machinesAt(cluster.replica(0)).untilNode(name, 'ready')));
     await machinesAt(cluster.replica(0)).sharePool('shared', { path: pool, nodes });
     const { leaderId, members } = ClusterStatusSchema.parse(await cluster.replica(0).ask('cluster.status'));
     const index = nodes.indexOf(members.find(({ id }) => id === leaderId)?.name ?? '');
-    const [leader, at] = [cluster.replica(index), machinesAt(cluster.replica((index + 1) % REPLICAS))];
+    const leader = cluster.replica(index);
+    const at = machinesAt(cluster.replica((index + 1) % REPLICAS));
     await at.task('create', { name: 'db', node: leader.name, image: 'tiny', memoryBytes: 16 * 2 ** 20, nics: [], ha: true });
-    const [{ pid }, sinceMs] = [await at.vm('db'), Date.now()];
+    const { pid } = await at.vm('db');
+    const sinceMs = Date.now();
     // A frozen etcd does not hear that its daemon has ended.
     onTestFinished(() => leader.killAll());
     leader.pause();

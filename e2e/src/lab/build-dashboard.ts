@@ -14,7 +14,8 @@ export const buildDashboard = (progress: Progress, signal: AbortSignal): Promise
       if (setUp.pid !== undefined && setUp.exitCode === null) process.kill(-setUp.pid, 'SIGTERM');
     };
     signal.addEventListener('abort', end, { once: true });
-    let [isBuilding, problems] = [false, ''];
+    let isBuilding = false;
+    let problems = '';
     setUp.stdout.setEncoding('utf8').on('data', (text: string) => {
       if (!text.includes('building')) return;
       isBuilding = true;

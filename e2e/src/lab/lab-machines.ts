@@ -52,7 +52,8 @@ export const furnish = async (cluster: Cluster, linux: Promise<string | null>, s
 };
 
 const addPool = async (cluster: Cluster): Promise<void> => {
-  const [home, nodes] = [cluster.replica(0), cluster.replicas.map(({ name }) => name)];
+  const home = cluster.replica(0);
+  const nodes = cluster.replicas.map(({ name }) => name);
   const isReady = async () => {
     const listed = ListNodesOutputSchema.parse(await home.ask('nodes.list', {})).nodes;
     return nodes.every((name) => listed.some((node) => node.name === name && node.freeDiskBytes !== null));
@@ -71,7 +72,8 @@ const addImage = async (home: Replica, linux: Promise<string | null>): Promise<s
   if (had !== undefined && had.phase !== 'failed') return LINUX;
   const problem = await linux;
   if (problem !== null) return `tiny (failed to build ${LINUX}: ${problem})`;
-  const [image, file] = [path.join(repoRoot(), '.quorate/tools', `${LINUX}.qcow2`), ownFileOf(LINUX)];
+  const image = path.join(repoRoot(), '.quorate/tools', `${LINUX}.qcow2`);
+  const file = ownFileOf(LINUX);
   expectSuccess(`the upload of ${LINUX}`, await home.quorate(['file', 'put', image, '--name', file]));
   const { jobId } = ImageTaskSchema.parse(await home.tell('images.add', { name: LINUX, file }));
   expectSuccess(`adding ${LINUX}`, await home.quorate(['job', 'wait', jobId]));

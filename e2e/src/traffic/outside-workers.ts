@@ -9,11 +9,14 @@ const WAIT_SECONDS = 5;
 
 /** Begin at once. `stop` resolves to the highest fence that any of them was given for each job, and to the jobs that two were given under one. */
 export const startOutsideWorkers = (token: () => string, { replicas, count }: { readonly replicas: readonly Replica[]; readonly count: number }) => {
-  const [highest, holders, shared] = [new Map<string, bigint>(), new Map<string, string>(), [] as string[]];
+  const highest = new Map<string, bigint>();
+  const holders = new Map<string, string>();
+  const shared: string[] = [];
   let isStopped = false;
 
   const work = async (first: number): Promise<void> => {
-    let [id, turn] = ['', first];
+    let id = '';
+    let turn = first;
     const post = async (path: string, body: object): Promise<unknown> => {
       turn += 1;
       const answer = await replicas[turn % replicas.length]?.call({ method: 'POST', path, token: token(), body, timeoutMs: WAIT_SECONDS * 1_000 + 3_000 });

@@ -20,7 +20,8 @@ const executablePath = chromiumPath();
 const LINUX = path.join(repoRoot(), '.quorate/tools/tiny-linux.qcow2');
 const NAME = 'vm-1';
 /** A guest that is emulated, on a machine that has other things to do. */
-const [slow, patient] = [{ timeout: 400_000 }, { timeout: 180_000 }];
+const slow = { timeout: 400_000 };
+const patient = { timeout: 180_000 };
 
 describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX))('a first machine', () => {
   const present = useCluster('machines-page', { count: 3, founders: 3, block: 164, story: true, config: { node: { enabled: true, accel: 'tcg' } } });
@@ -61,7 +62,8 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX))('a fir
     await takePicture(page, 'first-machine-images');
     await follow('VMs');
     await machines.press('Create your first VM');
-    const [user, password] = [await page.getByLabel('User').inputValue(), await page.getByLabel('Password').inputValue()];
+    const user = await page.getByLabel('User').inputValue();
+    const password = await page.getByLabel('Password').inputValue();
     // On the replica that serves the page: it is to lose both at once.
     await page.getByText('Node, storage, network, SSH keys and HA').click();
     await page.getByRole('dialog').getByLabel('Node', { exact: true }).selectOption(home.name);
@@ -108,7 +110,8 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX))('a fir
   });
 
   it('goes on while the daemon of its host is dead, and its console comes back by itself', slow, async () => {
-    const [host, before] = [present().replica(0), qemus()];
+    const host = present().replica(0);
+    const before = qemus();
     await host.kill();
     await expectPage(page.getByText(`Waiting for node ${host.name}`)).toBeVisible(patient);
     await takePicture(page, 'first-machine-host-away');

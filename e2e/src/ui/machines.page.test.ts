@@ -12,7 +12,8 @@ import { createMachinesPage, type MachinesPage } from '../pages/machines-page';
 import { hasBrowser, usePlayedReplica } from './testing/use-played-replica';
 
 /** Of the played replica; the first is at 62 %. */
-const [RUNNING_JOB, FAILED_JOB] = ['01jobofphase2runn', '01jobofphase5fail'];
+const RUNNING_JOB = '01jobofphase2runn';
+const FAILED_JOB = '01jobofphase5fail';
 
 describe.runIf(hasBrowser)('machines and hosts', () => {
   /** What the replica says instead, and what it was asked. */

@@ -55,7 +55,8 @@ describe.runIf(executablePath !== null)('work at the dashboard that replicas die
   it('evicts a learner exactly once when the replica dies after it was done and before it was answered', { timeout: 180_000 }, async () => {
     const cluster = present();
     const first = await cluster.found();
-    const [dying, learner] = [cluster.replica(1), cluster.replica(3)];
+    const dying = cluster.replica(1);
+    const learner = cluster.replica(3);
     expectSuccess('quorated join of quorate-3', await cluster.join(learner));
     learner.start(dieAt('joiner:installed'));
     await expectKilled(learner);
@@ -84,7 +85,8 @@ describe.runIf(executablePath !== null)('work at the dashboard that replicas die
 
   it('is read-only without a quorum, says why, and heals without being loaded again', { timeout: 180_000 }, async () => {
     const cluster = present();
-    const [first, ...lost] = [cluster.replica(0), cluster.replica(1), cluster.replica(2)];
+    const first = cluster.replica(0);
+    const lost = [cluster.replica(1), cluster.replica(2)];
     const { page, dashboard, surviving } = await open('about:blank');
     await createSignInPage(page).signIn(first.publicUrl, { name: ADMINISTRATOR, password: readPassword(first) });
     await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure');
@@ -126,7 +128,9 @@ describe.runIf(executablePath !== null)('work at the dashboard that replicas die
 
   it('watches a join to its end at another replica when the serving one dies, without a gap', { timeout: 180_000 }, async () => {
     const cluster = present();
-    const [first, dying, joiner] = [cluster.replica(0), cluster.replica(1), cluster.replica(3)];
+    const first = cluster.replica(0);
+    const dying = cluster.replica(1);
+    const joiner = cluster.replica(3);
     const { page, surviving } = await open(`${dying.publicUrl}/join${asAdmin()}`);
     await page.getByLabel('Description').fill('watched');
     await page.getByRole('button', { name: 'Create invitation' }).click();

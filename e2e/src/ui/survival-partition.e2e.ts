@@ -76,7 +76,8 @@ describe.runIf(executablePath !== null)(`a page whose replica is cut off (${how}
 
   it.runIf(isolated)('leaves a replica that answers but is cut off from the others, and says that it had no quorum', { timeout: 90_000 }, async () => {
     const cluster = present();
-    const [first, second] = [cluster.replica(0), cluster.replica(1)];
+    const first = cluster.replica(0);
+    const second = cluster.replica(1);
     await surviving.leave(first, {
       what: 'cut off from the other replicas',
       harm: () => cluster.namespaces?.cutFromOthers(0),

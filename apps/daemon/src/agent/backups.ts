@@ -79,7 +79,8 @@ const take = async (
   };
   /** One within the other: none gets its name before all are whole. */
   const makeAll = async (paths: readonly string[]): Promise<void> => {
-    const [volume, disk] = [volumes[paths.length], spec.disks[paths.length]];
+    const volume = volumes[paths.length];
+    const disk = spec.disks[paths.length];
     if (volume === undefined || disk === undefined) return copy(paths);
     return pools.driverOf(volume.pool).make(volume.name, (path) => makeAll([...paths, path]), await roomFor(pools, disk));
   };

@@ -70,7 +70,8 @@ const createKeeping = ({ ask, clock, logger }: Here, { launcher, files }: { read
   /** Resolves to when the next one is due. */
   const renew = async (holding: Holding, signal: AbortSignal): Promise<number> => {
     const { spec, process, dueMs, over } = holding;
-    const [isHeld, askedMs] = [dueMs > 0, sinceBootMs()];
+    const isHeld = dueMs > 0;
+    const askedMs = sinceBootMs();
     if (isHeld && askedMs >= dueMs) throw ranOut();
     const { ttlSeconds } = await ask(claimAsks.hold, { id: spec.id, run: process.name, isHeld }, withTimeout(signal, isHeld ? dueMs - askedMs : TAKE_MS));
     over.signal.throwIfAborted();

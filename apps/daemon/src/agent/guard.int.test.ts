@@ -20,7 +20,8 @@ const guarded = async (inMs: number, startTime?: string) => {
     child.kill();
     rmSync(dir, { recursive: true });
   });
-  const [file, logPath] = [join(dir, 'claim'), join(dir, 'log')];
+  const file = join(dir, 'claim');
+  const logPath = join(dir, 'log');
   const allow = (ms: number): number => {
     const dueMs = sinceBootMs() + ms;
     writeFileSync(`${file}.new`, `${dueWord(dueMs)} a-run\n`);

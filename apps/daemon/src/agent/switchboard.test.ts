@@ -22,7 +22,8 @@ const open = () => {
   const clock = createFakeClock();
   const link = linkInMemory({ clock });
   onTestFinished(link.close);
-  const [runs, finish] = [[] as Run[], createLatch<number>()];
+  const runs: Run[] = [];
+  const finish = createLatch<number>();
   link.here.handle(call, async (_input, run) => {
     runs.push(run);
     run.progress({ percent: 50, words: 'half' });
@@ -120,7 +121,8 @@ describe('named work', () => {
 describe('a stream', () => {
   it('holds back a writer whom nobody reads, but no call, and loses nothing', async () => {
     const { bytes, work, finish } = open();
-    const [near, sent] = [await bytes(new PassThrough()), randomBytes(6 * 2 ** 20)];
+    const near = await bytes(new PassThrough());
+    const sent = randomBytes(6 * 2 ** 20);
     near.end(sent);
     finish.resolve(7);
     await vi.waitFor(() => expect(near.readableLength).toBe(2 ** 20));
@@ -130,7 +132,8 @@ describe('a stream', () => {
 
   it('never looks as if it had ended when it breaks off', async () => {
     const { bytes, cut } = open();
-    const [failing, closed] = [new PassThrough(), new PassThrough()];
+    const failing = new PassThrough();
+    const closed = new PassThrough();
     const read = [buffer(await bytes(failing)), buffer(await bytes(closed)), buffer(await bytes(new PassThrough()))].map((one) =>
       one.catch(({ code }) => code),
     );

@@ -177,7 +177,8 @@ const createSharedCheck = (port: () => ApiServices['health'] | null): (() => Pro
   };
   const startNext = (): void => {
     if (waiting.length === 0) return;
-    const [sharing, check] = [waiting, start()];
+    const sharing = waiting;
+    const check = start();
     waiting = [];
     for (const resolve of sharing) resolve(check);
   };

@@ -60,13 +60,15 @@ describe('event streams', () => {
   });
 
   it('over tRPC have a pulse for whom asks: more pings than the time of this test has room for otherwise', async () => {
-    const [{ url }, stop] = [await serve(), new AbortController()];
+    const { url } = await serve();
+    const stop = new AbortController();
     await reader(await fetch(`${url}/trpc/cluster.watch?pulse`, { headers: asAdmin, signal: stop.signal })).until(/(event: ping\ndata: \n\n+){4}/);
     stop.abort();
   });
 
   it('take nothing from their source while the reader takes nothing, and leave it when the reader goes', async () => {
-    let [taken, isLeft] = [0, false];
+    let taken = 0;
+    let isLeft = false;
     const events = (async function* () {
       try {
         for (; ; taken += 1) yield 'x'.repeat(100_000);

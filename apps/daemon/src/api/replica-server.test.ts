@@ -306,7 +306,8 @@ describe('the replica listener', () => {
       onTestFinished(() => void tunnel.destroy());
       return { download, tunnel };
     };
-    const [former, member] = [await openAs(removed), await openAs(replica)];
+    const former = await openAs(removed);
+    const member = await openAs(replica);
 
     const closed = new Promise((resolve) => former.tunnel.resume().once('close', resolve));
     revoked.set(new X509Certificate(removed.certPem).serialNumber);

@@ -37,7 +37,8 @@ describe('the bundle of the daemon', () => {
   });
 
   it('creates a CA certificate with lazily loaded packages', { timeout: TIMEOUT_MS }, async () => {
-    const [certFile, keyFile] = [join(bundled.directory, 'ca.crt'), join(bundled.directory, 'ca.key')];
+    const certFile = join(bundled.directory, 'ca.crt');
+    const keyFile = join(bundled.directory, 'ca.key');
     const config = join(bundled.directory, 'quorate.yaml');
     await writeFile(config, `data_dir: ${bundled.directory}\ncluster_ca: { cert_file: ${certFile}, key_file: ${keyFile} }\n`);
     await run(bundled.program, 'ca', 'init', '--config', config);

@@ -105,7 +105,8 @@ export const readRevision = async (file: string): Promise<bigint> => {
 
 /** The first field of a stored record: the key, behind its length. */
 const keyIn = (record: Buffer): string => {
-  let [at, length] = [1, 0];
+  let at = 1;
+  let length = 0;
   for (let shift = 0; ; shift += 7) {
     const byte = record.readUInt8(at);
     at += 1;

@@ -25,7 +25,8 @@ export const decodeSnapshotFile = async (
   if ((await stat(to).catch(() => null)) !== null)
     throw new AppError('CONFLICT', { message: `the file ${to} already exists`, hint: 'Delete the file, or choose another path with --to.' });
   const directory = dirname(resolve(to));
-  const [needed, free] = [await plainBytesOf(file, form), await freeBytes(directory)];
+  const needed = await plainBytesOf(file, form);
+  const free = await freeBytes(directory);
   if (free < needed)
     throw new AppError('NO_SPACE', {
       message: `${to} requires ${formatBytes(needed)}, but only ${formatBytes(free)} is free on that disk`,

@@ -17,7 +17,9 @@ export const readEtcdData = async (etcdDir: string): Promise<EtcdData | null> =>
   });
   if (buckets === null) return null;
   const textOf = (bucket: string, key: string): string | null => buckets.get(bucket)?.get(key)?.toString('utf8') ?? null;
-  const [cluster, storage, downgrade] = [textOf('cluster', 'clusterVersion'), textOf('meta', 'storageVersion'), textOf('cluster', 'downgrade')];
+  const cluster = textOf('cluster', 'clusterVersion');
+  const storage = textOf('meta', 'storageVersion');
+  const downgrade = textOf('cluster', 'downgrade');
   const wish = downgrade === null ? null : DowngradeSchema.parse(JSON.parse(downgrade));
   return {
     clusterVersion: cluster === null ? null : minorOf(cluster),
@@ -30,7 +32,8 @@ export const readEtcdData = async (etcdDir: string): Promise<EtcdData | null> =>
 /** The records against what Raft itself goes by, which lies beside them. */
 const findFlaws = (records: ReadonlyMap<string, Buffer>, raft: string | null): EtcdData['flaws'] => {
   if (raft === null) return [];
-  const [voters, learners] = [idsIn(raft, 'voters'), idsIn(raft, 'learners')];
+  const voters = idsIn(raft, 'voters');
+  const learners = idsIn(raft, 'learners');
   return [...records].flatMap(([id, text]) => {
     const flaw = flawOf(RecordSchema.parse(JSON.parse(text.toString('utf8'))), { votes: voters.has(id), isMember: voters.has(id) || learners.has(id) });
     return flaw === null ? [] : [{ id, flaw }];

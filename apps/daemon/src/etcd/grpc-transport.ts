@@ -77,7 +77,8 @@ const createWire = (options: GrpcTransportOptions): Wire => {
   const open = new Set<EndCall>();
   const openSession = sessionOpener(options);
   let session: ClientHttp2Session | null = null;
-  let [isClosed, isDoubted] = [false, false];
+  let isClosed = false;
+  let isDoubted = false;
   return {
     isClosed: () => isClosed,
     request: (headers) => {
@@ -293,7 +294,9 @@ const framed = (message: Uint8Array): Buffer => {
 
 /** The messages that are whole with this chunk. Each is a copy: what somebody keeps of it keeps nothing else in memory. */
 const createReader = (): ((chunk: Buffer) => readonly Uint8Array[]) => {
-  let [pieces, size, wanted]: [Buffer[], number, number] = [[], 0, PREFIX_BYTES];
+  let pieces: Buffer[] = [];
+  let size: number = 0;
+  let wanted: number = PREFIX_BYTES;
   return (chunk) => {
     pieces.push(chunk);
     size += chunk.length;

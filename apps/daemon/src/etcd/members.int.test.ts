@@ -95,7 +95,8 @@ describe('the members of a cluster that grows', () => {
   });
 
   it('hand leadership over, and only the leader can', async () => {
-    const [m0, second] = [await idOf('m0'), await idOf('second')];
+    const m0 = await idOf('m0');
+    const second = await idOf('second');
     await expect(learner.client.moveLeader(second)).rejects.toMatchObject({ code: 'NO_LEADER', data: { etcd: 'not-leader' } });
     await client.moveLeader(second);
     await expect.poll(async () => (await client.status()).leaderId, settle).toBe(second);

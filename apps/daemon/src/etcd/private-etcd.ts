@@ -109,9 +109,11 @@ const BLOCK_BYTES = 1024 * 1024;
 
 /** etcd lays out 64 MB of a log before it writes to it. What is still empty is as long in the copy, and takes no room. */
 const copyWritten = async (from: string, to: string): Promise<void> => {
-  const [source, target] = [await open(from, 'r'), await open(to, 'wx', 0o600)];
+  const source = await open(from, 'r');
+  const target = await open(to, 'wx', 0o600);
   try {
-    const [block, empty] = [Buffer.alloc(BLOCK_BYTES), Buffer.alloc(BLOCK_BYTES)];
+    const block = Buffer.alloc(BLOCK_BYTES);
+    const empty = Buffer.alloc(BLOCK_BYTES);
     for (let at = 0; ; at += BLOCK_BYTES) {
       const { bytesRead } = await source.read(block, 0, BLOCK_BYTES, at);
       if (bytesRead === 0 || block.subarray(0, bytesRead).equals(empty.subarray(0, bytesRead))) break;

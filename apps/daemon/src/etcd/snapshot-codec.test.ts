@@ -108,13 +108,15 @@ describe('128 MiB', () => {
   const block = Buffer.concat(Array.from({ length: MIB / page.length }, () => page));
 
   it.each(WAYS.slice(2))('go through a few at a time: $name', { timeout: 120_000 }, async (way) => {
-    let [given, back] = [0, 0];
+    let given = 0;
+    let back = 0;
     const source = async function* () {
       for (given = 0; given < TOTAL; given += MIB) yield block;
     };
     const stored = encodeSnapshot(source(), { ...way, databaseBytes: TOTAL });
     const idle = process.memoryUsage().external;
-    let [mostAhead, mostMemory] = [0, 0];
+    let mostAhead = 0;
+    let mostMemory = 0;
     // The line comes first, alone.
     const line = Buffer.from((await stored.next()).value ?? []);
     const all = async function* () {

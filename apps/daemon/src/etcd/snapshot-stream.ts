@@ -262,7 +262,8 @@ const createIntake = (call: ClientHttp2Stream, stalledMs: number) => {
   return async (): Promise<readonly Buffer[]> => {
     while (come.length === 0 && over === null) await something();
     const taken = come;
-    [come, bytes] = [[], 0];
+    come = [];
+    bytes = 0;
     if (taken.length === 0 && over?.error != null) throw over.error;
     call.resume();
     return taken;
@@ -296,8 +297,10 @@ export const createPartsReader = (): PartsReader => {
   let databaseBytes: number | null = null;
   /** Of a message that has begun and is not read yet. */
   let head: Buffer = NOTHING;
-  /** What is left of the part, and of what stands behind it. */
-  let [part, behind] = [0, 0];
+  /** The number of bytes that remain in the current part. */
+  let part = 0;
+  /** The number of bytes that remain to be skipped after the current part. */
+  let behind = 0;
   return {
     remaining: () => remaining,
     databaseBytes: () => databaseBytes,

@@ -33,8 +33,10 @@ const SERIALIZABLE = Uint8Array.of(7 << 3, 1);
 export const throughLeader = (own: Transport): ThroughLeader => {
   let open: OpenTunnel | null = null;
   let tunnel: Tunnel | null = null;
-  /** Revisions: the newest that the leader told of, and the newest that this member is known to have. */
-  let [heard, have] = [0n, 0n];
+  /** The latest revision that the leader has reported. */
+  let heard = 0n;
+  /** The latest revision that the local member is known to have. */
+  let have = 0n;
   let lastMembers: unknown = null;
 
   const hearOwn = (status: StatusResponse): StatusResponse => {

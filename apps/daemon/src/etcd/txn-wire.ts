@@ -130,7 +130,9 @@ export const decodeTxnResult = (bytes: Uint8Array, txn: Pick<Txn, 'then' | 'othe
 export const decodeRangeResult = (bytes: Uint8Array): RangeResult => {
   const reader = createWireReader(bytes);
   const kvs: KeyValue[] = [];
-  let [revision, raftTerm, count] = [0n, 0n, 0n];
+  let revision = 0n;
+  let raftTerm = 0n;
+  let count = 0n;
   let more = false;
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) [revision, raftTerm] = decodeHeader(reader.bytes());
@@ -146,7 +148,8 @@ export const decodeRevision = (bytes: Uint8Array): bigint => decodeHeader(bytes)
 
 const decodeHeader = (bytes: Uint8Array): [revision: bigint, raftTerm: bigint] => {
   const reader = createWireReader(bytes);
-  let [revision, raftTerm] = [0n, 0n];
+  let revision = 0n;
+  let raftTerm = 0n;
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 3) revision = reader.long();
     else if (field === 4) raftTerm = reader.long();
@@ -169,7 +172,9 @@ const firstOf = (answer: Uint8Array | undefined): KeyValue | null => {
 export const decodeKeyValue = (bytes: Uint8Array): KeyValue => {
   const reader = createWireReader(bytes);
   let key = '';
-  let [createRevision, modRevision, lease] = [0n, 0n, 0n];
+  let createRevision = 0n;
+  let modRevision = 0n;
+  let lease = 0n;
   let value: Uint8Array = new Uint8Array();
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) key = keyText(reader.bytes());

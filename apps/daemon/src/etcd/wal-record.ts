@@ -64,7 +64,12 @@ export const skimRecords = (bytes: Buffer, onRecord: (type: number, data: Uint8A
  */
 const walkFrames = (bytes: Buffer) => {
   const others: number[] = [];
-  let [offset, last, beforeLast, entry, entryBefore, state] = [0, -1, -1, -1, -1, -1];
+  let offset = 0;
+  let last = -1;
+  let beforeLast = -1;
+  let entry = -1;
+  let entryBefore = -1;
+  let state = -1;
   let end: Skimmed['end'] = 'more';
   while (offset + FRAME_BYTES <= bytes.length) {
     const { length, padding } = readFrame(bytes, offset);

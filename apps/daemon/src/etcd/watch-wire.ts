@@ -19,8 +19,11 @@ export type WatchMessage = {
 export const decodeWatchMessage = (bytes: Uint8Array): WatchMessage => {
   const reader = createWireReader(bytes);
   const events: WatchEvent[] = [];
-  let [revision, compactRevision] = [0n, 0n];
-  let [created, canceled, fragment] = [false, false, false];
+  let revision = 0n;
+  let compactRevision = 0n;
+  let created = false;
+  let canceled = false;
+  let fragment = false;
   let cancelReason = '';
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) revision = decodeRevision(reader.bytes());

@@ -12,7 +12,8 @@ afterEach(() => rm(directory, { recursive: true, force: true }));
 const { signal } = new AbortController();
 
 it('notices that another program lies in its place, and which version that is', async () => {
-  const [file, executable] = [join(directory, 'program.js'), join(directory, 'quorated.mjs')];
+  const file = join(directory, 'program.js');
+  const executable = join(directory, 'quorated.mjs');
   await writeFile(file, 'as it runs');
   await writeFile(executable, 'console.log("0.2.0")');
   const program = await openOwnProgram({ file, executable, env: {} });

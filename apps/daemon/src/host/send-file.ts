@@ -64,7 +64,8 @@ const metadataOf = ({ sha256 }: Sending['file']): Record<string, string> => (sha
 
 /** It is read to its very end before the store keeps it: a stream may fail there. */
 const streamReader = (pieces: AsyncIterator<Uint8Array>, sizeBytes: number): Reader => {
-  let [rest, given]: [Uint8Array, number] = [new Uint8Array(), 0];
+  let rest: Uint8Array = new Uint8Array();
+  let given: number = 0;
   const next = async (buffer: Buffer): Promise<Buffer> => {
     let length = 0;
     while (length < buffer.length) {
@@ -72,7 +73,8 @@ const streamReader = (pieces: AsyncIterator<Uint8Array>, sizeBytes: number): Rea
       if (piece.done === true) break;
       const taken = piece.value.subarray(0, buffer.length - length);
       buffer.set(taken, length);
-      [rest, length] = [piece.value.subarray(taken.length), length + taken.length];
+      rest = piece.value.subarray(taken.length);
+      length += taken.length;
     }
     given += length;
     return buffer.subarray(0, length);
@@ -156,7 +158,8 @@ const sendEach = async (
 ): Promise<{ readonly parts: CompletedPart[]; readonly sums: readonly string[] }> => {
   const buffer = Buffer.allocUnsafe(Math.max(PART_BYTES, Math.ceil(file.sizeBytes / PARTS_MAX)));
   const parts: CompletedPart[] = [];
-  const [ofParts, ofAll] = [createHash('md5'), createHash('md5')];
+  const ofParts = createHash('md5');
+  const ofAll = createHash('md5');
   for (let left = file.sizeBytes; left > 0; ) {
     const Body = await reader.next(buffer);
     if (Body.length === 0) break;

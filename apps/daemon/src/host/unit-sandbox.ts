@@ -46,7 +46,8 @@ const settingsIn = (texts: readonly string[]): Settings => {
     for (const line of text.replaceAll(/\\\n/g, ' ').split('\n')) {
       const found = /^\s*(?:\[(\w+)\]|([A-Za-z]\w*)\s*=\s*(.*?))\s*$/.exec(line);
       if (found?.[1] !== undefined) section = found[1];
-      const [key, value = ''] = [found?.[2], found?.[3]];
+      const key = found?.[2];
+      const value = found?.[3] ?? '';
       if (section !== 'Service' || key === undefined) continue;
       if (value === '') settings.delete(key);
       else settings.set(key, [...(settings.get(key) ?? []), value]);
@@ -72,7 +73,8 @@ const sandboxOf = (file: string, settings: Settings): UnitSandbox => {
     }));
   const below = (key: string, root: string): Rule[] => words(key).map((name) => ({ path: join(root, name), reach: 'write', why: `${key}=${name}` }));
   const some = (paths: readonly string[], reach: Reach, why: string): Rule[] => paths.map((path) => ({ path, reach, why }));
-  const [system, home] = [last('ProtectSystem'), last('ProtectHome')];
+  const system = last('ProtectSystem');
+  const home = last('ProtectHome');
   const readOnly = system === 'strict' ? ['/'] : ['/usr', '/boot', '/efi', ...(system === 'full' ? ['/etc'] : [])];
   return {
     file,

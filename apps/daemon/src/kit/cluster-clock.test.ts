@@ -58,7 +58,9 @@ describe('the clock of the cluster', () => {
 
   it('is right on a host whose clock is wrong, and on the others, as soon as they were compared', async () => {
     const world = createWorld();
-    const [a, b, c] = [world.host('a', 5), world.host('b', 900), world.host('c', 0)];
+    const a = world.host('a', 5);
+    const b = world.host('b', 900);
+    const c = world.host('c', 0);
     b.set(3 * HOUR);
     world.look(b, [a, c]);
     world.look(a, [b, c]);
@@ -71,7 +73,9 @@ describe('the clock of the cluster', () => {
 
   it('does not move in the moment in which the clock of its host is set', () => {
     const world = createWorld();
-    const [a, b, c] = [world.host('a', 5), world.host('b', 900), world.host('c', 0)];
+    const a = world.host('a', 5);
+    const b = world.host('b', 900);
+    const c = world.host('c', 0);
     world.look(a, [b, c]);
     a.set(HOUR);
     expect(Math.abs(a.clock.now() - world.now())).toBeLessThan(3);
@@ -82,7 +86,8 @@ describe('the clock of the cluster', () => {
 
   it.each([3 * HOUR, -3 * HOUR])('goes on as it was when one of two clocks is set by %d ms, or begins with another', (offMs) => {
     const world = createWorld();
-    const [a, b] = [world.host('a', 5), world.host('b', 900)];
+    const a = world.host('a', 5);
+    const b = world.host('b', 900);
     world.look(a, [b]);
     world.look(b, [a]);
     b.set(offMs);
@@ -102,7 +107,9 @@ describe('the clock of the cluster', () => {
 
   it('is not moved by an answer that took long', () => {
     const world = createWorld();
-    const [a, b, c] = [world.host('a', 5), world.host('b', 900), world.host('c', 0)];
+    const a = world.host('a', 5);
+    const b = world.host('b', 900);
+    const c = world.host('c', 0);
     world.look(a, [b, c]);
     const askedAtMs = a.system.monotonic();
     const told = b.clock.tell();
@@ -117,7 +124,9 @@ describe('the clock of the cluster', () => {
 
   it('is settled after a while also when nobody answers', async () => {
     const world = createWorld();
-    const [a, b, c] = [world.host('a', 5), world.host('b', 900), world.host('c', 0)];
+    const a = world.host('a', 5);
+    const b = world.host('b', 900);
+    const c = world.host('c', 0);
     a.clock.judge(
       'a',
       [a, b, c].map(({ id }) => ({ id, role: 'voter' as const })),

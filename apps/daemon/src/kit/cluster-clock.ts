@@ -51,7 +51,8 @@ export const createClusterClock = (host: Clock): ClusterClock => {
   let isCompared = false;
 
   const now = (): number => {
-    const [hostMs, clusterMs] = [host.now(), host.monotonic() + epochMs];
+    const hostMs = host.now();
+    const clusterMs = host.monotonic() + epochMs;
     return Math.abs(hostMs - clusterMs) <= CLOSE_MS ? hostMs : Math.floor(clusterMs);
   };
 

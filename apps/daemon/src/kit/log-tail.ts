@@ -19,7 +19,8 @@ export type LogTail = {
 const KEPT_CHARS = 128 * 1024;
 
 export const createLogTail = (keptChars = KEPT_CHARS): LogTail => {
-  const [plain, severe] = [createRing(keptChars), createRing(keptChars)];
+  const plain = createRing(keptChars);
+  const severe = createRing(keptChars);
   let count = 0;
   return {
     id: randomBytes(4).toString('hex'),
@@ -34,7 +35,8 @@ export const createLogTail = (keptChars = KEPT_CHARS): LogTail => {
 
 const createRing = (keptChars: number) => {
   const lines: KeptLine[] = [];
-  let [chars, lost] = [0, 0];
+  let chars = 0;
+  let lost = 0;
   return {
     lines,
     lost: () => lost,

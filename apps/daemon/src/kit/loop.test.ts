@@ -56,7 +56,9 @@ describe('runLoop', () => {
   });
 
   it('lets the ticks of whole seconds fall together, whenever each loop began and however long its turns take', async () => {
-    const [clock, stop, at] = [createFakeClock(), new AbortController(), [] as number[]];
+    const clock = createFakeClock();
+    const stop = new AbortController();
+    const at: number[] = [];
     const run = (signal: AbortSignal) => {
       at.push(clock.monotonic());
       return clock.sleep(130, signal);

@@ -88,12 +88,14 @@ export const runLoop = (options: LoopOptions): Loop => {
   };
 
   let retryAfterMs = 0;
-  let [mark, startedAt]: [bigint | null, number] = [null, 0];
+  let mark: bigint | null = null;
+  let startedAt: number = 0;
   const isCalm = (): boolean => mark !== null && mark === calm?.() && clock.monotonic() - startedAt < CALM_MS;
 
   const turn = async (): Promise<void> => {
     // Before the turn: what happens during it changes the mark.
-    [mark, startedAt] = [calm?.() ?? null, clock.monotonic()];
+    mark = calm?.() ?? null;
+    startedAt = clock.monotonic();
     patch({ state: 'running', iteration: status.iteration + 1 });
     alarm.clear();
     try {

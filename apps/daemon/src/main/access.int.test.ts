@@ -109,7 +109,8 @@ describe('a running replica lets through whom the reference says, and nobody els
   it('on its replica listener and at the port of its etcd, with what a removed member has kept too', async () => {
     const leaf = (kind: CertKind, memberName: string, generation = 1) =>
       createLeaf(ca, { kind, clusterId: ca.clusterId, generation, memberName, hosts: [ADDRESS] });
-    const [removed, removedPeer] = [await leaf('replica', 'n9'), await leaf('peer', 'n9')];
+    const removed = await leaf('replica', 'n9');
+    const removedPeer = await leaf('peer', 'n9');
     expect(await etcdAnswers(removedPeer)).toBe(true);
     const serials = [removed, removedPeer].map(({ certPem }) => serialOf(parseCertificate(certPem)));
     await createEndedCertificatesStore(etcd).add(serials.map((serial) => ({ serial, atMs: Date.now() })));

@@ -65,7 +65,8 @@ export type FormerPeers = {
 
 /** The other replicas that this host remembers, and a client that shows the certificate it has. Null: there is nobody, or nothing to show. */
 export const openFormerPeers = async ({ config, paths }: Pick<Seeker, 'config' | 'paths'>, first: readonly string[] = []): Promise<FormerPeers | null> => {
-  const [identity, ca] = [await knownIdentity(paths.dataDir), await readClusterCa({ certFile: paths.caCertFile, keyFile: paths.caKeyFile }).catch(() => null)];
+  const identity = await knownIdentity(paths.dataDir);
+  const ca = await readClusterCa({ certFile: paths.caCertFile, keyFile: paths.caKeyFile }).catch(() => null);
   const self = identity?.memberName ?? config.etcd.name;
   const members = await readMemberCache(paths.dataDir);
   const remembered = members.flatMap(({ name, replicaUrl }) => (name === self || replicaUrl === null ? [] : [replicaUrl]));

@@ -78,7 +78,8 @@ type Waiting = { readonly ending: EndingName; readonly pauseMs: number; readonly
 const untilAgain = async (failed: Failed, { ending, pauseMs, sinceMs, signal }: Waiting): Promise<Comeback> => {
   const { paths, logger, stop } = failed;
   const mark = () => dataMark(paths.etcdDataDir);
-  const [before, beganMs] = [await mark(), systemClock.monotonic()];
+  const before = await mark();
+  const beganMs = systemClock.monotonic();
   // Data that were refused are tried again only when they are others: etcd might take them the next time, and forget what it had confirmed. Those that went
   // back in time are judged anew: a cluster that lost its quorum meanwhile may need them.
   const isDue = async (): Promise<boolean> =>
@@ -88,7 +89,8 @@ const untilAgain = async (failed: Failed, { ending, pauseMs, sinceMs, signal }: 
       : ending !== 'removed' && systemClock.monotonic() - beganMs >= pauseMs);
   const reason = REASONS[ending];
   const asker = reason === undefined ? null : await openRejoinAsker(failed, failed.failure).catch(() => null);
-  let [nextAskMs, isWaiting] = [ending === 'data-missing' ? sinceMs + AWAY_PATIENCE_MS : beganMs, false];
+  let nextAskMs = ending === 'data-missing' ? sinceMs + AWAY_PATIENCE_MS : beganMs;
+  let isWaiting = false;
   try {
     while (!signal.aborted) {
       if (asker !== null && reason !== undefined && systemClock.monotonic() >= nextAskMs) {

@@ -60,7 +60,8 @@ const type = async (keys: string, answer: string): Promise<void> => {
   expect(qemusBelow(replica.dataDir)).toEqual([pid]);
   const dir = readlinkSync(`/proc/${pid}/cwd`);
   const log = () => readFileSync(join(dir, 'console.log'), 'utf8');
-  const [socket, before] = [await connectSocket(join(dir, 'serial.sock')), log().length];
+  const socket = await connectSocket(join(dir, 'serial.sock'));
+  const before = log().length;
   socket.resume().write(keys);
   await vi.waitFor(() => expect(log().slice(before)).toContain(answer), PATIENT).finally(() => socket.destroy());
 };
@@ -82,7 +83,8 @@ const traces = (): string[] => {
 };
 
 const startH1 = async (searchPath = testPath()): Promise<void> => {
-  const [ending, closer] = [new AbortController(), createCloser()];
+  const ending = new AbortController();
+  const closer = createCloser();
   stopH1 = async () => {
     ending.abort();
     await closer.close();

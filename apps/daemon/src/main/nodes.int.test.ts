@@ -81,7 +81,8 @@ const newDir = async (): Promise<string> => {
 
 /** Resolves to what stops it. */
 const run = async (dir: string, joined: Joined, { node = NODE, searchPath = '' } = {}): Promise<() => Promise<void>> => {
-  const [ending, closer] = [new AbortController(), createCloser()];
+  const ending = new AbortController();
+  const closer = createCloser();
   setMaxListeners(0, ending.signal);
   const here = { dir, searchPath, logger: silentLogger, clock: systemClock, closer, signal: ending.signal };
   const stop = async (): Promise<void> => {
@@ -140,7 +141,8 @@ describe('nodes of a real replica', { timeout: 60_000 }, () => {
   });
 
   it("takes no replica's token, no name that is taken, and no token twice but from the same host", async () => {
-    const [dir, invitation] = [await newDir(), await invite()];
+    const dir = await newDir();
+    const invitation = await invite();
     await expect(joinAsNode({ dir, name: 'h2', invitation: await invite('cluster') }, never)).rejects.toMatchObject({ code: 'JOIN_TOKEN_INVALID' });
     await expect(joinAsNode({ dir, name: 'r0', invitation }, never)).rejects.toMatchObject({ code: 'CONFLICT' });
     expect(await readJoined(dir)).toBeNull();
@@ -224,7 +226,8 @@ describe('nodes of a real replica', { timeout: 60_000 }, () => {
     const joined = await joinAsNode({ dir: await newDir(), name: 'h6', invitation: await invite() }, never);
     const ending = new AbortController();
     onTestFinished(() => ending.abort());
-    const [credentials, obey] = [vi.fn(async () => ({ ...joined, generation: 2 })), vi.fn(async () => undefined)];
+    const credentials = vi.fn(async () => ({ ...joined, generation: 2 }));
+    const obey = vi.fn(async () => undefined);
     const membership = { credentials, obey, returnTo: async () => undefined, hear: async () => undefined };
     createDialler({ clock: systemClock, logger: silentLogger, signal: ending.signal }, { membership, answer: async () => ({}) }).dial([REPLICA_URL]);
     await vi.waitFor(() => expect(credentials.mock.calls.length).toBeGreaterThan(2), PATIENT);

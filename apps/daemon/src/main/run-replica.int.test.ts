@@ -84,7 +84,8 @@ describe('a single replica', () => {
 
   it('does not start with the CA of another cluster, and names both sides', async () => {
     const files = { certFile: join(replica.dataDir, 'ca', 'cluster-ca.crt'), keyFile: join(replica.dataDir, 'ca', 'cluster-ca.key') };
-    const [certPem, keyPem] = [await readFile(files.certFile, 'utf8'), await readFile(files.keyFile, 'utf8')];
+    const certPem = await readFile(files.certFile, 'utf8');
+    const keyPem = await readFile(files.keyFile, 'utf8');
     const { clusterId } = JSON.parse(await readFile(join(replica.dataDir, 'identity.json'), 'utf8'));
     const stranger = await createClusterCa({ now: Date.now });
     await writeClusterCa(files, stranger);

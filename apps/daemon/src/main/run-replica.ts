@@ -189,7 +189,8 @@ type Opened = {
 /** Joins if that is the plan, spawns etcd, and serves. */
 const joinAndServe = async (options: RunOptions, run: Run, opened: Opened): Promise<void> => {
   const { closer, signal } = run;
-  const [{ paths }, { host, edges }] = [options, opened];
+  const { paths } = options;
+  const { host, edges } = opened;
   const door = { options, edges, closer, signal };
   const { prepared, joinedAs, modeIgnored, resumesJoin, isFirstStart } = await prepare(options, run, host);
   const publicTls = await openPublicTls(options, prepared.pkiDir);

@@ -54,7 +54,8 @@ const isReady = async (index: SearchIndex<unknown>): Promise<boolean> => (await 
 type Search = (text: string, cursor: string | undefined) => Promise<{ readonly names: readonly string[]; readonly nextCursor: string | null }>;
 
 const toTheEnd = async (search: Search, text: string) => {
-  const [names, before] = [[] as string[], recordsRead];
+  const names: string[] = [];
+  const before = recordsRead;
   let calls = 0;
   for (let cursor: string | null | undefined; cursor !== null; calls += 1) {
     const page = await search(text, cursor);
@@ -87,7 +88,8 @@ const FITTING = { oldest: 1, ZEBRA: 2, 'bra "übung': 1, newest: 1, often: 30, z
 const ALL = Array.from({ length: 3_000 }, (_, at) => at);
 
 it('of the audit log', async () => {
-  const [store, index] = [createAuditStore(counting()), createAuditIndex(indexDeps())];
+  const store = createAuditStore(counting());
+  const index = createAuditIndex(indexDeps());
   const [plain, indexed] = [{}, { index }].map((more) => createAuditLog({ store, clock: systemClock, replica: 'n1', ...more }));
   const actor = { kind: 'session', name: 'ada', id: 'u1', role: 'admin' } as const;
   const append = (target: string) =>
@@ -107,7 +109,9 @@ it('of the audit log', async () => {
 });
 
 it('of events, also of one that is written late', async () => {
-  const [store, index, clock] = [createEventsStore(counting()), createEventsIndex(indexDeps()), createFakeClock(Date.now())];
+  const store = createEventsStore(counting());
+  const index = createEventsIndex(indexDeps());
+  const clock = createFakeClock(Date.now());
   const logOf = (more: object) => createEventLog({ store, clock, logger: silentLogger, memberName: 'n1', signal, ...more });
   const events = [];
   for (const at of ALL) {
@@ -130,7 +134,9 @@ it('of events, also of one that is written late', async () => {
 });
 
 it('of jobs, in whichever phase, by payload, error and id', async () => {
-  const [etcd, index, stop] = [counting(), createJobsIndex(indexDeps()), new AbortController()];
+  const etcd = counting();
+  const index = createJobsIndex(indexDeps());
+  const stop = new AbortController();
   const run = async ({ n }: { n: number }) => (n % 500 === 77 ? Promise.reject(new Error(`the printer ${n} is on fire`)) : null);
   const kinds = [anyKind({ kind: 'test.run', schema: z.object({ n: z.number() }), run })];
   const engine = createJobsEngine(
@@ -164,7 +170,8 @@ it('of jobs, in whichever phase, by payload, error and id', async () => {
 });
 
 it('of jobs knows them as they are shown: neither a secret in the clear, nor less of one that cannot be read', async () => {
-  const [early, broken] = ['abc12340v5000000001aaaabbbb', 'abc12340v5000000002aaaabbbb'];
+  const early = 'abc12340v5000000001aaaabbbb';
+  const broken = 'abc12340v5000000002aaaabbbb';
   const retry = { attempts: 1, first: 1, factor: 1, cap: 1 };
   const record = { v: 1, kind: 'mail.send', queue: 'mail', createdAtMs: 1, createdBy: 'ada', attempts: 0, retry, runAtMs: 2 };
   const values = { [early]: JSON.stringify({ ...record, payload: { to: 'somebody', password: 'correct-horse' } }), [broken]: '{' };

@@ -26,7 +26,9 @@ import { askingOf, PATIENT } from './testing/node-replica';
 
 const ADDRESS = '127.0.143.1';
 const BUCKET = 'machines';
-let [replica, store, objects] = [] as unknown as [LocalReplica, TestStore, ObjectStore];
+let replica: LocalReplica;
+let store: TestStore;
+let objects: ObjectStore;
 const { ask, done, eventsOf, job, tell, untilReady } = askingOf(() => replica);
 
 const backups = async () => (await ask(ListVmBackupsOutputSchema, 'vmBackups.list')).backups;

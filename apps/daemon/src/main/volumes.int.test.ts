@@ -40,7 +40,8 @@ const mounted = (program: string, args: readonly string[]): string | null => {
 const twoNodes = () => {
   const one = linkInMemory();
   const two = linkInMemory({ node: 'n2', replica: one.replica });
-  const [pools] = [openPools(one.here), openPools(two.here)];
+  const pools = openPools(one.here);
+  openPools(two.here);
   onTestFinished(async () => void (await Promise.all([one.close(), two.close()])));
   return { links: one.links, replica: one.replica, pools, dirOfOne: one.here.dir, dirOfTwo: two.here.dir };
 };
@@ -75,7 +76,8 @@ describe.skipIf(qemuHere === null)('volumes', () => {
 
   it('neither removes, copies nor reads one that a process has open', async () => {
     const { call, inPool, links, pools, volume } = await withPool();
-    const [one, over] = [volume('a.qcow2'), new AbortController()];
+    const one = volume('a.qcow2');
+    const over = new AbortController();
     await call(volumeCalls.create, { volume: one, sizeBytes: MIB, base: null });
     onTestFinished(() => over.abort());
     const { released } = await pools.tool.hold(pools.pathOf(one), over.signal);
@@ -257,7 +259,8 @@ describe.skipIf(qemuHere === null)('the trial of a pool', () => {
   });
 
   it('refuses two directories as a shared one, one as two, and leaves nothing', async () => {
-    const [one, other] = [newDir(), newDir()];
+    const one = newDir();
+    const other = newDir();
     await expect(trial({ n1: one, n2: other }, true)).rejects.toMatchObject({
       code: 'POOL_UNUSABLE',
       message: expect.stringContaining('is not shared between'),

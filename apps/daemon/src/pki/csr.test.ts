@@ -26,7 +26,8 @@ describe.each(['ec', 'rsa'] as const)('a request for a key of type %s', (type) =
   });
 
   it('is refused when another key signed it', async () => {
-    const [one, other] = [await generateKey(type), await generateKey(type)];
+    const one = await generateKey(type);
+    const other = await generateKey(type);
     const [csr, publicKey, foreign] = [await createCsr(one.keyPem, 'n1'), one.publicKeyPem, toDer(other.publicKeyPem)].map((part) =>
       typeof part === 'string' ? toDer(part) : part,
     ) as [Buffer, Buffer, Buffer];

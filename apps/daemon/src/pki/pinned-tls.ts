@@ -129,10 +129,12 @@ const assertValidNow = async (chain: readonly X509Certificate[], request: PinReq
   if (found === undefined) return;
   const validity = validityAt(found, nowMs);
   const where = formatAddress(request);
-  const [since, until] = [new Date(found.validFrom).toISOString(), new Date(found.validTo).toISOString()];
+  const since = new Date(found.validFrom).toISOString();
+  const until = new Date(found.validTo).toISOString();
   const what = `${found.ca ? 'the cluster CA' : `the certificate of ${where}`} ${validity === 'expired' ? `expired at ${formatTime(until)}` : `is not valid before ${formatTime(since)}`}`;
   const theirsMs = await askTime(request);
-  const [here, there] = [new Date(nowMs).toISOString(), theirsMs === null ? null : new Date(theirsMs).toISOString()];
+  const here = new Date(nowMs).toISOString();
+  const there = theirsMs === null ? null : new Date(theirsMs).toISOString();
   const data = { validity, validFrom: since, validTo: until, localTime: here, clusterTime: there };
   if (theirsMs !== null && Math.abs(theirsMs - nowMs) <= CLOCK_FAIL_MS)
     throw new AppError('JOIN_CERTIFICATE_DATES', {

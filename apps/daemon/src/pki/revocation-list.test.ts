@@ -27,7 +27,8 @@ const caOf = async (type: 'ec' | 'rsa'): Promise<ClusterCa> =>
 
 describe('a list of ended certificates', () => {
   it.each(['ec', 'rsa'] as const)('is signed by a CA with a key of type %s, and read by whoever trusts that one', async (type) => {
-    const [ca, other] = [await caOf(type), await caOf('ec')];
+    const ca = await caOf(type);
+    const other = await caOf('ec');
     const der = await writeRevocationList(ca, dir, { ended, nowMs: AT_MS });
     expect(await readRevocationList(der, other.certPem + ca.certPem)).toEqual(ended);
     await expect(readRevocationList(der, other.certPem)).rejects.toMatchObject({ code: 'CERT_INVALID' });

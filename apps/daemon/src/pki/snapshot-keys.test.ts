@@ -6,12 +6,15 @@ import { createClusterKey, saveClusterKey, withCurrent, withKey } from './cluste
 import { readClusterKeyring } from './cluster-keyring';
 import { createFileKey, createSnapshotKeys } from './snapshot-keys';
 
-const [now, before, other] = [createClusterKey(), createClusterKey(), createClusterKey()];
+const now = createClusterKey();
+const before = createClusterKey();
+const other = createClusterKey();
 const keysOf = (current: typeof now | null, former: (typeof now)[] = []) => createSnapshotKeys(async () => ({ current, former }));
 
 describe('the key of an encrypted snapshot', () => {
   it('is another one for each file, and never stands in it in the clear', () => {
-    const [one, two] = [createFileKey(now.key), createFileKey(now.key)];
+    const one = createFileKey(now.key);
+    const two = createFileKey(now.key);
     expect(one.fileKey).toHaveLength(32);
     expect(one.fileKey.equals(two.fileKey)).toBe(false);
     expect(one.keyId).toBe(now.key.keyId);

@@ -96,7 +96,8 @@ export const openQmp = (socket: Socket): Qmp => {
       const woken = new Promise<void>((resolve) => {
         wake = resolve;
       });
-      const [stop, timer] = [listen(wake), setTimeout(wake, everyMs)];
+      const stop = listen(wake);
+      const timer = setTimeout(wake, everyMs);
       try {
         const found = await look();
         if (found !== null) return found;

@@ -40,7 +40,8 @@ describe('a serial console', () => {
 
   it('keeps its log, and what waits for a viewer that does not read, within bounds', async () => {
     const { dir, serial, viewer, print } = open();
-    const [stuck, quick] = [serial.view(), viewer()];
+    const stuck = serial.view();
+    const quick = viewer();
     for (let round = 0; round < 30; round += 1) {
       print(`${'x'.repeat(100_000)}<${round}>`);
       serial.trim();

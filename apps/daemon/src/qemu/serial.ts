@@ -46,7 +46,8 @@ const readEnd = (path: string, from: number, maxBytes: number): { readonly bytes
 
 /** Files are read without waiting here, so that nothing comes between a look at the log and what is done about it. */
 export const createSerial = (dir: string): Serial => {
-  const [log, older] = [join(dir, FILES.consoleLog), join(dir, `${FILES.consoleLog}.1`)];
+  const log = join(dir, FILES.consoleLog);
+  const older = join(dir, `${FILES.consoleLog}.1`);
   const viewers = new Map<Duplex, { isBehind: boolean }>();
   const keyboard = createKeyboard(join(dir, FILES.serial));
   let watcher: FSWatcher | null = null;

@@ -68,7 +68,8 @@ export type RestoredFacts = {
 
 /** Whose data these are. Throws RECORD_UNREADABLE. */
 export const readRestored = async (etcd: Pick<EtcdClient, 'get' | 'range'>, signal: AbortSignal): Promise<RestoredFacts> => {
-  const [ca, clusterKey] = [await etcd.get(keys.ca, { signal }), await etcd.get(keys.clusterKey, { signal })];
+  const ca = await etcd.get(keys.ca, { signal });
+  const clusterKey = await etcd.get(keys.clusterKey, { signal });
   const replicas = await etcd.range({ prefix: keys.replicas, limit: 1_000 }, { signal });
   const rows = createCodec(ReplicaRowSchema);
   const generations = replicas.kvs.map((kv) => generationOf(() => rows.decode(kv).value.generation));

@@ -110,7 +110,8 @@ describe('events and audit log in restored data', () => {
     await append(before.client, 'a');
     const directory = await mkdtemp(join(tmpdir(), 'quorate-traces-'));
     try {
-      const [file, dataDir] = [join(directory, 's.db'), join(directory, 'etcd')];
+      const file = join(directory, 's.db');
+      const dataDir = join(directory, 'etcd');
       etcdctl(before.flags, 'snapshot', 'save', file);
       const member = { file, dataDir, name: 'n1', peerUrl: 'http://127.0.101.20:2380', clusterToken: 'restored', bumpRevision: 1_000n };
       await restoreSnapshot({ binary: findEtcdTool('etcdutl'), path: testPath() }, member, new AbortController().signal);

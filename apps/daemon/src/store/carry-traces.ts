@@ -76,7 +76,8 @@ const findTraces = async (etcd: Etcd, written: AsyncIterable<Written>, write: Co
   const head = await etcd.get(keys.auditHead, signalOf(write));
   const newest = head === null ? 0 : headCodec.decode(head).value.seq;
   const seen = new Set<string>();
-  const [items, owed]: [Item[], Item[]] = [[], []];
+  const items: Item[] = [];
+  const owed: Item[] = [];
   let anchor: Item | null = null;
   let common = 0;
   for await (const { key, value } of written) {
@@ -115,11 +116,13 @@ const readEntries = async (etcd: Etcd, { from, to }: { readonly from: number; re
 type Hold<Guard> = { readonly etcd: Etcd; readonly guard: Guard; readonly write: CommitOptions };
 
 function* batchesOf(items: readonly Item[]): Generator<readonly Item[]> {
-  let [from, bytes] = [0, 0];
+  let from = 0;
+  let bytes = 0;
   for (const [at, { value }] of items.entries()) {
     if (at > from && (at - from === BATCH || bytes + value.length > BATCH_BYTES)) {
       yield items.slice(from, at);
-      [from, bytes] = [at, 0];
+      from = at;
+      bytes = 0;
     }
     bytes += value.length;
   }

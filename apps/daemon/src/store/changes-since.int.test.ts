@@ -67,7 +67,10 @@ describe('changes since a revision', () => {
 
 describe('bookkeeping', () => {
   const idOf = (queue: string, replica: string | null): string => `${queueIdOfClass({ queue, kind: null, replica })}0a5${'0'.repeat(17)}`;
-  const [own, targeted, foreign, elsewhere] = [idOf('backup', null), idOf('backup', 'n1'), idOf('default', null), idOf('backup', 'n9')];
+  const own = idOf('backup', null);
+  const targeted = idOf('backup', 'n1');
+  const foreign = idOf('default', null);
+  const elsewhere = idOf('backup', 'n9');
 
   it.each<[string, string[], boolean]>([
     ['what Quorate notes about itself', [keys.snapshot('n1', 's.db'), `${keys.root}replicas/a`, `${keys.root}events/1`], true],

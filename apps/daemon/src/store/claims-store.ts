@@ -32,7 +32,8 @@ export const createClaimsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
     /** False: there is one, or `given` does not hold. */
     take: async ({ id, node, run, ttlSeconds, given }: Wish, signal: AbortSignal): Promise<boolean> => {
       const key = CLAIMS.keyOf(id);
-      const [value, lease] = [rows.codec.encode({ v: 1, node, run, by: randomUUID() }), await grantLease({ etcd }, ttlSeconds, { signal })];
+      const value = rows.codec.encode({ v: 1, node, run, by: randomUUID() });
+      const lease = await grantLease({ etcd }, ttlSeconds, { signal });
       return (await commit({ etcd }, { compares: [absent(key), given], then: [{ kind: 'put', key, value, lease }] }, { signal })).ok;
     },
     /** The seconds that it has from now; 0: it is over. */

@@ -98,14 +98,16 @@ export const applyChanges = async (
     const then = batch.map(({ key, value, lease }): Op => (value === null ? { kind: 'delete', key } : { kind: 'put', key, value, lease }));
     if (then.length > 0) await etcd.txn({ compares: [], then }, call);
   };
-  let [batch, bytes]: [KeyChange[], number] = [[], 0];
+  let batch: KeyChange[] = [];
+  let bytes: number = 0;
   // A short lease of the snapshot may end between the look at it and the write.
   const flush = () => write(batch).catch(() => systemClock.sleep(ASK_MS, signal).then(() => write(batch)));
   for (const change of newest.values()) {
     const size = change.key.length + (change.value?.length ?? 0);
     if (batch.length === BATCH.ops || bytes + size > BATCH.bytes) {
       await flush();
-      [batch, bytes] = [[], 0];
+      batch = [];
+      bytes = 0;
     }
     batch.push(change);
     bytes += size;

@@ -48,7 +48,8 @@ export const createFamilySizes = ({ etcd, clock, signal }: SizesDeps): ((version
       return told(last, true);
     }
     counting ??= begin(version);
-    const [mine, waiting] = [counting, new AbortController()];
+    const mine = counting;
+    const waiting = new AbortController();
     const patience = clock.sleep(PATIENCE_MS, AbortSignal.any([asking, waiting.signal])).then(() => false);
     return told(mine, await Promise.race([mine.done.then(() => true), patience]).finally(() => waiting.abort()));
   };

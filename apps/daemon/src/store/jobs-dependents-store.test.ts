@@ -7,7 +7,9 @@ import { encodeJson, putWaiting } from './jobs-records';
 import { keys } from './keys';
 
 const idOf = (n: number) => makeJobId({ queueId: 'abc1234', shard: '05', priority: 5, nowMs: 1, tail: `0000000${n}` });
-const [ID, A, B] = [idOf(0), idOf(1), idOf(2)];
+const ID = idOf(0);
+const A = idOf(1);
+const B = idOf(2);
 const record: JobRecord = {
   v: 1,
   kind: 'test.run',

@@ -87,7 +87,8 @@ export const endJobs = async (deps: EndDeps, claim: FoundClaim, endings: readonl
   for (const [page, jobs] of together) {
     const bucket = await deps.buckets('succeeded', startedAtMs + (jobs.at(-1)?.[1] ?? 0), deps.signal);
     const value = encodeJson({ v: 1, replica, worker, fence: fenceOf(claim), startedAtMs, jobs } satisfies EndsRecord);
-    const [queueId, by] = [queueIdIn(page), jobs.length];
+    const queueId = queueIdIn(page);
+    const by = jobs.length;
     steps.push({
       ops: [{ kind: 'put', key: `${keys.jobs.ends(page)}${jobs[0]?.[0]}`, value, lease: bucket.lease }],
       counts: [
@@ -122,7 +123,9 @@ const leave = async (
   { job, record, end, endedAtMs }: Ending & { record: JobRecord },
 ): Promise<Left> => {
   const { replica, worker, claimedAtMs: startedAtMs } = claim;
-  const [{ id }, fence, left] = [job, fenceOf(claim), leaveHome(job)];
+  const { id } = job;
+  const fence = fenceOf(claim);
+  const left = leaveHome(job);
   const ended = endAttempt(record, { attempt: { number: job.attempt, replica, worker, startedAtMs, fence }, end, nowMs: endedAtMs }, random());
   if ('result' in ended) {
     const { phase, result } = ended;

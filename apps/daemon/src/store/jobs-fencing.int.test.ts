@@ -87,7 +87,8 @@ describe('a worker of an older version', () => {
 
 describe('a lane', () => {
   it('knows that another process of its name has written, and goes on behind it', async () => {
-    const [one, other] = [lane('twin'), lane('twin')];
+    const one = lane('twin');
+    const other = lane('twin');
     const put = (at: ReturnType<typeof lane>, id: string) => at.write({ compares: [], ...putReady(id, record, 'own') }, SURE);
     const ids = ['1', '2', '3', '4'].map((digit) => makeJobId({ queueId: 'qqqqqqq', shard: '09', priority: 5, nowMs: 1, tail: `0000000${digit}` }));
     for (const [at, id] of ids.entries()) expect((await put(at % 2 === 0 ? one : other, id)).ok).toBe(true);

@@ -33,7 +33,8 @@ export const readPage = async (etcd: ListEtcd, wish: JobsPageWish, signal: Abort
   /** More than `limit` where there are, and of the last page all. */
   const read = async ({ prefix, shared, spotsOf }: Source): Promise<readonly Spot[]> => {
     const spots: Spot[] = [];
-    let [from, group] = [`${prefix}${after?.slice(0, shared) ?? ''}`, ''];
+    let from = `${prefix}${after?.slice(0, shared) ?? ''}`;
+    let group = '';
     for (;;) {
       const { kvs, more } = await confirmedRead(etcd, () => etcd.range({ prefix, from, limit: limit + 3 }, { signal }));
       for (const kv of kvs) {

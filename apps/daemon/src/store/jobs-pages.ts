@@ -103,7 +103,10 @@ export const createLoader = (values: ReadonlyMap<string, Uint8Array>): ((job: Ho
       const value = values.get(homeKeyOf(job)) ?? null;
       return { record: readOrNull(value && asStored(job.id, value), decodeJob), sizeBytes: value?.length ?? 0, rest: value };
     }
-    if (name === '' || !job.id.startsWith(name)) [name, page] = [pageOf(job.id), readPage(values.get(homeKeyOf(job)))];
+    if (name === '' || !job.id.startsWith(name)) {
+      name = pageOf(job.id);
+      page = readPage(values.get(homeKeyOf(job)));
+    }
     const slot = slotOf(job.id);
     const line = lineOf(page.lines, slot);
     const record = jobIn(page.head, line, slot);

@@ -56,7 +56,8 @@ export const runningSpot = (claim: FoundClaim, { id, home }: Held): Spot => ({ i
 
 /** The jobs that a record in `ends/` tells of. */
 export const endedSpots = (kv: KeyValue): readonly Spot[] => {
-  const [page = '', ends] = [kv.key.split('/').at(-2), readOrNull(kv, endsCodec.decode)];
+  const page = kv.key.split('/').at(-2) ?? '';
+  const ends = readOrNull(kv, endsCodec.decode);
   return ends === null ? [] : ends.jobs.map(([slot]) => ({ id: idInPage(page, slot), place: 'succeeded', home: 'page', ends, kv }));
 };
 

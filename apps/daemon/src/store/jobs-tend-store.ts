@@ -102,10 +102,13 @@ export const sweepPages = async (
   at: { beforeMs: number; write: (write: LaneWrite) => Promise<unknown> },
   signal: AbortSignal,
 ): Promise<void> => {
-  const [prefix, before] = [keys.jobs.pages, `${keys.jobs.pages}${timeText(at.beforeMs)}`];
-  for (let [from, more] = [prefix as string, true]; more; ) {
+  const prefix = keys.jobs.pages;
+  const before = `${keys.jobs.pages}${timeText(at.beforeMs)}`;
+  let from: string = prefix;
+  for (let more = true; more; ) {
     const range = await etcd.range({ prefix, from, before, limit: SWEEP_READ, keysOnly: true }, { signal });
-    [from, more] = [`${range.kvs.at(-1)?.key}\0`, range.more];
+    from = `${range.kvs.at(-1)?.key}\0`;
+    more = range.more;
     for (let next = 0; next < range.kvs.length; next += SWEEP_TOGETHER) {
       const pages = range.kvs.slice(next, next + SWEEP_TOGETHER).map(({ key }) => key.slice(key.lastIndexOf('/') + 1));
       const then = pages.flatMap((page): Op[] => [

@@ -105,7 +105,8 @@ describe('an admission', () => {
   });
 
   it('is refused while another join is admitted, and spends nothing then', async () => {
-    const [first, second] = [await reserve(), await reserve()];
+    const first = await reserve();
+    const second = await reserve();
     await admit(first);
     const change = await admission(second);
     expect(await joins.admit({ ...change, tokenRow: { ...change.tokenRow, maxUses: 9 } })).toBe(false);
@@ -168,7 +169,8 @@ describe('the end of a join', () => {
     const token = await storedToken();
     const record: JoinRecord = { ...join.value, phase: 'undone', undoneReason: 'why not' };
     expect(await joins.finish({ join, record, token: { stored: token, row: { ...token.value, uses: [] } } })).toBe(true);
-    const [ended, spent] = [await storedJoin(record.id), await storedToken()];
+    const ended = await storedJoin(record.id);
+    const spent = await storedToken();
     expect(ended.value).toMatchObject({ phase: 'undone', undoneReason: 'why not' });
     expect(await joins.admitted()).toBeNull();
     expect(spent).toMatchObject({ lease: token.lease, modRevision: ended.modRevision, value: { uses: [] } });
@@ -183,7 +185,8 @@ describe('the end of a join', () => {
   });
 
   it('of a reservation leaves the admission of another join alone', async () => {
-    const [admitted, waiting] = [await admit(await reserve()), await reserve()];
+    const admitted = await admit(await reserve());
+    const waiting = await reserve();
     expect(await joins.finish({ join: waiting, record: { ...waiting.value, phase: 'undone' } })).toBe(true);
     expect((await joins.admitted())?.joinId).toBe(admitted.value.id);
   });
@@ -206,7 +209,8 @@ describe('the end of a join', () => {
   });
 
   it('lets the next join in', async () => {
-    const [first, second] = [await admit(await reserve()), await reserve()];
+    const first = await admit(await reserve());
+    const second = await reserve();
     await joins.finish({ join: first, record: { ...first.value, phase: 'promoted' } });
     await tokens.create(makeToken(`${tokenId}-2`));
     tokenId = `${tokenId}-2`;
@@ -217,7 +221,8 @@ describe('the end of a join', () => {
 describe('the admission key', () => {
   it.each(['older', 'newer'])('of two joins is there until both are over, the %s one first; the second gets it only as it was looked at', async (first) => {
     const older = await admit(await reserve());
-    const [waiting, { modRevision }] = [await reserve(), need(await joins.admitted())];
+    const waiting = await reserve();
+    const { modRevision } = need(await joins.admitted());
     expect(await joins.admit({ ...(await admission(waiting)), admissionAt: modRevision - 1n })).toBe(false);
     expect(await joins.admit({ ...(await admission(waiting)), admissionAt: modRevision })).toBe(true);
     const newer = await storedJoin(waiting.value.id);
@@ -238,7 +243,8 @@ describe('an admitted join', () => {
   });
 
   it('is listed with those that wait', async () => {
-    const [first, second] = [await admit(await reserve()), await reserve()];
+    const first = await admit(await reserve());
+    const second = await reserve();
     const ids = (await joins.list()).records.map(({ value }) => value.id);
     expect(ids).toEqual(expect.arrayContaining([first.value.id, second.value.id]));
     expect(ids).not.toContain(joinIdOf(999));

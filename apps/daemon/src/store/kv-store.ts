@@ -88,7 +88,8 @@ export const createKvStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' 
     },
     /** `edit`: the same for every try of one change. */
     look: async (asked: { readonly key: string; readonly edit: string; readonly nowMs: number }, signal: AbortSignal): Promise<KvLook> => {
-      const [key, receiptKey] = [ENTRIES.keyOf(asked.key), RECEIPTS.keyOf(asked.edit)];
+      const key = ENTRIES.keyOf(asked.key);
+      const receiptKey = RECEIPTS.keyOf(asked.edit);
       const [used, kv] = await Promise.all([usage(signal), get(key, signal)]);
       // Behind the others: a change that they show has its receipt.
       const receipt = await get(receiptKey, signal);

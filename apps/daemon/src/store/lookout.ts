@@ -18,8 +18,10 @@ type Bounds = { readonly least: number; readonly most: number };
 /** Between two looks: as long as a commit takes of late, within these. A hand-over takes about three commits. */
 const LOOK_MS: Bounds = { least: 4, most: 20 };
 const PATIENCE_MS: Bounds = { least: 500, most: 1_500 };
-/** A copy is overdue, and then lost, when it takes so many times as long as usual. */
-const [OVERDUE, LOST] = [2, 8];
+/** An attempt is overdue when it takes this many times as long as usual. */
+const OVERDUE = 2;
+/** An attempt counts as lost when it takes this many times as long as usual. */
+const LOST = 8;
 /** The part that one more answer has in what is usual. */
 const NEWEST_PART = 0.2;
 const STATUS_MS = 500;

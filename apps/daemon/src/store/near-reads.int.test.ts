@@ -26,7 +26,8 @@ const pagesOf = async (etcd: Pick<EtcdClient, 'range'>, limit: number): Promise<
   for (let from = prefix, more = true; more; ) {
     const page = await etcd.range({ prefix, from, limit });
     pages.push([page.kvs.map(({ key }) => key), page.more]);
-    [from, more] = [`${page.kvs.at(-1)?.key}\0`, page.more];
+    from = `${page.kvs.at(-1)?.key}\0`;
+    more = page.more;
   }
   return pages;
 };

@@ -22,14 +22,16 @@ export const readingNear = <E extends Reading>(etcd: E): E => {
   const range: Reading['range'] = async (options, call) => {
     const { prefix, limit, from = prefix } = options;
     if (!limit || options.before !== undefined || options.order === 'descending') return etcd.range(options, call);
-    const [name, isFront] = [`${limit} ${prefix}`, from === prefix];
+    const name = `${limit} ${prefix}`;
+    const isFront = from === prefix;
     const known = crowded.get(name);
     const bounds = known === undefined ? [] : boundsOf(known, { prefix, from });
     const page = await readWithin(etcd, { options: { ...options, limit }, bounds }, call).catch((error: unknown) => {
       if (isEtcdFailure(error, 'compacted')) return etcd.range(options, call);
       throw error;
     });
-    const [first, last] = [page.kvs[0]?.key ?? '', page.kvs.at(-1)?.key ?? ''];
+    const first = page.kvs[0]?.key ?? '';
+    const last = page.kvs.at(-1)?.key ?? '';
     if (crowded.size >= REMEMBERED) crowded.clear();
     if (page.kvs.length > limit && (known !== undefined || page.count > CROWD))
       crowded.set(name, { shared: sharedLength(first, last), front: isFront ? last : known?.front });
@@ -50,7 +52,8 @@ const boundsOf = ({ shared, front }: Density, { prefix, from }: { readonly prefi
 /** One key more than the limit, where there is one, all as of one revision. */
 const readWithin = async (etcd: Reading, { options, bounds }: { options: Paged; bounds: readonly string[] }, call?: CallOptions): Promise<RangeResult> => {
   const kvs: KeyValue[] = [];
-  let [rest, count] = [options, 0n];
+  let rest = options;
+  let count = 0n;
   for (let at = 0; ; at += 1) {
     const before = bounds[at];
     const read = await etcd.range({ ...rest, before, limit: options.limit + 1 - kvs.length }, call);

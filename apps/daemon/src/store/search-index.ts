@@ -49,8 +49,10 @@ export type SearchIndex<T> = {
 
 const GRAM = 4;
 const BLOCK_CHARS = 32_768;
-/** Bits of a filter, as powers of two: of a block, and of the one for the whole log, which knows rare runs best. */
-const [BLOCK_BITS, WHOLE_BITS] = [14, 21];
+/** The size of one block's filter in bits, as a power of two. */
+const BLOCK_BITS = 14;
+/** The size of the filter for the whole log in bits, as a power of two. It is the best at ruling out rare text. */
+const WHOLE_BITS = 21;
 /** Behind so many, 32 MiB, the last ones grow instead; an index that has come to twice as many by what is written later is made anew. */
 const BLOCKS_MAX = 16_384;
 /** Blocks in one span at most: etcd walks the whole of what it is asked for. */
@@ -86,7 +88,8 @@ export const createSearchIndex = (deps: IndexDeps, log: Log): SearchIndex<(prefi
       builtAtRevision = (await etcd.range({ prefix: log.newest.prefix, limit: 1, keysOnly: true, serializable: true }, { signal })).revision;
       for (const written of news ?? []) await addAll(written);
       signal.throwIfAborted();
-      [news, ready] = [null, index];
+      news = null;
+      ready = index;
     };
     const follow = async (): Promise<void> => {
       for await (const { events } of etcd.watch({ prefix: log.watched, fromRevision: index.revision + 1n, signal })) {
@@ -111,12 +114,14 @@ export const createSearchIndex = (deps: IndexDeps, log: Log): SearchIndex<(prefi
       if (!signal.aborted) logger.warn({ err, prefix: log.watched }, 'failed to update the search index; discarding it');
     });
     over.abort();
-    [ready, isKept] = [null, false];
+    ready = null;
+    isKept = false;
   };
 
   return {
     find: async (texts, signal) => {
-      const [index, grams] = [ready, gramsOf(texts)];
+      const index = ready;
+      const grams = gramsOf(texts);
       if (index === null || grams.length === 0) return null;
       usedAtMs = clock.monotonic();
       const { kvs } = await confirmedRead(etcd, () => near.range({ ...log.newest, keysOnly: true }, { signal }));
@@ -160,7 +165,8 @@ const createFilters = ({ prefixes, textOf = textIn }: Log) => {
   /** The one that the key lies in; else one beside it that has room; else a new one between. */
   const blockFor = (blocks: Block[], key: string, most: number): Block => {
     const at = firstWhere(blocks, ({ last }) => last >= key);
-    const [before, behind] = [blocks[at - 1], blocks[at]];
+    const before = blocks[at - 1];
+    const behind = blocks[at];
     if (behind !== undefined && behind.first <= key) return behind;
     const beside = [before, behind].find((one) => one !== undefined && (one.chars < BLOCK_CHARS || count >= most));
     if (beside !== undefined) return Object.assign(beside, beside === before ? { last: key } : { first: key });
@@ -178,7 +184,8 @@ const createFilters = ({ prefixes, textOf = textIn }: Log) => {
     add: (kv: KeyValue, most: number): boolean => {
       const blocks = below.get(prefixes.find((prefix) => kv.key.startsWith(prefix)) ?? '');
       if (blocks === undefined) return false;
-      const [block, text] = [blockFor(blocks, kv.key, most), textOf(kv)];
+      const block = blockFor(blocks, kv.key, most);
+      const text = textOf(kv);
       mark(text, block.bits, whole);
       block.chars += text.length;
       chars = (chars < BLOCK_CHARS ? chars : 0) + text.length;
@@ -203,7 +210,8 @@ const GOLDEN = 0x9e3779b1;
 
 /** Runs for every character of the log. */
 const mark = (text: string, block: Uint8Array, whole: Uint8Array): void => {
-  for (let [at, run] = [0, 0]; at < text.length; at += 1) {
+  let run = 0;
+  for (let at = 0; at < text.length; at += 1) {
     run = (run << 8) | (text.charCodeAt(at) & 0xff);
     const hash = Math.imul(run, GOLDEN);
     const inBlock = hash >>> (32 - BLOCK_BITS);

@@ -29,7 +29,8 @@ export const createSharedCommit = (etcd: RecordsEtcd): ((txn: Reading) => Promis
     const sent = parts;
     if (sent.length === 0) return;
     clearTimeout(timer);
-    [parts, takes] = [[], createLoad()];
+    parts = [];
+    takes = createLoad();
     underWay += 1;
     void commitParts(etcd, sent).then(() => {
       underWay -= 1;
@@ -79,7 +80,8 @@ const commitUnlessApplied = async (etcd: RecordsEtcd, txn: Reading): Promise<Com
  * what the other compares or writes. All comparisons are made before any write, so such two would not do together what they do one after the other.
  */
 export const createLoad = (limits = LIMITS): ((txn: Txn) => boolean) => {
-  const [compared, written] = [new Set<string>(), new Set<string>()];
+  const compared = new Set<string>();
+  const written = new Set<string>();
   const used = { compares: 0, ops: 0, bytes: 0 };
   return ({ compares, then }) => {
     const bytes = used.bytes + then.reduce((sum, op) => sum + op.key.length + (op.kind === 'put' ? op.value.length : 0), 0);

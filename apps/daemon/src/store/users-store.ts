@@ -201,7 +201,8 @@ const changeAdmins = (change: AdminsChange | undefined): { compares: Compare[]; 
 const changeUser = (change: UserChange | undefined): { compares: Compare[]; then: Op[] } => {
   if (!change) return { compares: [], then: [] };
   const { stored, row } = change;
-  const [before, after] = [pointersOf(stored.value), pointersOf(row)];
+  const before = pointersOf(stored.value);
+  const after = pointersOf(row);
   const made = after.filter((key) => !before.includes(key));
   const gone = before.filter((key) => !after.includes(key));
   return {

@@ -37,7 +37,8 @@ export async function* walkRecords(etcd: Pick<EtcdClient, 'range'>, walk: Walk, 
   const isForeign = otherKeyIn(walk.prefix) !== null;
   const isLeftOut = (key: string): boolean => (isForeign && key.startsWith(keys.root)) || (walk.withoutBookkeeping === true && isInternal(kindOf(pathOf(key))));
   let from = walk.after === undefined ? prefix : keyAfter(keyOfPath(walk.after));
-  let [stride, limit] = [walk.after === undefined ? FIRST_STRIDE : strideFrom(from), FIRST_PAGE];
+  let stride = walk.after === undefined ? FIRST_STRIDE : strideFrom(from);
+  let limit = FIRST_PAGE;
   for (;;) {
     const before = boundOf(stride, { from, prefix });
     const range = { prefix, from, limit, revision: walk.revision, serializable: true, ...(before === null ? {} : { before }) };

@@ -30,7 +30,9 @@ export const sortChecks = (checks: readonly JoinCheck[]): JoinCheck[] => [...che
 /** "2 checks failed, 1 warning, 15 passed". */
 export const countChecks = (checks: readonly JoinCheck[]): string => {
   const count = (verdict: JoinCheck['verdict']): number => checks.filter((check) => check.verdict === verdict).length;
-  const [failed, warned, passed] = [count('fail'), count('warn'), count('pass')];
+  const failed = count('fail');
+  const warned = count('warn');
+  const passed = count('pass');
   const parts = [
     failed > 0 ? `${failed} ${failed === 1 ? 'check' : 'checks'} failed` : '',
     warned > 0 ? `${warned} ${warned === 1 ? 'warning' : 'warnings'}` : '',

@@ -135,7 +135,8 @@ export const addresses = clusterTopic({
       play: async (stage) => {
         const { cluster } = stage;
         const hosts = await listedAt(stage, 0);
-        const [dead, heir] = [cluster.replica(1), cluster.replica(2)];
+        const dead = cluster.replica(1);
+        const heir = cluster.replica(2);
         await dead.killAll();
         await heir.stop();
         await give(stage, 1);

@@ -74,7 +74,8 @@ const topic = clusterTopic({
       by: 'nobody',
       play: async (stage) => {
         const { cluster } = stage;
-        const [first, ahead] = [cluster.replica(0), cluster.replica(2)];
+        const first = cluster.replica(0);
+        const ahead = cluster.replica(2);
         await schedule(first, 'hourly', '--cron', '0 * * * *');
         await schedule(first, 'steady', '--every', '1s');
         const clock = await withClock(ahead, '+3h');
@@ -98,7 +99,8 @@ const topic = clusterTopic({
       promised: 'Schedules keep running at the correct time. No scheduled run is postponed.',
       by: 'nobody',
       play: async (stage) => {
-        const [first, jumping] = [stage.cluster.replica(0), stage.cluster.replica(1)];
+        const first = stage.cluster.replica(0);
+        const jumping = stage.cluster.replica(1);
         await schedule(first, 'hourly-2', '--cron', '0 * * * *');
         await schedule(first, 'steady-2', '--every', '1s');
         const clock = await withClock(jumping, '+0');
@@ -143,7 +145,8 @@ const topic = clusterTopic({
       promised: 'The host reports the clock skew, waits, and joins when the clock is corrected.',
       by: 'nobody',
       play: async ({ cluster }) => {
-        const [first, joiner] = [cluster.replica(0), cluster.replica(2)];
+        const first = cluster.replica(0);
+        const joiner = cluster.replica(2);
         await cluster.remove(first, joiner.name);
         await joiner.stop();
         joiner.wipe();

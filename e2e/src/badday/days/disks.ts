@@ -136,7 +136,8 @@ export const disks = clusterTopic({
         'Every replica reports the full disk, both before and after the affected etcd member exits. The cluster keeps working, and the replica resumes when disk space is freed.',
       by: 'nobody',
       play: async (stage) => {
-        const [first, one] = [stage.cluster.replica(0), stage.cluster.replica(2)];
+        const first = stage.cluster.replica(0);
+        const one = stage.cluster.replica(2);
         return onOwnDisk(one, async () => {
           one.start();
           await one.waitReady(WAIT);
@@ -214,7 +215,8 @@ export const disks = clusterTopic({
       by: 'Run "quorate cluster rejoin approve NAME" on another replica.',
       play: async (stage) => {
         const { cluster } = stage;
-        const [first, one] = [cluster.replica(0), cluster.replica(2)];
+        const first = cluster.replica(0);
+        const one = cluster.replica(2);
         await rollBack(
           [one],
           (at) => path.join(at.dataDir, 'etcd'),

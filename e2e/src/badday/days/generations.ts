@@ -55,7 +55,9 @@ export const generations = clusterTopic({
       by: 'Run "quorated join --invite … --force" on the host whose data you want to discard.',
       play: async (stage) => {
         const { cluster } = stage;
-        const [first, second, restored] = [cluster.replica(0), cluster.replica(1), cluster.replica(2)];
+        const first = cluster.replica(0);
+        const second = cluster.replica(1);
+        const restored = cluster.replica(2);
         await restored.stop();
         expectSuccess('quorated restore --drill', await restoreOne(stage, '--drill'));
         restored.start();
@@ -89,7 +91,8 @@ export const generations = clusterTopic({
       usesUp: true,
       play: async (stage) => {
         const { cluster } = stage;
-        const [survivor, ...lost] = [cluster.replica(0), cluster.replica(1), cluster.replica(2)] as const;
+        const survivor = cluster.replica(0);
+        const lost = [cluster.replica(1), cluster.replica(2)] as const;
         await Promise.all(lost.map((one) => one.killAll()));
         await survivor.stop();
         const recover = (...args: string[]) => survivor.quorated(['recover', ...args, '--config', survivor.configFile], WAIT);

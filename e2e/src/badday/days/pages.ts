@@ -82,7 +82,8 @@ export const pages = clusterTopic({
       by: 'nobody',
       usesUp: true,
       play: async ({ cluster }) => {
-        const [left, leaving] = [cluster.replica(0), cluster.replica(2)];
+        const left = cluster.replica(0);
+        const leaving = cluster.replica(2);
         const signIn = { userName: ADMINISTRATOR, password: readPassword(left) };
         const { transferCode } = JSON.parse((await leaving.call({ method: 'POST', path: '/v1/session', body: signIn })).text);
         const { publicUrl } = (await cluster.status(left)).members.find(({ name }) => name === leaving.name) ?? { publicUrl: null };
@@ -106,7 +107,8 @@ export const pages = clusterTopic({
       usesUp: true,
       play: async (stage) => {
         const { cluster } = stage;
-        const [left, leaving] = [cluster.replica(0), cluster.replica(2)];
+        const left = cluster.replica(0);
+        const leaving = cluster.replica(2);
         const set = (...args: string[]) => left.quorate(['schedule', 'set', 'often', ...args], { timeoutMs: 30_000 });
         const made = ['--every', '1s', '--kind', 'maintenance.compact', '--overlap', 'skip'];
         const wrong = await set(...made, '--replica', 'nosuch');

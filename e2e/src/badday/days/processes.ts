@@ -30,7 +30,8 @@ const gapAtOthers = async (stage: Stage, one: Replica, act: () => Promise<void>)
 
 /** Resolves to how long it took, milliseconds. */
 const shutDown = async (one: Replica): Promise<number> => {
-  const [beganMs, before] = [performance.now(), one.output().length];
+  const beganMs = performance.now();
+  const before = one.output().length;
   await one.stop();
   const said = one.output().slice(before);
   if (/a shutdown step failed|worker cannot reach the cluster/.test(said)) throw new Error(`${one.name} did not stop in order: ${said.slice(-1_500)}`);

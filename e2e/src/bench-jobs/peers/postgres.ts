@@ -9,7 +9,8 @@ import { benchJobsDir } from '../places';
 import type { Server } from './redis-server';
 
 const ROOT = '/usr/lib/postgresql';
-const [PRIMARY, STANDBY] = ['127.0.50.31', '127.0.50.32'];
+const PRIMARY = '127.0.50.31';
+const STANDBY = '127.0.50.32';
 const PORT = 5490;
 
 /** The newest PostgreSQL on this machine; null for none. */
@@ -27,7 +28,8 @@ export const postgresBin = (): string | null => {
 export const startPostgres = async ({ isReplicated }: { isReplicated: boolean }): Promise<Server> => {
   const bin = postgresBin();
   if (bin === null) throw new Error('PostgreSQL is not installed');
-  const [data, standby] = [dataDir('primary'), dataDir('standby')];
+  const data = dataDir('primary');
+  const standby = dataDir('standby');
   run(bin, 'initdb', ['--pgdata', data, '--auth', 'trust', '--username', 'bench', '--encoding', 'UTF8', '--no-instructions']);
   appendFileSync(path.join(data, 'pg_hba.conf'), 'host all all 127.0.0.0/8 trust\nhost replication all 127.0.0.0/8 trust\n');
   appendFileSync(path.join(data, 'postgresql.conf'), SETTINGS);

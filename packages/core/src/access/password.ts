@@ -72,7 +72,8 @@ const isRepetition = (text: string): boolean => {
 const isSequence = (text: string): boolean => [1, -1].some((step) => text.split('').every((_, at) => at + 1 === text.length || isStep(text, at, step)));
 
 const isStep = (text: string, at: number, step: number): boolean => {
-  const [before, after] = [text[at] ?? '', text[at + 1] ?? ''];
+  const before = text[at] ?? '';
+  const after = text[at + 1] ?? '';
   if (/^[0-9]{2}$/.test(before + after)) return (Number(before) + step + 10) % 10 === Number(after);
   return before.charCodeAt(0) + step === after.charCodeAt(0);
 };

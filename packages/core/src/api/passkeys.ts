@@ -8,7 +8,8 @@ const bytes = (most: number) =>
     .min(1)
     .max(most)
     .regex(/^[\w-]+$/, 'base64url');
-const [short, long] = [bytes(1_400), bytes(8_192)];
+const short = bytes(1_400);
+const long = bytes(8_192);
 const passkeyId = z.string().min(1).max(64).describe('Passkey ID, as shown in the passkey list.');
 
 export const PasskeySchema = z.object({

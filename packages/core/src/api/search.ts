@@ -41,7 +41,8 @@ export const searchable = <Row>(rows: readonly Row[], textsOf: (row: Row) => Tex
     const [longest] = wordsOf(search).toSorted((one, other) => other.length - one.length);
     if (longest === undefined) return rows;
     made ??= make();
-    const [{ whole, ends }, fits] = [made, searchFor(search)];
+    const { whole, ends } = made;
+    const fits = searchFor(search);
     const found: Row[] = [];
     for (let at = whole.indexOf(longest); at !== -1; ) {
       const index = firstWhere(ends, (end) => end > at);
@@ -54,7 +55,8 @@ export const searchable = <Row>(rows: readonly Row[], textsOf: (row: Row) => Tex
 
 /** Of rows in order, where something holds from one on: the index of that one, or their number. */
 export const firstWhere = <Row>(rows: readonly Row[], holds: (row: Row) => boolean): number => {
-  let [low, high] = [0, rows.length];
+  let low = 0;
+  let high = rows.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if (holds(rows[middle] as Row)) high = middle;

@@ -22,7 +22,8 @@ describe('the plain count', () => {
 
 describe('what is from the future', () => {
   it('takes no place among the newest, and stays: who knows which clock was wrong', () => {
-    const [real, ahead] = [every(4, HOUR), every(3, HOUR).map((_, at) => snapshotNameAt(now + (at + 1) * 24 * HOUR))];
+    const real = every(4, HOUR);
+    const ahead = every(3, HOUR).map((_, at) => snapshotNameAt(now + (at + 1) * 24 * HOUR));
     expect(planPrune([...real, ...ahead], { ...plain(2), daily: 1 }, { nowMs: now })).toEqual([real[3], real[2]]);
     // A clock that is a month behind sees nothing but the future.
     expect(planPrune(real, plain(1), { nowMs: now - 30 * 24 * HOUR })).toEqual([]);

@@ -29,7 +29,8 @@ const read = (all: readonly string[], range: { from: string; before: string | nu
   return { keys: within.slice(0, range.limit), count: within.length, more: within.length > range.limit };
 };
 const walk = (all: readonly string[], limit: number, begin = '') => {
-  let [stride, from]: [Stride, string] = [begin === '' ? FIRST_STRIDE : strideFrom(begin), begin];
+  let stride: Stride = begin === '' ? FIRST_STRIDE : strideFrom(begin);
+  let from: string = begin;
   const seen: string[] = [];
   for (let reads = 1, counted = 0; ; reads += 1) {
     const before = boundOf(stride, { from, prefix: '' });
@@ -65,11 +66,16 @@ describe('strides', () => {
     const keys = Array.from({ length: 5_000 }, (_, at) => `jobs/over/${String(at).padStart(8, '0')}`);
     const first = read(keys, { from: keyAfter(keys[2_000] ?? ''), before: null, limit: 100 }).count;
     expect(first).toBe(2_999);
-    let [stride, from, seen, counted]: [Stride, string, number, number] = [strideFrom(keys[2_000] ?? ''), keyAfter(keys[2_000] ?? ''), 0, 0];
+    let stride: Stride = strideFrom(keys[2_000] ?? '');
+    let from: string = keyAfter(keys[2_000] ?? '');
+    let seen: number = 0;
+    let counted: number = 0;
     while (seen < 200) {
       const before = boundOf(stride, { from, prefix: 'jobs/over/' });
       const found = read(keys, { from, before, limit: 100 });
-      [seen, counted, stride] = [seen + found.keys.length, counted + found.count, nextStride(stride, found)];
+      seen += found.keys.length;
+      counted += found.count;
+      stride = nextStride(stride, found);
       from = found.more ? keyAfter(found.keys.at(-1) ?? '') : (before ?? '');
     }
     expect(counted).toBeLessThan(2_500);

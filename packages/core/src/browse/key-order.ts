@@ -6,10 +6,12 @@ const SURROGATE = /[\ud800-\udfff]/;
 export const compareKeys = (one: string, other: string): number => {
   if (one === other) return 0;
   if (!SURROGATE.test(one) && !SURROGATE.test(other)) return one < other ? -1 : 1;
-  const [left, right] = [[...one], [...other]];
+  const left = [...one];
+  const right = [...other];
   const at = left.findIndex((char, index) => char !== right[index]);
   if (at === -1) return -1;
-  const [a, b] = [left[at]?.codePointAt(0) ?? 0, right[at]?.codePointAt(0) ?? -1];
+  const a = left[at]?.codePointAt(0) ?? 0;
+  const b = right[at]?.codePointAt(0) ?? -1;
   return a - b;
 };
 
@@ -52,7 +54,8 @@ const PAGES_AHEAD = 8;
 
 /** How far the next read shall reach, after one whose range held `count` keys and that gave `keys`, the first of them. */
 export const nextStride = (stride: Stride, read: { readonly keys: readonly string[]; readonly count: number; readonly more: boolean }): Stride => {
-  const [first, last] = [read.keys[0], read.keys.at(-1)];
+  const first = read.keys[0];
+  const last = read.keys.at(-1);
   if (!read.more) return stride.length === null ? stride : { length: Math.max(stride.length - 1, 1) };
   if (first === undefined || last === undefined || read.count <= read.keys.length * PAGES_AHEAD) return stride;
   return { length: stride.length === null ? sharedLength(first, last) + 1 : stride.length + 1 };

@@ -9,7 +9,8 @@ export async function* mergeSorted<T extends Keyed>(
   before: AsyncIterable<readonly T[]>,
   after: AsyncIterable<readonly T[]>,
 ): AsyncGenerator<readonly Pair<T>[], void, void> {
-  const [left, right] = [createReader(before), createReader(after)];
+  const left = createReader(before);
+  const right = createReader(after);
   try {
     for (;;) {
       await Promise.all([left.fill(), right.fill()]);
@@ -33,7 +34,8 @@ const createReader = <T>(source: AsyncIterable<readonly T[]>) => {
     fill: async (): Promise<void> => {
       while (!isDone && at >= page.length) {
         const next = await pages.next();
-        [page, at] = [next.done === true ? [] : next.value, 0];
+        page = next.done === true ? [] : next.value;
+        at = 0;
         isDone = next.done === true;
       }
     },
@@ -48,7 +50,8 @@ const createReader = <T>(source: AsyncIterable<readonly T[]>) => {
 const pairsOf = <T extends Keyed>(left: Reader<T>, right: Reader<T>): Pair<T>[] => {
   const pairs: Pair<T>[] = [];
   for (;;) {
-    const [one, other] = [left.peek(), right.peek()];
+    const one = left.peek();
+    const other = right.peek();
     if ((one === undefined && !left.isDone()) || (other === undefined && !right.isDone()) || (one === undefined && other === undefined)) return pairs;
     const order = one === undefined ? 1 : other === undefined ? -1 : compareKeys(one.key, other.key);
     pairs.push({ key: (order <= 0 ? one : other)?.key ?? '', before: order <= 0 ? left.take() : null, after: order >= 0 ? right.take() : null });

@@ -125,7 +125,8 @@ describe('a subscription through the failover link', () => {
 
   it('tells why it was lost, and that it is back', async () => {
     const { api, cluster } = open();
-    const [first, second] = [createStream(), createStream()];
+    const first = createStream();
+    const second = createStream();
     cluster.replica(r1).answer = () => first.response;
     cluster.replica(r2).answer = () => second.response;
     const { told, subscription } = listen(api);

@@ -22,11 +22,13 @@ const STILL_LOOKS = 240;
 
 /** Throws what the cluster refuses with, and FILE_UNAVAILABLE when too few replicas take it. */
 export const putFile = async (ports: PutFilePorts): Promise<StoredFile> => {
-  let [tries, furthest, isAnew] = [0, 0, false];
+  let tries = 0;
+  let furthest = 0;
+  let isAnew = false;
   for (;;) {
     const upload = await ports.begin();
     if (upload.file.isSafe) return upload.file;
-    const offset = isAnew ? 0 : upload.offset;
+    const offset: number = isAnew ? 0 : upload.offset;
     tries = offset > furthest ? 1 : tries + 1;
     furthest = Math.max(furthest, offset);
     const failure = await ports.send(`${upload.content}&offset=${offset}`, offset).then(

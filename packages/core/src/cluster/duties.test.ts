@@ -64,10 +64,8 @@ describe('duties', () => {
 });
 
 describe('a leader', () => {
-  const [QUICK, SLOW] = [
-    { fsyncMs: 0.4, answerMs: 3 },
-    { fsyncMs: 201, answerMs: 3 },
-  ];
+  const QUICK = { fsyncMs: 0.4, answerMs: 3 };
+  const SLOW = { fsyncMs: 201, answerMs: 3 };
   const plan = (members: Member[], part: Partial<LeaderView> = {}) => {
     const [self] = members;
     if (self === undefined) throw new Error('a cluster has a member');

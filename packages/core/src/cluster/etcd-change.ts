@@ -46,7 +46,8 @@ export const judgeEtcdChange = ({ servedBy, next, data }: EtcdChange): EtcdVerdi
   const wrong = (flaw: RecordFlaw): string[] => data.flaws.filter((one) => one.flaw === flaw).map(({ id }) => id);
   // From 3.6 on etcd keeps the records itself, and a flaw is a moment between two writes.
   if (left !== '3.5' || to === '3.5') return SERVES;
-  const [learners, removed] = [wrong('learner'), wrong('removed')];
+  const learners = wrong('learner');
+  const removed = wrong('removed');
   if (removed.length === 0 && learners.length === 0) return SERVES;
   // 3.6 replays every promotion and corrects the records by it, once it is let so far; 3.7 does not, and neither forgets who was removed.
   if (removed.length === 0 && to === '3.6') return SERVES;

@@ -22,7 +22,8 @@ const textOf = (number: bigint, bits: 32 | 128): string => {
  */
 export const moveToSubnet = (address: string, neighbour: { readonly address: string; readonly prefix: number }): string | null => {
   const bits = neighbour.address.includes(':') ? 128 : 32;
-  const [host, network] = [numberOf(address, bits), numberOf(neighbour.address, bits)];
+  const host = numberOf(address, bits);
+  const network = numberOf(neighbour.address, bits);
   if (host === null || network === null) return null;
   const rest = (1n << BigInt(bits - neighbour.prefix)) - 1n;
   const moved = (network & ~rest) | (host & rest);

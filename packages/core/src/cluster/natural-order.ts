@@ -3,10 +3,12 @@
  * every language, and for that takes three megabytes of a daemon that sorts its members once a second.
  */
 export const inNaturalOrder = (a: string, b: string): number => {
-  const [left, right] = [partsOf(a), partsOf(b)];
+  const left = partsOf(a);
+  const right = partsOf(b);
   const at = left.findIndex((part, index) => part !== right[index]);
   if (at === -1) return left.length - right.length;
-  const [one, other] = [left[at] ?? '', right[at] ?? ''];
+  const one = left[at] ?? '';
+  const other = right[at] ?? '';
   return Number(one) - Number(other) || (one < other ? -1 : 1);
 };
 

@@ -1,7 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { placeholderFor, planPeerUrl } from './peer-url-plan';
 
-const [X, Y, Z] = ['https://10.0.0.1:2380', 'https://10.0.0.2:2380', 'https://10.0.0.3:2380'] as const;
+const X = 'https://10.0.0.1:2380';
+const Y = 'https://10.0.0.2:2380';
+const Z = 'https://10.0.0.3:2380';
 type Row = Parameters<typeof planPeerUrl>[0][number];
 const row = (id: string, ...peerUrls: string[]): Row => ({ id, name: `n-${id}`, peerUrls });
 const nobody = () => false;
@@ -40,10 +42,8 @@ describe('the next change of the member list', () => {
 
   it('leads two that have swapped their addresses to a right list, whoever tells first', () => {
     const rows = [row('a', X), row('b', Y), row('c', Z)];
-    const [a, b] = [
-      { id: 'a', peerUrl: Y },
-      { id: 'b', peerUrl: X },
-    ];
+    const a = { id: 'a', peerUrl: Y };
+    const b = { id: 'b', peerUrl: X };
     const right = [row('a', Y), row('b', X), row('c', Z)];
     expect([settle(settle(rows, a), b), settle(settle(rows, b), a)]).toEqual([right, right]);
   });

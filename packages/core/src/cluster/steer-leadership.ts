@@ -59,7 +59,8 @@ const leaveAsSlow = (view: LeaderView): HandOver | null => {
     return pace !== undefined && worstOf(pace) * CLEARLY <= ownMs && reluctanceOf(member) <= 0 && !wasSlow(view, member);
   });
   const successor = chooseSuccessor(quick);
-  const [own, other] = [ownPaces.at(-1), paces.get(successor?.id ?? '')];
+  const own = ownPaces.at(-1);
+  const other = paces.get(successor?.id ?? '');
   if (successor === null || own === undefined || other === undefined) return null;
   const times = `fsync latency ${ms(own.fsyncMs)} and etcd latency ${ms(own.answerMs)}`;
   return {

@@ -27,7 +27,8 @@ export type Qcow2Header = {
 export const readQcow2Header = (head: Uint8Array): Qcow2Header | null => {
   const view = new DataView(head.buffer, head.byteOffset, head.byteLength);
   if (head.length < QCOW2.headerBytes || view.getUint32(0) !== QCOW2.magic) return null;
-  const [version, offset] = [view.getUint32(4), Number(view.getBigUint64(8))];
+  const version = view.getUint32(4);
+  const offset = Number(view.getBigUint64(8));
   const features = version >= 3 ? view.getBigUint64(72) : 0n;
   return {
     version,

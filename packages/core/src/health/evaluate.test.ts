@@ -421,7 +421,8 @@ describe('evaluateConditions', () => {
 });
 
 describe('the address of this replica', () => {
-  const [from, to] = ['https://10.0.0.1:2380', 'https://10.0.1.1:2380'];
+  const from = 'https://10.0.0.1:2380';
+  const to = 'https://10.0.1.1:2380';
 
   it('names old and new one and the command that helps, when all have moved and nobody finds anybody', () => {
     const found = evaluateConditions(view({ address: { state: 'moved', from, to } })).find(({ code }) => code === 'ADDRESS_CHANGED');

@@ -313,9 +313,11 @@ const evaluateCaRotation = ({ caRotation, nowMs }: HealthView): Condition[] => {
 };
 
 const evaluateCaDates = ({ ca, nowMs }: HealthView): Condition[] => {
-  const [untilValidMs, leftMs] = [ca.validFromMs - nowMs, ca.validToMs - nowMs];
+  const untilValidMs = ca.validFromMs - nowMs;
+  const leftMs = ca.validToMs - nowMs;
   if (untilValidMs <= 0 && leftMs > CA_WARN_MS) return [];
-  const [notBefore, notAfter] = [new Date(ca.validFromMs).toISOString(), new Date(ca.validToMs).toISOString()];
+  const notBefore = new Date(ca.validFromMs).toISOString();
+  const notAfter = new Date(ca.validToMs).toISOString();
   return [buildCondition('CA_VALIDITY', { untilValidMs, leftMs, notBefore, notAfter })];
 };
 

@@ -20,7 +20,10 @@ export type TrendFigure = (typeof TREND_FIGURES)[number];
 
 /** Of some values, the one that stands for all; null when none was measured. */
 export const condense = (values: readonly (number | null | undefined)[], how: TrendFigure['ofMany']): number | null => {
-  let [sum, count, least, most] = [0, 0, Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY];
+  let sum = 0;
+  let count = 0;
+  let least = Number.POSITIVE_INFINITY;
+  let most = Number.NEGATIVE_INFINITY;
   // A month is half a million of them: one pass, no copy.
   for (const value of values) {
     if (typeof value !== 'number' || !Number.isFinite(value)) continue;

@@ -15,7 +15,10 @@ describe('a job id', () => {
   it('sorts by priority, then by age, then as it was taken in', () => {
     const nameOf = createPageNames(() => 0.5);
     const make = (priority: number, nowMs: number) => nameOf({ queueId, priority, nowMs });
-    const [late, first, second, urgent] = [make(5, 2_000), make(5, 1_000), make(5, 1_000), make(0, 3_000)];
+    const late = make(5, 2_000);
+    const first = make(5, 1_000);
+    const second = make(5, 1_000);
+    const urgent = make(0, 3_000);
     const ranks = [idInPage(urgent, 0), idInPage(first, 9), idInPage(first, 36), idInPage(second, 0), idInPage(late, 0)].map(rankOf);
     expect(ranks.toSorted()).toEqual(ranks);
     expect(ranks.map(newestFirst).sort()).toEqual(ranks.map(newestFirst).reverse());

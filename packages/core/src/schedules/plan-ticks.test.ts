@@ -46,7 +46,10 @@ describe('ticks that are due', () => {
         fc.array(fc.integer({ min: 1, max: 5 * HOUR }), { minLength: 1, maxLength: 20 }),
         fc.constantFrom('skip', 'once', 'all'),
         (pauses, missed) => {
-          let [doneMs, nowMs, ran, lost] = [0, 0, 0, 0];
+          let doneMs = 0;
+          let nowMs = 0;
+          let ran = 0;
+          let lost = 0;
           for (const pause of pauses) {
             nowMs += pause;
             for (const step of plan(missed as MissedTicks, doneMs, nowMs)) {

@@ -297,7 +297,8 @@ export class Machine {
     }, SILENT_MS).unref();
     const disks = await diskCounters(live.qmp).finally(() => clearTimeout(silent));
     if (this.passing === 'unresponsive') this.lookSoon();
-    const [{ receivedBytes, sentBytes }, usage] = [await networks.counters(live.run.spec), usageOf(live.process)];
+    const { receivedBytes, sentBytes } = await networks.counters(live.run.spec);
+    const usage = usageOf(live.process);
     if (usage !== null) live.samples.add({ atMs: clock.now(), ...usage, ...disks, networkReceivedBytes: receivedBytes, networkSentBytes: sentBytes });
   }
 

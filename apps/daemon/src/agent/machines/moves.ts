@@ -152,8 +152,10 @@ const endingWith = (signal: AbortSignal, stream: Duplex): Duplex => {
 
 /** A stream that is there at once, and leads to the first who connects. */
 const awaitQemu = async (path: string): Promise<Duplex> => {
-  const [up, down] = [new PassThrough(), new PassThrough()];
-  const [near, far] = [Duplex.from({ writable: down, readable: up }), Duplex.from({ writable: up, readable: down })];
+  const up = new PassThrough();
+  const down = new PassThrough();
+  const near = Duplex.from({ writable: down, readable: up });
+  const far = Duplex.from({ writable: up, readable: down });
   for (const stream of [up, down, near, far]) stream.on('error', () => undefined);
   const close = await listenSocket(path, (socket) => {
     close();

@@ -49,7 +49,8 @@ export const launch = async (machine: Machine, spec: VmSpec, { signal, board = n
   if (spec.ha && around.claims === undefined)
     throw new AppError('NODE_UNSCHEDULABLE', { message: `this node cannot hold the HA lease that VM ${spec.name} requires` });
   const run = { name: `quorate-vm-${spec.name}-${randomBytes(3).toString('hex')}`, boot: around.boot, spec };
-  const [disks, others] = [spec.disks.map(({ volume }) => around.pathOf(volume)), around.runs()];
+  const disks = spec.disks.map(({ volume }) => around.pathOf(volume));
+  const others = around.runs();
   machine.passing = 'starting';
   let isLaunched = false;
   try {
@@ -151,7 +152,8 @@ export const adopt = async (machine: Machine): Promise<boolean> => {
 /** Starts what ran when the host went down, in the order given. A file server or a bridge may come later than the host: what fails is tried again for a while. */
 export const startAllAgain = async ({ clock, signal }: Surroundings, machines: readonly Machine[]): Promise<void> => {
   const untilMs = clock.monotonic() + AGAIN_FOR_MS;
-  for (let [due, restMs] = [machines, 500]; due.length > 0; restMs = Math.min(2 * restMs, AGAIN_EVERY_MS)) {
+  let due = machines;
+  for (let restMs = 500; due.length > 0; restMs = Math.min(2 * restMs, AGAIN_EVERY_MS)) {
     const isLast = clock.monotonic() > untilMs;
     const left: Machine[] = [];
     for (const machine of due) if (!(await machine.inTurn(null, signal, (mine) => startAgain(machine, isLast, mine)).catch(() => true))) left.push(machine);

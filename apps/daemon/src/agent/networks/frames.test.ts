@@ -3,8 +3,12 @@ import { compileFilter, type NetworkRules } from '@quorate/core/compute/network-
 import { describe, expect, it } from 'vitest';
 import { askingPortOf, type Card, wayOf } from './frames';
 
-const [OWN, NEIGHBOUR, TRANSLATOR, ALL] = ['525400000003', '525400000004', '52550a5c0001', 'ffffffffffff'];
-const [GATEWAY, DNS] = ['10.92.0.1', '10.92.0.2'];
+const OWN = '525400000003';
+const NEIGHBOUR = '525400000004';
+const TRANSLATOR = '52550a5c0001';
+const ALL = 'ffffffffffff';
+const GATEWAY = '10.92.0.1';
+const DNS = '10.92.0.2';
 const card: Card = {
   ...blockOf('10.92.0.0/16'),
   mac: Buffer.from(OWN, 'hex'),
@@ -14,7 +18,8 @@ const card: Card = {
   wasAskedFrom: (port) => port === 40_000,
   filter: { blocked: [], rules: [] },
 };
-const [SYN, ACK] = [2, 16];
+const SYN = 2;
+const ACK = 16;
 
 const frameOf = (to: string, type: string, body: Buffer, from = OWN) => Buffer.concat([Buffer.from(to + from + type, 'hex'), body]);
 const ip = (to: string, { mac = TRANSLATOR, from = '10.92.0.3', protocol = 6, port = 80, flags = SYN, fragment = 0, words = 5 } = {}) => {
@@ -87,7 +92,8 @@ describe('a frame of a guest', () => {
 });
 
 describe('the filter', () => {
-  const [UDP, ICMP] = [17, 1];
+  const UDP = 17;
+  const ICMP = 1;
   const endpoints = [
     { service: 'cluster', hosts: ['192.0.2.10', '198.51.100.0/28'], ports: [2_380, 8_080] },
     { service: 'api', hosts: ['192.0.2.10'], ports: [8_080] },

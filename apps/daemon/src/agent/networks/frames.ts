@@ -22,9 +22,14 @@ export type NetworkFilter = Pick<GuestFilter, 'blocked'> & { readonly rules: rea
 /** `out`: to the machine's own translator. `neighbours`: to machines of its network on this node. */
 type Way = 'out' | 'neighbours' | 'nowhere';
 
-const [IPV4, ARP] = [0x0800, 0x0806];
-const [ICMP, TCP, UDP] = [1, 6, 17];
-const [DNS, DHCP_SERVER, DHCP_CLIENT] = [53, 67, 68];
+const IPV4 = 0x0800;
+const ARP = 0x0806;
+const ICMP = 1;
+const TCP = 6;
+const UDP = 17;
+const DNS = 53;
+const DHCP_SERVER = 67;
+const DHCP_CLIENT = 68;
 const TCP_ACK_OR_RST = 0x14;
 /** Of Ethernet. */
 const HEADER = 14;
@@ -69,7 +74,8 @@ const packetOf = (frame: Buffer): Packet | null => {
   const payload = HEADER + (frame.readUInt8(HEADER) & 15) * 4;
   const end = HEADER + frame.readUInt16BE(HEADER + 2);
   if (payload < HEADER + 20 || end > frame.length || payload > end) return null;
-  const [protocol, fragment] = [frame.readUInt8(HEADER + 9), frame.readUInt16BE(HEADER + 6)];
+  const protocol = frame.readUInt8(HEADER + 9);
+  const fragment = frame.readUInt16BE(HEADER + 6);
   const hasPorts = (protocol === TCP || protocol === UDP) && (fragment & 0x1fff) === 0;
   if (hasPorts && end < payload + (protocol === TCP ? 20 : 8)) return null;
   return {

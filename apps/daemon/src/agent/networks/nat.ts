@@ -30,7 +30,8 @@ type Place = { readonly index: number; readonly dir: string; readonly forwardAdd
 export const planNat = (spec: VmSpec, { network, mac, address, forwards }: VmNic, { index, dir, forwardAddress }: Place): { args: string[]; plug: Plug } => {
   if (network.cidr === null || address === null)
     throw new AppError('INVALID_INPUT', { message: `VM ${spec.name} has no IP address in network ${network.name}` });
-  const [{ gateway, dns }, { base, top }] = [natAddressesOf(network.cidr), blockOf(network.cidr)];
+  const { gateway, dns } = natAddressesOf(network.cidr);
+  const { base, top } = blockOf(network.cidr);
   const listening = (id: string) => `stream,id=${id},server=on,addr.type=unix,addr.path=${id}.sock`;
   const netdevs = [
     listening(`net${index}`),
@@ -78,7 +79,8 @@ export const requireFreePort = async ({ protocol, hostPort }: Forward, { forward
 /** `dir`: that of networks. */
 export const createSwitchKeeper = ({ clock, logger, dir }: Pick<AgentHere, 'clock' | 'logger' | 'dir'>, launcher: Pick<Launcher, 'helper' | 'users'>) => {
   const inTurn = createOneAtATime();
-  const [programFile, logFile] = [join(dir, SWITCH_FILES.program), join(dir, SWITCH_FILES.log)];
+  const programFile = join(dir, SWITCH_FILES.program);
+  const logFile = join(dir, SWITCH_FILES.log);
   let isOurs = false;
 
   /** Null: none runs. Throws TIMEOUT when one does, and is silent. */

@@ -64,7 +64,8 @@ describe.skipIf(qemuHere === null || !existsSync(IMAGE))('guests in networks', {
   let holder: ReturnType<typeof spawn> | undefined;
   let enter: string[] = [];
   let agent: Awaited<ReturnType<typeof openAgent>>;
-  let [web, db] = [] as ReturnType<typeof consoleOn>[];
+  let web: ReturnType<typeof consoleOn> | undefined;
+  let db: ReturnType<typeof consoleOn> | undefined;
   const switches: number[] = [];
   const heard: string[] = [];
   const onHost = createServer((request, response) => response.end(`host ${heard.push(request.url ?? '')}`));
@@ -170,7 +171,8 @@ describe.skipIf(qemuHere === null || !existsSync(IMAGE))('guests in networks', {
   });
 
   it('never reach the loopback of the host, not even as root', async () => {
-    const [tcp, udp] = [(onHost.address() as AddressInfo).port, datagrams.address().port];
+    const tcp = (onHost.address() as AddressInfo).port;
+    const udp = datagrams.address().port;
     await web?.type('ip address flush dev lo; ip link set lo down; sysctl -w net.ipv4.conf.all.route_localnet=1\n', 'route_localnet = 1');
     await web?.type('ip route add 10.92.9.9 via 10.92.0.1; ip route get 127.0.0.1\n', '127.0.0.1 via 10.92.0.1');
     const tries = `timeout 2 wget -qO- $to:${tcp}/$to & timeout 2 tftp -g -r $to -l /dev/null $to ${udp} &`;

@@ -55,7 +55,9 @@ export const openNetworks = async (here: NetworksHere, { qemuVersion, forwarding
   const { clock, logger, signal } = here;
   const dir = join(here.dir, 'networks');
   prepareSwitchDir(dir);
-  const [cards, keeper, taps] = [await openCards(join(dir, SWITCH_FILES.cards)), createSwitchKeeper({ clock, logger, dir }, launcher), createTaps(here)];
+  const cards = await openCards(join(dir, SWITCH_FILES.cards));
+  const keeper = createSwitchKeeper({ clock, logger, dir }, launcher);
+  const taps = createTaps(here);
   const filter = await openFilter(here, dir);
   const inTurn = createOneAtATime();
   const sweep = () => inTurn(() => taps.reconcile(cards.taps(), signal), signal);

@@ -43,7 +43,9 @@ export const dial = (path: string): Socket => {
 /** Keeps a connection to a socket of QEMU, where each frame follows its length in four bytes. Frames are passed with that length. */
 const startCable = (path: string, on: { readonly frame: (framed: Buffer) => void; readonly lost: () => void }) => {
   let socket: Socket | null = null;
-  let [isUp, isEnded, pauseMs] = [false, false, 10];
+  let isUp = false;
+  let isEnded = false;
+  let pauseMs = 10;
   const again = (): void => {
     pauseMs = Math.min(pauseMs * 1.5, 1_000);
     setTimeout(begin, pauseMs);

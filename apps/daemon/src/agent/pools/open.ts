@@ -101,7 +101,9 @@ const handlePools = ({ handle, serve }: PoolsHere, { driverOf, tool }: Hands): v
   });
   const prefixOf = (trial: string): string => `.quorate-trial-${trial}-`;
   serve(poolStreams.trial, async ({ pool, trial, part }, signal) => {
-    const [driver, name, over] = [driverOf(pool), prefixOf(trial) + part, new AbortController()];
+    const driver = driverOf(pool);
+    const name = prefixOf(trial) + part;
+    const over = new AbortController();
     const until = AbortSignal.any([signal, over.signal]);
     await driver.make(name, (path) => tool.create({ path, format: 'qcow2', sizeBytes: 2 ** 20, base: null }, until));
     const held = tool.hold(driver.pathOf(name), until);

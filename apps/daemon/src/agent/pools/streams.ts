@@ -27,7 +27,8 @@ const DIGEST_BYTES = 32;
 
 /** `stream` is the replica's end: what it writes comes out of `input`, and it reads what goes into `output`. */
 export const duplexOf = () => {
-  const [input, output] = [new PassThrough(), new PassThrough()];
+  const input = new PassThrough();
+  const output = new PassThrough();
   return { input, output, stream: Duplex.from({ writable: input, readable: output }).on('error', () => undefined) };
 };
 
@@ -95,7 +96,8 @@ const write = async ({ driverOf, tool }: StreamsDeps, wanted: Written & { readon
 /** What is all zero is left out: it takes no room. */
 const takeIn = async (file: FileHandle, { volume, sizeBytes, content }: Written & { readonly content: AsyncIterable<Buffer> }): Promise<void> => {
   const hash = createHash('sha256');
-  let [at, digest] = [0, Buffer.alloc(0)];
+  let at = 0;
+  let digest = Buffer.alloc(0);
   for await (const piece of content) {
     const data = piece.subarray(0, sizeBytes - at);
     hash.update(data);

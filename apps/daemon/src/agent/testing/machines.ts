@@ -131,7 +131,8 @@ const specOf = (change: Partial<VmSpec>, pool: string): VmSpec => {
 
 /** Somebody at a serial console. */
 export const consoleOn = (stream: NodeJS.ReadWriteStream) => {
-  let [text, from] = ['', 0];
+  let text = '';
+  let from = 0;
   stream.on('error', () => undefined).on('data', (chunk: Buffer) => (text += chunk.toString()));
   /** Waits for words that come after those waited for before. */
   const shows = async (words: string): Promise<void> => {

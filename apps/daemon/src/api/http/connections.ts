@@ -53,7 +53,8 @@ export const trackConnections = (server: http.Server, { max, share, isProxy = ()
   const most = (): ReadonlySet<string> => [...bySource.values()].reduce((one, other) => (other.size > one.size ? other : one), new Set<string>());
   const strangers = (own: ReadonlySet<string>): number => (own.size <= share ? own.size : [...own].filter((one) => !known.has(one)).length);
   server.on('connection', (socket: Socket) => {
-    const [name, source] = [nameOf(socket), clientNetworkOf(socket.remoteAddress ?? '')];
+    const name = nameOf(socket);
+    const source = clientNetworkOf(socket.remoteAddress ?? '');
     const own = bySource.get(source) ?? new Set();
     accepted.set(name, socket);
     bySource.set(source, own.add(name));

@@ -91,7 +91,10 @@ const createShelf = (directory: string, isTls: boolean): Shelf => {
       if (contents.byAddress.get(address)?.endsWith('.html') === false) return contents;
       const present = await markOf(directory);
       // Once for all who ask meanwhile.
-      if (present !== null && present !== mark) [mark, reading] = [present, readAnew()];
+      if (present !== null && present !== mark) {
+        mark = present;
+        reading = readAnew();
+      }
       await reading;
       return contents;
     },

@@ -6,7 +6,9 @@ import { giveWayToChecks } from './give-way';
 
 /** Resolves to the turns of the event loop in which six requests began, each of which takes ten milliseconds; in the order in which they were sent. */
 const turnsOf = async (betweenChecksMs: number, sinceCheckMs: number): Promise<number[]> => {
-  let [nowMs, turn, isCounting] = [0, 0, true];
+  let nowMs = 0;
+  let turn = 0;
+  let isCounting = true;
   const fastify = Fastify();
   giveWayToChecks(fastify, { monotonic: () => nowMs });
   fastify.get('/check', { config: { alwaysAnswers: true } }, async () => 'ok');

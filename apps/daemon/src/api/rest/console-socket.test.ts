@@ -79,7 +79,8 @@ describe('the console of a machine', () => {
 
   it('ends with the session that opened it, and no other does', async () => {
     const { open, ticket, services, guests } = await serve();
-    const [own, other] = [await open(await ticket(ACCESS_TOKEN)), await open([], asAdmin)];
+    const own = await open(await ticket(ACCESS_TOKEN));
+    const other = await open([], asAdmin);
     services.endSession();
     expect(await own.closed).toBe('SESSION_EXPIRED');
     expect(guests.map(({ destroyed }) => destroyed)).toEqual([true, false]);
@@ -102,7 +103,9 @@ describe('the console of a machine', () => {
     const { open, guests } = await serve();
     const { socket, heard } = await open([], asAdmin);
     await vi.waitFor(() => expect(heard().length).toBeGreaterThan(0));
-    const [before, piece, count] = [heard().length, Buffer.alloc(2 ** 20), 48];
+    const before = heard().length;
+    const piece = Buffer.alloc(2 ** 20);
+    const count = 48;
     socket.pause();
     for (let sent = 0; sent < count; sent += 1) guests[0]?.push(piece);
     await open([], asAdmin);
@@ -116,7 +119,9 @@ describe('the console of a machine', () => {
     const { socket, heard } = await open([], asAdmin);
     socket.ping();
     await once(socket, 'pong');
-    const [before, piece, pongs] = [heard().length, Buffer.alloc(32 * 2 ** 20), vi.fn()];
+    const before = heard().length;
+    const piece = Buffer.alloc(32 * 2 ** 20);
+    const pongs = vi.fn();
     socket.on('pong', pongs).pause();
     guests[0]?.push(piece);
     for (let sent = 0; sent < 100; sent += 1) socket.ping();

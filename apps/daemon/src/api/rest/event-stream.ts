@@ -33,7 +33,8 @@ export const sendEvents = (reply: FastifyReply, events: unknown, options: Stream
 
 /** The text of an event stream (WHATWG server-sent events): one `message` event per value with its id. A slow reader slows the source down; nothing piles up here. */
 export const eventStream = (events: AsyncIterable<unknown>, { requestId, signal, pingMs = SSE_PING_MS }: StreamOptions): Readable => {
-  let [isBegun, isFull] = [false, false];
+  let isBegun = false;
+  let isFull = false;
   let goOn = (): void => undefined;
   let silence: NodeJS.Timeout | undefined;
   const say = (text: string | Buffer): void => {

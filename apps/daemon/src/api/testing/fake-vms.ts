@@ -57,7 +57,8 @@ export const fakeVms = (hasPast = false): ApiServices['vms'] => {
     <Input extends { readonly name: string }>(to: (vm: Vm, input: Input) => Partial<Vm>) =>
     async (input: Input) =>
       put({ ...get(input.name), failure: null, ...to(get(input.name), input) });
-  const [running, stopped] = [{ state: 'running', pid: 4_711, detail: null } as const, { state: 'stopped', pid: null, detail: null } as const];
+  const running = { state: 'running', pid: 4_711, detail: null } as const;
+  const stopped = { state: 'stopped', pid: null, detail: null } as const;
   const add = (name: string, more: Partial<Vm>): VmTask => {
     if (vms.has(name)) throw new AppError('CONFLICT', { message: `VM ${name} already exists` });
     return put(vmOf(name, vms.size, more));

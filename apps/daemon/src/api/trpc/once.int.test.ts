@@ -99,9 +99,11 @@ describe('a mutation whose replica dies between doing and recording', () => {
   });
 
   it('is told as unknown by one of the others after a minute, and a later repeat still completes it', async () => {
-    const [clock, otherClock] = [createFakeClock(), createFakeClock()];
+    const clock = createFakeClock();
+    const otherClock = createFakeClock();
     const dying = createSlowReplica(server.client, { name: 'n1', failpoint: dies });
-    const [n2, n3] = [createRecordingReplica(second, { name: 'n2', clock }), createRecordingReplica(server.client, { name: 'n3', clock: otherClock })];
+    const n2 = createRecordingReplica(second, { name: 'n2', clock });
+    const n3 = createRecordingReplica(server.client, { name: 'n3', clock: otherClock });
     await expect(dying.as('ada', 'click-2').joinTokens.create({ kind: 'cluster' })).rejects.toThrow();
     await expect(dying.as('ada').joinTokens.create({ kind: 'cluster' })).rejects.toThrow();
     expect([await n2.sweep(NEVER), await n3.sweep(NEVER)]).toEqual([0, 0]);
@@ -178,7 +180,8 @@ describe('a mutation of one write', () => {
 
 describe('an idempotency key', () => {
   it('asked for at the same moment on two replicas, and twice on one, happens once', async () => {
-    const [n1, n2] = [createRecordingReplica(server.client, { name: 'n1' }), createRecordingReplica(second, { name: 'n2' })];
+    const n1 = createRecordingReplica(server.client, { name: 'n1' });
+    const n2 = createRecordingReplica(second, { name: 'n2' });
     const create = (replica: typeof n1) => replica.as('ada', 'click-3').joinTokens.create({ kind: 'cluster' });
     const answers = await Promise.all([create(n1), create(n2), create(n1), create(n2)]);
     for (const answer of answers) expect(answer).toEqual(answers[0]);

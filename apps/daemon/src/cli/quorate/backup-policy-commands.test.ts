@@ -32,7 +32,8 @@ let preview: BackupPolicyPreview;
 let asked: unknown[];
 beforeEach(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
-  [asked, preview] = [[], nothing];
+  asked = [];
+  preview = nothing;
   const changed = async (input: object) => {
     asked.push(input);
     const after: BackupPolicy = { ...policy, source: 'cluster', differing: [], setBy: 'ada', setAt: '2026-01-02T03:04:00.000Z', etag: '7' };

@@ -61,7 +61,8 @@ export type ClientOptions = Omit<Connection, 'contextName' | 'token'> & {
 /** A client for these targets. Throws INVALID_INPUT for what is wrong with the CA. */
 export const createClient = ({ targets, known, trust, token, signal, checkOutcome }: ClientOptions): QuorateClient => {
   const socket = targets.find((target) => target.kind === 'socket');
-  const [trusting, socketPath] = [createTrust(trust), socket === undefined ? null : endpointPath(endpointOf(socket))];
+  const trusting = createTrust(trust);
+  const socketPath = socket === undefined ? null : endpointPath(endpointOf(socket));
   const fetch = createNodeFetch(trusting, socketPath);
   const tokenNow = typeof token === 'function' ? token : () => token;
   const { api, serving } = createQuorateClient<AppRouter>({

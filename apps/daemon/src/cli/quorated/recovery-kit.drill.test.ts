@@ -7,7 +7,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { findEtcdTool } from '../../etcd/testing/etcd-binary';
 import { createHost, type Daemon, type Host, openQuorated, type Quorated } from './testing/quorated';
 
-const [ADDRESS, OTHER] = ['127.0.107.10', '127.0.107.11'];
+const ADDRESS = '127.0.107.10';
+const OTHER = '127.0.107.11';
 const PASSWORD = 'correct horse battery';
 const PASSPHRASE = 'five grey herons and a cat';
 const STEP_MS = 30_000;

@@ -10,7 +10,8 @@ import { createReplicaClient } from '../../host/replica-client';
 import { pinnedTlsOptions } from '../../pki/pinned-tls';
 import { createHost, type Daemon, type Host, openQuorated, type Quorated } from './testing/quorated';
 
-const [ADDRESS, OTHER] = ['127.0.107.20', '127.0.107.21'];
+const ADDRESS = '127.0.107.20';
+const OTHER = '127.0.107.21';
 const WAIT = { timeout: 90_000, interval: 250 };
 
 type Status = { readonly members: readonly { readonly id: string; readonly name: string; readonly role: string }[] };
@@ -50,11 +51,9 @@ afterAll(() => quorated?.remove());
 /** What somebody can do who has copied the certificates of the second host, from there. */
 const keepCertificates = async () => {
   const read = (name: string) => readFile(join(second.dataDir, 'pki', name), 'utf8');
-  const [ca, replica, peer] = [
-    await readFile(join(second.dataDir, 'ca/cluster-ca.crt'), 'utf8'),
-    { cert: await read('replica.crt'), key: await read('replica.key') },
-    { cert: await read('peer.crt'), key: await read('peer.key') },
-  ];
+  const ca = await readFile(join(second.dataDir, 'ca/cluster-ca.crt'), 'utf8');
+  const replica = { cert: await read('replica.crt'), key: await read('replica.key') };
+  const peer = { cert: await read('peer.crt'), key: await read('peer.key') };
   const ask = async (method: 'GET' | 'POST', path: string): Promise<string | null> => {
     const client = createReplicaClient({ ...pinnedTlsOptions(ca), ...replica });
     const answer = client.call({ url: `https://${ADDRESS}:8443`, method, path, schema: z.unknown() });

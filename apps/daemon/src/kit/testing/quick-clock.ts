@@ -5,7 +5,8 @@ import { type Clock, systemClock } from '../clock';
  * so whoever keeps one by this clock needs one that is longer.
  */
 export const createQuickClock = (speed: number): Clock => {
-  const [startMs, start] = [Date.now(), performance.now()];
+  const startMs = Date.now();
+  const start = performance.now();
   const passedMs = (): number => (performance.now() - start) * speed;
   return {
     now: () => Math.round(startMs + passedMs()),

@@ -73,11 +73,15 @@ const write = async (
 const fillPeople = (etcd: EtcdClient, total: number): Promise<void> =>
   write(etcd, { total, together: 20, atOnce: 4 }, async (at) => {
     const nowMs = Date.now();
-    const [id, userName, createdAtMs] = [newUserId(randomBytes(32)), `person-${at}`, nowMs - at * 30_000];
-    const [sessionId, tokenId] = [formatTokenId(randomBytes(TOKEN_ID_BYTES)), formatTokenId(randomBytes(TOKEN_ID_BYTES))];
+    const id = newUserId(randomBytes(32));
+    const userName = `person-${at}`;
+    const createdAtMs = nowMs - at * 30_000;
+    const sessionId = formatTokenId(randomBytes(TOKEN_ID_BYTES));
+    const tokenId = formatTokenId(randomBytes(TOKEN_ID_BYTES));
     const grant = (days: number) => patiently(() => etcd.leaseGrant(days * 86_400, CALL));
     const [week, year] = await Promise.all([grant(7), grant(365)]);
-    const [made, from] = [{ v: 1, role: 'operator', createdAtMs, createdBy: 'admin' } as const, `10.1.${at % 250}.7`];
+    const made = { v: 1, role: 'operator', createdAtMs, createdBy: 'admin' } as const;
+    const from = `10.1.${at % 250}.7`;
     const password = `$scrypt$ln=17,r=8,p=1$${randomHex(11)}$${randomHex(21)}`;
     const agent = 'Mozilla/5.0 (X11; Linux x86_64; rv:128.0) Gecko/20100101 Firefox/128.0';
     const used = { v: 1, sha256: randomHex(32), createdAtMs, lastUsedAtMs: nowMs } as const;
@@ -98,7 +102,8 @@ const fillAudit = async (etcd: EtcdClient, total: number): Promise<void> => {
   await store.settleOwed();
   let head = (await store.head()) ?? { seq: 0, hash: '0'.repeat(64) };
   await write(etcd, { total, together: 100, atOnce: 4 }, (at) => {
-    const [name, target] = [`person-${at % 1_000}`, randomHex(5)];
+    const name = `person-${at % 1_000}`;
+    const target = randomHex(5);
     const after = JSON.stringify({ id: target, name: `tool-${at}`, role: 'operator', scopes: null, state: 'active', createdBy: name });
     const what = { action: 'access.apiTokens.create', target, input: `{"name":"tool-${at}","role":"operator"}`, before: null, after, code: null };
     const who = { actor: { kind: 'session', name, id: randomHex(8), role: 'operator' }, from: '10.1.0.7', replica: 'quorate-0' } as const;
@@ -112,9 +117,11 @@ const fillAudit = async (etcd: EtcdClient, total: number): Promise<void> => {
 
 /** Taken in and run by the queue itself, hour by hour of the last week on a clock that is put forward; one in fifty fails. */
 const fillJobs = async (etcd: EtcdClient, total: number): Promise<void> => {
-  const [over, stop] = [new AbortController(), new AbortController()];
+  const over = new AbortController();
+  const stop = new AbortController();
   setMaxListeners(0, over.signal);
-  const [replica, hours] = ['past', Math.min(160, Math.ceil(total / 100))];
+  const replica = 'past';
+  const hours = Math.min(160, Math.ceil(total / 100));
   let hoursAgo = hours;
   const clock = { ...systemClock, now: () => Date.now() - hoursAgo * 3_600_000 };
   const run = async ({ order }: { order: number }) => (order % 50 === 49 ? Promise.reject(new Error('the printer is on fire')) : null);
@@ -123,7 +130,8 @@ const fillJobs = async (etcd: EtcdClient, total: number): Promise<void> => {
     { etcd, clock, logger: silentLogger, random: Math.random, signal: over.signal },
     { replica, concurrency: 500, ttlSeconds: 60, kinds },
   );
-  const [queueId, queuesNow] = [await engine.queueId('invoices', { replica }), createQueuesReader(etcd)];
+  const queueId = await engine.queueId('invoices', { replica });
+  const queuesNow = createQueuesReader(etcd);
   const ended = async () =>
     (await patiently(() => queuesNow(over.signal))).reduce((sum, one) => sum + (one.queueId === queueId ? one.counts.succeeded + one.counts.failed : 0), 0);
   const working = engine.work(openPass(stop.signal));
@@ -156,7 +164,8 @@ const fillForeign = async (etcd: EtcdClient, upToBytes: number): Promise<void> =
  * small ones, not the ones that filled it in a minute.
  */
 const fillEvents = (etcd: EtcdClient, total: number): Promise<void> => {
-  const [store, nowMs] = [createEventsStore(etcd), Date.now()];
+  const store = createEventsStore(etcd);
+  const nowMs = Date.now();
   return write(etcd, { total, together: 2, atOnce: 200 }, async (at) => {
     const atMs = Math.floor(nowMs - 60_000 - (1 - at / total) * 29 * DAY_MS);
     const event = { v: 1, id: createEventId(atMs), type: 'token.created', event_src_id: `quorate-${at % 3}`, at: new Date(atMs).toISOString() };

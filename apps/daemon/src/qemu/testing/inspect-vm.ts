@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { FILES } from '../arguments';
 
 const PAGE_BYTES = 4_096;
-const [PCAP_HEADER_BYTES, PCAP_RECORD_HEADER_BYTES] = [24, 16];
+const PCAP_HEADER_BYTES = 24;
+const PCAP_RECORD_HEADER_BYTES = 16;
 const ETHERTYPE_RARP = 0x8035;
 
 const QMP_CLIENT = `

@@ -61,7 +61,8 @@ export const createAccessCache = ({ view, dataDir, clusterId, logger }: CacheDep
   const write = async (signal: AbortSignal): Promise<void> => {
     const version = view.version.get();
     if (version === written || view.revision() === 0n) return;
-    const [news, before] = [view.news(), room];
+    const news = view.news();
+    const before = room;
     // After a failure nobody knows how the file ends.
     room = 0;
     if (news !== null && before > 0) room = before - (await append(file, `\n${lineOf(news)}`));

@@ -23,7 +23,8 @@ const exists = (file: string) =>
 
 describe('set-up', () => {
   it('makes one secret for a new cluster, in a file for root alone, and tells the terminal', async () => {
-    const [one, two] = [await replicas.start('n1'), await replicas.start('n2')];
+    const one = await replicas.start('n1');
+    const two = await replicas.start('n2');
     await one.room.ensureSetup(NEVER);
     await two.room.ensureSetup(NEVER);
     const secret = (await readFile(join(one.dataDir, 'setup-secret'), 'utf8')).trim();
@@ -36,7 +37,8 @@ describe('set-up', () => {
   });
 
   it('makes the first administrator at any replica, who is signed in at once; the file goes', async () => {
-    const [one, two] = [await replicas.start('n1'), await replicas.start('n2')];
+    const one = await replicas.start('n1');
+    const two = await replicas.start('n2');
     await one.room.ensureSetup(NEVER);
     const secret = await readFile(join(one.dataDir, 'setup-secret'), 'utf8');
     const signedIn = await two.room.session.setup({ secret, userName: 'ada', displayName: 'Ada', password: PASSWORD }, HERE, NEVER);
@@ -57,7 +59,8 @@ describe('set-up', () => {
   });
 
   it('makes one administrator of two callers with the right secret', async () => {
-    const [one, two] = [await replicas.start('n1'), await replicas.start('n2')];
+    const one = await replicas.start('n1');
+    const two = await replicas.start('n2');
     await one.room.ensureSetup(NEVER);
     const secret = await readFile(join(one.dataDir, 'setup-secret'), 'utf8');
     const codes = await Promise.all(
@@ -93,7 +96,8 @@ describe('set-up', () => {
 
 describe('a session', () => {
   it('made at one replica is accepted at the other, by access token, and its end is known there at once', async () => {
-    const [one, two] = [await replicas.start('n1'), await replicas.start('n2')];
+    const one = await replicas.start('n1');
+    const two = await replicas.start('n2');
     const { answer } = await replicas.setUp(one);
     expect(callerAt(two, answer.accessToken)).toMatchObject({ kind: 'session', name: 'ada', role: 'admin', sessionId: answer.sessionId });
     expect(await one.room.session.end(callerAt(one, answer.accessToken), false, NEVER)).toEqual({ revoked: 1, provider: null });
@@ -117,7 +121,8 @@ describe('a session', () => {
   });
 
   it('is proven by its cookie, at every replica, and by no other text', async () => {
-    const [one, two] = [await replicas.start('n1'), await replicas.start('n2')];
+    const one = await replicas.start('n1');
+    const two = await replicas.start('n2');
     const { cookie, answer, maxAgeSeconds } = await replicas.setUp(one);
     expect(maxAgeSeconds).toBeGreaterThan(7 * 86_400 - 60);
     await until(() => two.room.authenticate.byCookie(cookie, HERE) !== null);
@@ -126,7 +131,8 @@ describe('a session', () => {
   });
 
   it('is refreshed at another replica with the same cookie, and tells who one is', async () => {
-    const [one, two] = [await replicas.start('n1'), await replicas.start('n2')];
+    const one = await replicas.start('n1');
+    const two = await replicas.start('n2');
     const { answer, cookie } = await replicas.setUp(one);
     const again = await two.room.session.refresh(callerAt(two, answer.accessToken), NEVER);
     expect(again.cookie).toBe(cookie);
@@ -135,7 +141,8 @@ describe('a session', () => {
   });
 
   it('goes on elsewhere by its hand-over code, once', async () => {
-    const [one, two] = [await replicas.start('n1'), await replicas.start('n2')];
+    const one = await replicas.start('n1');
+    const two = await replicas.start('n2');
     const { answer } = await replicas.setUp(one);
     const redeem = (at: typeof one) => at.room.session.redeemHandOver(answer.transferCode, HERE, NEVER);
     const codes = await Promise.all([codeOf(() => redeem(one)), codeOf(() => redeem(two))]);
@@ -146,7 +153,8 @@ describe('a session', () => {
   });
 
   it('goes on for whoever repeats that very request elsewhere, because its answer was lost', async () => {
-    const [one, two] = [await replicas.start('n1'), await replicas.start('n2')];
+    const one = await replicas.start('n1');
+    const two = await replicas.start('n2');
     const { answer } = await replicas.setUp(one);
     const redeem = (at: typeof one, key: string | null) => at.room.session.redeemHandOver(answer.transferCode, { ...HERE, key }, NEVER);
     await redeem(one, 'mine');
@@ -172,7 +180,8 @@ describe('a session', () => {
   });
 
   it('tells other replicas of its use within minutes, so that it does not end as idle there', async () => {
-    const [one, two] = [await replicas.start('n1'), await replicas.start('n2')];
+    const one = await replicas.start('n1');
+    const two = await replicas.start('n2');
     const { cookie } = await replicas.setUp(one);
     replicas.clock.move(10 * 3_600_000);
     one.room.authenticate.byCookie(cookie, HERE);
@@ -199,7 +208,8 @@ describe('a session', () => {
   });
 
   it('ends with all others of its user when the user says so', async () => {
-    const [one, two] = [await replicas.start('n1'), await replicas.start('n2')];
+    const one = await replicas.start('n1');
+    const two = await replicas.start('n2');
     const first = await replicas.setUp(one);
     const second = await two.room.session.signIn({ userName: 'ada', password: PASSWORD }, HERE, NEVER);
     await until(() => one.room.authenticate.byCookie(second.cookie, HERE));
@@ -228,7 +238,8 @@ describe('a replica without the cluster key', () => {
 
 describe('an API token', () => {
   it('made at one replica is good at the other until it is revoked', async () => {
-    const [one, two] = [await replicas.start('n1'), await replicas.start('n2')];
+    const one = await replicas.start('n1');
+    const two = await replicas.start('n2');
     const ada = callerAt(one, (await replicas.setUp(one)).answer.accessToken);
     const { plaintext, token } = await one.room.apiTokens.create({ name: 'terraform', role: 'operator', scopes: ['join-tokens'] }, change(ada));
     await until(() => two.room.authenticate.byBearer(plaintext, HERE));
@@ -250,7 +261,8 @@ describe('an API token', () => {
   });
 
   it('is the same when its making is repeated, also elsewhere', async () => {
-    const [one, two] = [await replicas.start('n1'), await replicas.start('n2')];
+    const one = await replicas.start('n1');
+    const two = await replicas.start('n2');
     const input = { name: 'ci', role: 'viewer' as const };
     const first = await one.room.apiTokens.create(input, change(HOST, { key: 'same' }));
     replicas.clock.move(1_000);

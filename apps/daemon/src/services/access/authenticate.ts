@@ -158,7 +158,8 @@ export const makersOf = ({ apiTokens }: Pick<AccessView, 'apiTokens'>, row: ApiT
 
 const DIGEST_BYTES = 32;
 /** Written anew for each comparison: every call makes one. */
-const [EXPECTED, FOUND] = [Buffer.allocUnsafeSlow(DIGEST_BYTES), Buffer.allocUnsafeSlow(DIGEST_BYTES)];
+const EXPECTED = Buffer.allocUnsafeSlow(DIGEST_BYTES);
+const FOUND = Buffer.allocUnsafeSlow(DIGEST_BYTES);
 
 export const sha256 = (text: string): Buffer => Buffer.from(hash('sha256', text), 'hex');
 

@@ -121,7 +121,8 @@ export const createListing = <T>(
 ) => {
   let last: { readonly version: number; readonly sinceMs: number; readonly untilMs: number; readonly search: ReturnType<typeof searchable<T>> } | null = null;
   return (search: string | undefined): readonly T[] => {
-    const [version, nowMs] = [deps.view.version.get(), deps.clock.now()];
+    const version = deps.view.version.get();
+    const nowMs = deps.clock.now();
     if (last?.version !== version || nowMs < last.sinceMs || nowMs >= last.untilMs) {
       const { rows, textsOf, untilMs = Number.POSITIVE_INFINITY } = make(nowMs);
       last = { version, sinceMs: nowMs, untilMs, search: searchable(rows, textsOf) };

@@ -4,7 +4,8 @@ import { createListing } from './describe';
 
 describe('a listing', () => {
   it('goes through all rows only when a record has changed, its time is over, or the clock was set back', () => {
-    const [version, made] = [createFeed(0), [] as number[]];
+    const version = createFeed(0);
+    const made: number[] = [];
     let nowMs = 10;
     const listed = createListing<string>({ view: { version }, clock: { now: () => nowMs } }, () => {
       made.push(nowMs);

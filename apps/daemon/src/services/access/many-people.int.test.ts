@@ -39,7 +39,8 @@ describe('among many users', () => {
     const { one, file, cached } = await setUp();
     const before = await cached();
     const made = (name: string) => one.room.apiTokens.create({ name, role: 'viewer' }, change(HOST));
-    const [kept, revoked] = [await made('kept'), await made('revoked')];
+    const kept = await made('kept');
+    const revoked = await made('revoked');
     await until(async () => (await cached()).includes('"revoked"'));
     await one.room.apiTokens.revoke(revoked.token.id, change(HOST));
     await remove('u7');

@@ -48,7 +48,8 @@ const replica = (clusterKey = openClusterKey(randomBytes(32))) => {
 describe('a ticket', () => {
   it('is good at every replica of its cluster, for its purpose, for half a minute', () => {
     const one = replica();
-    const [other, ticket] = [replica(one.clusterKey), one.give(SESSION)];
+    const other = replica(one.clusterKey);
+    const ticket = one.give(SESSION);
     expect(other.show(ticket)?.()).toMatchObject({ name: 'ada', role: 'operator' });
     expect(other.show(ticket, 'console web screen')).toBeNull();
     expect(replica().show(ticket)).toBeNull();

@@ -21,7 +21,8 @@ export const handsFor = (virtual: Virtual, { name, searchPath }: { readonly name
   const addresses = virtualAddresses(virtual);
   if (script === undefined) return createKernelHands({ addresses, device, searchPath }, name);
 
-  const [inTurn, never] = [createOneAtATime(), new AbortController().signal];
+  const inTurn = createOneAtATime();
+  const never = new AbortController().signal;
   const call = (verb: 'add' | 'remove'): Promise<void> =>
     inTurn(async () => {
       for (const address of addresses) {

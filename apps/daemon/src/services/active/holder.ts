@@ -65,9 +65,11 @@ export const createHolder = ({ name, store, hands, clock, isWilling, untilTurn, 
     if (isFree) await untilTurn?.(signal);
     // Also while another one has it: that this host could not is to be known before it matters.
     if (isFree || problem !== null || !isTried) await hands.arm();
-    [problem, isTried] = [null, true];
+    problem = null;
+    isTried = true;
     if (!isFree) return;
-    const [claim, askedAtMs] = [randomHex(8), clock.monotonic()];
+    const claim = randomHex(8);
+    const askedAtMs = clock.monotonic();
     const held = await store.take({ name, claim }, GONE_WITHIN_SECONDS, withTimeout(signal, ASK_MS));
     own = held && { held, claim, isTold: false };
     // The lease is younger than the guard, and the write that took the key is as good as a read.

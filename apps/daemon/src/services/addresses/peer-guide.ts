@@ -38,7 +38,8 @@ export const createPeerGuide = ({ addressBook, closer, observer, self, report, r
     /** For an etcd without a leader. */
     leadToOthers: async () => {
       const present = plan();
-      const [before, now] = [known, whereabouts()];
+      const before = known;
+      const now = whereabouts();
       known = now;
       if (!needsRelay(present, relay)) {
         // It may still wait at connections to where they were.

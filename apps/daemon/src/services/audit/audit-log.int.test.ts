@@ -92,7 +92,8 @@ describe('entries of the audit log', () => {
   });
 
   it('that were written with their changes get their numbers once, whoever reads, and a damaged one stops nobody', async () => {
-    const [one, other] = [open(), open(others[0], 'n2')];
+    const one = open();
+    const other = open(others[0], 'n2');
     const owed = Array.from({ length: 120 }, (_, at) => one.log.owe(record({ target: `tok-${at}` })));
     for (const op of owed) await server.client.txn({ compares: [], then: [op] });
     await server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.auditOwedEntry('0'), value: new TextEncoder().encode('{}') }] });

@@ -84,7 +84,8 @@ export const createSnapshotsLook = ({ store, view, replicas }: Looking, list = s
     const members = replicas();
     const isReachable = (place: string): boolean =>
       isOffSite(place) ? known.some((one) => isSameBucket(one, place)) : members.some((one) => one.name === place && one.isReachable);
-    const [reachable, isReplicaRemoved] = [new Set(places.filter(isReachable)), goneTest(members)];
+    const reachable = new Set(places.filter(isReachable));
+    const isReplicaRemoved = goneTest(members);
     const around = JSON.stringify([view(), [...reachable], places.filter(isReplicaRemoved)]);
     if (last?.found === found && last.around === around) return last.snapshots;
     const entries = found.flatMap(({ replica, record }) => (record === null ? [] : [{ replica, record }]));
@@ -110,7 +111,8 @@ export const goneTest = (members: readonly ReplicaNow[]): ((replica: string) => 
 
 /** What is only looked at. */
 const createLooks = (deps: BackupsDeps) => {
-  const [look, statusOf] = [createSnapshotsLook(deps, deps.store.known), createStatusOf()];
+  const look = createSnapshotsLook(deps, deps.store.known);
+  const statusOf = createStatusOf();
   const searchIn = rememberLast((all: readonly Snapshot[]) =>
     searchable(all, ({ name, takenAt, state, origin, copies }) => [name, takenAt, state, origin, ...copies.map(({ replica }) => replica)]),
   );

@@ -172,7 +172,8 @@ describe('a deletion that was wished while the replica was away', () => {
 describe('a host that is a member no more', () => {
   it('is forgotten: how backups went there at once, its files once a member has something newer that is verified', async () => {
     const { store } = setUp();
-    const [older, newer] = [snapshotNameAt(1_000), snapshotNameAt(2_000)];
+    const older = snapshotNameAt(1_000);
+    const newer = snapshotNameAt(2_000);
     const replicas = () => [{ name: 'here', isReachable: true, isLeader: true }];
     const forget = async () => {
       await forgetGone({ store, replicas }, await snapshotsNow({ store, replicas, view: () => ({ clusterId: 'c1', generation: 1 }) }, signal), signal);

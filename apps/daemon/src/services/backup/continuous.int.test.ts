@@ -26,7 +26,8 @@ const key = openClusterKey(randomBytes(32));
 /** Its seconds are tenths. */
 const clock = { ...systemClock, sleep: (ms: number, at: AbortSignal) => systemClock.sleep(ms / 10, at) };
 
-let [source, target] = [] as unknown as [TestEtcd, TestEtcd];
+let source: TestEtcd;
+let target: TestEtcd;
 let s3: TestStore;
 let objects: ObjectStore;
 let snapshots: Snapshot[];
@@ -38,7 +39,8 @@ beforeAll(async () => {
 afterAll(() => Promise.all([source?.stop(), target?.stop()]));
 beforeEach(async () => {
   s3 = await startTestStore({ address: '127.0.142.3', bucket: 'backups' });
-  [objects, snapshots] = [await open(), []];
+  objects = await open();
+  snapshots = [];
 });
 afterEach(async () => {
   for (const stop of stops.splice(0)) await stop();
@@ -58,7 +60,8 @@ const replay = async (after: string) =>
 
 /** As far as the copy looks at one: it lies there with its manifest. */
 const takeSnapshot = async (): Promise<void> => {
-  const [name, revision] = [snapshotNameAt(Date.now() + snapshots.length * 1_000), String((await source.client.status()).revision)];
+  const name = snapshotNameAt(Date.now() + snapshots.length * 1_000);
+  const revision = String((await source.client.status()).revision);
   const cluster = { clusterId: 'c1', generation: 1, caFingerprint: 'ff', replica: 'n0', memberId: 'a1' };
   await objects.putText(`${AT.folder}${name}.json`, JSON.stringify(makeManifest({ name, revision, cluster })), signal);
   await objects.putText(AT.folder + name, '', signal);
@@ -95,7 +98,8 @@ describe('the continuous copy', () => {
     const first = start('n0');
     const after = await based();
     start('n1');
-    const [long, ended] = [await source.client.leaseGrant(5_000), await source.client.leaseGrant(5_000)];
+    const long = await source.client.leaseGrant(5_000);
+    const ended = await source.client.leaseGrant(5_000);
     await write(put('kept', 'a', long), put('ended', 'b', ended), put('gone'), put('empty', ''));
     for (let at = 0; at < 3; at += 1) await write(put(`large${at}`, randomBytes(1_100_000)));
     await brought(await write(...Array.from({ length: 300 }, (_, at) => put(`many/${at}`))));

@@ -79,7 +79,8 @@ export const copyContinuously = async (deps: ContinuousDeps, given: OutwardPass)
   };
   const running = [keep()];
   running[0]?.catch(() => undefined);
-  let [row, objects]: [ContinuousRow | null, ObjectStore | null] = [null, null];
+  let row: ContinuousRow | null = null;
+  let objects: ObjectStore | null = null;
   try {
     const at = await deps.place(pass);
     if (at === null) return;
@@ -119,7 +120,8 @@ const waitForTurn = async ({ store, replica, elections }: ContinuousDeps, signal
 const goOnFrom = async ({ store, replica, generation, clock }: ContinuousDeps, place: string, signal: AbortSignal): Promise<ContinuousRow> => {
   const found = await store.find(signal);
   if (found?.place === place && found.generation === generation) return { ...found, replica, lagMs: 0 };
-  const [now, atMs] = [String((await store.newest(signal)).revision), clock.now()];
+  const now = String((await store.newest(signal)).revision);
+  const atMs = clock.now();
   return { v: 1, replica, place, generation, after: now, upTo: now, base: null, completeAtMs: null, sinceMs: atMs, lagMs: 0, atMs, problem: null };
 };
 
@@ -141,10 +143,15 @@ const follow = async (turn: Turn): Promise<void> => {
   const over = new AbortController();
   const history = store.history(BigInt(row.upTo), AbortSignal.any([pass, over.signal]));
   const leaseEnds = new Map<bigint, number>();
-  let [waiting, bytes, seen, broughtAt]: [Revision[], number, bigint, number] = [[], 0, BigInt(row.upTo), clock.monotonic()];
+  let waiting: Revision[] = [];
+  let bytes: number = 0;
+  let seen: bigint = BigInt(row.upTo);
+  let broughtAt: number = clock.monotonic();
   const bring = async (completeAtMs: number | null): Promise<void> => {
     await bringSegment(turn, { revisions: waiting, completeAtMs, leaseEnds });
-    [waiting, bytes, broughtAt] = [[], 0, clock.monotonic()];
+    waiting = [];
+    bytes = 0;
+    broughtAt = clock.monotonic();
   };
   /** False: a revision lacks. */
   const readOn = async (): Promise<boolean> => {
@@ -161,7 +168,8 @@ const follow = async (turn: Turn): Promise<void> => {
   };
   try {
     for (;;) {
-      const [askedAtMs, began] = [clock.now(), clock.monotonic()];
+      const askedAtMs = clock.now();
+      const began = clock.monotonic();
       const { revision: newest, isConfirmed } = await store.newest(pass);
       while (seen < newest) if (!(await readOn())) return;
       const isDue = clock.monotonic() - broughtAt > QUIET_MS || waiting.some(({ changes }) => !changes.every(isOfCopyItself));
@@ -180,7 +188,9 @@ type Bringing = { readonly revisions: readonly Revision[]; readonly completeAtMs
 
 const bringSegment = async (turn: Turn, { revisions, completeAtMs, leaseEnds }: Bringing): Promise<void> => {
   const { objects, store, clock, pass, generation } = turn;
-  const [first, last, key] = [revisions[0]?.revision, revisions.at(-1)?.revision, turn.clusterKey()];
+  const first = revisions[0]?.revision;
+  const last = revisions.at(-1)?.revision;
+  const key = turn.clusterKey();
   if (first === undefined || last === undefined) return;
   if (key === null)
     throw new AppError('CLUSTER_KEY_MISSING', {
@@ -207,7 +217,9 @@ const bringSegment = async (turn: Turn, { revisions, completeAtMs, leaseEnds }: 
 /** Sees to a base, and writes the record. Returns when the place is another one. */
 const tell = async (turn: Turn): Promise<void> => {
   const { row, store, clock, pass } = turn;
-  let [toldAt, told, news] = [Number.NEGATIVE_INFINITY, '', ''];
+  let toldAt = Number.NEGATIVE_INFINITY;
+  let told = '';
+  let news = '';
   let taken = { after: '', at: 0 };
   const once = async (): Promise<boolean> => {
     if ((await turn.place(pass))?.place !== row.place) return false;
@@ -219,7 +231,8 @@ const tell = async (turn: Turn): Promise<void> => {
     row.base = usable.find(({ copies }) => copies.some(({ replica }) => replica === row.place))?.name ?? null;
     // What is not complete since the record before counts too: an object may hang.
     const telling = { ...row, atMs: clock.now(), lagMs: Math.max(row.lagMs, clock.now() - (row.completeAtMs ?? clock.now())) };
-    [row.lagMs, toldAt] = [0, clock.monotonic()];
+    row.lagMs = 0;
+    toldAt = clock.monotonic();
     await store.tell(telling, pass);
     if (news !== `${telling.base} ${telling.problem}`) turn.onNews();
     news = `${telling.base} ${telling.problem}`;

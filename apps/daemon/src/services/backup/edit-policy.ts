@@ -185,7 +185,9 @@ const describePolicy = async (deps: PolicyDeps, found: FoundBackupPolicy | null,
 };
 
 const preview = async (deps: PolicyDeps, { files, ...rules }: PreviewBackupPolicy, signal: AbortSignal): Promise<BackupPolicyPreview> => {
-  const [told, list, replicas] = [await deps.store.states(signal), await deps.store.list(signal), deps.replicas()];
+  const told = await deps.store.states(signal);
+  const list = await deps.store.list(signal);
+  const replicas = deps.replicas();
   const under = ({ policy, fileRules }: BackupState): BackupState['policy'] => {
     if (!files) return planningPolicyOf(rules, policy.dir);
     return fileRules === undefined ? policy : planningPolicyOf(BackupRulesSchema.parse(fileRules), policy.dir);

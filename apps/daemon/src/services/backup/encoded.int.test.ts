@@ -28,7 +28,8 @@ import { openForPeer } from './transfers';
 import { verifySnapshot } from './verify-snapshot';
 
 const signal = new AbortController().signal;
-const [now, before] = [createClusterKey(), createClusterKey()];
+const now = createClusterKey();
+const before = createClusterKey();
 const WAYS: readonly EncodingWish[] = [
   { compression: 'none', encryption: 'none' },
   { compression: 'gzip', encryption: 'none' },

@@ -20,7 +20,8 @@ const whole = (): Buffer => {
 };
 
 it('snapshots go along to another directory, with what is told of them; what is broken, foreign or has its name taken stays', async () => {
-  const [from, to] = [join(root, 'from'), join(root, 'to')];
+  const from = join(root, 'from');
+  const to = join(root, 'to');
   const [good, broken, taken] = [0, 1, 2].map((at) => snapshotNameAt(at * 1_000)) as [string, string, string];
   const content = whole();
   await writeFile(join(from, good), content);

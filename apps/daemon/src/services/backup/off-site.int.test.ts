@@ -146,7 +146,8 @@ describe('a snapshot that is verified', () => {
   });
 
   it('is brought by one of two replicas that have it, and waits while it is not verified', async () => {
-    const [first, second] = [await replicaOf('n1'), await replicaOf('n2')];
+    const first = await replicaOf('n1');
+    const second = await replicaOf('n2');
     const content = whole(1_000);
     await first.has(1, content);
     await second.has(1, content, { copiedFrom: 'n1' });
@@ -164,7 +165,8 @@ describe('a snapshot that is verified', () => {
 
   it('that is no longer what was verified is not brought, and says so', async () => {
     const replica = await replicaOf('n1');
-    const [bad, good] = [whole(9_000_000), whole(1_000)];
+    const bad = whole(9_000_000);
+    const good = whole(1_000);
     await replica.has(1, good);
     const name = await replica.has(2, bad);
     bad[8_500_000] = (bad[8_500_000] ?? 0) ^ 1;
@@ -392,7 +394,8 @@ describe('a copy that is fetched', () => {
   };
 
   it('is the very file, is to be verified, and stays for a while whatever its age', async () => {
-    const [taker, other] = [await replicaOf('n1'), await replicaOf('n2')];
+    const taker = await replicaOf('n1');
+    const other = await replicaOf('n2');
     const content = whole(9_000_000);
     const name = await taker.has(1, content);
     await taker.turn();
@@ -406,7 +409,8 @@ describe('a copy that is fetched', () => {
   });
 
   it('that is not the file that was brought leaves nothing behind', async () => {
-    const [taker, other] = [await replicaOf('n1'), await replicaOf('n2')];
+    const taker = await replicaOf('n1');
+    const other = await replicaOf('n2');
     const name = await taker.has(1, whole(1_000));
     await taker.turn();
     const objects = await open();

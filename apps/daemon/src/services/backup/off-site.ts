@@ -92,7 +92,9 @@ const plan = async (deps: OffSiteDeps, { places, isOld, isOurs, isFailing }: Sta
   const { store, replica } = deps;
   const { place } = places.own;
   const nowMs = deps.clock.now();
-  const [states, deletions, snapshots] = [await store.states(signal), await store.deletions(signal), await deps.snapshots(signal)];
+  const states = await store.states(signal);
+  const deletions = await store.deletions(signal);
+  const snapshots = await deps.snapshots(signal);
   const there = new Set(deps.replicas().flatMap(({ name, isReachable }) => (isReachable ? [name] : [])));
   const line = lineFor(place, states, (one) => one === replica || there.has(one));
   const retention = sharedRetention(place, states);

@@ -233,7 +233,8 @@ const followPolicy = (here: BackupHere, { policies, state }: { readonly policies
 /** On every replica: whoever looks at it shall see how the backups of the cluster are. */
 const followBackups = (here: BackupHere, state: OwnState): Loop => {
   const deps = { store: here.stores.backups, view: () => lineageNow(here), replicas: () => replicasNow(here) };
-  const [look, statusOf] = [createSnapshotsLook(deps, deps.store.known), createStatusOf()];
+  const look = createSnapshotsLook(deps, deps.store.known);
+  const statusOf = createStatusOf();
   const common = { everyMs: LOOK_MS.max, signal: here.signal, logger: here.logger.child({ component: 'backup' }) };
   runLoop({ ...common, name: 'backup records', run: (signal) => here.untilServing(signal).then(() => deps.store.follow(signal)) });
   return runLoop({
@@ -241,7 +242,8 @@ const followBackups = (here: BackupHere, state: OwnState): Loop => {
     name: 'backup status',
     run: async (signal) => {
       await here.untilServing(signal);
-      const [states, snapshots] = [await statesNow(deps, signal), await look(signal)];
+      const states = await statesNow(deps, signal);
+      const snapshots = await look(signal);
       here.backupsNow.tracked(state.now());
       here.backupsNow.looked({
         states,

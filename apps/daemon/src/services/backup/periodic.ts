@@ -108,7 +108,8 @@ const keep = async (held: Held, clock: Pick<Clock, 'sleep'>, signal: AbortSignal
 
 const readKnown = async ({ store, cluster }: PeriodicDeps, signal: AbortSignal): Promise<Known> => {
   const { clusterId, generation } = cluster();
-  const [list, states] = [await store.list(signal), await store.states(signal)];
+  const list = await store.list(signal);
+  const states = await store.states(signal);
   const found = list.flatMap(({ replica, name, record }): Found[] => {
     const of = record?.manifest.cluster;
     return record !== null && of?.clusterId === clusterId && of.generation === generation ? [{ replica, name, record }] : [];

@@ -40,7 +40,9 @@ export type PullDeps = MountGuard & {
 
 /** Pulls what is missing. One that fails does not keep the others; then it throws what the first one failed of. */
 export const pullCopies = async (deps: PullDeps, signal: AbortSignal): Promise<void> => {
-  const [unwanted, snapshots, present] = [await unwantedNames(deps, signal), await deps.snapshots(signal), await listSnapshots(deps.dir)];
+  const unwanted = await unwantedNames(deps, signal);
+  const snapshots = await deps.snapshots(signal);
+  const present = await listSnapshots(deps.dir);
   const sources = planCopies(snapshots, { self: deps.replica, retention: deps.retention, present, unwanted, nowMs: deps.clock.now() });
   for (const name of deps.owed ?? []) {
     if (present.includes(name)) await deps.verify(name, signal);

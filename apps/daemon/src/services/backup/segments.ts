@@ -99,7 +99,8 @@ const AHEAD = 8;
 export const replaySegments = async (from: Replaying, onto: { readonly etcd: EtcdClient; readonly after: bigint }, signal: AbortSignal): Promise<Replayed> => {
   const all = (await listSegments(from.objects, from.folder, signal)).filter(({ generation, last }) => generation === from.generation && last > onto.after);
   const coming = new Map<Segment, Promise<Content | string>>();
-  let [at, segments] = [onto.after, 0];
+  let at = onto.after;
+  let segments = 0;
   let completeAtMs: number | null = null;
   let damage: string | null = null;
   const fetch = (next: Segment): void => {
@@ -119,7 +120,8 @@ export const replaySegments = async (from: Replaying, onto: { readonly etcd: Etc
     const revisions = content.revisions.slice(Number(at + 1n - segment.first));
     const taken = from.keepsKeys ? untilRotation(revisions) : revisions;
     await apply(taken.flat(), content);
-    [at, segments] = [at + BigInt(taken.length), segments + 1];
+    at += BigInt(taken.length);
+    segments += 1;
     damage = taken.length < revisions.length ? "the cluster's keys were rotated, so later changes require a newer recovery kit" : null;
     if (damage !== null) break;
     completeAtMs = content.completeAtMs ?? completeAtMs;

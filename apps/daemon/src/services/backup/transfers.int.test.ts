@@ -46,7 +46,8 @@ let tests = 0;
 /** Replicas of their own for each test. */
 const setUp = () => {
   tests += 1;
-  const [here, there] = [`here${tests}`, `there${tests}`];
+  const here = `here${tests}`;
+  const there = `there${tests}`;
   const name = snapshotNameAt(Date.UTC(2026, 0, 1) + tests * 1_000);
   return { here, there, name, store: createBackupsStore(server.client), dir: join(root, 'here'), away: join(root, 'there') };
 };

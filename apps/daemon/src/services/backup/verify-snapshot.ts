@@ -297,7 +297,8 @@ type Reading = { readonly revision: bigint; readonly signal: AbortSignal; readon
 
 /** Whether this version can read every record. Only those of Quorate: of others no form is known, and etcd has read each of them when it started on the data. */
 const readRecords = async (etcd: OpenedSnapshot['client'], { revision, signal, onRead }: Reading): Promise<Finding> => {
-  let [read, broken] = [0, 0];
+  let read = 0;
+  let broken = 0;
   const named: string[] = [];
   for await (const page of readAhead(walkRecords(etcd, { prefix: '', revision, withoutOthers: true }, signal))) {
     for (const [at, kv] of page.entries()) {

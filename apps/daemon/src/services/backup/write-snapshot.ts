@@ -181,13 +181,20 @@ async function* tapped<T extends Uint8Array>(stream: AsyncIterable<T>, see: (chu
  * after the next is asked for: small ones are copied into two buffers in turn. `pace` is waited for with each piece: whoever sends it is never left alone for long.
  */
 async function* inBatches(stream: AsyncIterable<Uint8Array>, pace?: Pace): AsyncGenerator<Buffer> {
-  let [gathering, given] = [Buffer.allocUnsafeSlow(BATCH_BYTES), Buffer.allocUnsafeSlow(BATCH_BYTES)];
+  let gathering = Buffer.allocUnsafeSlow(BATCH_BYTES);
+  let given = Buffer.allocUnsafeSlow(BATCH_BYTES);
+  const swapBuffers = (): void => {
+    const filled = gathering;
+    gathering = given;
+    given = filled;
+  };
   let bytes = 0;
   for await (const chunk of stream) {
     await pace?.(chunk.length);
     if (chunk.length >= BATCH_BYTES) {
       if (bytes > 0) yield gathering.subarray(0, bytes);
-      if (bytes > 0) [gathering, given, bytes] = [given, gathering, 0];
+      if (bytes > 0) swapBuffers();
+      bytes = 0;
       yield Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length);
       continue;
     }
@@ -198,7 +205,7 @@ async function* inBatches(stream: AsyncIterable<Uint8Array>, pace?: Pace): Async
       at += part.length;
       if (bytes < BATCH_BYTES) continue;
       yield gathering;
-      [gathering, given] = [given, gathering];
+      swapBuffers();
       bytes = 0;
     }
   }

@@ -55,7 +55,8 @@ describe('open snapshots', () => {
 
   it('are never taken away from a reader: who comes next waits', async () => {
     const { clock, opened } = make();
-    const [one, other] = [hold(opened, 'a'), hold(opened, 'b')];
+    const one = hold(opened, 'a');
+    const other = hold(opened, 'b');
     const third = hold(opened, 'c');
     await clock.advance(10 * MINUTE);
     expect(log).toEqual(['open a', 'open b']);

@@ -43,7 +43,8 @@ it('what has ended stays so when a restore brings back data of before, which hea
 });
 
 it('what has ended stays so when the CA is replaced, whose successor signs the list', async () => {
-  const [before, after] = [await createClusterCa({ now: Date.now }), await createClusterCa({ now: Date.now })];
+  const before = await createClusterCa({ now: Date.now });
+  const after = await createClusterCa({ now: Date.now });
   stored = [ENDED];
   await (await begin(before)).follow(signal);
   const rotated = await begin(after, before.certPem + after.certPem);

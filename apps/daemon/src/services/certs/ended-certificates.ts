@@ -40,7 +40,8 @@ export const createEndedCertificates = (deps: EndedCertificatesDeps) => {
   const present = (): EndedCertificate[] => [...known].map(([serial, atMs]) => ({ serial, atMs })).filter((one) => !isOver(one));
 
   const write = async (): Promise<void> => {
-    const [ended, signer] = [present(), ca()];
+    const ended = present();
+    const signer = ca();
     const isSigned = ended.length === 0 || saved.signedBy === (signer.keyPem === null ? null : signer.fingerprint);
     if (ended.length === saved.ended.length && isSigned) return restoreRevocationFile(pkiDir, saved);
     const before = new Set(saved.ended.map(({ serial }) => serial));

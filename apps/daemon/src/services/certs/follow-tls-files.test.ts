@@ -38,7 +38,8 @@ const create = (): FollowedTlsFiles => createTlsFiles({ files, logger: silentLog
 
 describe('TLS files of an operator', () => {
   it('are used as they are, and again when they change, without anybody asking', async () => {
-    const [first, second] = [await makePair('one.example'), await makePair('two.example')];
+    const first = await makePair('one.example');
+    const second = await makePair('two.example');
     await put(first);
     const followed = create();
     expect(await followed.look()).toBe(true);
@@ -52,7 +53,8 @@ describe('TLS files of an operator', () => {
   });
 
   it('are never given up for a pair that cannot be used', async () => {
-    const [first, second] = [await makePair('one.example'), await makePair('two.example')];
+    const first = await makePair('one.example');
+    const second = await makePair('two.example');
     await put(first);
     const followed = create();
     await followed.look();
@@ -92,7 +94,8 @@ describe('TLS files of an operator', () => {
       await symlink(target, path.join(directory, `${name}-link`));
       await rename(path.join(directory, `${name}-link`), path.join(directory, '..data'));
     };
-    const [first, second] = [await makePair('one.example'), await makePair('two.example')];
+    const first = await makePair('one.example');
+    const second = await makePair('two.example');
     await data('a', first);
     await symlink('..data/cert.pem', files.certFile);
     await symlink('..data/key.pem', files.keyFile);

@@ -87,7 +87,8 @@ type Collected = { readonly ca: ClusterCa; readonly clusterKeyId: string; readon
 
 /** From the disk, not from memory: what is restored from must be what the next start would read. */
 const collect = async ({ files, cluster }: RecoveryKitDeps): Promise<Collected> => {
-  const [ca, clusterKey] = [await readClusterCa(files.ca), await readClusterKey(files.clusterKeyFile)];
+  const ca = await readClusterCa(files.ca);
+  const clusterKey = await readClusterKey(files.clusterKeyFile);
   if (ca === null || ca.keyPem === null)
     throw new AppError('CA_KEY_MISSING', { message: 'cannot create a recovery kit, because this replica does not have the CA private key' });
   if (clusterKey === null)

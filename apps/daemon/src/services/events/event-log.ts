@@ -66,7 +66,8 @@ const searchPage = async ({ store, index }: EventLogDeps, input: ListInput, sign
   const matches = eventMatcher(input);
   const holding = [input.text, input.subject, input.replica, input.type?.includes(',') ? undefined : input.type];
   const found: QuorateEvent[] = [];
-  let [before, read] = [input.cursor, 0];
+  let before = input.cursor;
+  let read = 0;
   for (const within of (await index?.find(holding, signal)) ?? [undefined])
     for (let more = true; more; ) {
       if (read >= SEARCH_ROWS.all) {
@@ -78,7 +79,8 @@ const searchPage = async ({ store, index }: EventLogDeps, input: ListInput, sign
       const last = page.events.find((event) => matches(event) && found.push(event) === input.limit);
       if (last !== undefined) return { events: found, nextCursor: cursorAt(last, page, within === undefined) };
       if (page.lastId === undefined) break;
-      [before, more] = [page.lastId, page.more];
+      before = page.lastId;
+      more = page.more;
       read += more ? limit : SPAN_ROWS;
     }
   return { events: found, nextCursor: null };

@@ -137,7 +137,8 @@ describe('the log of events, shared', () => {
   const now = async (): Promise<bigint> => (await store.page({ limit: 1 })).revision;
 
   it('tells twenty readers the very same update by one watch, which ends with the last of them', async () => {
-    const [{ log, watches }, from] = [share(), String(await now())];
+    const { log, watches } = share();
+    const from = String(await now());
     const readers = Array.from({ length: 20 }, () => reader(from, log));
     await write('for all');
     await expect.poll(() => readers.map((one) => one.subjects()), { timeout: 10_000 }).toEqual(readers.map(() => ['for all']));
@@ -147,8 +148,11 @@ describe('the log of events, shared', () => {
   });
 
   it('tells a reader that fell behind what is kept everything, once and in order', async () => {
-    const [{ log, watches }, from, stop] = [share(), await now(), new AbortController()];
-    const [slow, quick] = [log.follow(from + 1n, stop.signal), reader(String(from), log)];
+    const { log, watches } = share();
+    const from = await now();
+    const stop = new AbortController();
+    const slow = log.follow(from + 1n, stop.signal);
+    const quick = reader(String(from), log);
     const subjects = Array.from({ length: 70 }, (_, index) => `e${index}`);
     const first = slow.next();
     for (const subject of subjects) await write(subject);

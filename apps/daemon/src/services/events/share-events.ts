@@ -39,7 +39,8 @@ export const shareEvents = (store: Log): Log => {
 
 const startTail = (store: Log, fromRevision: bigint) => {
   let kept: NonNullable<Kept> = { from: fromRevision, news: [] };
-  const [feed, stop] = [createFeed<Kept>(kept), new AbortController()];
+  const feed = createFeed<Kept>(kept);
+  const stop = new AbortController();
   const follow = async (): Promise<void> => {
     for await (const news of store.follow(fromRevision, stop.signal)) {
       const dropped = kept.news.at(-KEPT);

@@ -43,7 +43,8 @@ type Options = { readonly dataDir?: string; readonly generation?: number; readon
 
 /** A replica's fencing module and job queue. With `isStale`, the queue keeps the first offset that it has read. */
 const startReplica = async (replica: string, { generation = 1, skewMs = 0, versions = ['0.4.0'], isStale = false, ...options }: Options = {}) => {
-  const [ending, stopping] = [new AbortController(), new AbortController()];
+  const ending = new AbortController();
+  const stopping = new AbortController();
   const { signal } = ending;
   setMaxListeners(0, signal);
   const dataDir = options.dataDir ?? (await mkdtemp(join(root, replica)));
@@ -92,7 +93,8 @@ describe('fencing tokens', { timeout: 60_000 }, () => {
   });
 
   it('rise above a token that a node holds, on every replica, unless the token is absurd', async () => {
-    const [n1, n2] = [await startReplica('n1'), await startReplica('n2')];
+    const n1 = await startReplica('n1');
+    const n2 = await startReplica('n2');
     const held = BigInt(Date.now() + HOUR_MS) * 1_000n;
     await n1.fencing.raiseAbove(10n ** 19n);
     expect(await n2.nextFence()).toBeLessThan(held);
@@ -110,8 +112,10 @@ describe('fencing tokens', { timeout: 60_000 }, () => {
 
   it('stay valid for an attempt that began before the offset changed, but are not handed out again', async () => {
     const n1 = await startReplica('n1');
-    const [finishing, forgetful] = [await n1.enqueueForNewWorker(), await n1.enqueueForNewWorker()];
-    const [[kept], [lost]] = [await n1.claim(finishing), await n1.claim(forgetful)];
+    const finishing = await n1.enqueueForNewWorker();
+    const forgetful = await n1.enqueueForNewWorker();
+    const [kept] = await n1.claim(finishing);
+    const [lost] = await n1.claim(forgetful);
     const n2 = await startReplica('n2', { skewMs: HOUR_MS });
 
     await n2.workers.end({ id: finishing, jobId: kept?.job.id ?? '', fence: kept?.fence ?? '', end: { kind: 'succeeded', result: null } }, n2.signal);

@@ -46,7 +46,8 @@ export const isMajority = (answers: readonly Answer[], is: (answer: Answer) => b
 export const describeFile = (file: FileRecord, answers: readonly Answer[]): StoredFile => {
   const { name, sha256, sizeBytes, row } = file;
   const replicas = answers.map((answer): StoredFile['replicas'][number] => {
-    const [replica, bytes] = [answer.name, bytesAt(answer, file)];
+    const replica = answer.name;
+    const bytes = bytesAt(answer, file);
     if (hasWhole(answer, file)) return { replica, has: 'all', bytes, problem: null };
     if (answer.holdings === null) return { replica, has: 'no-answer', bytes, problem: null };
     return { replica, has: bytes > 0 ? 'part' : 'nothing', bytes, problem: answer.holdings.problems[sha256] ?? null };

@@ -41,7 +41,8 @@ export const createShelf = (deps: ShelfDeps) => {
   const writers = new Map<string, { readonly stop: AbortController; readonly done: Promise<unknown> }>();
   /** One writer for each content, the newest: the one before may wait on a connection that is dead. */
   const alone = <T>(sha256: string, run: (stop: AbortSignal) => Promise<T>): Promise<T> => {
-    const [before, stop] = [writers.get(sha256), new AbortController()];
+    const before = writers.get(sha256);
+    const stop = new AbortController();
     before?.stop.abort(
       new AppError('FILE_UNAVAILABLE', { message: 'the upload was superseded by another upload of the same content, or the file was deleted' }),
     );
@@ -113,7 +114,8 @@ const requireRoom = async (dir: string, neededBytes: number): Promise<void> => {
 const heldOf = async ({ dir, clock }: ShelfDeps, sha256: string): Promise<Held | null> => {
   const statOf = (ending: string) => stat(join(dir, sha256 + ending)).catch((error: unknown) => (isMissing(error) ? null : Promise.reject(error)));
   // In the order in which it is renamed, so that it is seen as one or the other.
-  const [part, whole] = [await statOf('.part'), await statOf('')];
+  const part = await statOf('.part');
+  const whole = await statOf('');
   if (whole === null && part !== null) return { state: 'part', bytes: part.size, name: null, isDue: false };
   if (whole === null) return (await statOf('.damaged')) && { state: 'damaged', bytes: 0, name: null, isDue: false };
   const noted = await readFileIfExists(join(dir, `${sha256}.json`))
@@ -163,7 +165,8 @@ const append = async ({ handle, dir }: { readonly handle: FileHandle; readonly d
   let size = Math.min((await handle.stat()).size, keepBytes, file.sizeBytes);
   await handle.truncate(size);
   await requireRoom(dir, file.sizeBytes - size);
-  let [written, synced] = [size, size];
+  let written = size;
+  let synced = size;
   const waiting: Uint8Array[] = [];
   const write = async (): Promise<void> => {
     await handle.appendFile(Buffer.concat(waiting.splice(0)));
@@ -187,7 +190,9 @@ const append = async ({ handle, dir }: { readonly handle: FileHandle; readonly d
 };
 
 const sumOf = async (path: string, signal: AbortSignal): Promise<string> => {
-  const [handle, hash, buffer] = [await open(path), createHash('sha256'), Buffer.allocUnsafe(PIECE_BYTES)];
+  const handle = await open(path);
+  const hash = createHash('sha256');
+  const buffer = Buffer.allocUnsafe(PIECE_BYTES);
   try {
     for (;;) {
       signal.throwIfAborted();

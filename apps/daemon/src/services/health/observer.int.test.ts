@@ -244,7 +244,8 @@ describe('the feed', () => {
     // What etcd says of itself may move between two looks, some time after a write; then it is worth showing.
     const quiet = async (): Promise<void> => {
       await observer.look(NEVER);
-      const [first, figures] = [observer.feed.get(), figuresOf(observer)];
+      const first = observer.feed.get();
+      const figures = figuresOf(observer);
       await clock.advance(1_000);
       await observer.look(NEVER);
       expect(figuresOf(observer)).toEqual(figures);

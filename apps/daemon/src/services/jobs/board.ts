@@ -30,7 +30,8 @@ export const createBoard = ({ etcd, clock, logger, signal, fenceOffset }: BoardD
   let crew = NOBODY;
   let classes: ReadonlyMap<string, KnownQueue> = new Map();
   let wishes: ReadonlyMap<string, bigint> = new Map();
-  let [followsCrew, followsAll] = [false, false];
+  let followsCrew = false;
+  let followsAll = false;
 
   const changed = (): void => {
     for (const listener of listeners) listener();
@@ -52,7 +53,8 @@ export const createBoard = ({ etcd, clock, logger, signal, fenceOffset }: BoardD
     })();
 
   const limits = createLimits({ etcd, clock, signal, self, crew: () => crew.workers, poke: changed });
-  const [open, live] = [createOpenOffers({ etcd, clock, signal, changed, failed }), createLiveOffers({ etcd, clock, signal, changed, failed })];
+  const open = createOpenOffers({ etcd, clock, signal, changed, failed });
+  const live = createLiveOffers({ etcd, clock, signal, changed, failed });
   const heardCrew = (now: Crew): void => {
     if (now.revision >= crew.revision) crew = now;
     changed();

@@ -72,7 +72,8 @@ const start = (replica: string, handler: Handler, concurrency = 200) => {
   const seen: Seen = { count: 0, held: 0, claims: 0, before: () => undefined, after: () => undefined };
   const client = server.connect();
   clients.push(client);
-  const [over, stop] = [new AbortController(), new AbortController()];
+  const over = new AbortController();
+  const stop = new AbortController();
   setMaxListeners(0, over.signal);
   const kind = anyKind({ kind: 'test.run', schema: z.object({ n: z.number() }), run: async (payload, run) => (await handler(payload, run)) as string });
   const engine = createJobsEngine(
@@ -212,7 +213,8 @@ describe('jobs that are claimed in the transaction that writes them', () => {
   it('are handed back when the worker stops before the answer is here', async () => {
     const replica = start('n1', ({ n }, { signal }) => (n < 0 ? Promise.resolve() : untilAborted(signal).then(() => Promise.reject(signal.reason))));
     await warm(replica);
-    const [held, answered] = [gate(), gate()];
+    const held = gate();
+    const answered = gate();
     replica.seen.after = () => {
       held.open();
       return answered.passed;

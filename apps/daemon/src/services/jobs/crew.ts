@@ -79,10 +79,8 @@ export const assembleCrew = (deps: WorkerDeps, life: Life) => {
   const begin = (claimed: Claimed | null): void => {
     // Lost meanwhile: whoever recovers what this worker held finds the claim.
     if (claimed !== null && !signal.aborted) {
-      const [holding, at] = [
-        { claim: claimed.claim, endings: [], isBusy: false },
-        { fence: fenceOf(claimed.claim), nowMs: clock.now() },
-      ];
+      const holding = { claim: claimed.claim, endings: [], isBusy: false };
+      const at = { fence: fenceOf(claimed.claim), nowMs: clock.now() };
       const damaged = claimed.jobs.filter(({ record }) => record === null).map(({ id }) => id);
       if (damaged.length > 0) logger.warn({ pages: [...new Set(damaged.map(pageOf))], jobs: damaged }, 'quarantining jobs whose records are unreadable');
       for (const job of claimed.jobs) run(holding, job, at);

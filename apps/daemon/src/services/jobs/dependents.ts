@@ -74,11 +74,13 @@ export const createDependents = (deps: DependentsDeps, signal: AbortSignal): Dep
   };
   const follow = async (): Promise<void> => {
     const read = new Map<string, number>();
-    let [after, revision]: [string | null, bigint | undefined] = [null, undefined];
+    let after: string | null = null;
+    let revision: bigint | undefined;
     do {
       const page: Awaited<ReturnType<typeof readEdges>> = await readEdges(etcd, { after, ...(revision === undefined ? {} : { revision }) }, signal);
       for (const { dependency } of page.edges) read.set(dependency, (read.get(dependency) ?? 0) + 1);
-      [after, revision] = [page.next, page.revision];
+      after = page.next;
+      revision = page.revision;
     } while (after !== null);
     waitedFor.clear();
     for (const [dependency, by] of read) count({ dependency, by });
@@ -156,7 +158,10 @@ const createRecent = () => {
   return {
     has: (id: string): boolean => now.has(id) || before.has(id),
     add: (id: string): void => {
-      if (now.size >= RECENT / 2) [before, now] = [now, new Set()];
+      if (now.size >= RECENT / 2) {
+        before = now;
+        now = new Set();
+      }
       now.add(id);
     },
   };

@@ -66,7 +66,8 @@ const opsAlone = (record: JobRecord, home: OwnHome): number => (isReady(record) 
 
 /** Operations that jobs take together at most, in pages or without; the same for the same jobs, on every replica. */
 export const createLoad = (): { readonly add: (job: NewJob) => number; readonly of: (home: OwnHome) => number } => {
-  const [queues, heads] = [new Set<string>(), [] as NewJob[]];
+  const queues = new Set<string>();
+  const heads: NewJob[] = [];
   const ops = { live: 0, own: 0 };
   const of = (home: OwnHome): number => ops[home] + queues.size;
   return {
@@ -126,14 +127,17 @@ export const createWriter = ({ lanes, clock, signal, random, home: homeNow, note
   const nameOf = createPageNames(random);
   let worker: Hand | null = null;
   let isCallersTurn = false;
-  const [shared, guarded]: [Call[], Call[]] = [[], []];
+  const shared: Call[] = [];
+  const guarded: Call[] = [];
   /** Under way, of several callers; each with what ends the wait for it. */
   const crowded = new Map<Batch, NodeJS.Timeout>();
   const isGathering = (): boolean => crowded.size > 0 && shared.length > 0 && shared.reduce((sum, { jobs }) => sum + jobs.length, 0) < GATHER.jobs;
 
   /** Takes as many of these callers as there is room for, the first in any case, and gives their jobs ids. */
   const gather = (waiting: Call[], home: OwnHome, room: Room): Pick<Batch, 'calls' | 'sheets'> => {
-    const [sheets, queues, nowMs] = [[] as Sheet[], new Set<string>(), clock.now()];
+    const sheets: Sheet[] = [];
+    const queues = new Set<string>();
+    const nowMs = clock.now();
     const place = (job: NewJob, text: string): string => {
       const { queueId, priority, record } = job;
       const isPaged = home === 'own' && fitsPage(record);

@@ -52,7 +52,8 @@ type Call = ClaimCall & { readonly worker: ExternalWorker; readonly calledAt: bi
 export const createExternalClaim = (deps: ExternalClaimDeps) => {
   const { clock, registry } = deps;
   const { board, notes } = deps.engine;
-  const [claim, inTurn] = [createClaim({ ...deps, board }), createTurns(deps.lane)];
+  const claim = createClaim({ ...deps, board });
+  const inTurn = createTurns(deps.lane);
 
   /** Nothing while no built-in worker lives: nobody would give back what this one loses. */
   const pick = ({ kinds, queues, max }: ClaimJobsInput): readonly Picked[] => {
@@ -100,7 +101,8 @@ export const createExternalClaim = (deps: ExternalClaimDeps) => {
     const alarm = createAlarm(signal, clock);
     const unlisten = board.listen(() => (isOver(call) || pick(input).length > 0) && alarm.ring());
     closing.addEventListener('abort', alarm.ring, { once: true });
-    const [endsAtMs, renewAfterMs] = [clock.monotonic() + Math.max(SHORTEST_WAIT_MS, input.wait * 1_000), (worker.leaseSeconds * 1_000) / RENEWALS];
+    const endsAtMs = clock.monotonic() + Math.max(SHORTEST_WAIT_MS, input.wait * 1_000);
+    const renewAfterMs = (worker.leaseSeconds * 1_000) / RENEWALS;
     try {
       for (let renewAtMs = clock.monotonic() + renewAfterMs; !signal.aborted && !closing.aborted && !isOver(call); ) {
         const jobs = await claimOnce(call);

@@ -55,7 +55,8 @@ export const createExternalRegistry = ({ etcd, clock }: { readonly etcd: JobsEtc
   },
   find: (id, signal) => findWorker(etcd, id, signal),
   call: async (known, asked, signal) => {
-    for (let [worker, tries] = [known, 0]; tries < TRIES; tries += 1) {
+    let worker = known;
+    for (let tries = 0; tries < TRIES; tries += 1) {
       const { registration, modRevision, name, startedAtMs, leaseSeconds } = worker;
       const external = { leaseSeconds, mark: randomHex(8), kinds: [...new Set([...asked, ...worker.kinds])].slice(0, KINDS_MAX) };
       const revision = await changeWorker(etcd, { worker: registration, modRevision, record: { v: 1, replica: name, startedAtMs, external } }, signal);
@@ -84,7 +85,8 @@ export const createExternalRegistry = ({ etcd, clock }: { readonly etcd: JobsEtc
       const fitting = searched(all, search, ({ id, name, type, kinds, commands }) => [id, name, type, ...kinds, ...(commands ?? [])]);
       total += fitting.length;
       if (workers.length <= limit) workers.push(...fitting.filter(({ id }) => id > cursor));
-      [from, more] = [`${page.kvs.at(-1)?.key}\0`, page.more];
+      from = `${page.kvs.at(-1)?.key}\0`;
+      more = page.more;
     }
     return { workers: workers.slice(0, limit), nextCursor: workers.length > limit ? (workers[limit - 1]?.id ?? null) : null, total };
   },

@@ -93,7 +93,8 @@ const settleOnce = async (deps: ExternalSettleDeps & { readonly lane: Lane }, ba
   const asked = touched.map((claim) => ({ ...claim, jobs: claim.jobs.filter(({ id }) => found.some(({ item }) => item.jobId === id)) }));
   const values = await readHomes(etcd, { jobs: asked.flatMap(({ jobs }) => jobs) }, signal);
   // Each takes one more operation, for how far it was.
-  const [room, endedAtMs] = [roomOf(LANE_OPS_MAX - TOGETHER_MAX), deps.clock.now()];
+  const room = roomOf(LANE_OPS_MAX - TOGETHER_MAX);
+  const endedAtMs = deps.clock.now();
   const parts = touched.flatMap((claim, at) => {
     const { jobs } = claimedOf(asked[at] ?? claim, values);
     const all = jobs.flatMap((job) => found.filter(({ item }) => item.jobId === job.id).map(({ item }) => ({ job, item, end: item.end, endedAtMs })));

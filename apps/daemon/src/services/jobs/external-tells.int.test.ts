@@ -46,7 +46,8 @@ const hasty = (): Time => ({ clock: createQuickClock(5), ttlSeconds: 10 });
 const start = (replica: string, { clock, ttlSeconds }: Time = { clock: systemClock, ttlSeconds: 2 }) => {
   const client = server.connect();
   clients.push(client);
-  const [over, stop] = [new AbortController(), new AbortController()];
+  const over = new AbortController();
+  const stop = new AbortController();
   setMaxListeners(0, over.signal);
   const noted = { pickedUp: [] as number[], finished: [] as { phase: string; tookMs: number }[] };
   const notes = {
@@ -131,7 +132,8 @@ describe('a place that a worker from outside leaves in a limited queue', () => {
 describe('the figures of a replica', () => {
   it('count what workers from outside are given and end there, each once, and what is ended for them', async () => {
     const time = hasty();
-    const [n1, n2] = [start('n1', time), start('n2', time)];
+    const n1 = start('n1', time);
+    const n2 = start('n2', time);
     const id = await n1.register();
     const retried = { retry: { attempts: 2, first: '10ms', factor: 1, cap: '10ms' } };
     await n1.enqueue(retried);

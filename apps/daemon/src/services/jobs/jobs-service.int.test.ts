@@ -70,7 +70,8 @@ describe('a job that is asked for', () => {
   });
 
   it('once with an idempotency key is there once, whoever repeats it where, in bulk too', async () => {
-    const [n1, n2] = [start('n1', null), start('n2', null)];
+    const n1 = start('n1', null);
+    const n2 = start('n2', null);
     const many = Array.from({ length: 200 }, (_, n) => wish(n));
     const answers = await Promise.all([n1.enqueue(many, by('k')), n2.enqueue(many, by('k')), n1.enqueue(many, by('k'))]);
     const ids = answers.map((answer) => answer.map(({ job }) => job.id));
@@ -163,7 +164,8 @@ describe('the record of a job', () => {
   });
 
   it.each([{}, { queue: 'few' }])('is listed exactly once although jobs change phase between pages, with the filter %j', async (filter) => {
-    const [jobs, otherReplica] = [start('n1', null), start('n2', null)];
+    const jobs = start('n1', null);
+    const otherReplica = start('n2', null);
     const enqueue = async (count: number, part: object) => {
       const wishes = Array.from({ length: count }, (_, n) => wish(n, part));
       return (await jobs.enqueue(wishes, by())).map(({ job }) => job.id);

@@ -59,7 +59,8 @@ export const createJobsService = ({ etcd, clock, engine, replica, index, require
   const { find, cancel, retry, remove } = createChangeJobs({ etcd, clock, engine, replica, buckets });
 
   const accept = createAcceptJobs({ engine, etcd, clock, buckets });
-  const [near, queuesNow] = [readingNear(etcd), createQueuesReader(etcd)];
+  const near = readingNear(etcd);
+  const queuesNow = createQueuesReader(etcd);
   const queuesHere = createQueuesReader(readingAs(etcd, 'local'));
 
   return {

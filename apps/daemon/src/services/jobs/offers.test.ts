@@ -20,7 +20,9 @@ describe('what is known of open entries', () => {
     const pages = pagesOf([5, 5, 5, 1]);
     const step = fc.record({ what: fc.constantFrom('put', 'delete', 'hear', 'read', 'answer'), page: fc.constantFrom(...pages) });
     const property = fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
-      const [stored, unheard, answers] = [new Map<string, KeyValue>(), [] as WatchEvent[], [] as (() => void)[]];
+      const stored = new Map<string, KeyValue>();
+      const unheard: WatchEvent[] = [];
+      const answers: (() => void)[] = [];
       let revision = 1n;
       const range = (_: RangeOptions) => {
         const kvs = [...stored.values()].sort((one, other) => (one.key < other.key ? -1 : 1));

@@ -42,7 +42,8 @@ type Window = { readonly offers: Offer[]; horizon: string | null; meanwhile: Wat
 
 /** Where this key is, or would be. */
 const placeOf = (offers: readonly Offer[], key: string): number => {
-  let [low, high] = [0, offers.length];
+  let low = 0;
+  let high = offers.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if ((offers[middle]?.entry.key ?? '') < key) low = middle + 1;
@@ -132,7 +133,8 @@ export const createOpenOffers = ({ etcd, clock, signal, changed, failed }: Offer
 /** Of `live/`, which is empty but during an upgrade and while its jobs are taken over: it is read anew whenever anything may have changed. */
 export const createLiveOffers = ({ etcd, clock, signal, changed, failed }: OffersDeps): Offers => {
   let classes: Map<string, Offer[]> | null = null;
-  let [isStale, isReading] = [false, false];
+  let isStale = false;
+  let isReading = false;
 
   const read = async (): Promise<void> => {
     isReading = true;
@@ -170,7 +172,8 @@ export const createLiveOffers = ({ etcd, clock, signal, changed, failed }: Offer
     more: () => undefined,
     heard: readAgain,
     took: (takings, revision) => {
-      const [taken, freeAt] = [new Set(takings.map(({ entry }) => entry.id)), takings[0]?.entry.freeAt ?? 0n];
+      const taken = new Set(takings.map(({ entry }) => entry.id));
+      const freeAt = takings[0]?.entry.freeAt ?? 0n;
       // That claim has shown that no other was made of its classes since: what was free then still is.
       const isFree = ({ entry }: Offer): boolean => revision !== null && !taken.has(entry.id) && (entry.freeAt ?? 0n) >= freeAt;
       for (const queueId of new Set([...taken].map(queueIdIn))) {

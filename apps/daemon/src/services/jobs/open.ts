@@ -140,7 +140,8 @@ const outsideMaintenance = async ({ feed }: JobsHere['observer'], work: (drained
     return false;
   };
   if (!(await until(false, signal))) return;
-  const [drained, done] = [new AbortController(), new AbortController()];
+  const drained = new AbortController();
+  const done = new AbortController();
   void until(true, done.signal).then((isMarked) => isMarked && drained.abort(new AppError('STOPPING', { message: 'this replica is in maintenance mode' })));
   try {
     await work(drained.signal);
@@ -194,7 +195,10 @@ const createRoomForJobs = (status: () => EtcdStatus | null, quotaBytes: number):
   let takenBytes = 0;
   return (jobs) => {
     const now = status();
-    if (now !== last) [last, takenBytes] = [now, 0];
+    if (now !== last) {
+      last = now;
+      takenBytes = 0;
+    }
     // Jobs that make room are small, and always taken.
     if (now === null || Number(now.dbSizeBytes) < NEAR_PART * quotaBytes || jobs.every(({ kind }) => kind.startsWith('maintenance.'))) return;
     const wantedBytes = takenBytes + jobs.reduce((sum, { payload }) => sum + RECORD_BYTES + JSON.stringify(payload).length, 0);

@@ -27,7 +27,8 @@ afterEach(async () => {
 const open = async (address: string) => {
   const server = await startTestEtcd({ address, flags: { quotaBackendBytes: QUOTA_BYTES } });
   const client = server.connect();
-  const [over, stop] = [new AbortController(), new AbortController()];
+  const over = new AbortController();
+  const stop = new AbortController();
   setMaxListeners(0, over.signal);
   const runs: string[] = [];
   const finish = new Map<string, (result: string) => void>();
@@ -116,7 +117,8 @@ describe('what a worker has finished', () => {
 
   it('is kept while the cluster is away for longer than the lease; what ran then is handed back, and not counted', async () => {
     const { server, runs, said, enqueue, finish } = await open('127.0.42.22');
-    const [one, two] = [await enqueue('one'), await enqueue('two')];
+    const one = await enqueue('one');
+    const two = await enqueue('two');
     server.kill();
     finish('one');
     await expect.poll(() => said.some((line) => line.includes('cannot reach the cluster')), poll).toBe(true);

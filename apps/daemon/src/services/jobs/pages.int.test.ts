@@ -40,7 +40,8 @@ type How = { readonly etcd?: EtcdClient; readonly concurrency?: number };
 
 /** Without a handler it only takes jobs in. */
 const start = (replica: string, handler: Handler | null, { etcd = server.client, concurrency = 100, ...how }: How = {}) => {
-  const [over, stop] = [new AbortController(), new AbortController()];
+  const over = new AbortController();
+  const stop = new AbortController();
   setMaxListeners(0, over.signal);
   const warned: unknown[] = [];
   const kinds = [anyKind({ kind: 'test.run', schema: z.object({ n: z.number() }), run: ({ n }, run) => handler?.(n, run) ?? null })];
@@ -85,7 +86,8 @@ describe('jobs in pages', () => {
   });
 
   it('of many callers wait for a transaction that is under way, but not for one that is lost', async () => {
-    const [found, lost] = [new AbortController(), { isNext: false, lane: '' }];
+    const found = new AbortController();
+    const lost = { isNext: false, lane: '' };
     const txn: EtcdClient['txn'] = async (one, call) => {
       if (lost.isNext) Object.assign(lost, { isNext: false, lane: one.then[0]?.key });
       if (one.then[0]?.key === lost.lane) await untilAborted(found.signal);
@@ -203,7 +205,8 @@ describe('a damaged page', () => {
     ['nothing left', () => null, [0, 1, 2, 3]],
   ])('costs its own jobs at most, and says which: %s', async (_title, damage, lost) => {
     const idle = start('n1', null);
-    const [ids, others] = [await idle.enqueue(4), await idle.enqueue(3)];
+    const ids = await idle.enqueue(4);
+    const others = await idle.enqueue(3);
     const key = keys.jobs.page(pageOf(ids[0] ?? ''));
     const text = damage(Buffer.from((await server.client.get(key))?.value ?? []).toString());
     await server.client.txn({ compares: [], then: [text === null ? { kind: 'delete', key } : { kind: 'put', key, value: Buffer.from(text) }] });
@@ -221,7 +224,8 @@ describe('the sweep', () => {
   it('takes pages whose ends have gone, and none with a job that waits, runs or is shown, whatever the clock says', async () => {
     const n1 = start('n1', (n, run) => (n === 1 ? held(n, run) : null));
     const one = async (n: number, part: object = {}) => pageOf((await n1.enqueue(1, () => ({ payload: { n }, ...part })))[0] ?? '');
-    const [expired, ...kept] = [await one(0), await one(0), await one(1), await one(2, { replica: 'away' })];
+    const expired = await one(0);
+    const kept = [await one(0), await one(1), await one(2, { replica: 'away' })];
     await expect.poll(async () => [(await n1.all('succeeded')).length, (await n1.all('running')).length], poll).toEqual([2, 1]);
     await server.client.txn({ compares: [], then: [{ kind: 'delete', key: `${keys.jobs.ends(expired ?? '')}0` }] });
     const lane = createLane(server.client, 'sweeper');

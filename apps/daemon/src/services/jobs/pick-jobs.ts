@@ -31,7 +31,8 @@ type Candidate = Omit<Picked, 'count'> & { readonly order: string; readonly sort
 /** What may be claimed in one transaction; asks for more where what is known runs out. Kinds that have no room are looked past. */
 export const pickJobs = (sources: readonly Pick<Offers, 'of' | 'more'>[], wish: PickWish): Picking => {
   const candidates: Candidate[] = [];
-  let [isLater, isWhole] = [false, true];
+  let isLater = false;
+  let isWhole = true;
   for (const one of wish.classes) {
     if (one.room <= 0 || wish.max <= 0) continue;
     for (const source of sources) {
@@ -53,7 +54,10 @@ const candidatesIn = (
   { max, roomOfKind, turn, nowMs }: PickWish,
 ) => {
   const candidates: Candidate[] = [];
-  let [jobs, ours, others, isLater] = [0, 0, 0, false];
+  let jobs = 0;
+  let ours = 0;
+  let others = 0;
+  let isLater = false;
   for (const offer of offers) {
     const { entry } = offer;
     if (offer.isBusy || roomOfKind(entry.kind) <= 0) continue;
@@ -62,7 +66,8 @@ const candidatesIn = (
     isLater ||= isEarly;
     if (isEarly || (!isOurs && others >= ENTRIES_MAX)) continue;
     // In `live/` what only some may run goes before all else, and by itself: a claim of what anybody may run is refused for as long as others are faster.
-    const [rank, isApart] = [rankOf(entry.id), entry.home === 'live' && !isShared];
+    const rank = rankOf(entry.id);
+    const isApart = entry.home === 'live' && !isShared;
     candidates.push({
       offer,
       entry,
@@ -71,8 +76,10 @@ const candidatesIn = (
       order: `${isApart ? '-' : ''}${rank[0]}${isOurs ? 0 : 1}${rank}`,
       sort: `${isOurs}${entry.home === 'live'}${isApart}`,
     });
-    if (isOurs) [jobs, ours] = [jobs + countSlots(entry.slots), ours + 1];
-    else others += 1;
+    if (isOurs) {
+      jobs += countSlots(entry.slots);
+      ours += 1;
+    } else others += 1;
     if (jobs >= Math.min(max, room) || ours >= ENTRIES_MAX) return { candidates, isLater, isEnough: true };
   }
   return { candidates, isLater, isEnough: false };
@@ -81,10 +88,13 @@ const candidatesIn = (
 /** As many as there is room for, and only of the sort of the first: what others may be after must not cost a claim that would have held. */
 const within = (candidates: readonly Candidate[], { classes, max, roomOfKind }: PickWish): readonly Picked[] => {
   const picked: Picked[] = [];
-  const [byQueue, byKind, used] = [new Map(classes.map(({ queue, room }) => [queue, room])), new Map<string, number>(), new Set<string>()];
+  const byQueue = new Map(classes.map(({ queue, room }) => [queue, room]));
+  const byKind = new Map<string, number>();
+  const used = new Set<string>();
   let left = Math.min(max, JOBS_MAX);
   for (const { offer, entry, queueId, queue, sort } of candidates) {
-    const [ofQueue = 0, ofKind = roomOfKind(entry.kind)] = [byQueue.get(queue), byKind.get(entry.kind)];
+    const ofQueue = byQueue.get(queue) ?? 0;
+    const ofKind = byKind.get(entry.kind) ?? roomOfKind(entry.kind);
     const count = Math.min(left, ofQueue, ofKind, countSlots(entry.slots));
     if (count <= 0) continue;
     if (sort !== candidates[0]?.sort || picked.length >= ENTRIES_MAX || used.add(queueId).size > CLASSES_MAX) break;

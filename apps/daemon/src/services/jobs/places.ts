@@ -8,8 +8,10 @@ type Sort = { readonly queue: string; readonly kind: string };
 
 /** A place of the worker is free when the handler has ended; one of a queue or a kind, when that is written. */
 export const createPlaces = (concurrency: number, kinds: ReadonlyMap<string, Pick<AnyJobKind, 'concurrency'>>) => {
-  const [byQueue, byKind] = [new Map<string, number>(), new Map<string, number>()];
-  let [active, held] = [0, 0];
+  const byQueue = new Map<string, number>();
+  const byKind = new Map<string, number>();
+  let active = 0;
+  let held = 0;
   const hold = ({ queue, kind }: Sort, by: number): void => {
     held += by;
     byQueue.set(queue, (byQueue.get(queue) ?? 0) + by);

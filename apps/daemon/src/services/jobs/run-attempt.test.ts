@@ -146,7 +146,8 @@ describe('a cancellation', () => {
 
 describe('a worker that ends', () => {
   it('hands back what it runs when it stops, and records nothing when it is lost', async () => {
-    const [stopped, lost] = [jobOf(), jobOf()];
+    const stopped = jobOf();
+    const lost = jobOf();
     const { lines, reporter } = hearing();
     const ends = [stopped, lost].map((job) => runAttempt(kindOf(heedful), job, { reporter }));
     stopped.stopper.abort(STOP.stopping);

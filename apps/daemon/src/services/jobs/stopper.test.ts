@@ -6,7 +6,8 @@ describe('a stopper', () => {
     const stopper = createStopper();
     const told: string[] = [];
     stopper.onAbort(() => void told.push('early'));
-    const [first, second] = [new Error('first'), new Error('second')];
+    const first = new Error('first');
+    const second = new Error('second');
     stopper.abort(first);
     stopper.abort(second);
     stopper.onAbort(() => void told.push('late'));
@@ -15,7 +16,8 @@ describe('a stopper', () => {
   });
 
   it('has a signal that says the same, whenever it is asked for', () => {
-    const [before, after] = [createStopper(), createStopper()];
+    const before = createStopper();
+    const after = createStopper();
     const reason = new Error('enough');
     const early = before.signal();
     before.abort(reason);

@@ -33,7 +33,8 @@ afterEach(async () => {
 
 /** What runs at once, and the most there ever was; what is blocked ends when it is let go. */
 const createGauge = () => {
-  let [now, most] = [0, 0];
+  let now = 0;
+  let most = 0;
   let blocked: (() => void)[] = [];
   return {
     now: () => now,
@@ -55,7 +56,8 @@ const createGauge = () => {
 const start = (replica: string, kinds: Record<string, { run: () => Promise<string>; concurrency?: number }>, concurrency = 10) => {
   const client = server.connect();
   clients.push(client);
-  const [over, stop] = [new AbortController(), new AbortController()];
+  const over = new AbortController();
+  const stop = new AbortController();
   setMaxListeners(0, over.signal);
   const all = Object.entries(kinds).map(([kind, work]) => anyKind({ kind, schema: z.object({}), ...work }));
   const deps = { etcd: client, clock: systemClock, logger: silentLogger, random: Math.random, signal: over.signal };

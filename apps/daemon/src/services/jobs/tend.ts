@@ -36,7 +36,8 @@ export const startTending = (parts: WorkerDeps, life: Life): readonly Loop[] => 
   const deps = { ...parts, ...life, isFirst, withLane: createTurns(createLane(etcd, `${options.replica}-t0`)) };
   const write = (change: LaneWrite) => deps.withLane((lane) => lane.write(change, { signal, untilSure: false }));
   const common = { signal, logger, clock };
-  const [recovery, due] = [createRecovery(deps), createDue(deps)];
+  const recovery = createRecovery(deps);
+  const due = createDue(deps);
   const asFirst = (name: string, everyMs: number | (() => number), run: () => Promise<void>): Loop =>
     runLoop({ ...common, name, everyMs, run: () => (isFirst() ? run() : undefined) });
   const recovering = runLoop({
@@ -62,14 +63,18 @@ export const startTending = (parts: WorkerDeps, life: Life): readonly Loop[] => 
     () => carryOutWishes(deps, write),
   );
   const sweeping = asFirst('job storage cleanup', SWEEP_EVERY_MS, () => sweepPages(etcd, { beforeMs: clock.now() - PAGE_AGE_MS, write }, signal));
-  let [crew, wasFirst, wishes] = [board.crew(), isFirst(), 0];
+  let crew = board.crew();
+  let wasFirst = isFirst();
+  let wishes = 0;
   const unlisten = board.listen(() => {
     const now = board.crew();
     const isGone = (id: string): boolean => !now.external.has(id) && !now.workers.includes(id) && !now.older.includes(id);
     if (now !== crew && [...crew.workers, ...crew.older, ...crew.external.keys()].some(isGone)) recovering.wake();
     if (isFirst() && !wasFirst) for (const loop of [releasing, wishing, sweeping]) loop.wake();
     if (board.wishes().size > wishes) wishing.wake();
-    [crew, wasFirst, wishes] = [now, isFirst(), board.wishes().size];
+    crew = now;
+    wasFirst = isFirst();
+    wishes = board.wishes().size;
   });
   signal.addEventListener('abort', unlisten, { once: true });
   const following = runLoop({
@@ -87,7 +92,9 @@ const carryOutWishes = async ({ etcd, board, buckets, clock, dependents, signal 
   if (board.wishes().size === 0) return;
   const running = new Set((await readClaims(etcd, {}, signal)).claims.flatMap(({ jobs }) => jobs.map(({ id }) => id)));
   for (const [id, modRevision] of [...board.wishes()].filter(([wished]) => !running.has(wished))) {
-    const [job, nowMs, key] = [await findJob(etcd, id, signal), clock.now(), keys.jobs.cancel(id)];
+    const job = await findJob(etcd, id, signal);
+    const nowMs = clock.now();
+    const key = keys.jobs.cancel(id);
     if (job?.phase === 'running') continue;
     const isAlive = job !== null && jobCan.cancel.some((phase) => phase === job.phase);
     const step = isAlive ? cancelResting(job, { nowMs, bucket: await buckets('cancelled', nowMs, signal) }) : { ops: [drop(key)] };

@@ -189,7 +189,8 @@ describe('the CA key', () => {
 });
 
 describe('the cluster key', () => {
-  const [right, wrong] = [createClusterKey(), createClusterKey()];
+  const right = createClusterKey();
+  const wrong = createClusterKey();
   const fetch = () => fetchClusterKey(deps(), right.key.keyId, NEVER);
 
   it('is the one that was asked for, whoever gives another', async () => {

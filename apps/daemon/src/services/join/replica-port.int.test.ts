@@ -139,7 +139,8 @@ describe('the answer to commit', () => {
 
   it('is the same member when it is asked for again', async () => {
     const { plaintext } = await reserved();
-    const [once, twice] = [await commit(plaintext), await commit(plaintext)];
+    const once = await commit(plaintext);
+    const twice = await commit(plaintext);
     expect([twice.memberId, twice.initialCluster]).toEqual([once.memberId, once.initialCluster]);
   });
 

@@ -131,7 +131,8 @@ describe('a presented join token', () => {
   });
 
   it('is refused in one and the same way, whatever is wrong with it', async () => {
-    const [known, revoked] = [await replica.mint(), await replica.mint()];
+    const known = await replica.mint();
+    const revoked = await replica.mint();
     await replica.tokenService.revoke(revoked.id, tokenChange());
     const otherSecret = new Uint8Array(TOKEN_SECRET_BYTES).fill(7);
     const refusals = await Promise.all([

@@ -68,7 +68,8 @@ export const createJoinTokens = (deps: TokensDeps) => ({
     const row = isMade ? fresh : await madeBefore(deps.store, fresh, signal);
     audit.change({ target: id, after: describeToken(row, nowMs) });
     const urls = [...deps.replicaUrls()];
-    const [from, caSha256] = [urls[0], deps.handsOn()];
+    const from = urls[0];
+    const caSha256 = deps.handsOn();
     const invitation = formatInvitation({
       token: plaintext,
       urls,
@@ -113,7 +114,8 @@ export const placeOf = ({ createdAt, id }: JoinToken): string => `${createdAt}.$
 const createList = ({ store, clock }: TokensDeps) => {
   let last: { readonly rows: unknown; readonly sinceMs: number; readonly untilMs: number; readonly tokens: readonly JoinToken[] } | null = null;
   return async (signal: AbortSignal): Promise<readonly JoinToken[]> => {
-    const [rows, nowMs] = [await store.list(signal), clock.now()];
+    const rows = await store.list(signal);
+    const nowMs = clock.now();
     if (last?.rows !== rows || nowMs < last.sinceMs || nowMs >= last.untilMs) {
       const untilMs = rows.reduce((first, { expiresAtMs }) => (expiresAtMs > nowMs ? Math.min(first, expiresAtMs) : first), Number.POSITIVE_INFINITY);
       const tokens = rows.map((row) => describeToken(row, nowMs)).sort((one, other) => (placeOf(one) > placeOf(other) ? -1 : 1));

@@ -34,7 +34,8 @@ describe('a watch of keys', () => {
 
   it('is refused while others hold too much, and taken again when one of them has gone', async () => {
     const watch = watchOf('x'.repeat(30 * 1024 * 1024), () => 0);
-    const [first, others] = [new AbortController(), new AbortController()];
+    const first = new AbortController();
+    const others = new AbortController();
     for (const { signal } of [first, others]) await watch({}, signal).next();
     await expect(watch({}, others.signal).next()).rejects.toMatchObject({ code: 'RATE_LIMITED' });
     first.abort();

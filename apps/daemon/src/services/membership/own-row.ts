@@ -26,7 +26,8 @@ export const writeOwnRow = async (here: RowHere, etcdVersion: string, signal: Ab
 
 /** Whoever removes this member has to know which certificates end with it: writes the row anew when it does not name those that are in use. */
 export const tellCertificates = async (here: RowHere, signal: AbortSignal): Promise<void> => {
-  const [present, rows] = [await ownSerials(here.pkiDir), await here.stores.replicas.list({ serializable: true, signal })];
+  const present = await ownSerials(here.pkiDir);
+  const rows = await here.stores.replicas.list({ serializable: true, signal });
   const known = rows.find(({ memberId }) => memberId === here.self().memberId);
   if (known !== undefined && !present.every((serial) => known.certificates?.includes(serial))) await writeOwnRow(here, known.etcdVersion, signal);
 };

@@ -62,7 +62,8 @@ export const createRejoins = (deps: RejoinsDeps) => {
 
     /** Without those that were let in and are back. */
     list: async (signal: AbortSignal): Promise<readonly Rejoin[]> => {
-      const [rows, members] = [await store.list({ signal }), await deps.etcd.memberList({ signal })];
+      const rows = await store.list({ signal });
+      const members = await deps.etcd.memberList({ signal });
       const isBack = (name: string) => members.some((member) => member.name === name && deps.isInContact(member.id.toString(16)));
       return rows.filter(({ name, state }) => state !== 'approved' || !isBack(name)).map(describe);
     },

@@ -153,7 +153,8 @@ describe('the removal of a learner', () => {
   it('waits while etcd settles, and gives up when it does not', async () => {
     const learner = await cluster.etcd.memberAddLearner('https://127.0.24.200:5');
     const unsettled = new AppError('MEMBERSHIP_NOT_STABLE', { message: 'not yet' });
-    let [calls, sleptMs] = [0, 0];
+    let calls = 0;
+    let sleptMs = 0;
     const clock = {
       now: systemClock.now,
       sleep: async (ms: number) => {

@@ -140,7 +140,8 @@ const requireDemotable = ({ config, observer }: StandbysHere, { id, force }: Dem
 const openTunnel = async ({ connectEtcd, etcd, observer, signal: life }: StandbysHere, peer: PeerIdentity, signal: AbortSignal): Promise<Duplex> => {
   const standby = (await etcd.memberList({ linearizable: false, signal })).find(({ name, isStandby }) => isStandby && name === peer.memberName);
   if (standby === undefined) throw new AppError('FORBIDDEN', { message: `${peer.memberName} is not a standby of this cluster` });
-  const [connection, closed] = [connectEtcd(), new AbortController()];
+  const connection = connectEtcd();
+  const closed = new AbortController();
   connection.once('close', () => closed.abort());
   void (async () => {
     for await (const { members } of observer.feed.watch(AbortSignal.any([life, closed.signal])))

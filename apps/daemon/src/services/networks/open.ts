@@ -33,7 +33,8 @@ export const openNetworksRoom = (here: NetworksHere, sources: FilterSources) => 
   const { bridgesOf, hear } = createBridgeQueries(sources);
   const rulesStore = createNetworkRulesStore(etcd);
   const updateFilters = startFilterUpdates(here, { ...sources, store: rulesStore });
-  const [store, vms] = [createNetworksStore(etcd), createVmsStore(etcd)];
+  const store = createNetworksStore(etcd);
+  const vms = createVmsStore(etcd);
   const write = async ({ turn }: VmsLook, ops: readonly Op[], signal: AbortSignal) =>
     (await commit({ etcd }, { compares: turn.compares, then: [...turn.then, ...ops] }, { signal })).ok;
 
@@ -48,10 +49,12 @@ export const openNetworksRoom = (here: NetworksHere, sources: FilterSources) => 
     get: async (name: string, signal: AbortSignal): Promise<Network> => (await show([named(name, (await store.all(signal)).rows)], signal))[0] as Network,
     /** Throws INVALID_INPUT, IN_USE, QUOTA_EXCEEDED. */
     create: async (input: CreateNetworkInput, { actor, audit, once, signal }: AuditedChange): Promise<Network> => {
-      const [{ name }, id] = [input, once.seed('network').toString('hex', 0, 12)];
+      const { name } = input;
+      const id = once.seed('network').toString('hex', 0, 12);
       audit.change({ target: name });
       for (;;) {
-        const [look, { rows, unreadable }] = [await vms.look(signal), await store.all(signal)];
+        const look = await vms.look(signal);
+        const { rows, unreadable } = await store.all(signal);
         const made = rows.find((row) => row.id === id);
         if (made) return (await show([made], signal))[0] as Network;
         if ([DEFAULT_NETWORK.name, ...rows.map((row) => row.name), ...unreadable].includes(name))
@@ -84,7 +87,8 @@ export const openNetworksRoom = (here: NetworksHere, sources: FilterSources) => 
       audit.change({ target: name });
       if (name === DEFAULT_NETWORK.name) throw new AppError('INVALID_INPUT', { message: `network ${name} is built in and cannot be deleted` });
       for (;;) {
-        const [look, { rows, unreadable }] = [await vms.look(signal), await store.all(signal)];
+        const look = await vms.look(signal);
+        const { rows, unreadable } = await store.all(signal);
         if (once.isRepeat && !unreadable.includes(name) && !rows.some((row) => row.name === name)) return { name };
         if (!unreadable.includes(name)) audit.change({ before: named(name, rows) });
         const users = [...new Set(machinesOn(name, look).map((machine) => machine.name)), ...look.unreadable.map((machine) => `possibly ${machine}`)];
@@ -105,13 +109,8 @@ export const openNetworksRoom = (here: NetworksHere, sources: FilterSources) => 
     /** To be called after the look that `others` are of, and written with its turn. Throws NOT_FOUND, INVALID_INPUT, IN_USE, QUOTA_EXCEEDED. */
     planNics: async ({ wishes, had, node, others }: Placed & { readonly wishes: readonly NicWish[]; readonly had: readonly VmNic[] }, signal: AbortSignal) => {
       const rows = wishes.every(({ network }) => network === DEFAULT_NETWORK.name) ? [] : (await store.all(signal)).rows;
-      return planNics({
-        wishes: wishes.map((wish) => ({ ...wish, network: planOf(named(wish.network, rows)) })),
-        had,
-        node,
-        others: others.map(neighbour),
-        newMac,
-      });
+      const resolved = wishes.map((wish) => ({ ...wish, network: planOf(named(wish.network, rows)) }));
+      return planNics({ wishes: resolved, had, node, others: others.map(neighbour), newMac });
     },
     /** Why a machine with these cards cannot be on that node; null: it can. Only about a bridge is the node asked. */
     lacks: async ({ nics, node, others }: Placed & { readonly nics: readonly VmNic[] }, signal: AbortSignal): Promise<string | null> => {

@@ -84,7 +84,8 @@ const createLimits = () => {
   return async ({ node, name }: { readonly node: string; readonly name: string }, work: () => Promise<unknown>): Promise<unknown> => {
     const own = nodes.get(node) ?? { working: 0, buckets: new Map() };
     nodes.set(node, own);
-    const [{ burst, perSecond }, atMs] = [PACES[name] ?? PACE, performance.now()];
+    const { burst, perSecond } = PACES[name] ?? PACE;
+    const atMs = performance.now();
     const before = own.buckets.get(name) ?? { left: burst, atMs };
     const left = Math.min(burst, before.left + ((atMs - before.atMs) * perSecond) / 1_000);
     if (left < 1 || own.working >= ASKS_AT_ONCE) throw new AppError('RATE_LIMITED', { message: `node ${node} is sending too many requests` });

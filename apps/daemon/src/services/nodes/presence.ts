@@ -80,7 +80,8 @@ export const openPresence = (here: PresenceHere, { store, links, onChange }: Giv
 
   /** False: there is something to write. */
   const renews = async (name: string, facts: NodeFacts, at: AbortSignal): Promise<boolean> => {
-    const [row, lease] = [known?.records.get(name)?.value, known?.leases.get(name)];
+    const row = known?.records.get(name)?.value;
+    const lease = known?.leases.get(name);
     if (!row?.isAlive || lease === undefined) return false;
     if (isSame(row.facts, facts) || clock.monotonic() < (changedAtMs.get(name) ?? -FACTS_EVERY_MS) + FACTS_EVERY_MS) return store.keepAlive(lease, at);
     changedAtMs.set(name, clock.monotonic());

@@ -95,7 +95,8 @@ describe('a cluster that nobody ever restored', () => {
 describe('a copy', () => {
   it('is held on all its replicas until one word, which all of them hear', async () => {
     await set(held);
-    const [one, other] = [await start('a1'), await start('a2')];
+    const one = await start('a1');
+    const other = await start('a2');
     expect([one.gate.isOpen(), other.gate.isOpen(), one.room.told().hold?.what]).toEqual([false, false, 'from a.db']);
     expect(await other.room.takeOver('ada', over.signal)).toMatchObject({ wasSuspended: true });
     await one.isOpen();

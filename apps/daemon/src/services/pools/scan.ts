@@ -65,7 +65,9 @@ const compare = ({ volumes, isComplete }: Seen, { node, before, after, last }: K
   const needed = (claims: readonly Claim[]) => new Set(here(claims).flatMap(({ name, isNeeded }) => (isNeeded ? [name] : [])));
   const owners = new Map(here([...before, ...after]).map(({ name, owner }) => [name, owner]));
   const ownerOf = (name: string): Owner | null => owners.get(name) ?? (name.startsWith(`image-${TINY_IMAGE}@`) ? { kind: 'image', name: TINY_IMAGE } : null);
-  const [strangers, names, stillNeeded] = [new Set(last?.strangers), new Set(volumes.map(({ name }) => name)), needed(after)];
+  const strangers = new Set(last?.strangers);
+  const names = new Set(volumes.map(({ name }) => name));
+  const stillNeeded = needed(after);
   const expected = new Set([...[...needed(before)].filter((name) => stillNeeded.has(name)), ...strangers]);
   const nothing = { node, state: 'missing', format: null, sizeBytes: null, virtualBytes: null, base: null } as const;
   return [
@@ -102,7 +104,8 @@ const lookAnew = async (deps: PoolsDeps, { pool, withinMs }: { readonly pool: Kn
 /** For people: what the last scan found new or gone is still shown so. */
 export const lookIntoPool: typeof lookAnew = async (...asked) =>
   (await lookAnew(...asked)).map(({ volumes, ...look }) => {
-    const [appeared, names] = [new Set(look.last?.value.appeared), new Set(volumes.map(({ name }) => name))];
+    const appeared = new Set(look.last?.value.appeared);
+    const names = new Set(volumes.map(({ name }) => name));
     const gone = (look.isComplete ? (look.last?.value.missing ?? []) : []).filter((name) => !names.has(name));
     const nothing = { node: look.node, state: 'missing', owner: null, format: null, sizeBytes: null, virtualBytes: null, base: null } as const;
     const marked = volumes.map(
@@ -119,7 +122,8 @@ const note = async (
 ): Promise<ScanRow> => {
   if (last?.value.jobId === run.id) return last.value;
   const named = (is: (volume: PoolVolume) => boolean): string[] => volumes.filter(is).map(({ name }) => name);
-  const [appeared, missing] = [named(({ state }) => state === 'appeared'), named(({ state }) => state === 'missing')];
+  const appeared = named(({ state }) => state === 'appeared');
+  const missing = named(({ state }) => state === 'missing');
   const strangers = named(({ state, owner }) => state !== 'missing' && owner === null);
   const row: ScanRow = { v: 1, pool, node, jobId: run.id, at: new Date(deps.clock.now()).toISOString(), strangers, appeared, missing };
   const { scans } = deps.store;
@@ -139,7 +143,8 @@ export const scanPool = async (deps: PoolsDeps, name: string, run: JobRun): Prom
   const startedAt = deps.clock.monotonic();
   const pool = await findPool(deps, name, signal);
   const all = await lookAnew(deps, { pool, withinMs: SCAN_MS }, signal);
-  const [looks, failed] = [all.filter(({ error }) => error === null), all.filter(({ error }) => error !== null)];
+  const looks = all.filter(({ error }) => error === null);
+  const failed = all.filter(({ error }) => error !== null);
   if (failed.length > 0 && (looks.length === 0 || run.attempt < PATIENT_ATTEMPTS)) throw failed[0]?.error;
   const rows: ScanRow[] = [];
   let freeBytes = 0;
@@ -149,7 +154,8 @@ export const scanPool = async (deps: PoolsDeps, name: string, run: JobRun): Prom
     const ask = (node: string) => deps.links.call({ node, call: poolCalls.space }, { pool: pool.place }, { signal: withTimeout(signal, SCAN_MS) });
     freeBytes += (await askDirectory(deps, { node: look.node, via: look.node === null ? pool.nodes : [look.node] }, ask)).freeBytes;
   }
-  const [appeared, missing] = [rows.flatMap((row) => row.appeared), rows.flatMap((row) => row.missing)];
+  const appeared = rows.flatMap((row) => row.appeared);
+  const missing = rows.flatMap((row) => row.missing);
   return {
     pool: name,
     volumes: looks.flatMap(({ volumes }) => volumes).filter(({ state }) => state !== 'missing').length,

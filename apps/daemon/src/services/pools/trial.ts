@@ -53,7 +53,8 @@ const at = <T>(node: string, asked: Promise<T>): Promise<T> =>
   });
 
 const watchTrial = async ({ clock, links }: TrialDeps, { place: pool, nodes, isShared }: Wish, until: AbortSignal): Promise<readonly Sight[]> => {
-  const [trial, over] = [randomHex(8), new AbortController()];
+  const trial = randomHex(8);
+  const over = new AbortController();
   const signal = AbortSignal.any([until, over.signal]);
   const look = async (node: string): Promise<Sight> => {
     const { seen } = await at(node, links.call({ node, call: poolCalls.witness }, { pool, trial }, { signal }));

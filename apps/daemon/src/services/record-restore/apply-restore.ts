@@ -31,12 +31,14 @@ export const applyUnits = async (deps: ApplyDeps, units: readonly RestoreUnit[],
     await store.makeRoom(signal);
   }
   const lease = applying.stored?.lease ?? (await store.lease(signal));
-  let [stored, row] = [applying.stored, applying.row];
+  let stored = applying.stored;
+  let row = applying.row;
   for (const part of packParts(left)) {
     const written = await writePart(deps, { units: part, stored, row, lease, context, signal }).catch((error: unknown) => {
       throw row.written === 0 ? error : cutOff(toAppError(error), row);
     });
-    [stored, row] = [written, written.value];
+    stored = written;
+    row = written.value;
     failpoint('record-restore:part');
   }
   return toRecordRestore(row);

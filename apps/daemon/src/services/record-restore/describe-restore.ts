@@ -31,7 +31,8 @@ export const auditedUnits = (units: readonly RestoreUnit[]): { readonly before: 
     return { before: shown(only.path, only.live?.value ?? null), after: shown(only.path, write?.value ?? null) };
   }
   const of = (action: string) => units.filter(({ judged }) => judged.action === action).map(({ path }) => path);
-  const [made, changed] = [of('create'), of('change')];
+  const made = of('create');
+  const changed = of('change');
   return {
     before: { there: changed.length, absent: made.length },
     after: { made: made.length, changed: changed.length, records: [...made, ...changed].slice(0, NAMED) },

@@ -16,16 +16,21 @@ type Packed = Pick<RestoreUnit, 'judged'>;
 /** In order, as many as fit into one transaction; one that makes or unmakes an administrator stands alone. */
 export const packParts = <U extends Packed>(units: readonly U[]): readonly (readonly U[])[] => {
   const parts: U[][] = [];
-  let [writes, bytes, isClosed] = [0, 0, true];
+  let writes = 0;
+  let bytes = 0;
+  let isClosed = true;
   for (const unit of units) {
     const { judged } = unit;
     const size = sizeOf(judged.writes);
     if (isClosed || judged.admin !== null || writes + judged.writes.length > PART_WRITES || bytes + size > PART_BYTES) {
       parts.push([]);
-      [writes, bytes] = [0, 0];
+      writes = 0;
+      bytes = 0;
     }
     parts.at(-1)?.push(unit);
-    [writes, bytes, isClosed] = [writes + judged.writes.length, bytes + size, judged.admin !== null];
+    writes += judged.writes.length;
+    bytes += size;
+    isClosed = judged.admin !== null;
   }
   return parts;
 };

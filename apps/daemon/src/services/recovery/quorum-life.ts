@@ -46,7 +46,8 @@ export const openQuorumLife = async (
   const known = found?.clusterId === of.clusterId ? found : null;
   let spans: readonly z.output<typeof SpanSchema>[] = known?.spans ?? [];
   let outlived = known?.generation === of.generation ? known.outlived : [];
-  let [lives, isSaved] = [false, true];
+  let lives = false;
+  let isSaved = true;
   const save = async (): Promise<void> => {
     if (isSaved) return;
     isSaved = true;

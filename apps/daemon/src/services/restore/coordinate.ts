@@ -94,7 +94,10 @@ const prepareAt = async (deps: CoordinateDeps, { operation, other }: At, signal:
       if (signal.aborted || (last === null && !mayPass(error))) throw error;
       return null;
     });
-    if (answer !== null) [last, heardAtMs] = [answer, clock.monotonic()];
+    if (answer !== null) {
+      last = answer;
+      heardAtMs = clock.monotonic();
+    }
     if (answer !== null && answer.phase !== 'preparing') break;
     if (clock.monotonic() > until) throw refused('timed out while preparing the restore');
     if (clock.monotonic() - heardAtMs > SILENT_MS) throw refused('the replica is not responding');

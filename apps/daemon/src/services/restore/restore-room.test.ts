@@ -122,7 +122,8 @@ const apply = (room: RestoreRoom, one = click()) => room.apply({ name: NAME, con
 
 describe('one click', () => {
   it('is one restore, however often it arrives and where', async () => {
-    const [first, second] = [await open('n0'), await open('n1')];
+    const first = await open('n0');
+    const second = await open('n1');
     const answers = await Promise.all([apply(first), apply(first), apply(second)]);
     expect(new Set(answers.map(({ id }) => id))).toEqual(new Set([click().id]));
     expect(standing).toMatchObject({ outcome: 'asked', coordinator: 'n0' });

@@ -196,7 +196,8 @@ const takeOn = (own: Own, click: Click, wish: Wish): Promise<{ id: string }> => 
 const begin = async (own: Own, { id, by }: Click, { snapshot, plan }: Wish): Promise<{ id: string }> => {
   const { journal, clock, generation, selfName, signal } = own;
   if (isKnown(journal.current(), id)) return { id };
-  const [name, beganAtMs] = [by.actor.name, clock.now()];
+  const name = by.actor.name;
+  const beganAtMs = clock.now();
   const row: Restored = {
     v: 1,
     id,

@@ -6,7 +6,8 @@ import { trialOf } from '../../etcd/private-etcd';
 import { plainBeside } from '../../etcd/stored-snapshot';
 import { asideOf, discardEarlier, discardPrepared, receivedOf, restoredOf } from './swap';
 
-const [ID, OTHER] = ['5f0c1d2e3a4b5c6d', '0011223344556677'];
+const ID = '5f0c1d2e3a4b5c6d';
+const OTHER = '0011223344556677';
 let etcdDir: string;
 beforeEach(async () => {
   etcdDir = await mkdtemp(join(tmpdir(), 'quorate-swap-'));

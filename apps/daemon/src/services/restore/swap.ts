@@ -30,7 +30,9 @@ export const sourceOf = (etcdDir: string, { id, kind, undoes }: Operation): stri
 
 /** Puts the new data in the place of the present ones. Throws DATA_DIR_CORRUPT when neither lie where they should. */
 export const swapForward = async (etcdDir: string, operation: Operation, failpoint: Failpoint): Promise<void> => {
-  const [member, source, aside] = [memberOf(etcdDir), sourceOf(etcdDir, operation), asideOf(etcdDir, operation.id)];
+  const member = memberOf(etcdDir);
+  const source = sourceOf(etcdDir, operation);
+  const aside = asideOf(etcdDir, operation.id);
   if (await exists(source)) {
     if (await exists(member)) await rename(member, aside);
     await syncDirectory(etcdDir);
@@ -44,7 +46,9 @@ export const swapForward = async (etcdDir: string, operation: Operation, failpoi
 
 /** The other way round; what was put in place is kept where it came from. */
 export const swapBack = async (etcdDir: string, operation: Operation): Promise<void> => {
-  const [member, source, aside] = [memberOf(etcdDir), sourceOf(etcdDir, operation), asideOf(etcdDir, operation.id)];
+  const member = memberOf(etcdDir);
+  const source = sourceOf(etcdDir, operation);
+  const aside = asideOf(etcdDir, operation.id);
   if (await exists(aside)) {
     if (await exists(member)) await rename(member, source);
     await rename(aside, member);

@@ -47,7 +47,8 @@ export const fireDue = async (deps: FireDeps, name: string, signal: AbortSignal)
       return made;
     }
     steps ??= planOf(stored.value, nowMs);
-    const [step, before] = [steps[at], steps[at - 1]];
+    const step = steps[at];
+    const before = steps[at - 1];
     // After our own step it stands where we left it; anywhere else somebody is ahead of us.
     if (step === undefined || (before !== undefined && stored.value.doneMs !== before.toMs)) return made;
     const outcome = await takeStep(deps, { stored, step }, signal);

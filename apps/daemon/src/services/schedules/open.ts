@@ -37,7 +37,8 @@ export const openSchedulesRoom = (here: SchedulesHere, { maker: jobs, requireRep
       run: async () => {
         // The id of a worker is the name of its replica and a tail without "-".
         for await (const { workers } of followCrew(etcd, signal)) {
-          const [worker = '', wasFirst] = [workers[0], isFirst];
+          const worker = workers[0] ?? '';
+          const wasFirst = isFirst;
           isFirst = worker.slice(0, worker.lastIndexOf('-') + 1) === own;
           if (isFirst !== wasFirst) for (const loop of loops) loop.wake();
         }

@@ -346,7 +346,9 @@ describe('replicas that follow the schedules', () => {
 
   it('fire each tick once between them, and go on when the one that fires is killed', async () => {
     const clock = createQuickClock(4);
-    const [n1, n2, n3] = [replica('n1', { clock }), replica('n2', { clock }), replica('n3', { clock })];
+    const n1 = replica('n1', { clock });
+    const n2 = replica('n2', { clock });
+    const n3 = replica('n3', { clock });
     for (const one of [n1, n2, n3]) one.follow(true);
     const { after } = await n3.schedules.put(wish('a', { timing: { every: '1s' }, missed: 'all' }), change());
     await expect.poll(() => ticksOf(n3.service), poll).toBeGreaterThanOrEqual(3);

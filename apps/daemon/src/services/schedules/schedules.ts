@@ -180,7 +180,8 @@ const createList = ({ store, clock }: SchedulesDeps) => {
   const whole = async (kept: FoundSchedule | string, signal: AbortSignal) => (typeof kept === 'string' ? store.find(kept, signal) : kept);
   /** Large ones are read one after the other, and not kept. */
   const fitting = async ({ search = '', isKindVisible }: ListInput, signal: AbortSignal) => {
-    const [fits, found] = [searchFor(search), [] as (FoundSchedule | string)[]];
+    const fits = searchFor(search);
+    const found: (FoundSchedule | string)[] = [];
     for (const kept of await store.all(signal)) {
       const one = typeof kept === 'string' ? await store.find(kept, signal) : kept;
       const isHidden = one?.stored && isKindVisible?.(one.stored.value.job.kind) === false;

@@ -148,7 +148,8 @@ describe('restoring into a host without data', () => {
     await keysTo(places);
     const afters: bigint[] = [];
     const again = { ...wanted(), replacesData: true, revision: String(revision), replay: async ({ after }: { after: bigint }) => void afters.push(after) };
-    const [first, second] = [await restoreFresh(deps(), again, signal), await restoreFresh(deps(), again, signal)];
+    const first = await restoreFresh(deps(), again, signal);
+    const second = await restoreFresh(deps(), again, signal);
     expect(BigInt(second.revision)).toBeGreaterThan(BigInt(first.revision) + 900_000_000n);
     expect(afters).toEqual([revision, revision]);
   });

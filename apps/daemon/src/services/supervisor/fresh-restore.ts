@@ -184,7 +184,8 @@ const requireReplaceable = async ({ dataDir, etcdDir }: RestorePlaces, replacesD
       hint: 'Use --force to move the existing data to set-aside/, which keeps the latest three copies. To restore a running cluster, use "quorate restore".',
       data: { dataDir },
     });
-  const [home, data] = [await stat(dataDir), await stat(etcdDir).catch(() => null)];
+  const home = await stat(dataDir);
+  const data = await stat(etcdDir).catch(() => null);
   if (data === null || data.dev === home.dev) return;
   throw new AppError('CONFLICT', {
     message: `the data in ${etcdDir} cannot be moved to ${dataDir}, which is on a different file system`,

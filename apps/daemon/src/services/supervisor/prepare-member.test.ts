@@ -92,7 +92,8 @@ describe('a new cluster of one', () => {
 
   it('keeps everything when it is prepared again: a start that failed begins where it was', async () => {
     await copyPrepared();
-    const [one, two] = [await first(), await first()];
+    const one = await first();
+    const two = await first();
     expect(two.ca.fingerprint).toBe(one.ca.fingerprint);
     expect(two.client).toEqual(one.client);
     expect(await readFile(two.flags.peer.certFile, 'utf8')).toBe(await readFile(one.flags.peer.certFile, 'utf8'));

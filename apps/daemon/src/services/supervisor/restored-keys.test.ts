@@ -37,7 +37,8 @@ describe('the keys of restored data', () => {
   });
 
   it('may be any of several cluster keys', async () => {
-    const [first, second] = [createClusterKey(), createClusterKey()];
+    const first = createClusterKey();
+    const second = createClusterKey();
     await expect(requireOf(ca, first.key.keyId)).rejects.toMatchObject({ code: 'CLUSTER_KEY_INVALID' });
     await saveClusterKey(files.clusterKeyFile, second);
     await expect(requireOf(ca, first.key.keyId)).rejects.toMatchObject({ code: 'CLUSTER_KEY_DIVERGED' });

@@ -38,7 +38,8 @@ describe('the addresses of a replica', () => {
   });
 
   it('are the advertised ones where these are configured', () => {
-    const [replica, publicUrl] = ['https://nat.example:18443', 'https://console.example'];
+    const replica = 'https://nat.example:18443';
+    const publicUrl = 'https://console.example';
     expect(resolve({ replica: { advertise_url: replica }, public: { advertise_url: publicUrl } })).toMatchObject({ replica, public: publicUrl });
   });
 

@@ -158,7 +158,9 @@ const scanPlace = async (deps: BackupsDeps, { place, isHere }: { readonly place:
 /** The work of `vm.backup-scan`: makes the records agree with what lies in all pools and in the object store, as after a restore of the cluster. */
 export const scanBackups = async (deps: BackupsDeps, run: JobRun) => {
   const { signal } = run;
-  const [pools, bucket, linked] = [await deps.pools.usable(signal), await deps.policy.bucket(signal), deps.links.linked()];
+  const pools = await deps.pools.usable(signal);
+  const bucket = await deps.policy.bucket(signal);
+  const linked = deps.links.linked();
   const places = [
     ...pools.flatMap(({ place: pool, isShared, nodes }) =>
       (isShared ? [nodes.find(({ node }) => linked.includes(node)) ?? nodes[0]].flatMap((one) => one ?? []) : nodes).map(({ node }) => ({

@@ -5,7 +5,8 @@ import type { Working } from './tasks';
 
 const SIZE = 16 * 2 ** 20;
 const PADDED = SIZE + 8_192;
-const [OLD, NEW] = [1, 2];
+const OLD = 1;
+const NEW = 2;
 
 type Situation = {
   /** Of the source and the target. */

@@ -33,7 +33,8 @@ export const bring = async (deps: VmsDeps, way: Attempt, at: Working): Promise<B
   const { from, to, pool: poolName, attempt } = way;
   const { row, run, fenced } = at;
   const { signal } = run;
-  const [source, target] = [callsOn(links, from, run), callsOn(links, to, run)];
+  const source = callsOn(links, from, run);
+  const target = callsOn(links, to, run);
   const isSameNode = from === to;
   const { pool } = await survey(deps, signal);
   const plan = planMove(row.spec, { attempt, isSameNode, pool: poolName === null ? null : pool(poolName).place, isShared: (name) => pool(name).isShared });
@@ -82,7 +83,8 @@ const callsOn =
 export const markNodes = async (deps: MarkingDeps, { from, to, attempt, plan }: Attempt & { readonly plan: MovePlan }, at: Working) => {
   const { run, fenced } = at;
   const { spec, copies } = plan;
-  const [source, target] = [callsOn(deps.links, from, run), callsOn(deps.links, to, run)];
+  const source = callsOn(deps.links, from, run);
+  const target = callsOn(deps.links, to, run);
   const isSameNode = from === to;
   const process = await observeProcess(spec.id, source, target);
   const savedMemory = process !== null && isPausedByDisk(process.status.state) ? planSavedMemory(plan, process, attempt) : undefined;
@@ -177,7 +179,8 @@ export const resumeIfPausedByJob = async (deps: VmsDeps, { row, run, fenced }: W
 const provideImages = async ({ pools }: VmsDeps, { spec, node }: { readonly spec: VmSpec; readonly node: string }, run: Working['run']) => {
   const bases = [];
   for (const { image, volume } of spec.disks) bases.push(image === null ? null : await pools.provideImage({ image, node, pool: volume.pool }, run));
-  const [iso, pool] = [spec.iso, spec.disks[0]?.volume.pool];
+  const iso = spec.iso;
+  const pool = spec.disks[0]?.volume.pool;
   if (iso === null || pool === undefined) return { spec, bases };
   return { spec: { ...spec, iso: { ...iso, volume: await pools.provideImage({ image: iso.image, node, pool }, run) } }, bases };
 };

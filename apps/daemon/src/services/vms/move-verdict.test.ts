@@ -5,7 +5,8 @@ import { judge } from './move-verdict';
 
 const { signal } = new AbortController();
 const volumeOf = (name: string) => ({ pool: { name: 'local', type: 'dir', path: null }, name, format: 'qcow2' }) as const;
-const [OLD, NEW] = [volumeOf('old'), volumeOf('new')];
+const OLD = volumeOf('old');
+const NEW = volumeOf('new');
 const mark: MoveMark = { attempt: '00000001', role: 'source', peer: 'b', generation: 1, volumes: [OLD] };
 const moved = { spec: { id: 'vm', disks: [{ volume: NEW }], seed: null }, node: 'b', movedBy: { attempt: mark.attempt } };
 

@@ -47,7 +47,8 @@ const planTask = async (
     });
   const pools = spec.disks.map(({ volume }) => ({ name: name ?? volume.pool.name, bytes: isNewPool || !pool(volume.pool.name).isShared ? 0 : null }));
   const wish = { ...needsOf(spec), pools, memoryBytes: wanted === 'running' ? spec.memoryBytes : 0 };
-  const [here, away] = [() => place({ ...wish, node: from }), () => place({ ...wish, node, notOn: [from] })];
+  const here = () => place({ ...wish, node: from });
+  const away = () => place({ ...wish, node, notOn: [from] });
   // Into another pool: only on another node can it go on running meanwhile.
   const to = await (node !== undefined || !isNewPool ? away() : wanted === 'running' ? away().catch(here) : here().catch(away));
   const payload: Way = { from, to, pool: isNewPool ? name : null };
@@ -81,7 +82,8 @@ export const createMoves = (deps: VmsDeps, stop: (input: { name: string; force: 
     // Nothing can be fetched from it.
     if (!deps.links.linked().includes(node)) return [];
     const rows = (await deps.store.look(asking.signal)).vms.flatMap(({ value }) => (value.node === node ? [value] : []));
-    const [tasks, busy]: [VmTask[], unknown[]] = [[], []];
+    const tasks: VmTask[] = [];
+    const busy: unknown[] = [];
     // The largest first: the small ones fit into what is left.
     for (const row of rows.sort((one, other) => other.spec.memoryBytes - one.spec.memoryBytes)) {
       const task = await clear(row, asking).catch((error: unknown) => (isAppError(error, 'VM_BUSY') ? void busy.push(error) : Promise.reject(error)));

@@ -26,7 +26,8 @@ export const usedAmounts = (rows: readonly VmRow[]): Amounts => amountsOf(counte
 
 /** Whether `spec` needs more CPUs, memory or disk space than `recorded`. */
 export const isLarger = (spec: VmSpec, recorded: VmSpec): boolean => {
-  const [now, before] = [amountsOf([spec]), amountsOf([recorded])];
+  const now = amountsOf([spec]);
+  const before = amountsOf([recorded]);
   return now.cpus > before.cpus || now.memoryBytes > before.memoryBytes || now.diskBytes > before.diskBytes;
 };
 
@@ -41,7 +42,9 @@ export const quotaOf = ({ vms }: Pick<Config, 'vms'>): Amounts => ({
 export const requireQuota = (config: Pick<Config, 'vms'>, { vms }: VmsLook, spec: VmSpec): void => {
   // An adopted VM that is being changed counts on both sides, so that it can always be made smaller.
   const specs = countedSpecs(vms.map(({ value }) => (value.spec.id === spec.id ? { ...value, isAdopted: false } : value)));
-  const [before, after, quota] = [amountsOf(specs), amountsOf([...specs.filter(({ id }) => id !== spec.id), spec]), quotaOf(config)];
+  const before = amountsOf(specs);
+  const after = amountsOf([...specs.filter(({ id }) => id !== spec.id), spec]);
+  const quota = quotaOf(config);
   for (const what of ['vms', 'cpus', 'memoryBytes', 'diskBytes'] as const)
     if (quota[what] > 0 && after[what] > Math.max(quota[what], before[what]))
       throw new AppError('QUOTA_EXCEEDED', {

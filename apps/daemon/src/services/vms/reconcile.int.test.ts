@@ -60,13 +60,15 @@ const nodeOf = async (name: string) => (await createVmsStore(server.client).get(
 
 describe('the machines that a node tells of', () => {
   it('get records, each under a name of its own', async () => {
-    const [first, second] = [specOf('twin'), specOf('twin')];
+    const first = specOf('twin');
+    const second = specOf('twin');
     await compare('n1', { n1: [first, second] });
     expect([await nodeOf('twin'), await nodeOf(`twin-${second.id.slice(0, 8)}`)]).toEqual(['n1', 'n1']);
   });
 
   it('cannot name a user as their creator or use up the quota, whether they are new or restored', async () => {
-    const [planted, restored] = [{ ...specOf('planted'), cpus: 500 }, specOf('inflated')];
+    const planted = { ...specOf('planted'), cpus: 500 };
+    const restored = specOf('inflated');
     await record(restored, 'n3', GENERATION - 1);
     await compare('n3', { n3: [planted, { ...restored, cpus: 500, createdBy: 'grace' }] });
     const look = await createVmsStore(server.client).look(signal);

@@ -128,7 +128,8 @@ const adoption = ({ vms, unreadable }: VmsLook, { node, spec, status }: Kept, ge
 /** Resolves to the look as it is after that write, and before any other. */
 const write = async (deps: VmsDeps, look: VmsLook, { row, modRevision, told }: Exclude<Step, string | null>): Promise<VmsLook> => {
   const { events, signal, store } = deps;
-  const [{ name }, { turn }] = [row.spec, look];
+  const { name } = row.spec;
+  const { turn } = look;
   const event = told === undefined ? [] : [await events.toPut({ type: 'vm.adopted', subject: name, detail: told }, signal)];
   const written = await commit(
     deps,

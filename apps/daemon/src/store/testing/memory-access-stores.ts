@@ -123,7 +123,8 @@ const createTable = (): Table => {
 
 const createUsers = (table: Table): UsersStore => {
   const get = async (id: string) => {
-    const [user, credentials] = [table.find('user', id), table.find('credentials', id)];
+    const user = table.find('user', id);
+    const credentials = table.find('credentials', id);
     return user && credentials ? { user, credentials } : null;
   };
   const idWhere = async (matches: (row: UserRow) => boolean): Promise<string> => {

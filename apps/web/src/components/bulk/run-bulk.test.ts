@@ -5,7 +5,8 @@ const items = Array.from({ length: 20 }, (_, at) => at);
 
 it('does it to each once, a few at a time, and goes on after a failure', async () => {
   const told = new Map<number, boolean>();
-  let [open, most] = [0, 0];
+  let open = 0;
+  let most = 0;
   const run = async (item: number) => {
     open += 1;
     most = Math.max(most, open);

@@ -30,7 +30,8 @@ describe('an edit of a user', () => {
   });
 
   it('shows what somebody else changed meanwhile beside what it wants', () => {
-    const [was, now] = [user('bob'), user('bob', { role: 'admin', state: 'disabled' })];
+    const was = user('bob');
+    const now = user('bob', { role: 'admin', state: 'disabled' });
     expect(divergencesOf(was, now, { displayName: 'Bob', role: 'viewer' })).toEqual([
       { what: 'Display name', was: 'bob', now: 'bob', mine: 'Bob' },
       { what: 'Role', was: 'viewer', now: 'admin', mine: 'viewer' },

@@ -96,7 +96,8 @@ export const DrainHostDialog = ({ node: { name, used }, onClose }: Props) => {
 
 export const RemoveHostDialog = ({ node: { name, used, isReplica }, onClose }: Props) => {
   const api = useApi();
-  const [pools, kept] = [usePools(), useVmBackups()];
+  const pools = usePools();
+  const kept = useVmBackups();
   const shared = (pools.data?.pools ?? []).flatMap((pool) => (pool.isShared ? [pool.name] : []));
   const backups = kept.data ? backupsOnlyOn(name, kept.data, shared) : [];
   const force = used.vms > 0 || backups.length > 0;

@@ -57,7 +57,9 @@ export const ConsolePanel = ({ vm, kind, signIn }: { readonly vm: Vm; readonly k
   const [line, setLine] = useState<ConsoleLine>({ isOpen: false, failures: 0, failure: null });
   const [hasSpoken, setHasSpoken] = useState(false);
   const [isReadAloud, setIsReadAloud] = useState(false);
-  const [viewer, box, wayOut] = [useRef<Screen>(null), useRef<HTMLDivElement>(null), useRef<HTMLParagraphElement>(null)];
+  const viewer = useRef<Screen>(null);
+  const box = useRef<HTMLDivElement>(null);
+  const wayOut = useRef<HTMLParagraphElement>(null);
   const title = kind === 'serial' ? 'Serial console' : 'VNC console';
   if (!roleAllows(reader.role, 'operator'))
     return (

@@ -38,7 +38,8 @@ export const CreateMachineDialog = ({ images, taken, onMade, onClose }: CreatePr
   const [draft, setDraft] = useState(() => firstDraft(ready, taken));
   const set = (part: Partial<MachineDraft>): void => setDraft({ ...draft, ...part });
   const image = ready.find(({ name }) => name === draft.image);
-  const [nodes, pools] = [useNodes().data?.nodes ?? [], usePools().data?.pools ?? []];
+  const nodes = useNodes().data?.nodes ?? [];
+  const pools = usePools().data?.pools ?? [];
   const pool = pools.find(({ name, isShared }) => (draft.pool === '' ? isShared : name === draft.pool));
   const create = useComputeChange({
     run: (input: ReturnType<typeof toCreateInput>, once) => api.vms.create.mutate(input, once),

@@ -2,12 +2,10 @@ import { CreateVmInputSchema } from '@quorate/core/api/vms';
 import { describe, expect, it } from 'vitest';
 import { firstDraft, GIB, overcommitWords, parseForwards, sizesFor, toCreateInput } from './machine-draft';
 
-const [tiny, linux, debian, cd] = [
-  { name: 'tiny', format: 'raw' },
-  { name: 'tiny-linux', format: 'qcow2' },
-  { name: 'debian', format: 'qcow2' },
-  { name: 'installer', format: 'iso' },
-] as const;
+const tiny = { name: 'tiny', format: 'raw' } as const;
+const linux = { name: 'tiny-linux', format: 'qcow2' } as const;
+const debian = { name: 'debian', format: 'qcow2' } as const;
+const cd = { name: 'installer', format: 'iso' } as const;
 
 describe('the form of a new machine', () => {
   it('can be sent as it comes: a free name, the small Linux, somebody to sign in as', () => {

@@ -5,9 +5,11 @@ import type { Forward } from '@quorate/core/compute/vm';
 import { formatForward } from '../../components/compute-parts';
 import { formatBytes, formatPlural } from '../../lib/format';
 
-export const [MIB, GIB] = [2 ** 20, 2 ** 30];
+export const MIB = 2 ** 20;
+export const GIB = 2 ** 30;
 /** To try things with: the second has nobody to sign in as. */
-const [TINY_LINUX, TINY] = ['tiny-linux', 'tiny'];
+const TINY_LINUX = 'tiny-linux';
+const TINY = 'tiny';
 
 export type NicDraft = { readonly key: number; readonly network: string; readonly forwards: string };
 export type MachineDraft = {

@@ -66,11 +66,15 @@ const bulkActions = (api: ApiClient): readonly BulkAction<Vm>[] => [
 
 /** All machines, and the way to the first one. */
 export const MachinesPanel = ({ onMade }: { readonly onMade: (made: Made) => void }) => {
-  const [api, queryClient] = [useApi(), useQueryClient()];
+  const api = useApi();
+  const queryClient = useQueryClient();
   const refusal = useFrame().refusalFor('operator');
   const [address, changeAddress] = useAddressQuery();
-  const [search, host] = [useSearch(), address.get('node') ?? ''];
-  const [query, images, nodes] = [useMachines(search, host), useImages(), useNodes().data?.nodes];
+  const search = useSearch();
+  const host = address.get('node') ?? '';
+  const query = useMachines(search, host);
+  const images = useImages();
+  const nodes = useNodes().data?.nodes;
   const vms = query.data?.pages.flatMap((page) => page.vms) ?? [];
   const first = query.data?.pages[0];
   const selection = useSelection(vms, ({ id }) => id);

@@ -25,10 +25,8 @@ export const SerialConsole = ({ isReadAloud, onSpeech, ...props }: SerialProps) 
     if (!host.current) return;
     const { withinPolicy, during, forget } = styledByScript();
     const fontFamily = getComputedStyle(host.current).fontFamily;
-    const [made, fit] = [
-      new Terminal({ documentOverride: withinPolicy, fontFamily, ...TYPE, scrollback: 5_000, reflowCursorLine: true, theme: THEME }),
-      new FitAddon(),
-    ];
+    const made = new Terminal({ documentOverride: withinPolicy, fontFamily, ...TYPE, scrollback: 5_000, reflowCursorLine: true, theme: THEME });
+    const fit = new FitAddon();
     made.loadAddon(fit);
     const parent = host.current;
     during(() => made.open(parent));
@@ -51,7 +49,8 @@ export const SerialConsole = ({ isReadAloud, onSpeech, ...props }: SerialProps) 
 };
 
 const connect = (terminal: Terminal, socket: WebSocket, onSpeech: () => void): (() => void) => {
-  let [firstMs, waiting] = [0, 0];
+  let firstMs = 0;
+  let waiting = 0;
   socket.onmessage = ({ data }: MessageEvent<ArrayBuffer>) => {
     if (firstMs === 0) {
       firstMs = performance.now();

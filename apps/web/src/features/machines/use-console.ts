@@ -8,7 +8,8 @@ import { useEffect, useEffectEvent, useState } from 'react';
 import { useApi, useServing } from '../../lib/api-context';
 import { type ApiFailure, readFailure } from '../../lib/api-failure';
 
-const [FIRST_PAUSE_MS, LONGEST_PAUSE_MS] = [300, 15_000];
+const FIRST_PAUSE_MS = 300;
+const LONGEST_PAUSE_MS = 15_000;
 /** One that stood for so long was no failed attempt. */
 const STOOD_MS = 3_000;
 const HANDSHAKE_MS = 10_000;

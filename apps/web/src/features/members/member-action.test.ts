@@ -2,7 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { memberOf } from '../../lib/testing/cluster';
 import { offersOf } from './member-action';
 
-const [leader, second, third] = [memberOf('r1', { isLeader: true, isSelf: true }), memberOf('r2'), memberOf('r3')];
+const leader = memberOf('r1', { isLeader: true, isSelf: true });
+const second = memberOf('r2');
+const third = memberOf('r3');
 const learner = memberOf('r4', { role: 'learner', phase: 'catching-up' });
 const members = [leader, second, third, learner];
 

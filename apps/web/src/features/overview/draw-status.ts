@@ -40,7 +40,10 @@ const isAwaited = ({ fromId, toId }: Link, members: readonly Member[]): boolean 
 export const describeLinks = (status: Pick<ClusterStatus, 'links' | 'members'>): { readonly tone: Tone; readonly words: string } => {
   const links = status.links.filter((link) => !isAwaited(link, status.members));
   const count = (state: Link['state']): number => links.filter((link) => link.state === state).length;
-  const [up, cut, oneWay, unknown] = [count('up'), count('cut'), count('one-way'), count('unknown')];
+  const up = count('up');
+  const cut = count('cut');
+  const oneWay = count('one-way');
+  const unknown = count('unknown');
   if (links.length === 0) return { tone: 'neutral', words: 'none' };
   if (cut + oneWay > 0) {
     const parts = [...(cut > 0 ? [`${cut} down`] : []), ...(oneWay > 0 ? [`${oneWay} one-way`] : [])];

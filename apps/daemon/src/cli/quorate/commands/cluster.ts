@@ -60,7 +60,8 @@ const simulateCommand: AddCommand = (run) =>
     .option('--links <pairs>', 'comma-separated network links to simulate as down, each written as two member IDs or names joined by a dash')
     .action(
       run(async (session, options: { down?: string; links?: string }) => {
-        const [down, links] = [splitList(options.down), splitList(options.links)];
+        const down = splitList(options.down);
+        const links = splitList(options.links);
         if (down.length + links.length === 0) throw new AppError('INVALID_INPUT', { message: 'specify at least one failure with --down or --links' });
         const simulated = await (await session.connect()).ask(SimulateOutputSchema, (api, at) => api.cluster.simulate.query({ down, links }, at));
         show(session, simulated, () => simulationView(simulated));

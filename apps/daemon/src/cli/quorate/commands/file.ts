@@ -101,7 +101,8 @@ const fetchRest = async (session: Session, { client, file, part }: Fetching): Pr
       try {
         for await (const piece of client.getFile(content, size)) {
           await handle.appendFile(piece);
-          [size, tries] = [size + piece.length, 0];
+          size += piece.length;
+          tries = 0;
           told(size);
         }
       } catch (error) {

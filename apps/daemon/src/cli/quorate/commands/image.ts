@@ -83,7 +83,8 @@ const add = async (session: Session, { wait, file: local, clusterFile, ...rest }
       message: 'an image requires exactly one source',
       hint: 'Use --file, --cluster-file, or --url together with --sha256.',
     });
-  const [own, { url, sha256, format }] = [ownFileOf(name), rest];
+  const own = ownFileOf(name);
+  const { url, sha256, format } = rest;
   checkInput(NamedImageSchema, { name }, 'image create');
   const input = checkInput(AddImageInputSchema, { name, file: local === undefined ? clusterFile : own, url, sha256, format }, 'image create');
   const client = await session.connect();

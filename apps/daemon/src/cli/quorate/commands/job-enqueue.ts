@@ -167,7 +167,8 @@ const callsOf = async function* (lines: AsyncIterable<JobInput & { readonly byte
   for await (const { bytes: own, ...job } of lines) {
     if (jobs.length === JOB_BULK_MAX || (jobs.length > 0 && bytes + own > CALL_BYTES)) {
       yield jobs;
-      [jobs, bytes] = [[], 0];
+      jobs = [];
+      bytes = 0;
     }
     jobs.push(job);
     bytes += own;

@@ -12,7 +12,8 @@ import { VM } from './vm-task';
 
 /** Ctrl-]. */
 const ESCAPE = 0x1d;
-const [FIRST_PAUSE_MS, LONGEST_PAUSE_MS] = [250, 8_000];
+const FIRST_PAUSE_MS = 250;
+const LONGEST_PAUSE_MS = 8_000;
 /** Takes back what a guest may have left: colours, a hidden cursor, mouse reports, bracketed paste. */
 const AS_BEFORE = '\u001b[0m\u001b[?25h\u001b[?1000l\u001b[?2004l';
 

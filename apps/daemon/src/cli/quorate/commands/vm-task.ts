@@ -39,7 +39,8 @@ export const runTask = async (session: Session, { ask, done, wait }: Tasking): P
 
 /** Tells how far a job is, and resolves to it when it has succeeded. Throws what it failed with, by its own code. */
 export const followTask = async (session: Session, client: QuorateClient, jobId: string): Promise<Job> => {
-  let [last, told]: [Job | null, string] = [null, ''];
+  let last: Job | null = null;
+  let told: string = '';
   for await (const job of followJob(session, { client, id: jobId, deadline: null })) {
     last = job;
     const news = newsOf(job);

@@ -21,7 +21,8 @@ const harmfulSuggestions = (parent: Command, word: string, intended: Impact | un
 /** Returns the word with one letter omitted, doubled, replaced or swapped, and all of its prefixes. */
 const misspellings = (word: string): string[] =>
   [...word].flatMap((letter, at) => {
-    const [before, after] = [word.slice(0, at), word.slice(at + 1)];
+    const before = word.slice(0, at);
+    const after = word.slice(at + 1);
     const swapped = before + after.slice(0, 1) + letter + after.slice(1);
     return [before + after, before + letter + letter + after, `${before}e${after}`, swapped, ...(at >= 3 ? [before] : [])];
   });

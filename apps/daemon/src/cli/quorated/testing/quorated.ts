@@ -77,7 +77,8 @@ export const openQuorated = async (): Promise<Quorated> => {
 };
 
 const toEnd = async (child: ChildProcess): Promise<CommandResult> => {
-  const [stdout, stderr] = [collect(child.stdout), collect(child.stderr)];
+  const stdout = collect(child.stdout);
+  const stderr = collect(child.stderr);
   await once(child, 'close');
   return { code: child.exitCode, stdout: stdout(), stderr: stderr() };
 };
@@ -92,7 +93,8 @@ const collect = (stream: NodeJS.ReadableStream | null): (() => string) => {
 
 const createDaemon = (child: ChildProcess): Daemon => {
   const startedAt = performance.now();
-  const [stdout, stderr] = [collect(child.stdout), collect(child.stderr)];
+  const stdout = collect(child.stdout);
+  const stderr = collect(child.stderr);
   const ended = once(child, 'close').then(() => child.exitCode ?? child.signalCode);
   return {
     pid: child.pid ?? 0,

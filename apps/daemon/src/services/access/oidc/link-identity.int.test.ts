@@ -164,7 +164,8 @@ describe('signing out', () => {
       plain.people.set('bob', { groups: ['staff'] });
       return callerAt(at, (await at.room.session.oidcFinish({ callbackUrl: await plain.visit(url, 'bob'), ticket }, HERE, NEVER)).answer.accessToken);
     };
-    const [first, second] = [await enter(), await enter()];
+    const first = await enter();
+    const second = await enter();
     expect(await at.room.session.end(first, false, NEVER)).toEqual({ revoked: 1, provider: null });
     await plain.stop();
     const fresh = await start('n4', plain.issuer);

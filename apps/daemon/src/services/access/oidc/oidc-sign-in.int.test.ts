@@ -166,7 +166,8 @@ describe('a sign-in at the identity provider', () => {
 
 describe('what is refused', () => {
   it('is an answer to another sign-in, at another address, or without the ticket of this browser', async () => {
-    const [mine, theirs] = [await begin(one), await begin(one)];
+    const mine = await begin(one);
+    const theirs = await begin(one);
     const callbackUrl = await provider.visit(mine.url, 'bob');
     const other = await provider.visit(theirs.url, 'eve');
     const notMine = /^OIDC_REFUSED: the response from the identity provider does not match the sign-in that this browser started$/;
@@ -232,7 +233,8 @@ describe('what is refused', () => {
   });
 
   it('is an ID token for another client, with the right nonce and the right signature', async () => {
-    const [mine, theirs] = [await begin(one), await begin(await start('n3', OTHER_CLIENT))];
+    const mine = await begin(one);
+    const theirs = await begin(await start('n3', OTHER_CLIENT));
     const nonce = new URL(mine.url).searchParams.get('nonce');
     const theirCallback = await provider.visit(theirs.url.replace(/nonce=[^&]+/, `nonce=${nonce}`), 'grace');
     await finish(await start('n4', OTHER_CLIENT), { callbackUrl: theirCallback, ticket: theirs.ticket }).catch(() => undefined);

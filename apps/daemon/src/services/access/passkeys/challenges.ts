@@ -26,7 +26,8 @@ export const makeChallenge = (deps: ChallengeDeps, purpose: string, pageOrigin =
   if (why !== null)
     throw new AppError('INVALID_INPUT', { message: why, hint: 'Open the dashboard by its host name, using a TLS certificate that the browser trusts.' });
   const origin = new URL(pageOrigin).origin;
-  const [challenge, rpId] = [randomBytes(32).toString('base64url'), relyingPartyOf(origin, deps.domain)];
+  const challenge = randomBytes(32).toString('base64url');
+  const rpId = relyingPartyOf(origin, deps.domain);
   const ticket: Ticket = { challenge, origin, rpId, expiresAtMs: deps.clock.now() + TICKET_MS };
   return { challenge, rpId, ticket: requireKey(deps.key).sealer.seal(JSON.stringify(ticket), `passkey/${purpose}`) };
 };

@@ -8,7 +8,9 @@ import { callerAt, change, codeOf, createTestReplicas, HERE, HOST, NEVER, PASSWO
 import { ADDRESS_LIMIT } from '../throttle';
 import { PASSKEYS_MAX } from './own-passkeys';
 
-const [ONE, TWO, BALANCER] = ['https://n1.example.net:8080', 'https://n2.example.net:8080', 'https://all.example.net'];
+const ONE = 'https://n1.example.net:8080';
+const TWO = 'https://n2.example.net:8080';
+const BALANCER = 'https://all.example.net';
 type Told = { origin?: string; isVerified?: boolean; counter?: number };
 type Key = ReturnType<typeof createSoftAuthenticator>;
 
@@ -25,7 +27,8 @@ let two: TestReplica;
 let ada: Actor;
 beforeEach(async () => {
   const given = { passkeyDomain: 'example.net', replicas: () => [ONE, TWO].map((publicUrl) => ({ name: publicUrl, publicUrl, isSelf: false })) };
-  [one, two] = [await replicas.start('n1', given), await replicas.start('n2', given)];
+  one = await replicas.start('n1', given);
+  two = await replicas.start('n2', given);
   ada = callerAt(one, (await replicas.setUp(one)).answer.accessToken);
 });
 afterEach(() => replicas.clear());
@@ -50,21 +53,24 @@ describe('a passkey', () => {
   });
 
   it('opens nothing for another site below the same domain, however that names itself', async () => {
-    const [key, origin] = [await add(), 'https://wiki.example.net'];
+    const key = await add();
+    const origin = 'https://wiki.example.net';
     await expect(finish(prove(key, { origin }))).rejects.toThrow(/neither the URL of a replica/);
     await expect(finish(key.prove(one.room.session.passkeyStart(ONE), { origin }))).rejects.toThrow(/not registered for any account/);
   });
 
   it('answers a challenge once, also at two replicas at the same moment, and not after five minutes', async () => {
     const key = await add();
-    const [proof, late] = [prove(key), prove(key)];
+    const proof = prove(key);
+    const late = prove(key);
     expect((await Promise.all([one, two, two].map((at) => codeOf(() => finish(proof, at))))).sort()).toEqual(['SIGN_IN_REFUSED', 'SIGN_IN_REFUSED', null]);
     replicas.clock.move(301_000);
     await expect(finish(late)).rejects.toThrow(/5 minutes/);
   });
 
   it('is refused with the signature of another key, for another user, and with a ticket for adding one', async () => {
-    const [key, other] = [await add(), await add()];
+    const key = await add();
+    const other = await add();
     const proof = prove(key);
     const forged = [
       { signature: other.prove({ ...one.room.session.passkeyStart(ONE) }, { origin: ONE }).signature },
@@ -114,7 +120,8 @@ describe('a passkey', () => {
   });
 
   it('opens nothing once it is removed, its user is disabled, or the password is reset', async () => {
-    const [removed, kept] = [await add(), await add()];
+    const removed = await add();
+    const kept = await add();
     const [{ id = '' } = {}] = await list();
     expect(await codeOf(() => one.room.account.removePasskey({ id, password: 'not the password' }, change(ada)))).toBe('SIGN_IN_REFUSED');
     expect(await list()).toHaveLength(2);

@@ -33,7 +33,8 @@ export const createSoftAuthenticator = () => {
       };
     },
     prove: ({ ticket, challenge, rpId }: PasskeyChallenge, told: Told): PasskeyProof => {
-      const [data, client] = [head(rpId, told, 0), clientData('webauthn.get', challenge, told)];
+      const data = head(rpId, told, 0);
+      const client = clientData('webauthn.get', challenge, told);
       const signature = text(sign('sha256', Buffer.concat([data, sha256(client)]), privateKey));
       return { ticket, credentialId: text(id), clientData: text(client), authenticatorData: text(data), signature, userHandle };
     },

@@ -4,7 +4,8 @@ import { backupFetchKind } from './backup-fetch';
 const NAME = 'quorate-20260606T031500Z.db';
 
 const run = async (isNew: boolean) => {
-  const [lines, steps]: [string[], unknown[]] = [[], []];
+  const lines: string[] = [];
+  const steps: unknown[] = [];
   const kind = backupFetchKind({
     fetch: async (name, { onProgress }) => {
       onProgress({ bytes: 1_048_576, ofBytes: 4_194_304 });

@@ -14,7 +14,8 @@ const passed: Verification = {
 const broken: Verification = { ...passed, checks: [{ check: 'footer', outcome: 'failed', detail: 'cut' }], found: null, restoreMs: null };
 
 const run = async (verification: Verification) => {
-  const [lines, steps]: [string[], unknown[]] = [[], []];
+  const lines: string[] = [];
+  const steps: unknown[] = [];
   const verify: BackupVerifyDeps['verify'] = async (_name, { onCheck, onProgress }) => {
     onProgress({ percent: 20, words: 'test-restoring the backup' });
     for (const check of verification.checks) onCheck({ ...check, tookMs: 12.4 });

@@ -83,7 +83,8 @@ type Handler = (payload: { readonly at: number }) => Promise<void> | void;
 /** The engine of one replica. */
 export const connectOurs = async (options: OursOptions, handler: Handler) => {
   const client = connect(options);
-  const [over, stop] = [new AbortController(), new AbortController()];
+  const over = new AbortController();
+  const stop = new AbortController();
   setMaxListeners(0, over.signal);
   const schema = z.object({ at: z.number(), text: z.string() });
   const run = async (payload: z.output<typeof schema>): Promise<null> => {

@@ -75,7 +75,8 @@ const workKind = (outside: Outside) =>
 /** One replica's life: its engine with a wall clock of its own, and the ways to end it. */
 const startReplica = (name: string, { server, outside, jump }: World): Replica => {
   const client = server.connect();
-  const [over, stop] = [new AbortController(), new AbortController()];
+  const over = new AbortController();
+  const stop = new AbortController();
   setMaxListeners(0, over.signal);
   const clock: Clock = { ...systemClock, now: () => Date.now() + jump.ms };
   const engine = createJobsEngine(

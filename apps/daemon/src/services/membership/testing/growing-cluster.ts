@@ -66,7 +66,8 @@ export const startGrowingCluster = async (addresses: readonly string[], spare: r
     await tokens.create(makeToken(tokenId));
     const record = makeJoin(number, { tokenId, joiner: makeJoiner(number, { peerUrl }) });
     await joins.reserve(record, null);
-    const [stored, token] = [await joins.get(record.id), await tokens.get(tokenId)];
+    const stored = await joins.get(record.id);
+    const token = await tokens.get(tokenId);
     if (!stored || !token) throw new Error('both were just written');
     const use = { joinId: record.id, memberName: record.joiner.name, atMs: clock.now(), from: record.from };
     const admitted = { ...record, admittedAtMs: clock.now(), progressedAtMs: clock.now(), ...part };
