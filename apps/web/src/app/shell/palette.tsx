@@ -8,7 +8,7 @@ import { useState } from 'react';
 import { memberLabel } from '../../components/member-label';
 import { actionLooks, offersOf } from '../../features/members/member-action';
 import { settingsQuery } from '../../features/settings/settings-query';
-import { useApi, useServingUrl } from '../../lib/api-context';
+import { useApi, useServingUrl, useTRPC } from '../../lib/api-context';
 import { linkTo, navigate } from '../../lib/navigate';
 import { useReader, useSession } from '../../lib/session/session-context';
 import { themePreference } from '../../lib/theme';
@@ -27,7 +27,7 @@ export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
   const { role } = useReader();
   const [text, setText] = useState('');
   const documents = useQuery(documentsQuery);
-  const settings = useQuery(settingsQuery(useApi(), members.find(({ isSelf }) => isSelf)?.id ?? ''));
+  const settings = useQuery(settingsQuery(useTRPC(), useApi(), members.find(({ isSelf }) => isSelf)?.id ?? ''));
   const commands: readonly PaletteCommand[] = [
     ...listCatalog(role).map(({ address, isGuide, ...entry }) => ({ ...entry, run: isGuide ? read(address) : () => navigate(address) })),
     ...members.map((member) => ({

@@ -3,13 +3,14 @@
 import type { AccessRule, Role } from '@quorate/core/access/role';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import { parseJobId } from '@quorate/core/jobs/job-id';
-import { useQueries } from '@tanstack/react-query';
+import { type QueryKey, useQueries } from '@tanstack/react-query';
 import { Archive, Braces, CalendarClock, File, KeyRound, ListTodo, type LucideIcon, Monitor, PlugZap, UserRound } from 'lucide-react';
 import { useEffect, useState } from 'react';
 import { describePayload } from '../../components/jobs/describe-payload';
-import { type ApiClient, useApi } from '../../lib/api-context';
+import { type ApiClient, type Trpc, useApi, useTRPC } from '../../lib/api-context';
 import { formatList } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
+import { derivedQueryKey } from '../../lib/query-options';
 import type { PaletteCommand } from './command-palette';
 
 /** After the last key, before the replica is asked. */
@@ -25,6 +26,8 @@ type Kind = {
   readonly rule?: AccessRule;
   /** Its list; the search is put behind it. */
   readonly list: string;
+  /** The procedure that `find` calls. Search results are cached under its key. */
+  readonly procedure: (trpc: Trpc) => { readonly pathKey: () => QueryKey };
   readonly find: (api: ApiClient, wish: { readonly search: string; readonly limit: number }, at: { readonly signal: AbortSignal }) => Promise<Found>;
 };
 
@@ -35,6 +38,7 @@ const KINDS: readonly Kind[] = [
     group: 'VMs',
     icon: Monitor,
     list: '/vms?',
+    procedure: (trpc) => trpc.vms.list,
     find: (api, ...ask) => api.vms.list.query(...ask).then((page) => ({ ...page, things: page.vms.map(({ name }) => [name, `/vms?name=${name}`]) })),
   },
   {
@@ -42,6 +46,7 @@ const KINDS: readonly Kind[] = [
     icon: UserRound,
     rule: 'admin',
     list: '/access?',
+    procedure: (trpc) => trpc.access.users.list,
     find: (api, ...ask) =>
       api.access.users.list.query(...ask).then((page) => ({ ...page, things: page.users.map(({ userName, id }) => [userName, `/access?user=${word(id)}`]) })),
   },
@@ -49,6 +54,7 @@ const KINDS: readonly Kind[] = [
     group: 'Cluster backups',
     icon: Archive,
     list: '/backups?',
+    procedure: (trpc) => trpc.backups.list,
     find: (api, ...ask) =>
       api.backups.list.query(...ask).then((page) => ({ ...page, things: page.snapshots.map(({ name }) => [name, `/backups?name=${word(name)}`]) })),
   },
@@ -56,12 +62,14 @@ const KINDS: readonly Kind[] = [
     group: 'Keys',
     icon: Braces,
     list: '/keys?',
+    procedure: (trpc) => trpc.kv.list,
     find: (api, ...ask) => api.kv.list.query(...ask).then((page) => ({ ...page, things: page.entries.map(({ key }) => [key, `/keys?prefix=${word(key)}`]) })),
   },
   {
     group: 'Files',
     icon: File,
     list: '/files?',
+    procedure: (trpc) => trpc.files.list,
     find: async (api, { search }, at) => {
       const files = (await api.files.list.query(undefined, at)).files.filter(({ name }) => name.toLowerCase().includes(search.toLowerCase()));
       return { nextCursor: null, things: files.map(({ name }) => [name, `/files?search=${word(name)}`]) };
@@ -71,6 +79,7 @@ const KINDS: readonly Kind[] = [
     group: 'Schedules',
     icon: CalendarClock,
     list: '/jobs?tab=schedules&',
+    procedure: (trpc) => trpc.schedules.list,
     find: (api, ...ask) =>
       api.schedules.list
         .query(...ask)
@@ -80,6 +89,7 @@ const KINDS: readonly Kind[] = [
     group: 'API tokens',
     icon: KeyRound,
     list: '/access?tab=tokens&',
+    procedure: (trpc) => trpc.access.tokens.list,
     find: (api, ...ask) =>
       api.access.tokens.list.query(...ask).then((page) => ({ ...page, things: page.tokens.map(({ name, id }) => [name, `/access?tab=tokens&search=${id}`]) })),
   },
@@ -87,6 +97,7 @@ const KINDS: readonly Kind[] = [
     group: 'Join tokens',
     icon: PlugZap,
     list: '/?show=tokens&',
+    procedure: (trpc) => trpc.joinTokens.list,
     find: (api, ...ask) =>
       api.joinTokens.list.query(...ask).then((page) => ({ ...page, things: page.tokens.map(({ name, id }) => [name ?? id, `/?show=tokens&search=${id}`]) })),
   },
@@ -94,6 +105,7 @@ const KINDS: readonly Kind[] = [
     group: 'Jobs',
     icon: ListTodo,
     list: '/jobs?',
+    procedure: (trpc) => trpc.jobs.list,
     find: async (api, { search }, at) => {
       // By its id a job is found however far back it is.
       const own = parseJobId(search) === null ? null : await api.jobs.show.query({ id: search }, at).catch(() => null);
@@ -106,6 +118,7 @@ const KINDS: readonly Kind[] = [
 /** What the replica knows by this name, and a word about what is missing from it. */
 export const useThings = (text: string, role: Role): { readonly things: readonly PaletteCommand[]; readonly note: string | null } => {
   const api = useApi();
+  const trpc = useTRPC();
   const typed = text.trim();
   const [search, setSearch] = useState('');
   useEffect(() => {
@@ -114,8 +127,8 @@ export const useThings = (text: string, role: Role): { readonly things: readonly
   }, [typed]);
   const kinds = KINDS.filter(({ rule = 'viewer' }) => roleAllows(role, rule));
   const answers = useQueries({
-    queries: kinds.map(({ group, find }) => ({
-      queryKey: ['palette', group, search],
+    queries: kinds.map(({ procedure, find }) => ({
+      queryKey: derivedQueryKey(procedure(trpc).pathKey(), { view: 'palette', search }),
       queryFn: ({ signal }: { readonly signal: AbortSignal }) => find(api, { search, limit: SHOWN }, { signal }),
       enabled: search.length >= LEAST_LETTERS,
       retry: false,

@@ -1,7 +1,7 @@
 'use client';
 
 import { useQuery } from '@tanstack/react-query';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { SelectField } from '../../ui/select-field';
 import { TextArea } from '../../ui/text-area';
 import { TextField } from '../../ui/text-field';
@@ -119,8 +119,8 @@ const PAGE = 200;
 
 /** Commands that some replica allows; null: not known yet, or not told by all. */
 const useAllowedCommands = (): readonly string[] | null => {
-  const { workers } = useApi();
-  const { data } = useQuery({ queryKey: ['workers', 'commands'], queryFn: ({ signal }) => workers.list.query({ limit: PAGE }, { signal }) });
+  const trpc = useTRPC();
+  const { data } = useQuery(trpc.workers.list.queryOptions({ limit: PAGE }));
   const replicas = data?.workers.filter(({ type }) => type === 'replica') ?? [];
   if (replicas.length === 0 || replicas.some(({ commands }) => commands === null)) return null;
   return [...new Set(replicas.flatMap(({ commands }) => commands ?? []))].sort();

@@ -1,54 +1,33 @@
 'use client';
 
-import { infiniteQueryOptions, queryOptions, useQueryClient } from '@tanstack/react-query';
+import { useQueryClient } from '@tanstack/react-query';
 import { searchInput } from '../../components/list-search';
-import type { ApiClient } from '../../lib/api-context';
-import { queryKeys } from '../../lib/query-keys';
+import { type Trpc, useTRPC } from '../../lib/api-context';
+import { ABORT_ON_UNMOUNT, PAGINATED } from '../../lib/query-options';
 
 const PAGE_SIZE = 100;
 /** No stream carries these lists. */
 const POLL_MS = 10_000;
-const accessKey = ['access'] as const;
-const pages = {
-  initialPageParam: null as string | null,
-  getNextPageParam: (page: { readonly nextCursor: string | null }) => page.nextCursor,
-  refetchInterval: POLL_MS,
-  refetchIntervalInBackground: false,
-} as const;
-const pageOf = (cursor: string | null, search: string) => ({ limit: PAGE_SIZE, ...searchInput(search), ...(cursor === null ? {} : { cursor }) });
+const pages = { ...PAGINATED, refetchInterval: POLL_MS };
+const pageOf = (search: string) => ({ limit: PAGE_SIZE, ...searchInput(search) });
 
 /** All users, by name. For administrators. */
-export const usersQuery = (api: ApiClient, search: string) =>
-  infiniteQueryOptions({
-    ...pages,
-    queryKey: [...accessKey, 'users', search],
-    queryFn: ({ pageParam, signal }) => api.access.users.list.query(pageOf(pageParam, search), { signal }),
-  });
+export const usersQuery = (trpc: Trpc, search: string) => trpc.access.users.list.infiniteQueryOptions(pageOf(search), pages);
 
 /** One user, as it is now. */
-export const userQuery = (api: ApiClient, id: string) =>
-  queryOptions({ queryKey: [...accessKey, 'user', id], queryFn: ({ signal }) => api.access.users.get.query({ id }, { signal }), staleTime: 0, gcTime: 0 });
+export const userQuery = (trpc: Trpc, id: string) => trpc.access.users.get.queryOptions({ id }, { ...ABORT_ON_UNMOUNT, staleTime: 0, gcTime: 0 });
 
 /** API tokens: all of them for administrators, else the own ones; newest first. */
-export const apiTokensQuery = (api: ApiClient, search: string) =>
-  infiniteQueryOptions({
-    ...pages,
-    queryKey: [...accessKey, 'tokens', search],
-    queryFn: ({ pageParam, signal }) => api.access.tokens.list.query(pageOf(pageParam, search), { signal }),
-  });
+export const apiTokensQuery = (trpc: Trpc, search: string) => trpc.access.tokens.list.infiniteQueryOptions(pageOf(search), pages);
 
 /** Live sessions, newest first. `all` is for administrators. */
-export const sessionsQuery = (api: ApiClient, all: boolean, search = '') =>
-  infiniteQueryOptions({
-    ...pages,
-    queryKey: [...accessKey, 'sessions', all ? 'all' : 'own', search],
-    queryFn: ({ pageParam, signal }) => api.access.sessions.list.query({ ...pageOf(pageParam, search), all }, { signal }),
-  });
+export const sessionsQuery = (trpc: Trpc, all: boolean, search = '') => trpc.access.sessions.list.infiniteQueryOptions({ ...pageOf(search), all }, pages);
 
 /** After any change here: reads all of it anew, the events with it. */
 export const useInvalidateAccess = (): (() => Promise<void>) => {
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   return async () => {
-    await Promise.all([accessKey, queryKeys.events].map((queryKey) => queryClient.invalidateQueries({ queryKey })));
+    await Promise.all([queryClient.invalidateQueries(trpc.access.pathFilter()), queryClient.invalidateQueries(trpc.events.list.queryFilter())]);
   };
 };

@@ -11,7 +11,7 @@ import type { Frame } from '../../components/frame';
 import { countWords, ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { RelativeTime } from '../../components/time-text';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { useAddressFlag } from '../../lib/use-address-query';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
@@ -26,8 +26,9 @@ type ApiTokensPanelProps = Pick<Frame, 'refusal' | 'reader'>;
 /** API tokens: everybody's for administrators, else the reader's own. */
 export const ApiTokensPanel = ({ refusal, reader }: ApiTokensPanelProps) => {
   const api = useApi();
+  const trpc = useTRPC();
   const search = useSearch();
-  const query = useInfiniteQuery(apiTokensQuery(api, search));
+  const query = useInfiniteQuery(apiTokensQuery(trpc, search));
   const readAgain = useInvalidateAccess();
   const [isCreating, setIsCreating] = useAddressFlag('new');
   const [revoking, setRevoking] = useState<ApiToken | null>(null);

@@ -11,7 +11,7 @@ import type { Frame } from '../../components/frame';
 import { countWords, ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { RelativeTime } from '../../components/time-text';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { useSessionState } from '../../lib/session/session-context';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
@@ -42,7 +42,7 @@ export const SessionsPanel = ({ refusal, reader }: SessionsPanelProps) => {
   const isAdmin = reader.role === 'admin';
   const [range, setRange] = useState<'all' | 'own'>('all');
   const search = useSearch();
-  const query = useInfiniteQuery(sessionsQuery(useApi(), isAdmin && range === 'all', search));
+  const query = useInfiniteQuery(sessionsQuery(useTRPC(), isAdmin && range === 'all', search));
   const session = useSessionState();
   const selfId = session.phase === 'signed-in' ? (session.user?.id ?? null) : null;
   const [ending, setEnding] = useState<SessionGroup | null>(null);

@@ -3,7 +3,7 @@
 import type { User } from '@quorate/core/api/access';
 import { useQuery } from '@tanstack/react-query';
 import { FailureNotice } from '../../components/failure-notice';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
@@ -24,7 +24,7 @@ type StaleEditProps = {
 
 /** Somebody changed the user meanwhile: shows what is there now beside the edit, and lets the reader choose. */
 export const StaleEdit = ({ was, mine, onTake, onOverwrite }: StaleEditProps) => {
-  const query = useQuery(userQuery(useApi(), was.id));
+  const query = useQuery(userQuery(useTRPC(), was.id));
   if (query.isError)
     return <FailureNotice failure={readFailure(query.error)} what="This user was modified concurrently, and the current values could not be loaded" />;
   const now = query.data?.user;

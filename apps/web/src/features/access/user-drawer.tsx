@@ -6,7 +6,7 @@ import { Ban, KeyRound, LockOpen, LogOut, Trash2, Undo2 } from 'lucide-react';
 import { useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { RelativeTime } from '../../components/time-text';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { formatPlural } from '../../lib/format';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
@@ -70,9 +70,10 @@ type UserActionsProps = Omit<UserDrawerProps, 'onClose'> & { readonly onRemoved:
 
 const UserActions = ({ user, refusal, lastAdmin, isSelf, onRemoved }: UserActionsProps) => {
   const api = useApi();
+  const trpc = useTRPC();
   const onSettled = useInvalidateAccess();
   const [ask, setAsk] = useState<Ask | null>(null);
-  const sessions = useInfiniteQuery(sessionsQuery(api, true));
+  const sessions = useInfiniteQuery(sessionsQuery(trpc, true));
   const own = sessions.data?.pages.flatMap((page) => page.sessions).filter(({ userId }) => userId === user.id);
   const unlock = useChange({ run: (input: { id: string }, once) => api.access.users.unlock.mutate(input, once), onSettled });
   const enable = useChange({

@@ -7,7 +7,7 @@ import { ReadFailure } from '../../components/failure-notice';
 import type { Frame } from '../../components/frame';
 import { countWords, ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { useSessionState } from '../../lib/session/session-context';
 import { useAddressFlag, useAddressQuery } from '../../lib/use-address-query';
@@ -37,9 +37,9 @@ export const UsersPanel = (frame: UsersPanelProps) => {
 
 const AllUsers = ({ refusalFor }: UsersPanelProps) => {
   const refusal = refusalFor('admin');
-  const api = useApi();
+  const trpc = useTRPC();
   const search = useSearch();
-  const query = useInfiniteQuery(usersQuery(api, search));
+  const query = useInfiniteQuery(usersQuery(trpc, search));
   const session = useSessionState();
   const selfId = session.phase === 'signed-in' ? (session.user?.id ?? null) : null;
   const openId = useSearchParams().get('user');
@@ -49,7 +49,7 @@ const AllUsers = ({ refusalFor }: UsersPanelProps) => {
   const users = query.data?.pages.flatMap((page) => page.users) ?? [];
   const listed = users.find(({ id }) => id === openId);
   const isUnlisted = openId !== null && listed === undefined && !query.isPending;
-  const linked = useQuery({ ...userQuery(api, openId ?? ''), enabled: isUnlisted });
+  const linked = useQuery({ ...userQuery(trpc, openId ?? ''), enabled: isUnlisted });
   const open = listed ?? (isUnlisted && !linked.isError ? linked.data?.user : undefined);
   return (
     <Panel

@@ -1,15 +1,14 @@
 import type { ChannelKind } from '@quorate/core/alerts/channel';
-import { queryOptions, useQueryClient } from '@tanstack/react-query';
-import type { ApiClient } from '../../lib/api-context';
+import { useQueryClient } from '@tanstack/react-query';
+import { type Trpc, useTRPC } from '../../lib/api-context';
+import { ABORT_ON_UNMOUNT } from '../../lib/query-options';
 
-const KEY = ['alerts'];
 const POLL_MS = 5_000;
 
 /** Alerts, channels and mutes; a search narrows the channels. */
-export const alertsQuery = ({ alerts }: ApiClient, search = '') =>
-  queryOptions({
-    queryKey: [...KEY, search],
-    queryFn: ({ signal }) => alerts.list.query(search === '' ? undefined : { search }, { signal }),
+export const alertsQuery = (trpc: Trpc, search = '') =>
+  trpc.alerts.list.queryOptions(search === '' ? undefined : { search }, {
+    ...ABORT_ON_UNMOUNT,
     refetchInterval: POLL_MS,
     refetchIntervalInBackground: false,
   });
@@ -17,7 +16,8 @@ export const alertsQuery = ({ alerts }: ApiClient, search = '') =>
 /** For after a change. */
 export const useReadAlertsAgain = (): (() => Promise<void>) => {
   const queryClient = useQueryClient();
-  return () => queryClient.invalidateQueries({ queryKey: KEY });
+  const trpc = useTRPC();
+  return () => queryClient.invalidateQueries(trpc.alerts.pathFilter());
 };
 
 export const kindLabels = { webhook: 'Webhook', slack: 'Slack-compatible webhook', ntfy: 'ntfy', mail: 'Email' } as const satisfies Record<ChannelKind, string>;

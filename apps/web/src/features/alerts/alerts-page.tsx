@@ -12,7 +12,7 @@ import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialo
 import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { TimeText } from '../../components/time-text';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { capitalise, formatList } from '../../lib/format';
 import { useDoing } from '../../lib/use-address-query';
 import { useChange } from '../../lib/use-change';
@@ -35,9 +35,9 @@ type Doing =
 /** The channels, what they were told, and what is muted. */
 export const AlertsPage = () => {
   const { refusalFor } = useFrame();
-  const query = useQuery(alertsQuery(useApi()));
+  const query = useQuery(alertsQuery(useTRPC()));
   const search = useSearch();
-  const fitting = useQuery(alertsQuery(useApi(), search));
+  const fitting = useQuery(alertsQuery(useTRPC(), search));
   const listed = fitting.data?.channels ?? [];
   const [doing, setDoing] = useDoing<Doing>({ action: 'set', channel: null });
   usePreloadDialogs(channelDialog, deleteDialog, muteDialog);

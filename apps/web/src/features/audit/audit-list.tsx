@@ -5,6 +5,7 @@ import { useSearchParams } from 'next/navigation';
 import { ListFailure } from '../../components/list-state';
 import { SearchHalted, useReadOn } from '../../components/read-on';
 import { TimeText } from '../../components/time-text';
+import type { QueryError } from '../../lib/api-context';
 import { formatCount } from '../../lib/format';
 import type { QueryChanges } from '../../lib/use-address-query';
 import { Button } from '../../ui/button';
@@ -17,7 +18,7 @@ import { ResultMark, resultLabel } from './result-mark';
 const ROW_HEIGHT = 37;
 
 type AuditListProps = {
-  readonly query: UseInfiniteQueryResult<InfiniteData<ListAuditOutput>>;
+  readonly query: UseInfiniteQueryResult<InfiniteData<ListAuditOutput>, QueryError>;
   /** Nothing is filtered. */
   readonly isWhole: boolean;
   readonly onChange: (changes: QueryChanges) => void;

@@ -3,7 +3,7 @@
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { Download, RefreshCw, ShieldCheck, X } from 'lucide-react';
 import { useEffect, useMemo, useRef, useState } from 'react';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { type ApiFailure, readFailure } from '../../lib/api-failure';
 import { formatCount } from '../../lib/format';
 import { saveFile } from '../../lib/save-file';
@@ -21,10 +21,11 @@ import { AuditReports } from './audit-reports';
 /** Who changed what, newest first; whether the log is whole; a copy of it. For operators and administrators. */
 export const AuditPanel = () => {
   const api = useApi();
+  const trpc = useTRPC();
   const [address, change] = useAddressQuery();
   const search = withoutEntry(address);
   const filter = useMemo(() => readAuditFilter(new URLSearchParams(search)), [search]);
-  const query = useInfiniteQuery(auditQuery(api, filter));
+  const query = useInfiniteQuery(auditQuery(trpc, filter));
   const [exportFailure, setExportFailure] = useState<ApiFailure | null>(null);
   const verify = useChange({ run: (_: undefined, once) => api.audit.verify.mutate(undefined, once) });
 

@@ -1,20 +1,13 @@
 import type { AuditEntry } from '@quorate/core/api/audit';
-import { infiniteQueryOptions } from '@tanstack/react-query';
-import type { ApiClient } from '../../lib/api-context';
+import type { ApiClient, Trpc } from '../../lib/api-context';
+import { PAGINATED } from '../../lib/query-options';
 import type { AuditFilter } from './audit-filter';
 
 const PAGE = 100;
 const EXPORT_PAGE = 200;
 
 /** The audit log, page by page, newest first. */
-export const auditQuery = (api: ApiClient, filter: AuditFilter) =>
-  infiniteQueryOptions({
-    queryKey: ['audit', filter],
-    queryFn: ({ pageParam, signal }) => api.audit.list.query({ limit: PAGE, ...filter, ...(pageParam === null ? {} : { cursor: pageParam }) }, { signal }),
-    initialPageParam: null as string | null,
-    getNextPageParam: ({ nextCursor }) => nextCursor,
-    gcTime: 0,
-  });
+export const auditQuery = (trpc: Trpc, filter: AuditFilter) => trpc.audit.list.infiniteQueryOptions({ limit: PAGE, ...filter }, { ...PAGINATED, gcTime: 0 });
 
 /**
  * Every entry that fits, oldest first, one JSON object a line: the form of `quorate audit export`. Page by page, because the browser cannot send the

@@ -3,7 +3,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { useNow } from '../../components/clock';
 import { PageLink } from '../../components/page-link';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { type Figure, newestVerifiedFigure, nextRunFigure, offHostFigure, restoreFigure } from './backup-figures';
 import { backupStatusQuery } from './backup-queries';
 import { FigureValue } from './backup-tiles';
@@ -12,7 +12,7 @@ import { BrowseLatestLink } from './browse-latest-link';
 /** Backups in four figures, for the overview. */
 export const BackupsGlance = ({ replicaCount }: { readonly replicaCount: number }) => {
   const nowMs = useNow();
-  const status = useQuery(backupStatusQuery(useApi())).data?.status ?? null;
+  const status = useQuery(backupStatusQuery(useTRPC())).data?.status ?? null;
   return (
     <section aria-label="Backup summary" className="flex flex-col rounded-xl border border-line bg-surface shadow-panel sm:flex-row sm:items-stretch">
       <div className="flex items-center justify-between gap-4 px-4 py-2 sm:w-28 sm:shrink-0 sm:flex-col sm:items-start sm:justify-center sm:gap-0">

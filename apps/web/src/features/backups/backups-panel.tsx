@@ -6,7 +6,7 @@ import { Suspense, useState } from 'react';
 import { ReadFailure } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
-import { useApi } from '../../lib/api-context';
+import { type QueryError, useTRPC } from '../../lib/api-context';
 import { createLazyPart } from '../../lib/lazy-part';
 import { useAddressQuery } from '../../lib/use-address-query';
 import { Button } from '../../ui/button';
@@ -28,7 +28,7 @@ const policyPanel = createLazyPart(() => import('./policy-panel').then((file) =>
 /** Whether one could restore now, and every snapshot. `?job=` in the address follows what was started, `?state=` and `?day=` narrow the list. */
 export const BackupsPanel = () => {
   const [address, changeAddress] = useAddressQuery();
-  const query = useQuery(backupStatusQuery(useApi()));
+  const query = useQuery(backupStatusQuery(useTRPC()));
   const list = useSnapshots();
   const [news, setNews] = useState<string | null>(null);
   const status = query.data?.status ?? null;
@@ -68,7 +68,7 @@ const News = ({ text, onDismiss }: { readonly text: string; readonly onDismiss: 
   />
 );
 
-type BackupsHeadProps = { /** Null before the first answer. */ readonly status: BackupStatus | null; readonly error: Error | null };
+type BackupsHeadProps = { /** Null before the first answer. */ readonly status: BackupStatus | null; readonly error: QueryError | null };
 
 /** Whether one could restore now: what is wrong and what to do, and the figures. */
 const BackupsHead = ({ status, error }: BackupsHeadProps) => {

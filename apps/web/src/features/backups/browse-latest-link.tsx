@@ -4,20 +4,15 @@ import { roleAllows } from '@quorate/core/access/role-allows';
 import { useQuery } from '@tanstack/react-query';
 import { useFrame } from '../../components/frame';
 import { PageLink } from '../../components/page-link';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 
 const REFRESH_MS = 60_000;
 
 /** A link to the contents of the latest cluster backup. Renders nothing if there is no backup, or if the user's role cannot browse backups. */
 export const BrowseLatestLink = () => {
-  const api = useApi();
+  const trpc = useTRPC();
   const canBrowse = roleAllows(useFrame().reader.role, 'operator');
-  const query = useQuery({
-    queryKey: ['backups', 'latest'],
-    queryFn: ({ signal }) => api.backups.list.query({ limit: 1 }, { signal }),
-    refetchInterval: REFRESH_MS,
-    enabled: canBrowse,
-  });
+  const query = useQuery(trpc.backups.list.queryOptions({ limit: 1 }, { refetchInterval: REFRESH_MS, enabled: canBrowse }));
   const latest = query.data?.snapshots[0];
   if (latest === undefined) return null;
   return (

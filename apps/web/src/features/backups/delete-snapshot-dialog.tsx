@@ -6,7 +6,7 @@ import { Trash2 } from 'lucide-react';
 import { useState } from 'react';
 import { useNow } from '../../components/clock';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { formatList } from '../../lib/format';
 import { useChange } from '../../lib/use-change';
 import { readBackupsAgain } from './backup-queries';
@@ -24,12 +24,13 @@ type DeleteSnapshotDialogProps = {
 export const DeleteSnapshotDialog = ({ snapshot, others, refusal, onClose, onDone }: DeleteSnapshotDialogProps) => {
   const { backups } = useApi();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const nowMs = useNow();
   // As it was when the dialog opened: the word to be typed must not change under the hand.
   const [plan] = useState(() => describeDeletion(snapshot, others, nowMs));
   const change = useChange({
     run: (input: { readonly name: string; readonly force: boolean }, once) => backups.remove.mutate(input, once),
-    onSuccess: () => readBackupsAgain(queryClient),
+    onSuccess: () => readBackupsAgain(queryClient, trpc),
   });
   const tell = (waiting: readonly string[]): string =>
     waiting.length === 0

@@ -5,7 +5,7 @@ import { Upload } from 'lucide-react';
 import { useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
-import { useApi, useServing } from '../../lib/api-context';
+import { useApi, useServing, useTRPC } from '../../lib/api-context';
 import { formatBytes } from '../../lib/format';
 import { sendFile } from '../../lib/send-file';
 import { useChange } from '../../lib/use-change';
@@ -24,6 +24,7 @@ export const ImportSnapshotDialog = ({ onClose, onDone }: ImportSnapshotDialogPr
   const { refusalFor } = useFrame();
   const serving = useServing();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const [file, setFile] = useState<File | null>(null);
   const [percent, setPercent] = useState<number | null>(null);
   const [stop] = useState(() => new AbortController());
@@ -34,7 +35,7 @@ export const ImportSnapshotDialog = ({ onClose, onDone }: ImportSnapshotDialogPr
       const ticket = await backups.upload.mutate(input, once);
       await sendFile({ origin: serving.url, path: ticket.file, file, signal: stop.signal, onPercent: setPercent });
     },
-    onSettled: () => readBackupsAgain(queryClient),
+    onSettled: () => readBackupsAgain(queryClient, trpc),
   });
   const name = file && importNameOf(file);
   const close = (): void => {

@@ -5,7 +5,7 @@ import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useEffect } from 'react';
 import { JobPhaseMark } from '../../components/jobs/job-phase';
 import { PageLink } from '../../components/page-link';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
 import { ProgressBar } from '../../ui/progress-bar';
@@ -24,13 +24,14 @@ type OperationsPanelProps = {
 export const OperationsPanel = ({ followed, onDismiss, onOpen }: OperationsPanelProps) => {
   const api = useApi();
   const queryClient = useQueryClient();
-  const running = useQuery(operationsQuery(api)).data ?? [];
-  const own = useQuery({ ...operationQuery(api, followed ?? ''), enabled: followed !== null }).data;
+  const trpc = useTRPC();
+  const running = useQuery(operationsQuery(trpc, api)).data ?? [];
+  const own = useQuery({ ...operationQuery(trpc, followed ?? ''), enabled: followed !== null }).data;
   const shown = followed === null ? undefined : own;
   const jobs = [...(shown ? [shown] : []), ...running.filter(({ id }) => id !== shown?.id)];
   const moved = jobs.map(({ id, phase }) => `${id} ${phase}`).join();
   // biome-ignore lint/correctness/useExhaustiveDependencies: whatever began or ended changed what is listed
-  useEffect(() => readBackupsAgain(queryClient), [queryClient, moved]);
+  useEffect(() => readBackupsAgain(queryClient, trpc), [queryClient, trpc, moved]);
   if (jobs.length === 0) return null;
   return (
     <Panel title="Operations" flush>

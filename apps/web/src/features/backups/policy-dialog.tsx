@@ -2,7 +2,7 @@
 
 import { useQuery } from '@tanstack/react-query';
 import { FailureNotice } from '../../components/failure-notice';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
@@ -14,7 +14,7 @@ type PolicyDialogProps = { readonly onClose: () => void; readonly onDone: (news:
 
 /** The policy of backups for the whole cluster, to be changed or looked at. */
 export const PolicyDialog = ({ onClose, onDone }: PolicyDialogProps) => {
-  const query = useQuery(backupPolicyQuery(useApi()));
+  const query = useQuery(backupPolicyQuery(useTRPC()));
   if (query.data) return <PolicyForm now={query.data.policy} onClose={onClose} onDone={onDone} />;
   return (
     <Dialog open onClose={onClose} title="Backup policy" footer={<Button onClick={onClose}>Close</Button>}>

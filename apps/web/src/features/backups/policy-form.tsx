@@ -8,7 +8,7 @@ import { Save } from 'lucide-react';
 import { useId, useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
@@ -40,6 +40,7 @@ type PolicyFormProps = {
 /** Nothing is saved before it was seen what it does, nor over what somebody else has set meanwhile. */
 export const PolicyForm = ({ now, onClose, onDone }: PolicyFormProps) => {
   const api = useApi();
+  const trpc = useTRPC();
   const { refusalFor, reader } = useFrame();
   const formId = useId();
   const [base, setBase] = useState(now);
@@ -50,7 +51,7 @@ export const PolicyForm = ({ now, onClose, onDone }: PolicyFormProps) => {
   const mine = read.ok ? read.rules : base.rules;
   const placeChange = placeChangeOf(place, base.place);
   const isDirty = !read.ok || !isSameRules(base.rules, mine) || Object.keys(placeChange).length > 0;
-  const preview = useQuery({ ...policyPreviewQuery(api, mine), enabled: read.ok });
+  const preview = useQuery({ ...policyPreviewQuery(trpc, api, mine), enabled: read.ok });
   const { change: saving } = useSetPolicy();
   const change = (part: Partial<PolicyDraft>): void => {
     setDraft({ ...draft, ...part });

@@ -7,7 +7,7 @@ import { Pencil } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
 import { TimeText } from '../../components/time-text';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { formatList } from '../../lib/format';
 import { useAddressQuery } from '../../lib/use-address-query';
@@ -23,7 +23,7 @@ import { backupPolicyQuery } from './policy-queries';
 export const PolicyPanel = () => {
   const { refusalFor, reader } = useFrame();
   const [, changeAddress] = useAddressQuery();
-  const query = useQuery(backupPolicyQuery(useApi()));
+  const query = useQuery(backupPolicyQuery(useTRPC()));
   const policy = query.data?.policy;
   return (
     <Panel

@@ -4,7 +4,7 @@ import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { FileText } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { useFrame } from '../../components/frame';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { useChange } from '../../lib/use-change';
 import { PolicyConsequence } from './policy-consequence';
@@ -17,12 +17,13 @@ export const PolicyResetDialog = ({ onClose, onDone }: PolicyResetDialogProps) =
   const api = useApi();
   const { refusalFor } = useFrame();
   const queryClient = useQueryClient();
-  const preview = useQuery(policyPreviewQuery(api, null));
+  const trpc = useTRPC();
+  const preview = useQuery(policyPreviewQuery(trpc, api, null));
   // One that cannot be read can be removed all the same.
-  const etag = useQuery(backupPolicyQuery(api)).data?.policy.etag;
+  const etag = useQuery(backupPolicyQuery(trpc)).data?.policy.etag;
   const change = useChange({
     run: (input: { readonly ifMatch?: string }, once) => api.backups.policy.reset.mutate(input, once),
-    onSettled: () => readPolicyAgain(queryClient),
+    onSettled: () => readPolicyAgain(queryClient, trpc),
   });
   return (
     <ConfirmDialog

@@ -8,13 +8,13 @@ import { type ReactNode, useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
 import { PageLink } from '../../components/page-link';
-import { useApi, useServing } from '../../lib/api-context';
+import { useApi, useServing, useTRPC } from '../../lib/api-context';
 import { navigate } from '../../lib/navigate';
 import { saveAddress } from '../../lib/save-file';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { CopyBlock } from '../../ui/copy-block';
-import { backupKeys, backupStatusQuery } from './backup-queries';
+import { backupStatusQuery, operationsKey } from './backup-queries';
 import { DeleteSnapshotDialog } from './delete-snapshot-dialog';
 import { downloadRefusal } from './download-refusal';
 import { snapshotCommands } from './snapshot-commands';
@@ -106,7 +106,7 @@ const RestoreClusterButton = ({ name, isBroken }: { readonly name: string; reado
 
 /** What else can be done with a snapshot, to be carried to a host. */
 const SnapshotCommandList = ({ snapshot }: { readonly snapshot: Snapshot }) => {
-  const status = useQuery(backupStatusQuery(useApi())).data?.status;
+  const status = useQuery(backupStatusQuery(useTRPC())).data?.status;
   return (
     <>
       {snapshotCommands(snapshot, status?.replicas ?? []).map(({ label, hint, text }) => (
@@ -139,10 +139,11 @@ const VerifyButton = ({ snapshot, onFollow }: VerifyButtonProps) => {
   const { backups } = useApi();
   const { refusalFor } = useFrame();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const change = useChange({
     run: (input: { readonly name: string }, once) => backups.verify.mutate(input, once),
     onSuccess: ({ jobId }) => {
-      void queryClient.invalidateQueries({ queryKey: backupKeys.operations });
+      void queryClient.invalidateQueries({ queryKey: operationsKey(trpc) });
       onFollow(jobId);
     },
   });

@@ -3,7 +3,7 @@
 import type { Snapshot } from '@quorate/core/api/backups';
 import { useQuery } from '@tanstack/react-query';
 import { ReadFailure } from '../../components/failure-notice';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { CopyButton } from '../../ui/copy-button';
 import { Drawer } from '../../ui/drawer';
@@ -25,7 +25,7 @@ type SnapshotDrawerProps = {
 
 /** Everything about one snapshot: what proves it, what is in it, where it lies, and what can be done with it. */
 export const SnapshotDrawer = ({ name, others, onFollow, onNews, onClose }: SnapshotDrawerProps) => {
-  const query = useQuery(snapshotQuery(useApi(), name));
+  const query = useQuery(snapshotQuery(useTRPC(), name));
   const snapshot = query.data?.snapshot;
   const failure = query.isError ? readFailure(query.error) : null;
   const isGone = failure?.code === 'NOT_FOUND' || failure?.code === 'INVALID_INPUT';

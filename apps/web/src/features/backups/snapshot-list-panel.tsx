@@ -8,7 +8,7 @@ import { Selectable, type Selection, useSelection } from '../../components/bulk/
 import { useFrame } from '../../components/frame';
 import { ListSearch, useSearch } from '../../components/list-search';
 import { ListFailure } from '../../components/list-state';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { formatPlural } from '../../lib/format';
 import type { QueryChanges } from '../../lib/use-address-query';
 import { Button } from '../../ui/button';
@@ -60,6 +60,7 @@ export const SnapshotListPanel = ({ filter, onFilter, onOpen }: SnapshotListPane
 const DeleteMany = (bar: { readonly selection: Selection<Snapshot>; readonly isNarrowed: boolean }) => {
   const { backups } = useApi();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const consequence =
     'All copies of these backups will be permanently deleted. Offline replicas delete their copies when they reconnect. The latest verified backup cannot be deleted here.';
   return (
@@ -78,7 +79,7 @@ const DeleteMany = (bar: { readonly selection: Selection<Snapshot>; readonly isN
         },
       ]}
       refusal={useFrame().refusalFor('admin')}
-      onSettled={() => readBackupsAgain(queryClient)}
+      onSettled={() => readBackupsAgain(queryClient, trpc)}
     />
   );
 };

@@ -4,11 +4,11 @@ import { useQueryClient } from '@tanstack/react-query';
 import { Camera } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { useAddressQuery } from '../../lib/use-address-query';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
-import { backupKeys } from './backup-queries';
+import { operationsKey } from './backup-queries';
 
 type TakeSnapshotButtonProps = {
   /** Where it is taken; null: wherever the cluster prefers. */
@@ -47,12 +47,13 @@ export const TakeSnapshotButton = ({ replica, look = 'secondary', size = 'normal
 export const useTakeSnapshot = () => {
   const { backups } = useApi();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const [, changeAddress] = useAddressQuery();
   return useChange({
     run: (input: { readonly replica: string | null }, once) => backups.create.mutate(input, once),
     onSuccess: ({ jobId }) => {
       changeAddress({ job: jobId, take: null });
-      void queryClient.invalidateQueries({ queryKey: backupKeys.operations });
+      void queryClient.invalidateQueries({ queryKey: operationsKey(trpc) });
     },
   });
 };

@@ -1,5 +1,5 @@
 import { useQuery, useQueryClient } from '@tanstack/react-query';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { useChange } from '../../lib/use-change';
 import type { PlaceChange, Rules } from './policy-draft';
 import { backupPolicyQuery, readPolicyAgain } from './policy-queries';
@@ -8,10 +8,11 @@ import { backupPolicyQuery, readPolicyAgain } from './policy-queries';
 export const useSetPolicy = () => {
   const api = useApi();
   const queryClient = useQueryClient();
-  const policy = useQuery(backupPolicyQuery(api)).data?.policy ?? null;
+  const trpc = useTRPC();
+  const policy = useQuery(backupPolicyQuery(trpc)).data?.policy ?? null;
   const change = useChange({
     run: (input: Rules & PlaceChange & { readonly ifMatch: string }, once) => api.backups.policy.set.mutate(input, once),
-    onSettled: () => readPolicyAgain(queryClient),
+    onSettled: () => readPolicyAgain(queryClient, trpc),
   });
   return {
     policy,

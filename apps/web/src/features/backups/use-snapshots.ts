@@ -5,7 +5,7 @@ import { useInfiniteQuery } from '@tanstack/react-query';
 import { useEffect, useMemo } from 'react';
 import { useNow } from '../../components/clock';
 import { countWords } from '../../components/list-search';
-import { useApi } from '../../lib/api-context';
+import { type QueryError, useTRPC } from '../../lib/api-context';
 import { snapshotsQuery } from './backup-queries';
 import { coverageStart } from './coverage';
 
@@ -14,7 +14,7 @@ export type Snapshots = {
   readonly snapshots: readonly Snapshot[] | null;
   /** How many there are, in words. */
   readonly count: string | undefined;
-  readonly error: Error | null;
+  readonly error: QueryError | null;
   readonly isComplete: boolean;
   readonly readMore: () => void;
   readonly readAgain: () => void;
@@ -22,7 +22,7 @@ export type Snapshots = {
 
 /** Snapshots as far as anybody looked: at least those of the calendar. */
 export const useSnapshots = (search = ''): Snapshots => {
-  const query = useInfiniteQuery(snapshotsQuery(useApi(), search));
+  const query = useInfiniteQuery(snapshotsQuery(useTRPC(), search));
   const startMs = coverageStart(useNow());
   const snapshots = useMemo(() => query.data?.pages.flatMap((page) => page.snapshots) ?? null, [query.data]);
   const oldest = snapshots?.at(-1);

@@ -4,7 +4,7 @@ import type { Snapshot } from '@quorate/core/api/backups';
 import { snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
 import { useQuery } from '@tanstack/react-query';
 import { Equal, RefreshCw } from 'lucide-react';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { formatCount, formatPlural, formatTimestamp } from '../../lib/format';
 import { usePreference } from '../../lib/preference';
 import { type TimeZone, timeZonePreference } from '../../lib/time-zone';
@@ -32,7 +32,7 @@ type ComparePanelProps = { readonly at: BrowseAddress; readonly onChange: (at: P
 /** What is different from the live store, or in another snapshot: by kind and record by record. */
 export const ComparePanel = ({ at, onChange }: ComparePanelProps) => {
   const list = useDifferences(at);
-  const snapshots = useQuery(snapshotNamesQuery(useApi())).data ?? [];
+  const snapshots = useQuery(snapshotNamesQuery(useTRPC())).data ?? [];
   return (
     <div className="grid grid-cols-1 items-start gap-4 xl:grid-cols-[minmax(0,1fr)_26rem]">
       <Panel

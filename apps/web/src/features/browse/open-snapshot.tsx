@@ -3,7 +3,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { useMemo } from 'react';
 import { useFrame } from '../../components/frame';
-import { useApi, useServing } from '../../lib/api-context';
+import { useServing, useTRPC } from '../../lib/api-context';
 import { Panel } from '../../ui/panel';
 import type { BrowseAddress } from './browse-address';
 import { BrowseFailure } from './browse-failure';
@@ -22,11 +22,11 @@ type OpenSnapshotProps = { readonly at: BrowseAddress; readonly restore: Restore
 
 /** Its first question opens the snapshot; the others wait for that. */
 export const OpenSnapshot = ({ at, restore, onChange }: OpenSnapshotProps) => {
-  const api = useApi();
+  const trpc = useTRPC();
   const serving = useServing();
   const { status } = useFrame();
-  const query = useQuery(kindsQuery(api, at.snapshot));
-  const about = useQuery(aboutQuery(api, at.snapshot)).data?.snapshot;
+  const query = useQuery(kindsQuery(trpc, at.snapshot));
+  const about = useQuery(aboutQuery(trpc, at.snapshot)).data?.snapshot;
   const families = useMemo(() => buildKindTree(query.data?.kinds ?? []), [query.data]);
   if (query.isPending)
     return (

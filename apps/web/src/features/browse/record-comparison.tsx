@@ -3,7 +3,7 @@
 import type { CompareRecordOutput } from '@quorate/core/api/browse';
 import { useQuery } from '@tanstack/react-query';
 import { useMemo } from 'react';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { formatCount, formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';
@@ -20,7 +20,7 @@ type RecordComparisonProps = { readonly snapshot: string; readonly path: string;
 
 /** The record in the snapshot and in what it is compared with, side by side. */
 export const RecordComparison = ({ snapshot, path, against }: RecordComparisonProps) => {
-  const query = useQuery(compareRecordQuery(useApi(), { snapshot, against, path }));
+  const query = useQuery(compareRecordQuery(useTRPC(), { snapshot, against, path }));
   if (query.isPending) return <Skeleton className="h-24" />;
   if (query.isError) {
     if (readFailure(query.error).code === 'NOT_FOUND') return <p className="text-soft">{neither(against)}</p>;

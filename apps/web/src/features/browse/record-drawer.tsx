@@ -5,7 +5,7 @@ import { Search, Square } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { PageLink } from '../../components/page-link';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { Button } from '../../ui/button';
 import { CopyButton } from '../../ui/copy-button';
@@ -29,7 +29,7 @@ type RecordDrawerProps = { readonly at: BrowseAddress; readonly path: string; re
 /** One record: what it says in the snapshot, what it says elsewhere, and which snapshot still has it. */
 export const RecordDrawer = ({ at, path, restore, onClose }: RecordDrawerProps) => {
   const { snapshot } = at;
-  const query = useQuery(recordQuery(useApi(), snapshot, path));
+  const query = useQuery(recordQuery(useTRPC(), snapshot, path));
   const isMissing = query.isError && readFailure(query.error).code === 'NOT_FOUND';
   const record = query.data?.record;
   const comparison = (
@@ -88,7 +88,7 @@ const Part = ({ title, children }: { readonly title: string; readonly children: 
 
 /** Which snapshot is the newest that has a record: for what is gone now. */
 const FindRecord = ({ path }: { readonly path: string }) => {
-  const newest = useQuery(snapshotNamesQuery(useApi())).data?.[0]?.name ?? null;
+  const newest = useQuery(snapshotNamesQuery(useTRPC())).data?.[0]?.name ?? null;
   const search = useFindRecord(path);
   const isSearching = search.phase === 'searching';
   const from = search.phase === 'idle' ? newest : search.nextName;

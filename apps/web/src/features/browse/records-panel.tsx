@@ -3,7 +3,7 @@
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { FileSearch, FilterX } from 'lucide-react';
 import { useMemo } from 'react';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { formatCount, formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
@@ -71,7 +71,7 @@ export const RecordsPanel = ({ at, families, restore, onChange }: RecordsPanelPr
 type Records = ReturnType<typeof useRecords>;
 
 const useRecords = (at: BrowseAddress) => {
-  const query = useInfiniteQuery(recordsQuery(useApi(), at));
+  const query = useInfiniteQuery(recordsQuery(useTRPC(), at));
   const { hasNextPage, isFetching, isError, error, fetchNextPage, refetch, data } = query;
   const records = useMemo(() => data?.pages.flatMap((page) => page.records) ?? [], [data]);
   return {

@@ -6,7 +6,7 @@ import { useQuery } from '@tanstack/react-query';
 import { ArrowLeft } from 'lucide-react';
 import { PageLink } from '../../components/page-link';
 import { PageTabs } from '../../components/page-tabs';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { formatBytes, formatCount, formatList, formatTimestamp } from '../../lib/format';
 import { usePreference } from '../../lib/preference';
 import { timeZonePreference } from '../../lib/time-zone';
@@ -17,7 +17,7 @@ import { aboutQuery } from './browse-queries';
 
 /** Which snapshot this is, whether it can be relied on, and what can be looked at. */
 export const SnapshotHead = ({ at }: { readonly at: BrowseAddress }) => {
-  const about = useQuery(aboutQuery(useApi(), at.snapshot)).data?.snapshot ?? null;
+  const about = useQuery(aboutQuery(useTRPC(), at.snapshot)).data?.snapshot ?? null;
   const zone = usePreference(timeZonePreference);
   const { snapshot } = at;
   return (

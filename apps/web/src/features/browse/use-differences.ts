@@ -2,7 +2,7 @@
 
 import { useInfiniteQuery, useQueryClient } from '@tanstack/react-query';
 import { useEffect, useMemo, useState } from 'react';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import type { BrowseAddress } from './browse-address';
 import { diffQuery } from './browse-queries';
@@ -15,9 +15,9 @@ export type Differences = ReturnType<typeof useDifferences>;
 
 /** What is different, page by page, as far as anybody scrolls; or to the end, when somebody asks for the sums. */
 export const useDifferences = (at: BrowseAddress) => {
-  const api = useApi();
+  const trpc = useTRPC();
   const queryClient = useQueryClient();
-  const options = diffQuery(api, at);
+  const options = diffQuery(trpc, at);
   const query = useInfiniteQuery(options);
   const { hasNextPage, isFetching, isError, error, fetchNextPage, data } = query;
   // Of another comparison it is another wish.

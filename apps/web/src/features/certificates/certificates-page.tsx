@@ -6,7 +6,7 @@ import { Suspense } from 'react';
 import { useNow } from '../../components/clock';
 import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { formatList, formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';
@@ -23,7 +23,7 @@ import { distinctCas, expiryTone, sortByExpiry, splitByHorizon } from './plan-ex
 /** Every certificate of every replica with the time it has left, the CA first. */
 export const CertificatesPage = () => {
   const { status } = useFrame();
-  const query = useQuery(certificatesQuery(useApi()));
+  const query = useQuery(certificatesQuery(useTRPC()));
   const nowMs = useNow();
   const failure = query.isError && (
     <FailureNotice

@@ -5,7 +5,7 @@ import { Download } from 'lucide-react';
 import { useId, useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { saveFile } from '../../lib/save-file';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
@@ -13,7 +13,6 @@ import { CopyBlock } from '../../ui/copy-block';
 import { Dialog } from '../../ui/dialog';
 import { TextField } from '../../ui/text-field';
 import { passphraseProblem } from './describe-kit';
-import { recoveryKitQuery } from './recovery-kit-query';
 
 type RecoveryKitDialogProps = { /** Of the reader's account. */ readonly hasPassword: boolean; readonly onClose: () => void };
 
@@ -22,6 +21,7 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
   const api = useApi();
   const { refusalFor } = useFrame();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const formId = useId();
   const [passphrase, setPassphrase] = useState('');
   const [again, setAgain] = useState('');
@@ -30,7 +30,7 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
     run: (input: { readonly passphrase: string; readonly password?: string }, once) => api.recoveryKit.create.mutate(input, once),
     onSuccess: ({ fileName, kit }) => {
       save(fileName, `${JSON.stringify(kit, null, 2)}\n`);
-      return queryClient.invalidateQueries({ queryKey: recoveryKitQuery(api).queryKey });
+      return queryClient.invalidateQueries(trpc.recoveryKit.state.queryFilter());
     },
   });
   const problem = passphraseProblem(passphrase, again);

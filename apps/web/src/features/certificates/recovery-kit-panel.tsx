@@ -6,7 +6,7 @@ import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
 import { TimeText } from '../../components/time-text';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { useSessionState } from '../../lib/session/session-context';
 import { useAddressQuery } from '../../lib/use-address-query';
@@ -23,7 +23,7 @@ const kitDialog = createLazyDialog(() => import('./recovery-kit-dialog').then((f
 /** Whether there is a kit that would bring the whole cluster back, and the way to make one (`?kit=new`). */
 export const RecoveryKitPanel = () => {
   const { refusalFor } = useFrame();
-  const query = useQuery(recoveryKitQuery(useApi()));
+  const query = useQuery(recoveryKitQuery(useTRPC()));
   const session = useSessionState();
   const user = session.phase === 'signed-in' ? session.user : null;
   const [address, changeAddress] = useAddressQuery();

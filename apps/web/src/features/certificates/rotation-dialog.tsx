@@ -5,10 +5,9 @@ import { RefreshCw } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { useFrame } from '../../components/frame';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { useChange } from '../../lib/use-change';
 import { Checkbox } from '../../ui/checkbox';
-import { caRotationQuery, keyRotationQuery } from './rotation-queries';
 
 type RotationDialogProps = {
   readonly what: 'ca' | 'cluster-key';
@@ -23,6 +22,7 @@ export const RotationDialog = ({ what, fingerprint, replicas, onClose }: Rotatio
   const api = useApi();
   const { refusalFor } = useFrame();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const isCa = what === 'ca';
   const [hold, setHold] = useState(false);
   const change = useChange({
@@ -31,7 +31,7 @@ export const RotationDialog = ({ what, fingerprint, replicas, onClose }: Rotatio
       else await api.clusterKey.start.mutate(undefined, once);
     },
     onSuccess: async () => {
-      await queryClient.invalidateQueries({ queryKey: (isCa ? caRotationQuery(api) : keyRotationQuery(api)).queryKey });
+      await queryClient.invalidateQueries((isCa ? trpc.ca : trpc.clusterKey).rotation.pathFilter());
       onClose();
     },
   });

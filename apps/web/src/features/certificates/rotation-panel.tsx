@@ -8,7 +8,7 @@ import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
 import { TimeText } from '../../components/time-text';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { capitalise } from '../../lib/format';
 import { useChange } from '../../lib/use-change';
@@ -18,16 +18,16 @@ import { Skeleton } from '../../ui/skeleton';
 import { Cell, Head, RowHead, Table } from '../../ui/table';
 import { ToneMark } from '../../ui/tone-mark';
 import { caMark, caSteps, keyMark, keySteps, type RotationStep } from './describe-rotation';
-import { caRotationKey, caRotationQuery, keyRotationQuery } from './rotation-queries';
+import { caRotationQuery, keyRotationQuery } from './rotation-queries';
 
 const dialog = createLazyDialog(() => import('./rotation-dialog').then((file) => file.RotationDialog));
 
 /** Replacing the CA and the cluster key: how far it is, and the way to begin. */
 export const RotationPanel = () => {
   const { status, refusalFor } = useFrame();
-  const api = useApi();
-  const ca = useQuery(caRotationQuery(api));
-  const key = useQuery(keyRotationQuery(api));
+  const trpc = useTRPC();
+  const ca = useQuery(caRotationQuery(trpc));
+  const key = useQuery(keyRotationQuery(trpc));
   const [asked, setAsked] = useState<'ca' | 'cluster-key' | null>(null);
   usePreloadDialogs(dialog);
   const failed = ca.error ?? key.error;
@@ -160,7 +160,8 @@ type CaRotationActionsProps = { readonly rotation: Pick<CaRotationStatus, 'canAb
 const CaRotationActions = ({ rotation: { canAbort, isHeld }, refusal }: CaRotationActionsProps) => {
   const { ca } = useApi();
   const queryClient = useQueryClient();
-  const onSettled = () => queryClient.invalidateQueries({ queryKey: caRotationKey });
+  const trpc = useTRPC();
+  const onSettled = () => queryClient.invalidateQueries(trpc.ca.rotation.queryFilter());
   const abort = useChange({ run: (_: undefined, once) => ca.abort.mutate(undefined, once), onSettled });
   const resume = useChange({ run: (_: undefined, once) => ca.resume.mutate(undefined, once), onSettled });
   return (

@@ -7,8 +7,9 @@ import { Download } from 'lucide-react';
 import { ReadFailure } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
 import { ListState } from '../../components/list-state';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { formatBytes, formatPlural, formatRoundTrip, formatSpan } from '../../lib/format';
+import { ABORT_ON_UNMOUNT } from '../../lib/query-options';
 import { saveFile } from '../../lib/save-file';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
@@ -20,12 +21,14 @@ const COLUMNS = ['CPU', 'Free memory', 'Free disk space', 'quorated', 'etcd', 'C
 /** The figures of every host, and all that a report needs in one file. */
 export const HostsPanel = () => {
   const { diagnostics } = useApi();
-  const query = useQuery({
-    queryKey: ['diagnostics', 'hosts'],
-    queryFn: ({ signal }) => diagnostics.hosts.query(undefined, { signal }),
-    refetchInterval: POLL_MS,
-    refetchIntervalInBackground: false,
-  });
+  const trpc = useTRPC();
+  const query = useQuery(
+    trpc.diagnostics.hosts.queryOptions(undefined, {
+      ...ABORT_ON_UNMOUNT,
+      refetchInterval: POLL_MS,
+      refetchIntervalInBackground: false,
+    }),
+  );
   const bundle = useMutation({
     mutationFn: () => diagnostics.bundle.query(),
     onSuccess: (all) => saveFile(bundleFileName(all), new Blob([JSON.stringify(all, null, 1)], { type: 'application/json' })),

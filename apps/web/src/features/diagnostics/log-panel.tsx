@@ -7,7 +7,7 @@ import { useState } from 'react';
 import { useFrame } from '../../components/frame';
 import { ListState } from '../../components/list-state';
 import { TimeText } from '../../components/time-text';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { useAddressQuery } from '../../lib/use-address-query';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
@@ -34,11 +34,12 @@ type Asked = Pick<LogQuery, 'level' | 'source' | 'text'> & { readonly replica: s
 const useLog = (asked: Asked, { isPaused, isAllowed }: { readonly isPaused: boolean; readonly isAllowed: boolean }) => {
   const { diagnostics } = useApi();
   const queryClient = useQueryClient();
-  const queryKey = ['diagnostics', 'log', asked];
+  const trpc = useTRPC();
+  const queryKey = trpc.diagnostics.log.queryKey(asked);
   return useQuery({
     queryKey,
     queryFn: async ({ signal }): Promise<ReadLogOutput> => {
-      const before = queryClient.getQueryData<ReadLogOutput>(queryKey);
+      const before = queryClient.getQueryData(queryKey);
       const next = await diagnostics.log.query({ ...asked, limit: SHOWN, ...(before && { after: before.cursor }) }, { signal });
       const gap: LogLine = {
         id: `gap-${next.cursor}`,

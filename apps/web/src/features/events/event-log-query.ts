@@ -1,16 +1,16 @@
 import type { EventFilter } from '@quorate/core/events/event-filter';
-import { infiniteQueryOptions } from '@tanstack/react-query';
-import type { ApiClient } from '../../lib/api-context';
+import type { Trpc } from '../../lib/api-context';
+import { PAGINATED } from '../../lib/query-options';
 
 const PAGE = 200;
 
-/** The log of events, page by page. Not below `queryKeys.events`: what is new comes by the stream, and pages that were read do not change. */
-export const eventLogQuery = (api: ApiClient, filter: EventFilter) =>
-  infiniteQueryOptions({
-    queryKey: ['event-log', filter],
-    queryFn: ({ pageParam, signal }) => api.events.list.query({ limit: PAGE, ...filter, ...(pageParam === null ? {} : { cursor: pageParam }) }, { signal }),
-    initialPageParam: null as string | null,
-    getNextPageParam: ({ nextCursor }) => nextCursor,
-    staleTime: Number.POSITIVE_INFINITY,
-    gcTime: 0,
-  });
+/** The event log, page by page. The pages never become stale, because new events arrive through the stream. */
+export const eventLogQuery = (trpc: Trpc, filter: EventFilter) =>
+  trpc.events.list.infiniteQueryOptions(
+    { limit: PAGE, ...filter },
+    {
+      ...PAGINATED,
+      staleTime: Number.POSITIVE_INFINITY,
+      gcTime: 0,
+    },
+  );

@@ -8,14 +8,14 @@ import { ListState } from '../../components/list-state';
 import { PageLink } from '../../components/page-link';
 import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 import { recentEventsQuery } from './event-query';
 
 /** What has happened lately, the newest first. */
 export const EventsPanel = () => {
-  const query = useQuery(recentEventsQuery(useApi()));
+  const query = useQuery(recentEventsQuery(useTRPC()));
   const events = query.data?.events ?? [];
   return (
     <Panel

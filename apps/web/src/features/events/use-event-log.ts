@@ -4,7 +4,7 @@ import type { QuorateEvent } from '@quorate/core/events/event';
 import { type EventFilter, eventMatcher } from '@quorate/core/events/event-filter';
 import { type InfiniteData, type UseInfiniteQueryResult, useInfiniteQuery, useQueryClient } from '@tanstack/react-query';
 import { useCallback, useMemo, useRef, useState } from 'react';
-import { useApi } from '../../lib/api-context';
+import { type QueryError, useTRPC } from '../../lib/api-context';
 import { type QueryChanges, useAddressQuery } from '../../lib/use-address-query';
 import { holdBack, mergeEvents } from './event-feed';
 import { readEventFilter } from './event-filters';
@@ -14,7 +14,7 @@ import { type EventStream, useEventStream } from './use-event-stream';
 export type EventLog = {
   readonly filter: EventFilter;
   readonly changeFilter: (changes: QueryChanges) => void;
-  readonly query: UseInfiniteQueryResult<InfiniteData<{ readonly events: readonly QuorateEvent[] }>>;
+  readonly query: UseInfiniteQueryResult<InfiniteData<{ readonly events: readonly QuorateEvent[] }>, QueryError>;
   readonly stream: EventStream;
   readonly shown: readonly QuorateEvent[];
   /** How many have come since the list is held. */
@@ -32,10 +32,11 @@ export type EventLog = {
 export const useEventLog = (): EventLog => {
   const [address, changeFilter] = useAddressQuery();
   const queryClient = useQueryClient();
-  const stream = useEventStream(() => void queryClient.resetQueries({ queryKey: ['event-log'] }));
+  const trpc = useTRPC();
+  const stream = useEventStream(() => void queryClient.resetQueries(trpc.events.list.infiniteQueryFilter()));
   const search = address.toString();
   const filter = useMemo(() => readEventFilter(new URLSearchParams(search)), [search]);
-  const query = useInfiniteQuery(eventLogQuery(useApi(), filter));
+  const query = useInfiniteQuery(eventLogQuery(trpc, filter));
   const all = useMemo(() => {
     const listed = query.data?.pages.flatMap(({ events }) => events) ?? [];
     return mergeEvents(stream.events.filter(eventMatcher(filter)), listed);

@@ -9,7 +9,7 @@ import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
 import { ListState } from '../../components/list-state';
 import { RelativeTime } from '../../components/time-text';
-import { useApi, useServing } from '../../lib/api-context';
+import { useApi, useServing, useTRPC } from '../../lib/api-context';
 import { formatBytes, formatPlural } from '../../lib/format';
 import { saveAddress } from '../../lib/save-file';
 import { useAddressQuery, useDoing } from '../../lib/use-address-query';
@@ -34,11 +34,12 @@ const TONES = { stored: 'ok', 'too few copies': 'warning', 'no copy': 'critical'
 /** The files, and who has each. */
 export const FilesPanel = () => {
   const api = useApi();
+  const trpc = useTRPC();
   const serving = useServing();
   const refusal = useFrame().refusalFor('operator');
   const [address, changeAddress] = useAddressQuery();
   const search = address.get('search') ?? '';
-  const query = useQuery({ queryKey: ['files'], queryFn: ({ signal }) => api.files.list.query(undefined, { signal }), refetchInterval: POLL_MS });
+  const query = useQuery(trpc.files.list.queryOptions(undefined, { refetchInterval: POLL_MS }));
   const [doing, setDoing] = useDoing<StoredFile | 'upload'>('upload');
   const dialog = { onClose: () => setDoing(null), onChange: () => query.refetch() };
   const download = useChange({

@@ -8,8 +8,8 @@ import { ComputeFailure, Heads, JobNotice, LINK, MachineLink, MachineLinks, Mete
 import { useFrame } from '../../components/frame';
 import { ListState } from '../../components/list-state';
 import { RelativeTime } from '../../components/time-text';
-import { useApi } from '../../lib/api-context';
-import { COMPUTE, useComputeChange, usePools } from '../../lib/compute-queries';
+import { useApi, useTRPC } from '../../lib/api-context';
+import { useComputeChange, usePools } from '../../lib/compute-queries';
 import { formatBytes, formatCount, formatList, formatPlural } from '../../lib/format';
 import { useAddressQuery, useDoing } from '../../lib/use-address-query';
 import { ActionMenu } from '../../ui/action-menu';
@@ -178,8 +178,8 @@ const Room = ({ name, isShared, nodes }: Pool) => {
 const ORDER = { missing: 0, appeared: 1, present: 2 } as const satisfies Record<PoolVolume['state'], number>;
 
 const VolumesDrawer = ({ name, onClose }: { readonly name: string; readonly onClose: () => void }) => {
-  const api = useApi();
-  const query = useQuery({ queryKey: [COMPUTE, 'pool', name], queryFn: ({ signal }) => api.pools.get.query({ name }, { signal }) });
+  const trpc = useTRPC();
+  const query = useQuery(trpc.pools.get.queryOptions({ name }));
   const [most, setMost] = useState(VOLUMES_SHOWN);
   const volumes = query.data?.volumes.toSorted((one, other) => ORDER[one.state] - ORDER[other.state]) ?? [];
   const pages = { ...query, hasNextPage: volumes.length > most, fetchNextPage: () => setMost(most + VOLUMES_SHOWN) };

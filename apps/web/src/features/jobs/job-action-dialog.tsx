@@ -4,10 +4,10 @@ import type { Job } from '@quorate/core/api/jobs';
 import { useQueryClient } from '@tanstack/react-query';
 import { Ban, RotateCw, Trash2 } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { useChange } from '../../lib/use-change';
 import { type JobAction, planAction } from './job-actions';
-import { jobKeys, patchJob } from './job-queries';
+import { patchJob } from './job-queries';
 
 export const actionIcons = { retry: RotateCw, cancel: Ban, delete: Trash2 } as const satisfies Record<JobAction, unknown>;
 
@@ -25,16 +25,17 @@ type JobActionDialogProps = {
 export const JobActionDialog = ({ job, action, refusal, onClose, onDone }: JobActionDialogProps) => {
   const { jobs } = useApi();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const plan = planAction(job, action);
   const calls = { retry: jobs.retry, cancel: jobs.cancel, delete: jobs.remove } as const satisfies Record<JobAction, unknown>;
   const change = useChange({
     run: (input: { readonly id: string }, once) => calls[action].mutate(input, once),
     // Here and not where it is called: a look at the job may find it gone before this answer is there, and take the dialog away.
     onSuccess: (after) => {
-      patchJob(queryClient, job.id, action === 'delete' ? null : after);
+      patchJob(queryClient, trpc, { id: job.id, job: action === 'delete' ? null : after });
       onDone(plan.done, action);
     },
-    onSettled: () => void queryClient.invalidateQueries({ queryKey: jobKeys.queues }),
+    onSettled: () => void queryClient.invalidateQueries(trpc.jobs.queues.pathFilter()),
   });
   return (
     <ConfirmDialog

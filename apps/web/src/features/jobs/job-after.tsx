@@ -3,15 +3,15 @@
 import { useQueries } from '@tanstack/react-query';
 import { JobPhaseMark } from '../../components/jobs/job-phase';
 import { PageLink } from '../../components/page-link';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { formatShortId } from '../../lib/format';
 import { jobQuery } from './job-queries';
 
 /** The jobs that one comes after, each with how far it is. */
 export const JobAfter = ({ ids }: { readonly ids: readonly string[] }) => {
-  const api = useApi();
-  const found = useQueries({ queries: ids.map((id) => jobQuery(api, id)) });
+  const trpc = useTRPC();
+  const found = useQueries({ queries: ids.map((id) => jobQuery(trpc, id)) });
   return (
     <ul aria-label="Depends on" className="flex flex-wrap gap-x-4 gap-y-1">
       {ids.map((id, index) => (

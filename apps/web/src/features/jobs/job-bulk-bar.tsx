@@ -8,15 +8,15 @@ import { BulkBar } from '../../components/bulk/bulk-bar';
 import type { Selection } from '../../components/bulk/selection';
 import { useFrame } from '../../components/frame';
 import { describePayload } from '../../components/jobs/describe-payload';
-import { type ApiClient, useApi } from '../../lib/api-context';
+import { type ApiClient, useApi, useTRPC } from '../../lib/api-context';
 import { actionsOf } from './job-actions';
 import { isFiltered } from './job-filter';
-import { jobKeys } from './job-queries';
 import type { JobList } from './use-job-list';
 
 /** Cancels, retries or deletes many jobs: of those that are meant, each whose phase allows it. */
 export const JobBulkBar = ({ list, selection }: { readonly list: JobList; readonly selection: Selection<Job> }) => {
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   return (
     <BulkBar
       selection={selection}
@@ -27,7 +27,7 @@ export const JobBulkBar = ({ list, selection }: { readonly list: JobList; readon
       refusal={useFrame().refusalFor('operator')}
       onSettled={() => {
         list.refresh();
-        void queryClient.invalidateQueries({ queryKey: jobKeys.queues });
+        void queryClient.invalidateQueries(trpc.jobs.queues.pathFilter());
       }}
     />
   );

@@ -7,6 +7,7 @@ import { useNow } from '../../components/clock';
 import { JsonBlock } from '../../components/jobs/json-block';
 import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
+import { useTRPC } from '../../lib/api-context';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { ProgressBar } from '../../ui/progress-bar';
@@ -16,7 +17,6 @@ import { actionIcons, JobActionDialog } from './job-action-dialog';
 import { actionsOf, isOver, type JobAction } from './job-actions';
 import { JobFacts } from './job-facts';
 import { JobLog } from './job-log';
-import { jobKeys } from './job-queries';
 
 type JobDetailsProps = {
   readonly job: Job;
@@ -29,6 +29,7 @@ type JobDetailsProps = {
 /** What there is to know of one job, and what can be done with it. */
 export const JobDetails = ({ job, isQueuePaused, refusal, onNews, onGone }: JobDetailsProps) => {
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const [doing, setDoing] = useState<JobAction | null>(null);
   const [done, setDone] = useState<string | null>(null);
   return (
@@ -70,7 +71,7 @@ export const JobDetails = ({ job, isQueuePaused, refusal, onNews, onGone }: JobD
           id={job.id}
           epoch={isOver(job.phase) || job.phase === 'quarantined' ? 'rests' : 'lives'}
           isOver={isOver(job.phase)}
-          onOver={() => void queryClient.invalidateQueries({ queryKey: jobKeys.job(job.id) })}
+          onOver={() => void queryClient.invalidateQueries(trpc.jobs.show.queryFilter({ id: job.id }))}
         />
       </Part>
       <JobFacts job={job} />

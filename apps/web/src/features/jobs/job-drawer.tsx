@@ -4,7 +4,7 @@ import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useEffect } from 'react';
 import { ReadFailure } from '../../components/failure-notice';
 import { JobPhaseMark } from '../../components/jobs/job-phase';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { CopyButton } from '../../ui/copy-button';
 import { Drawer } from '../../ui/drawer';
@@ -23,13 +23,14 @@ type JobDrawerProps = {
 
 /** Everything about one job, live: what it is at, what it says, how its attempts went, and what can be done with it. */
 export const JobDrawer = ({ id, pausedQueues, refusal, onNews, onClose }: JobDrawerProps) => {
-  const query = useQuery(jobQuery(useApi(), id));
+  const trpc = useTRPC();
+  const query = useQuery(jobQuery(trpc, id));
   const job = query.data;
   const failure = query.isError ? readFailure(query.error) : null;
   const queryClient = useQueryClient();
   useEffect(() => {
-    if (job) patchJob(queryClient, job.id, job);
-  }, [queryClient, job]);
+    if (job) patchJob(queryClient, trpc, { id: job.id, job });
+  }, [queryClient, trpc, job]);
   return (
     <Drawer
       open

@@ -1,7 +1,8 @@
 import type { Job } from '@quorate/core/api/jobs';
 import type { JobPhase } from '@quorate/core/jobs/phase';
-import { type InfiniteData, infiniteQueryOptions, type QueryClient, queryOptions } from '@tanstack/react-query';
-import type { ApiClient } from '../../lib/api-context';
+import type { InfiniteData, QueryClient } from '@tanstack/react-query';
+import type { Trpc } from '../../lib/api-context';
+import { ABORT_ON_UNMOUNT, PAGINATED } from '../../lib/query-options';
 import { isOver } from './job-actions';
 import type { JobFilter } from './job-filter';
 
@@ -14,67 +15,62 @@ const PAGE = 100;
 export const FAILED_LOOKED_AT = 50;
 const POLL_FAILED_MS = 30_000;
 
-export const jobKeys = {
-  all: ['jobs'],
-  queues: ['jobs', 'queues'],
-  lists: ['jobs', 'list'],
-  list: (filter: JobFilter) => ['jobs', 'list', filter],
-  job: (id: string) => ['jobs', 'job', id],
-  failed: ['jobs', 'failed'],
-} as const;
+const jobListInput = (filter: JobFilter) => ({ limit: PAGE, ...filter });
 
 /** Every queue with its counts per phase. */
-export const queuesQuery = (api: ApiClient, search = '') =>
-  queryOptions({
-    queryKey: [...jobKeys.queues, search],
-    queryFn: ({ signal }) => api.jobs.queues.query(search === '' ? undefined : { search }, { signal }),
+export const queuesQuery = (trpc: Trpc, search = '') =>
+  trpc.jobs.queues.queryOptions(search === '' ? undefined : { search }, {
+    ...ABORT_ON_UNMOUNT,
     refetchInterval: POLL_MS,
     refetchIntervalInBackground: false,
   });
 
 /** Jobs page by page. What changes is brought by `useJobList`, which reads the first page anew and leaves the others. */
-export const jobListQuery = (api: ApiClient, filter: JobFilter) =>
-  infiniteQueryOptions({
-    queryKey: jobKeys.list(filter),
-    queryFn: ({ pageParam, signal }) => api.jobs.list.query({ limit: PAGE, ...filter, ...(pageParam === null ? {} : { cursor: pageParam }) }, { signal }),
-    initialPageParam: null as string | null,
-    getNextPageParam: ({ nextCursor }) => nextCursor,
+export const jobListQuery = (trpc: Trpc, filter: JobFilter) =>
+  trpc.jobs.list.infiniteQueryOptions(jobListInput(filter), {
+    ...PAGINATED,
     staleTime: Number.POSITIVE_INFINITY,
     gcTime: 0,
   });
 
 /** One job with its attempts; asked for again while it lives. */
-export const jobQuery = (api: ApiClient, id: string) =>
-  queryOptions({
-    queryKey: jobKeys.job(id),
-    queryFn: ({ signal }) => api.jobs.show.query({ id }, { signal }),
-    refetchInterval: ({ state }) => (state.status === 'error' ? POLL_OVER_MS : state.data && isOver(state.data.phase) ? POLL_OVER_MS : POLL_MS),
-    refetchIntervalInBackground: false,
-  });
+export const jobQuery = (trpc: Trpc, id: string) =>
+  trpc.jobs.show.queryOptions(
+    { id },
+    {
+      refetchInterval: ({ state }) => (state.status === 'error' ? POLL_OVER_MS : state.data && isOver(state.data.phase) ? POLL_OVER_MS : POLL_MS),
+      refetchIntervalInBackground: false,
+    },
+  );
 
 /** The newest failed jobs, for the overview. */
-export const newestFailedQuery = (api: ApiClient, { enabled }: { readonly enabled: boolean }) =>
-  queryOptions({
-    queryKey: jobKeys.failed,
-    queryFn: ({ signal }) => api.jobs.list.query({ phase: 'failed' satisfies JobPhase, limit: FAILED_LOOKED_AT }, { signal }),
-    refetchInterval: POLL_FAILED_MS,
-    refetchIntervalInBackground: false,
-    enabled,
-  });
+export const newestFailedQuery = (trpc: Trpc, { enabled }: { readonly enabled: boolean }) =>
+  trpc.jobs.list.queryOptions(
+    { phase: 'failed' satisfies JobPhase, limit: FAILED_LOOKED_AT },
+    {
+      refetchInterval: POLL_FAILED_MS,
+      refetchIntervalInBackground: false,
+      enabled,
+    },
+  );
 
 type Pages = InfiniteData<{ readonly jobs: readonly Job[]; readonly nextCursor: string | null }>;
 
 /** Shows a job as it is now wherever it is listed, in its place; null: it is gone. */
-export const patchJob = (queryClient: QueryClient, id: string, job: Job | null): void => {
-  queryClient.setQueriesData<Pages>({ queryKey: jobKeys.lists }, (data) => {
+export const patchJob = (queryClient: QueryClient, trpc: Trpc, { id, job }: { readonly id: string; readonly job: Job | null }): void => {
+  queryClient.setQueriesData<Pages>(trpc.jobs.list.infiniteQueryFilter(), (data) => {
     if (!data?.pages.some(({ jobs }) => jobs.some((one) => one.id === id))) return data;
     const patched = (jobs: readonly Job[]) => (job === null ? jobs.filter((one) => one.id !== id) : jobs.map((one) => (one.id === id ? job : one)));
     return { ...data, pages: data.pages.map((page) => ({ ...page, jobs: patched(page.jobs) })) };
   });
-  if (job !== null && queryClient.getQueryData(jobKeys.job(id)) !== job) queryClient.setQueryData(jobKeys.job(id), job);
+  const jobKey = trpc.jobs.show.queryKey({ id });
+  if (job !== null && queryClient.getQueryData(jobKey) !== job) queryClient.setQueryData(jobKey, job);
 };
 
 /** Keeps the first page alone: the others are read anew when somebody scrolls there. */
-export const keepFirstPage = (queryClient: QueryClient, filter: JobFilter): void => {
-  queryClient.setQueryData<Pages>(jobKeys.list(filter), (data) => data && { pages: data.pages.slice(0, 1), pageParams: data.pageParams.slice(0, 1) });
+export const keepFirstPage = (queryClient: QueryClient, trpc: Trpc, filter: JobFilter): void => {
+  queryClient.setQueryData(
+    trpc.jobs.list.infiniteQueryKey(jobListInput(filter)),
+    (data) => data && { pages: data.pages.slice(0, 1), pageParams: data.pageParams.slice(0, 1) },
+  );
 };

@@ -5,7 +5,7 @@ import type { ReactNode } from 'react';
 import { useNow } from '../../components/clock';
 import { jobPhaseLooks } from '../../components/jobs/job-phase';
 import { PageLink } from '../../components/page-link';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { formatCount } from '../../lib/format';
 import { type Tone, toneLooks } from '../../ui/tone';
 import { failedOfDay } from './failed-of-day';
@@ -14,11 +14,11 @@ import { sumCounts } from './queue-sums';
 
 /** Jobs in four figures, for the overview; each leads to its jobs. */
 export const JobsGlance = () => {
-  const api = useApi();
+  const trpc = useTRPC();
   const nowMs = useNow();
-  const queues = useQuery(queuesQuery(api));
+  const queues = useQuery(queuesQuery(trpc));
   const counts = queues.data ? sumCounts(queues.data.queues) : null;
-  const failed = useQuery(newestFailedQuery(api, { enabled: (counts?.failed ?? 0) > 0 }));
+  const failed = useQuery(newestFailedQuery(trpc, { enabled: (counts?.failed ?? 0) > 0 }));
   const ofDay = counts?.failed === 0 ? { count: 0, isMore: false } : failed.data ? failedOfDay(failed.data.jobs, nowMs) : null;
   const waiting = counts === null ? null : counts.queued + counts.retrying + counts.scheduled;
   return (

@@ -6,7 +6,7 @@ import { type ReactNode, useState } from 'react';
 import { useFrame } from '../../components/frame';
 import { JOB_PHASE_ORDER, jobPhaseLooks } from '../../components/jobs/job-phase';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { formatCount } from '../../lib/format';
 import { useAddressQuery } from '../../lib/use-address-query';
 import { Button } from '../../ui/button';
@@ -25,7 +25,7 @@ export const JobsPanel = ({ charts }: { /** How many were done over time. */ rea
   const { refusalFor } = useFrame();
   const [address, changeAddress] = useAddressQuery();
   const list = useJobList();
-  const queues = useQuery(queuesQuery(useApi())).data?.queues ?? [];
+  const queues = useQuery(queuesQuery(useTRPC())).data?.queues ?? [];
   const [news, setNews] = useState<string | null>(null);
   usePreloadDialogs(newJobDialog);
   const openId = address.get('id');

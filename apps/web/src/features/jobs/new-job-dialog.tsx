@@ -8,11 +8,10 @@ import { useFrame } from '../../components/frame';
 import { type JobWish, newJobDraft, readJobDraft } from '../../components/jobs/job-draft';
 import { JobDraftFields } from '../../components/jobs/job-draft-fields';
 import { memberLabel, sortMembers } from '../../components/member-label';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
-import { jobKeys } from './job-queries';
 
 type NewJobDialogProps = {
   readonly refusal: string | null;
@@ -27,12 +26,13 @@ export const NewJobDialog = ({ refusal, onClose, onMade }: NewJobDialogProps) =>
   const { status } = useFrame();
   const formId = useId();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const [draft, setDraft] = useState(newJobDraft);
   const [isTried, setIsTried] = useState(false);
   const creation = useChange({
     run: (input: JobWish, once) => jobs.enqueue.mutate(input, once),
-    onSuccess: ({ job }) => queryClient.setQueryData(jobKeys.job(job.id), job),
-    onSettled: () => void queryClient.invalidateQueries({ queryKey: jobKeys.queues }),
+    onSuccess: ({ job }) => queryClient.setQueryData(trpc.jobs.show.queryKey({ id: job.id }), job),
+    onSettled: () => void queryClient.invalidateQueries(trpc.jobs.queues.pathFilter()),
   });
   const read = readJobDraft(draft);
   const submit = (): void => {

@@ -6,13 +6,12 @@ import { Pause, Play, Save, Waves } from 'lucide-react';
 import { useId, useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FailureNotice } from '../../components/failure-notice';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { formatCount, formatPlural } from '../../lib/format';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { TextField } from '../../ui/text-field';
-import { jobKeys } from './job-queries';
 import type { QueueAction } from './queue-item';
 import { readLimit } from './queue-limits';
 
@@ -41,13 +40,14 @@ const plans = {
 const HoldDialog = ({ action, queue, refusal, onClose, onDone }: QueueDialogProps & { readonly action: Exclude<QueueAction, 'limits'> }) => {
   const { queues } = useApi();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const change = useChange({
     run: async (input: { readonly name: string }, once) => {
       if (action !== 'drain') return { ...(await queues[action].mutate(input, once)), running: 0 };
       const { queue: after, running } = await queues.drain.mutate({ ...input, wait: DRAIN_WAIT }, once);
       return { ...after, running };
     },
-    onSettled: () => void queryClient.invalidateQueries({ queryKey: jobKeys.queues }),
+    onSettled: () => void queryClient.invalidateQueries(trpc.jobs.queues.pathFilter()),
   });
   const { icon, verb, done } = plans[action];
   return (
@@ -110,12 +110,13 @@ const consequencesOf = (action: Exclude<QueueAction, 'limits'>, { counts }: Queu
 const LimitsDialog = ({ queue, refusal, onClose, onDone }: QueueDialogProps) => {
   const { queues } = useApi();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const formId = useId();
   const [cluster, setCluster] = useState(queue.concurrency.cluster?.toString() ?? '');
   const [replica, setReplica] = useState(queue.concurrency.replica?.toString() ?? '');
   const change = useChange({
     run: (input: { readonly name: string; readonly cluster: number | null; readonly replica: number | null }, once) => queues.change.mutate(input, once),
-    onSettled: () => void queryClient.invalidateQueries({ queryKey: jobKeys.queues }),
+    onSettled: () => void queryClient.invalidateQueries(trpc.jobs.queues.pathFilter()),
   });
   const limits = { cluster: readLimit(cluster), replica: readLimit(replica) };
   const submit = (): void => {

@@ -9,7 +9,7 @@ import { useFrame } from '../../components/frame';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
 import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Notice } from '../../ui/notice';
@@ -23,7 +23,7 @@ const queueDialog = createLazyDialog(() => import('./queue-dialogs').then((file)
 export const QueuesPanel = () => {
   const { refusalFor } = useFrame();
   const search = useSearch();
-  const query = useQuery(queuesQuery(useApi(), search));
+  const query = useQuery(queuesQuery(useTRPC(), search));
   const [doing, setDoing] = useState<{ readonly action: QueueAction; readonly queue: Queue } | null>(null);
   const [news, setNews] = useState<string | null>(null);
   usePreloadDialogs(queueDialog);

@@ -4,7 +4,7 @@ import type { Job } from '@quorate/core/api/jobs';
 import { useInfiniteQuery, useQuery, useQueryClient } from '@tanstack/react-query';
 import { useCallback, useEffect, useMemo, useRef, useState } from 'react';
 import { type ReadOn, useReadOn } from '../../components/read-on';
-import { useApi } from '../../lib/api-context';
+import { type QueryError, useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { type QueryChanges, useAddressQuery } from '../../lib/use-address-query';
 import { type JobFilter, NO_FILTER, readJobFilter } from './job-filter';
@@ -14,7 +14,7 @@ import { aliveOf, countsSignature, type PhaseCounts, sumCounts } from './queue-s
 export type JobList = {
   readonly filter: JobFilter;
   readonly changeFilter: (changes: QueryChanges) => void;
-  readonly query: { readonly isPending: boolean; readonly isError: boolean; readonly error: Error | null; readonly hasNextPage: boolean };
+  readonly query: { readonly isPending: boolean; readonly isError: boolean; readonly error: QueryError | null; readonly hasNextPage: boolean };
   readonly jobs: readonly Job[];
   /** Of all queues, or of the one that is chosen; null before the first answer. */
   readonly counts: PhaseCounts | null;
@@ -40,7 +40,7 @@ export type JobList = {
  * anew. Further down it stands still, so that nothing jumps under the reader.
  */
 export const useJobList = (): JobList => {
-  const api = useApi();
+  const trpc = useTRPC();
   const queryClient = useQueryClient();
   const [address, changeFilter] = useAddressQuery();
   const search = Object.keys(NO_FILTER)
@@ -48,8 +48,8 @@ export const useJobList = (): JobList => {
     .join(' ');
   // biome-ignore lint/correctness/useExhaustiveDependencies: the address also holds what does not narrow the list
   const filter = useMemo(() => readJobFilter(address), [search]);
-  const query = useInfiniteQuery(jobListQuery(api, filter));
-  const queues = useQuery(queuesQuery(api));
+  const query = useInfiniteQuery(jobListQuery(trpc, filter));
+  const queues = useQuery(queuesQuery(trpc));
   const counts = useMemo(() => (queues.data ? sumCounts(queues.data.queues, filter.queue) : null), [queues.data, filter.queue]);
   const signature = counts === null ? '' : countsSignature(counts);
 
@@ -66,9 +66,9 @@ export const useJobList = (): JobList => {
   }, [filter, counts === null]);
   const refresh = useCallback(() => {
     readAt.current = signature;
-    keepFirstPage(queryClient, filter);
+    keepFirstPage(queryClient, trpc, filter);
     void refetch();
-  }, [queryClient, filter, refetch, signature]);
+  }, [queryClient, trpc, filter, refetch, signature]);
   const isMoving = counts !== null && aliveOf(counts) > 0;
   // With each answer about the counts.
   // biome-ignore lint/correctness/useExhaustiveDependencies: `dataUpdatedAt` is the beat

@@ -8,7 +8,7 @@ import { FailureNotice } from '../../components/failure-notice';
 import { CheckDetails, JoinOver, JoinUnderWay } from '../../components/join-outcome';
 import { PageLink } from '../../components/page-link';
 import { TextWithTimes } from '../../components/text-with-times';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { beginSentence } from '../../lib/format';
 import { Button } from '../../ui/button';
@@ -27,7 +27,7 @@ type PullInProgressProps = {
 
 /** A host that was pulled in, until it is a voter or has failed. */
 export const PullInProgress = ({ tokenId, joins, onRetry, onNext }: PullInProgressProps) => {
-  const query = useQuery(pullInStateQuery(useApi(), tokenId));
+  const query = useQuery(pullInStateQuery(useTRPC(), tokenId));
   const state = query.data;
   if (!state) {
     if (!query.isError) return <Skeleton className="h-28 w-full" />;

@@ -7,7 +7,7 @@ import { useFrame } from '../../components/frame';
 import { NothingFound, SearchField, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { RelativeTime } from '../../components/time-text';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { formatBytes, formatPlural, formatSpan } from '../../lib/format';
 import { useAddressQuery, useDoing } from '../../lib/use-address-query';
 import { ActionMenu } from '../../ui/action-menu';
@@ -28,7 +28,7 @@ export const KeysPanel = () => {
   const [address, changeAddress] = useAddressQuery();
   const prefix = address.get('prefix') ?? '';
   const search = useSearch();
-  const query = useInfiniteQuery(keyPagesQuery(useApi(), { prefix, search, isLocal: !status.quorum.hasQuorum }));
+  const query = useInfiniteQuery(keyPagesQuery(useTRPC(), { prefix, search, isLocal: !status.quorum.hasQuorum }));
   const [doing, setDoing] = useDoing<Doing>({ action: 'set', entry: null });
   const close = () => setDoing(null);
   const first = query.data?.pages[0];

@@ -10,9 +10,10 @@ import { useFrame } from '../../components/frame';
 import { ListState } from '../../components/list-state';
 import { PageLink } from '../../components/page-link';
 import { RelativeTime, TimeText } from '../../components/time-text';
-import { useApi } from '../../lib/api-context';
-import { COMPUTE, useComputeChange, useVmBackups } from '../../lib/compute-queries';
+import { useApi, useTRPC } from '../../lib/api-context';
+import { useComputeChange, useVmBackups } from '../../lib/compute-queries';
 import { beginSentence, formatBytes } from '../../lib/format';
+import { ABORT_ON_UNMOUNT } from '../../lib/query-options';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
@@ -98,11 +99,8 @@ export const BackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
 
 /** When the next one is taken. */
 const Schedules = ({ name }: { readonly name: string }) => {
-  const api = useApi();
-  const { data } = useQuery({
-    queryKey: [COMPUTE, 'schedules'],
-    queryFn: ({ signal }) => api.schedules.list.query({ search: BACKUP_KIND, limit: 200 }, { signal }),
-  });
+  const trpc = useTRPC();
+  const { data } = useQuery(trpc.schedules.list.queryOptions({ search: BACKUP_KIND, limit: 200 }, ABORT_ON_UNMOUNT));
   if (!data) return null;
   const own = data.schedules.filter(({ job }) => job.kind === BACKUP_KIND && job.payload['vm'] === name);
   if (own.length === 0) return 'No backups are scheduled.';

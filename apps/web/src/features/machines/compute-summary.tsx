@@ -4,9 +4,9 @@ import type { Vm } from '@quorate/core/api/vms';
 import { useQuery } from '@tanstack/react-query';
 import { Cpu, type LucideIcon, MemoryStick, Monitor, Server } from 'lucide-react';
 import { PageLink } from '../../components/page-link';
-import { type ApiClient, useApi } from '../../lib/api-context';
-import { COMPUTE } from '../../lib/compute-queries';
+import { type ApiClient, useApi, useTRPC } from '../../lib/api-context';
 import { formatBytes, formatPlural } from '../../lib/format';
+import { derivedQueryKey } from '../../lib/query-options';
 import { STATES } from './describe-machine';
 
 /** Listing VMs queries every node, so the overview polls less often than the VMs page. */
@@ -29,9 +29,13 @@ const sum = (values: readonly number[]): number => values.reduce((total, value) 
 /** The overview's summary of VMs, nodes and allocated capacity. Each tile links to the page with the details. */
 export const ComputeSummary = () => {
   const api = useApi();
-  const vms = useQuery({ queryKey: [COMPUTE, 'all-vms'], queryFn: ({ signal }) => listAllVms(api, signal), refetchInterval: REFRESH_MS }).data;
-  const nodes = useQuery({ queryKey: [COMPUTE, 'nodes'], queryFn: ({ signal }) => api.nodes.list.query({}, { signal }), refetchInterval: REFRESH_MS }).data
-    ?.nodes;
+  const trpc = useTRPC();
+  const vms = useQuery({
+    queryKey: derivedQueryKey(trpc.vms.list.pathKey(), { view: 'all-pages' }),
+    queryFn: ({ signal }) => listAllVms(api, signal),
+    refetchInterval: REFRESH_MS,
+  }).data;
+  const nodes = useQuery(trpc.nodes.list.queryOptions({}, { refetchInterval: REFRESH_MS })).data?.nodes;
   const running = vms?.filter(({ state }) => state === 'running').length;
   const failing = vms?.filter(({ state }) => ['critical', 'warning'].includes(STATES[state].tone)).length ?? 0;
   const ready = nodes?.filter(({ state }) => state === 'ready').length;

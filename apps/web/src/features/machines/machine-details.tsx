@@ -14,9 +14,10 @@ import { ListState } from '../../components/list-state';
 import { PageLink } from '../../components/page-link';
 import { TextWithTimes } from '../../components/text-with-times';
 import { RelativeTime, TimeText } from '../../components/time-text';
-import { useApi } from '../../lib/api-context';
-import { COMPUTE, POLL_MS, useComputeChange } from '../../lib/compute-queries';
+import { useApi, useTRPC } from '../../lib/api-context';
+import { POLL_MS, useComputeChange } from '../../lib/compute-queries';
 import { formatBytes } from '../../lib/format';
+import { PAGINATED } from '../../lib/query-options';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
@@ -170,14 +171,8 @@ const SnapshotDeedDialog = ({ name, deed, snapshot, onClose }: SnapshotDeed & { 
 };
 
 export const MachineEvents = ({ name }: { readonly name: string }) => {
-  const api = useApi();
-  const query = useInfiniteQuery({
-    queryKey: [COMPUTE, 'events', name],
-    queryFn: ({ pageParam, signal }) => api.events.list.query({ subject: name, type: 'vm', ...(pageParam === null ? {} : { cursor: pageParam }) }, { signal }),
-    initialPageParam: null as string | null,
-    getNextPageParam: ({ nextCursor }) => nextCursor,
-    refetchInterval: 2 * POLL_MS,
-  });
+  const trpc = useTRPC();
+  const query = useInfiniteQuery(trpc.events.list.infiniteQueryOptions({ subject: name, type: 'vm' }, { ...PAGINATED, refetchInterval: 2 * POLL_MS }));
   const events = query.data?.pages.flatMap((page) => page.events) ?? [];
   const jobs = (
     <PageLink href={`/jobs?queue=machines&search=${name}`} className={`text-xs ${LINK}`}>

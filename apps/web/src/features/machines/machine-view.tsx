@@ -8,9 +8,9 @@ import { JobFailure, JobNotice, machineAddress } from '../../components/compute-
 import { ReadFailure } from '../../components/failure-notice';
 import { PageLink } from '../../components/page-link';
 import { PageTabs } from '../../components/page-tabs';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
-import { COMPUTE, POLL_BUSY_MS, POLL_MS } from '../../lib/compute-queries';
+import { POLL_BUSY_MS, POLL_MS, vmKey } from '../../lib/compute-queries';
 import { beginSentence } from '../../lib/format';
 import { useAddressQuery } from '../../lib/use-address-query';
 import { ActionMenu } from '../../ui/action-menu';
@@ -45,8 +45,9 @@ type MachineViewProps = { readonly name: string /** Where it was made a moment a
 /** One machine: what it does, what can be done with it, and its parts as tabs. */
 export const MachineView = ({ name, made, charts }: MachineViewProps) => {
   const api = useApi();
+  const trpc = useTRPC();
   const query = useQuery({
-    queryKey: [COMPUTE, 'vm', name],
+    queryKey: vmKey(trpc, name),
     queryFn: ({ signal }) => api.vms.get.query({ name }, { signal }).catch(nullIfNone),
     refetchInterval: ({ state }) => (state.data?.task && state.status !== 'error' ? POLL_BUSY_MS : POLL_MS),
   });

@@ -13,10 +13,11 @@ import { useFrame } from '../../components/frame';
 import { HostsLack } from '../../components/hosts-lack';
 import { countWords, ListSearch, NothingFound, searchInput, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
-import { type ApiClient, useApi } from '../../lib/api-context';
-import { COMPUTE, POLL_BUSY_MS, POLL_MS, useImages, useNodes, useRefresh } from '../../lib/compute-queries';
+import { type ApiClient, useApi, useTRPC } from '../../lib/api-context';
+import { POLL_BUSY_MS, POLL_MS, useImages, useNodes, useRefresh, vmKey } from '../../lib/compute-queries';
 import { formatBytes, formatPlural } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
+import { PAGINATED } from '../../lib/query-options';
 import { useAddressFlag, useAddressQuery } from '../../lib/use-address-query';
 import { ActionMenu, type MenuAction } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
@@ -30,16 +31,17 @@ import { MachineState } from './machine-state';
 import { useVmActions } from './vm-actions';
 
 const useMachines = (search: string, node: string) => {
-  const api = useApi();
-  return useInfiniteQuery({
-    queryKey: [COMPUTE, 'vms', search, node],
-    queryFn: ({ pageParam, signal }) =>
-      api.vms.list.query({ ...searchInput(search), ...(node === '' ? {} : { node }), ...(pageParam === null ? {} : { cursor: pageParam }) }, { signal }),
-    initialPageParam: null as string | null,
-    getNextPageParam: ({ nextCursor }) => nextCursor,
-    placeholderData: keepPreviousData,
-    refetchInterval: ({ state }) => (state.data?.pages.some(({ vms }) => vms.some(({ task }) => task !== null)) ? 2 * POLL_BUSY_MS : POLL_MS),
-  });
+  const trpc = useTRPC();
+  return useInfiniteQuery(
+    trpc.vms.list.infiniteQueryOptions(
+      { ...searchInput(search), ...(node === '' ? {} : { node }) },
+      {
+        ...PAGINATED,
+        placeholderData: keepPreviousData,
+        refetchInterval: ({ state }) => (state.data?.pages.some(({ vms }) => vms.some(({ task }) => task !== null)) ? 2 * POLL_BUSY_MS : POLL_MS),
+      },
+    ),
+  );
 };
 
 const bulkActions = (api: ApiClient): readonly BulkAction<Vm>[] => [
@@ -68,6 +70,7 @@ const bulkActions = (api: ApiClient): readonly BulkAction<Vm>[] => [
 export const MachinesPanel = ({ onMade }: { readonly onMade: (made: Made) => void }) => {
   const api = useApi();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const refusal = useFrame().refusalFor('operator');
   const [address, changeAddress] = useAddressQuery();
   const search = useSearch();
@@ -88,7 +91,7 @@ export const MachinesPanel = ({ onMade }: { readonly onMade: (made: Made) => voi
   );
   const made = (one: Made): void => {
     // What is remembered of an earlier machine of this name is not this one's.
-    queryClient.removeQueries({ queryKey: [COMPUTE, 'vm', one.name] });
+    queryClient.removeQueries({ queryKey: vmKey(trpc, one.name) });
     onMade(one);
   };
   const hosts = [...new Set([...(nodes ?? []).map(({ name }) => name), host, ''])].sort().map((name) => ({ value: name, label: name || 'All' }));

@@ -3,8 +3,8 @@
 import type { Vm } from '@quorate/core/api/vms';
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
-import { useApi } from '../../lib/api-context';
-import { COMPUTE, usePools } from '../../lib/compute-queries';
+import { useTRPC } from '../../lib/api-context';
+import { usePools } from '../../lib/compute-queries';
 import { Notice } from '../../ui/notice';
 import { SelectField } from '../../ui/select-field';
 import { Skeleton } from '../../ui/skeleton';
@@ -16,9 +16,9 @@ import { type BackupDestination, listBackupDestinations } from './backup-destina
  * @returns `field` to render, `input` to add to the request, and `lack`: why the form cannot be submitted yet, or null.
  */
 export const useBackupDestination = (vm: Pick<Vm, 'node'>) => {
-  const api = useApi();
+  const trpc = useTRPC();
   const pools = usePools();
-  const backups = useQuery({ queryKey: [COMPUTE, 'backup-status'], queryFn: ({ signal }) => api.backups.status.query(undefined, { signal }) });
+  const backups = useQuery(trpc.backups.status.queryOptions());
   const hasObjectStore = backups.data?.status.replicas.some(({ offSite }) => offSite !== undefined) ?? false;
   const [value, setValue] = useState('');
   const isLoading = pools.isPending || backups.isPending;

@@ -10,7 +10,7 @@ import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
 import { TimeText } from '../../components/time-text';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
@@ -142,7 +142,8 @@ export const DrainDialog = ({ member, refusal, onClose, onDone }: MemberDialogPr
 
 export const RestartDialog = ({ member: { id, name, isLeader }, refusal, onClose, onDone }: MemberDialogProps) => {
   const api = useApi();
-  const { data: safety, error } = useQuery(safetyQuery(api, id));
+  const trpc = useTRPC();
+  const { data: safety, error } = useQuery(safetyQuery(trpc, id));
   const [isForced, setIsForced] = useState(false);
   const restart = useChange({
     run: (input: { readonly id: string; readonly force: boolean }, once) => api.cluster.restartMember.mutate(input, once),

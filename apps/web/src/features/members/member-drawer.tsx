@@ -12,7 +12,7 @@ import { memberLabel } from '../../components/member-label';
 import { PhaseMark } from '../../components/phase-mark';
 import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { formatRoundTrip } from '../../lib/format';
 import { Drawer } from '../../ui/drawer';
 import { Skeleton } from '../../ui/skeleton';
@@ -112,7 +112,7 @@ const LinksOf = ({ status, member }: { readonly status: ClusterStatus; readonly 
 
 /** What happened to a member, the newest first. */
 const MemberEvents = ({ name }: { readonly name: string }) => {
-  const query = useQuery(memberEventsQuery(useApi(), name));
+  const query = useQuery(memberEventsQuery(useTRPC(), name));
   if (query.isPending) return <Skeleton className="h-20" />;
   const events = query.data?.events ?? [];
   return (

@@ -8,8 +8,7 @@ import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
 import { JoinProgressView } from '../../components/join-progress';
 import { memberLabel } from '../../components/member-label';
-import { useApi } from '../../lib/api-context';
-import { queryKeys } from '../../lib/query-keys';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
@@ -20,6 +19,7 @@ import { QuorumChange } from './quorum-change';
 export const PromoteDialog = ({ member, refusal, onClose, onDone }: MemberDialogProps) => {
   const api = useApi();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const { status } = useFrame();
   const label = memberLabel(member);
   const present = status.members.find((one) => one.id === member.id);
@@ -27,7 +27,7 @@ export const PromoteDialog = ({ member, refusal, onClose, onDone }: MemberDialog
   const { before, after } = previewPromotion(members, member.id);
   const promotion = useChange({
     run: (input: { readonly id: string }, once) => api.cluster.promoteMember.mutate(input, once),
-    onSettled: () => queryClient.invalidateQueries({ queryKey: queryKeys.clusterStatus }),
+    onSettled: () => queryClient.invalidateQueries(trpc.cluster.status.queryFilter()),
   });
   const reason =
     refusal ??

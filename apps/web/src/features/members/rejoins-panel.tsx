@@ -1,12 +1,12 @@
 'use client';
 
 import type { Rejoin } from '@quorate/core/api/rejoins';
-import { queryOptions, useQuery, useQueryClient } from '@tanstack/react-query';
+import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Ban, LogIn } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
 import { TimeText } from '../../components/time-text';
-import { type ApiClient, useApi } from '../../lib/api-context';
+import { type Trpc, useApi, useTRPC } from '../../lib/api-context';
 import { formatPlural } from '../../lib/format';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
@@ -17,16 +17,11 @@ import { describeRejoin } from './describe-rejoin';
 /** Whoever waits asks every five seconds. */
 const POLL_MS = 5_000;
 
-const rejoinsQuery = (api: ApiClient) =>
-  queryOptions({
-    queryKey: ['cluster', 'rejoins'],
-    queryFn: ({ signal }) => api.cluster.rejoins.query(undefined, { signal }),
-    refetchInterval: POLL_MS,
-  });
+const rejoinsQuery = (trpc: Trpc) => trpc.cluster.rejoins.queryOptions(undefined, { refetchInterval: POLL_MS });
 
 /** Replicas that were removed or left behind and ask to come back; nothing when there are none. */
 export const RejoinsPanel = ({ refusal }: { readonly refusal: string | null }) => {
-  const { data } = useQuery(rejoinsQuery(useApi()));
+  const { data } = useQuery(rejoinsQuery(useTRPC()));
   const rejoins = data?.rejoins ?? [];
   if (rejoins.length === 0) return null;
   return (
@@ -44,7 +39,8 @@ const RejoinLine = ({ rejoin, refusal }: { readonly rejoin: Rejoin; readonly ref
   const api = useApi();
   const { refusalFor } = useFrame();
   const queryClient = useQueryClient();
-  const onSettled = () => queryClient.invalidateQueries({ queryKey: rejoinsQuery(api).queryKey });
+  const trpc = useTRPC();
+  const onSettled = () => queryClient.invalidateQueries(trpc.cluster.rejoins.queryFilter());
   const approve = useChange({ run: (input: { readonly name: string }, once) => api.cluster.approveRejoin.mutate(input, once), onSettled });
   const refuse = useChange({ run: (input: { readonly name: string }, once) => api.cluster.denyRejoin.mutate(input, once), onSettled });
   const { name, state, askedAt } = rejoin;

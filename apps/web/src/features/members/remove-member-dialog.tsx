@@ -5,9 +5,8 @@ import { Trash2 } from 'lucide-react';
 import { useRef, useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { memberLabel } from '../../components/member-label';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
-import { queryKeys } from '../../lib/query-keys';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Checkbox } from '../../ui/checkbox';
@@ -23,14 +22,15 @@ import { removalDisabledReason } from './removal-readiness';
 /** Asks before a member goes: shows what the daemon says will be left, and wants the name typed. */
 export const RemoveMemberDialog = ({ member, refusal, onClose, onDone }: MemberDialogProps) => {
   const api = useApi();
+  const trpc = useTRPC();
   const label = memberLabel(member);
   const [typed, setTyped] = useState('');
   const [isForced, setIsForced] = useState(false);
-  const preview = useQuery(removalPreviewQuery(api, member.id));
+  const preview = useQuery(removalPreviewQuery(trpc, member.id));
   const queryClient = useQueryClient();
   const removal = useChange({
     run: (input: { readonly id: string; readonly force: boolean }, once) => api.cluster.removeMember.mutate(input, once),
-    onSettled: () => queryClient.invalidateQueries({ queryKey: queryKeys.clusterStatus }),
+    onSettled: () => queryClient.invalidateQueries(trpc.cluster.status.queryFilter()),
   });
   const isLearner = member.role === 'learner';
   const verb = isLearner ? 'Evict' : 'Remove';

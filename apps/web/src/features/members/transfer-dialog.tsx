@@ -5,10 +5,9 @@ import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Crown } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';
 import { memberLabel } from '../../components/member-label';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { formatRoundTrip } from '../../lib/format';
-import { queryKeys } from '../../lib/query-keys';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
@@ -21,11 +20,12 @@ import { Consequences, QuorumChange } from './quorum-change';
 export const TransferDialog = ({ member, refusal, onClose, onDone }: MemberDialogProps) => {
   const api = useApi();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const label = memberLabel(member);
-  const preview = useQuery(leadershipPreviewQuery(api, member.id));
+  const preview = useQuery(leadershipPreviewQuery(trpc, member.id));
   const transfer = useChange({
     run: (input: { readonly to: Member['id'] }, once) => api.cluster.transferLeadership.mutate(input, once),
-    onSettled: () => queryClient.invalidateQueries({ queryKey: queryKeys.clusterStatus }),
+    onSettled: () => queryClient.invalidateQueries(trpc.cluster.status.queryFilter()),
   });
   const reason = refusal ?? (preview.data ? preview.data.reason : 'The safety check has not finished yet.');
   return (

@@ -4,7 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useMemo, useState } from 'react';
 import { useNow } from '../../components/clock';
 import { useFrame } from '../../components/frame';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { Panel } from '../../ui/panel';
 import { Segmented } from '../../ui/segmented';
 import { ChartFigure } from './chart-figure';
@@ -22,7 +22,7 @@ const SPANS = [
 export const JobCharts = () => {
   const { status } = useFrame();
   const [span, setSpan] = useState<Span>('30m');
-  const history = useQuery(metricsHistoryQuery(useApi(), { span, servedBy: status.servedBy.memberId })).data;
+  const history = useQuery(metricsHistoryQuery(useTRPC(), useApi(), { span, servedBy: status.servedBy.memberId })).data;
   const charts = useMemo(() => history && buildJobCharts(history), [history]);
   const nowSeconds = useNow() / 1000;
   if (!charts || !history) return null;

@@ -3,7 +3,7 @@
 import type { MetricsPoint } from '@quorate/core/api/metrics';
 import { useQuery } from '@tanstack/react-query';
 import { useFrame } from '../../components/frame';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { formatCount } from '../../lib/format';
 import { Skeleton } from '../../ui/skeleton';
 import { metricsHistoryQuery } from './metrics-query';
@@ -14,7 +14,7 @@ const SIZE = { width: 320, height: 56 } as const;
 /** How far behind the leader a member was in the last half hour, small. */
 export const LagSparkline = ({ memberId }: { readonly memberId: string }) => {
   const { status } = useFrame();
-  const query = useQuery(metricsHistoryQuery(useApi(), { span: '30m', servedBy: status.servedBy.memberId }));
+  const query = useQuery(metricsHistoryQuery(useTRPC(), useApi(), { span: '30m', servedBy: status.servedBy.memberId }));
   if (query.isPending) return <Skeleton className="h-14" />;
   if (!query.data) return <p className="text-xs text-soft">Failed to load the commit lag history.</p>;
   const values = query.data.points.map((point: MetricsPoint) => point.lag[memberId] ?? null);

@@ -5,7 +5,8 @@ import { useQuery } from '@tanstack/react-query';
 import { Activity } from 'lucide-react';
 import { useMemo } from 'react';
 import { ListState } from '../../components/list-state';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
+import { derivedQueryKey } from '../../lib/query-options';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 import { ChartFigure } from './chart-figure';
@@ -18,7 +19,13 @@ const LEAST_SECONDS = 300;
 /** What a machine takes of its host, over time. */
 export const MachineCharts = ({ vm: { id, name, node, cpus, pid } }: { readonly vm: Vm }) => {
   const api = useApi();
-  const query = useQuery({ queryKey: ['machine-figures', id], queryFn: ({ signal }) => api.vms.metrics.query({ name }, { signal }), refetchInterval: POLL_MS });
+  const trpc = useTRPC();
+  const query = useQuery({
+    // The ID is part of the key, because a new VM can reuse the name of a deleted VM.
+    queryKey: derivedQueryKey(trpc.vms.metrics.pathKey(), { id }),
+    queryFn: ({ signal }) => api.vms.metrics.query({ name }, { signal }),
+    refetchInterval: POLL_MS,
+  });
   const charts = useMemo(() => buildMachineCharts(query.data?.samples ?? [], cpus), [query.data, cpus]);
   const times = charts[0]?.times ?? [];
   const end = times.at(-1) ?? 0;

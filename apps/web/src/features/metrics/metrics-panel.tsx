@@ -7,7 +7,7 @@ import { useMemo, useState } from 'react';
 import { useNow } from '../../components/clock';
 import { FailureNotice } from '../../components/failure-notice';
 import { memberLabel, sortMembers } from '../../components/member-label';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { formatBytes } from '../../lib/format';
 import { Empty } from '../../ui/empty';
@@ -32,7 +32,7 @@ const SPANS = [
 export const MetricsPanel = ({ status }: { readonly status: ClusterStatus }) => {
   const [span, setSpan] = useState<Span>('30m');
   const servedBy = status.servedBy.memberId;
-  const query = useQuery(metricsHistoryQuery(useApi(), { span, servedBy }));
+  const query = useQuery(metricsHistoryQuery(useTRPC(), useApi(), { span, servedBy }));
   const history = query.data;
   // The same text for the same members, whatever else changes in the status.
   const memberKey = JSON.stringify(sortMembers(status.members).map((member) => ({ id: member.id, label: memberLabel(member) })));

@@ -5,9 +5,10 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { ChartNoAxesCombined, ZoomOut } from 'lucide-react';
 import { type FormEvent, useMemo, useState } from 'react';
 import { ListState } from '../../components/list-state';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { formatClock, formatDate, formatList } from '../../lib/format';
 import { usePreference } from '../../lib/preference';
+import { ABORT_ON_UNMOUNT } from '../../lib/query-options';
 import { timeZonePreference } from '../../lib/time-zone';
 import { useAddressQuery } from '../../lib/use-address-query';
 import { Button } from '../../ui/button';
@@ -29,19 +30,20 @@ const SPANS = [
 
 /** The figures of all replicas and their hosts, over any span of the last weeks. */
 export const TrendsPanel = () => {
-  const { diagnostics } = useApi();
+  const trpc = useTRPC();
   const [address, changeAddress] = useAddressQuery();
   const span = spanOf(address.get('minutes'), address.get('until'));
   const show = ({ minutes, untilMs }: TrendSpan) =>
     changeAddress({ minutes: minutes === USUAL_MINUTES ? null : String(minutes), until: untilMs === null ? null : new Date(untilMs).toISOString() });
   const input = { span: `${span.minutes}m`, ...(span.untilMs === null ? {} : { until: new Date(span.untilMs).toISOString() }) };
-  const query = useQuery({
-    queryKey: ['diagnostics', 'trends', input],
-    queryFn: ({ signal }) => diagnostics.trends.query(input, { signal }),
-    refetchInterval: POLL_MS,
-    refetchIntervalInBackground: false,
-    placeholderData: keepPreviousData,
-  });
+  const query = useQuery(
+    trpc.diagnostics.trends.queryOptions(input, {
+      ...ABORT_ON_UNMOUNT,
+      refetchInterval: POLL_MS,
+      refetchIntervalInBackground: false,
+      placeholderData: keepPreviousData,
+    }),
+  );
   const trends = query.data;
   const isPast = span.untilMs !== null;
   const charts = useMemo(() => (trends ? buildTrendCharts(trends, isPast) : []), [trends, isPast]);

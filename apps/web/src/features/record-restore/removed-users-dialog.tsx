@@ -1,15 +1,16 @@
 'use client';
 
 import type { Snapshot } from '@quorate/core/api/backups';
-import { useQuery, useQueryClient } from '@tanstack/react-query';
+import { matchQuery, useQuery, useQueryClient } from '@tanstack/react-query';
 import { ArchiveRestore, UserRoundCheck } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { formatTimestamp } from '../../lib/format';
+import { derivedQueryKey } from '../../lib/query-options';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
@@ -23,22 +24,22 @@ import { findRemovedUsers, MOST_LISTED, planComeback } from './removed-users';
 const LOOKED_INTO = 3;
 /** What opens a snapshot is asked once. */
 const ONCE = { staleTime: Number.POSITIVE_INFINITY, gcTime: 0, retry: false } as const;
-const KEY = 'removed-users';
 
 type RemovedUsersDialogProps = { readonly onClose: () => void /** Told who is back. */; readonly onDone: (userName: string) => void };
 
 /** Users that a snapshot has and the cluster has not, each with the way back. */
 export const RemovedUsersDialog = ({ onClose, onDone }: RemovedUsersDialogProps) => {
   const api = useApi();
+  const trpc = useTRPC();
   const [chosen, setChosen] = useState('');
   const [begins, setBegins] = useState('');
   const [userName, setUserName] = useState<string | null>(null);
-  const list = useQuery({ ...ONCE, queryKey: [KEY], queryFn: ({ signal }) => api.backups.list.query({ limit: 200 }, { signal }) });
+  const list = useQuery(trpc.backups.list.queryOptions({ limit: 200 }, { refetchOnWindowFocus: false }));
   const usable = [...new Map(list.data?.snapshots.filter(isUsable).map((one) => [one.name, one])).values()];
   const snapshots = chosen === '' ? usable.slice(0, LOOKED_INTO).map(({ name }) => name) : [chosen];
   const found = useQuery({
     ...ONCE,
-    queryKey: [KEY, snapshots, begins],
+    queryKey: derivedQueryKey(trpc.recordRestore.pathKey(), { view: 'removed-users', snapshots, begins }),
     queryFn: ({ signal }) => findRemovedUsers(api, { snapshots, begins: begins.toLowerCase() }, signal),
     enabled: snapshots.length > 0,
   });
@@ -103,11 +104,16 @@ type ComebackDialogProps = RemovedUsersDialogProps & { readonly snapshot: string
 const ComebackDialog = ({ snapshot, time, userName, onClose, onDone }: ComebackDialogProps) => {
   const api = useApi();
   const queryClient = useQueryClient();
-  const plan = useQuery({ ...ONCE, queryKey: [KEY, 'plan', snapshot, userName], queryFn: ({ signal }) => planComeback(api, { snapshot, userName }, signal) });
+  const trpc = useTRPC();
+  const plan = useQuery({
+    ...ONCE,
+    queryKey: derivedQueryKey(trpc.recordRestore.plan.mutationKey(), { snapshot, userName }),
+    queryFn: ({ signal }) => planComeback(api, { snapshot, userName }, signal),
+  });
   const change = useChange({
     run: (input: NonNullable<typeof plan.data>['input'], once) => api.recordRestore.start.mutate(input, once),
     onSuccess: () => {
-      void queryClient.invalidateQueries({ predicate: ({ queryKey }) => queryKey[0] !== KEY });
+      void queryClient.invalidateQueries({ predicate: (query) => !matchQuery(trpc.recordRestore.pathFilter(), query) });
       onDone(userName);
     },
   });

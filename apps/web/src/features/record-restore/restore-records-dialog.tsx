@@ -2,13 +2,14 @@
 
 import type { RecordRestore } from '@quorate/core/api/record-restore';
 import { toClientError } from '@quorate/core/client/client-error';
-import { useQuery, useQueryClient } from '@tanstack/react-query';
+import { matchQuery, useQuery, useQueryClient } from '@tanstack/react-query';
 import { ArchiveRestore } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { type ApiFailure, isOutcomeUnknown, readFailure } from '../../lib/api-failure';
 import { formatPlural } from '../../lib/format';
+import { ABORT_ON_UNMOUNT, derivedQueryKey } from '../../lib/query-options';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
@@ -22,10 +23,11 @@ export const RestoreRecordsDialog = ({ onClose, ...wish }: RestoreWish & { reado
   const { recordRestore } = useApi();
   const { refusalFor } = useFrame();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   // Everything else on the page may show what was just written; here the words about it stay.
-  const readAgain = () => queryClient.invalidateQueries({ predicate: ({ queryKey }) => queryKey[0] !== PLAN && queryKey[0] !== EARLIER_KEY });
+  const readAgain = () => queryClient.invalidateQueries({ predicate: (query) => !matchQuery(trpc.recordRestore.pathFilter(), query) });
   const plan = useQuery({
-    queryKey: [PLAN, wish.snapshot, wish.paths],
+    queryKey: derivedQueryKey(trpc.recordRestore.plan.mutationKey(), { snapshot: wish.snapshot, paths: wish.paths }),
     queryFn: ({ signal }) => recordRestore.plan.mutate(inputOf(wish), { signal }),
     staleTime: Number.POSITIVE_INFINITY,
     gcTime: 0,
@@ -94,8 +96,6 @@ export const RestoreRecordsDialog = ({ onClose, ...wish }: RestoreWish & { reado
   );
 };
 
-const PLAN = 'record-restore-plan';
-
 /** Why this plan cannot be carried out. One of which nobody knows what became is tried again as it is: it happens once. */
 const notNow = (count: number | null, failure: ApiFailure | null): string | null => {
   if (count === null) return 'The restore preview is still loading.';
@@ -115,20 +115,13 @@ const writtenIn = (error: unknown): Pick<RecordRestore, 'id' | 'written' | 'plan
   return { id: restoreId, written, planned, undoUntil: null };
 };
 
-const EARLIER_KEY = 'record-restores';
-
 /** More are listed at the command line. */
 const SHOWN = 3;
 
 /** What was put back before and can still be undone, newest first. Whether there is any is not worth a failure. */
 const EarlierRestores = ({ onUndone }: { readonly onUndone: () => void }) => {
-  const { recordRestore } = useApi();
-  const { data } = useQuery({
-    queryKey: [EARLIER_KEY],
-    queryFn: ({ signal }) => recordRestore.list.query(undefined, { signal }),
-    gcTime: 0,
-    retry: false,
-  });
+  const trpc = useTRPC();
+  const { data } = useQuery(trpc.recordRestore.list.queryOptions(undefined, { ...ABORT_ON_UNMOUNT, gcTime: 0, retry: false }));
   const earlier = data?.restores.filter(({ undoUntil }) => undoUntil !== null).slice(0, SHOWN) ?? [];
   if (earlier.length === 0) return null;
   return (

@@ -4,7 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { FailureNotice } from '../../components/failure-notice';
 import type { Reader } from '../../components/frame';
 import { PageLink } from '../../components/page-link';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
@@ -15,7 +15,7 @@ import { RecoveryWizard } from './recovery-wizard';
 
 /** Where this replica is: nothing to do, the steps of a recovery, or what was taken back. */
 export const RecoveryPanel = ({ reader }: { readonly reader: Reader }) => {
-  const query = useQuery(recoveryStatusQuery(useApi()));
+  const query = useQuery(recoveryStatusQuery(useTRPC()));
   const status = query.data;
   if (!status) {
     if (!query.isError) return <Skeleton className="h-64 w-full" />;

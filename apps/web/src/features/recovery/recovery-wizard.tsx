@@ -5,7 +5,7 @@ import { useQuery } from '@tanstack/react-query';
 import { FailureNotice } from '../../components/failure-notice';
 import type { Reader } from '../../components/frame';
 import { WizardStep } from '../../components/wizard-step';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { type ApiFailure, readFailure } from '../../lib/api-failure';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
@@ -28,7 +28,7 @@ type RecoveryWizardProps = {
 /** Who is left, what may be lost, the word, what happens, and what comes next. */
 export const RecoveryWizard = ({ status, stage, isAway, reader }: RecoveryWizardProps) => {
   const isChoosing = stage === 'lost';
-  const query = useQuery(recoveryPlanQuery(useApi(), { isWanted: isChoosing, since: status.recovery?.askedAt ?? '' }));
+  const query = useQuery(recoveryPlanQuery(useTRPC(), useApi(), { isWanted: isChoosing, since: status.recovery?.askedAt ?? '' }));
   const plan = isChoosing ? query.data : undefined;
   const early = isChoosing ? 'active' : 'done';
   return (

@@ -4,7 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useCallback, useEffect, useState } from 'react';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
 import { TimeText } from '../../components/time-text';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { capitalise } from '../../lib/format';
 import { restoreMemory } from '../../lib/restore-memory';
 import { useAddressQuery } from '../../lib/use-address-query';
@@ -29,7 +29,7 @@ export const RestoreArea = () => {
   const [address, changeAddress] = useAddressQuery();
   const [asked, setAsked] = useState<Asked | null>(null);
   usePreloadDialogs(dialog, panel);
-  const query = useQuery(restoreStatusQuery(useApi()));
+  const query = useQuery(restoreStatusQuery(useTRPC()));
   const restore = query.data?.restore ?? null;
   const refused = query.data?.refused ?? null;
   const isRunning = restore !== null && !isOver(restore);

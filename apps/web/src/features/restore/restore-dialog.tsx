@@ -7,7 +7,7 @@ import { useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
 import { WizardStep } from '../../components/wizard-step';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { restoreMemory } from '../../lib/restore-memory';
 import { useChange } from '../../lib/use-change';
@@ -31,14 +31,15 @@ export const RestoreDialog = ({ name, onClose, onAsked }: RestoreDialogProps) =>
   const api = useApi();
   const { refusalFor } = useFrame();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const [typed, setTyped] = useState('');
-  const planned = useQuery(restorePlanQuery(api, name));
+  const planned = useQuery(restorePlanQuery(trpc, name));
   const plan = planned.isFetching || planned.isError ? null : (planned.data ?? null);
   const change = useChange({
     run: (input: { readonly name: string; readonly confirm: string }, once) => api.restore.start.mutate(input, once),
     onSuccess: ({ id }) => {
       restoreMemory.write({ id, name });
-      readRestoreAgain(queryClient);
+      readRestoreAgain(queryClient, trpc);
       onClose();
     },
   });

@@ -8,7 +8,7 @@ import { ConfirmDialog } from '../../components/confirm-dialog';
 import { useFrame } from '../../components/frame';
 import { RelativeTime, TimeText } from '../../components/time-text';
 import { WizardStep } from '../../components/wizard-step';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { capitalise } from '../../lib/format';
 import { restoreMemory } from '../../lib/restore-memory';
 import { useChange } from '../../lib/use-change';
@@ -17,7 +17,7 @@ import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { ToneMark } from '../../ui/tone-mark';
 import { describeReplica, type RestoreStage, stageOf, titleOf, tookOf } from './describe-restore';
-import { readRestoreAgain, restoreKeys } from './restore-queries';
+import { readRestoreAgain } from './restore-queries';
 import { RestoreReport } from './restore-report';
 
 type RestorePanelProps = {
@@ -158,9 +158,10 @@ const AbortDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; re
   const api = useApi();
   const { refusalFor } = useFrame();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const change = useChange({
     run: (input: { readonly id: string }, once) => api.restore.abort.mutate(input, once),
-    onSuccess: (answer) => queryClient.setQueryData(restoreKeys.status, answer),
+    onSuccess: (answer) => queryClient.setQueryData(trpc.restore.status.queryKey(), answer),
   });
   return (
     <ConfirmDialog
@@ -187,11 +188,12 @@ const UndoDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; rea
   const api = useApi();
   const { refusalFor } = useFrame();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const change = useChange({
     run: (input: { readonly id: string; readonly confirm: string }, once) => api.restore.undo.mutate(input, once),
     onSuccess: ({ id }) => {
       restoreMemory.write({ id, name: null });
-      readRestoreAgain(queryClient);
+      readRestoreAgain(queryClient, trpc);
     },
   });
   return (

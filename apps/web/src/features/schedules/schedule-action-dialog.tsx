@@ -4,10 +4,9 @@ import type { Schedule } from '@quorate/core/api/schedules';
 import { useQueryClient } from '@tanstack/react-query';
 import { Pause, Play, Send, Trash2 } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { useChange } from '../../lib/use-change';
 import type { ScheduleAction } from './schedule-item';
-import { scheduleKeys } from './schedule-queries';
 
 type ScheduleActionDialogProps = {
   readonly action: Exclude<ScheduleAction, 'edit'>;
@@ -49,10 +48,11 @@ const plans = {
 export const ScheduleActionDialog = ({ action, schedule, refusal, onClose, onDone }: ScheduleActionDialogProps) => {
   const { schedules } = useApi();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const { name } = schedule;
   const change = useChange({
     run: (input: { readonly name: string }, once): Promise<unknown> => schedules[action].mutate(input, once),
-    onSettled: () => void queryClient.invalidateQueries({ queryKey: scheduleKeys.all }),
+    onSettled: () => void queryClient.invalidateQueries(trpc.schedules.pathFilter()),
   });
   const plan = plans[action];
   return (

@@ -9,7 +9,7 @@ import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
 import { JobDraftFields } from '../../components/jobs/job-draft-fields';
 import { memberLabel, sortMembers } from '../../components/member-label';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
@@ -17,7 +17,6 @@ import { SelectField } from '../../ui/select-field';
 import { Switch } from '../../ui/switch';
 import { TextField } from '../../ui/text-field';
 import { draftOf, newScheduleDraft, readScheduleDraft, type ScheduleDraft, type ScheduleWish } from './schedule-draft';
-import { scheduleKeys } from './schedule-queries';
 import { TimingFields } from './timing-fields';
 
 type ScheduleDialogProps = {
@@ -45,6 +44,7 @@ export const ScheduleDialog = ({ edited, refusal, onClose, onDone }: ScheduleDia
   const nowMs = useNow();
   const formId = useId();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const [draft, setDraft] = useState(() => {
     const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
     return edited ? draftOf(edited, zone) : newScheduleDraft(zone);
@@ -52,7 +52,7 @@ export const ScheduleDialog = ({ edited, refusal, onClose, onDone }: ScheduleDia
   const [isTried, setIsTried] = useState(false);
   const saving = useChange({
     run: (input: ScheduleWish, once) => schedules.put.mutate(input, once),
-    onSettled: () => void queryClient.invalidateQueries({ queryKey: scheduleKeys.all }),
+    onSettled: () => void queryClient.invalidateQueries(trpc.schedules.pathFilter()),
   });
   const change = (part: Partial<ScheduleDraft>): void => {
     setDraft({ ...draft, ...part });

@@ -8,7 +8,7 @@ import { useFrame } from '../../components/frame';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
 import { countWords, ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { formatList, formatPlural } from '../../lib/format';
 import { useDoing } from '../../lib/use-address-query';
 import { Button } from '../../ui/button';
@@ -27,7 +27,7 @@ type Doing = { readonly action: 'create' } | { readonly action: ScheduleAction; 
 export const SchedulesPanel = () => {
   const { refusalFor } = useFrame();
   const search = useSearch();
-  const query = useInfiniteQuery(schedulesQuery(useApi(), search));
+  const query = useInfiniteQuery(schedulesQuery(useTRPC(), search));
   const [doing, setDoing] = useDoing<Doing>({ action: 'create' });
   const [news, setNews] = useState<ReactNode>(null);
   usePreloadDialogs(scheduleDialog, actionDialog);

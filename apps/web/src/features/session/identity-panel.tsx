@@ -3,6 +3,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { useEffect, useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
+import { useTRPC } from '../../lib/api-context';
 import type { SessionUser } from '../../lib/session/session';
 import { useSession } from '../../lib/session/session-context';
 import { useChange } from '../../lib/use-change';
@@ -17,8 +18,8 @@ type IdentityPanelProps = { readonly user: SessionUser; readonly refusal: string
 
 /** A second way in, beside the password: an identity at the provider. Nothing where there is no provider and no link. */
 export const IdentityPanel = ({ user, refusal }: IdentityPanelProps) => {
-  const session = useSession();
-  const options = useQuery({ queryKey: ['session', 'options'], queryFn: ({ signal }) => session.api.session.start.query(undefined, { signal }) });
+  const trpc = useTRPC();
+  const options = useQuery(trpc.session.start.queryOptions());
   const [aim, setAim] = useState<IdentityAim | null>(null);
   const link = useLinkAnswer();
   const label = options.data?.oidc?.label ?? null;

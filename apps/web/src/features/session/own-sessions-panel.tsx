@@ -1,18 +1,17 @@
 'use client';
 
 import type { Session } from '@quorate/core/api/access';
-import { queryOptions, useQuery, useQueryClient } from '@tanstack/react-query';
+import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { ListState } from '../../components/list-state';
 import { RelativeTime } from '../../components/time-text';
-import type { ApiClient } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { useSession } from '../../lib/session/session-context';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
 
-const ownSessionsKey = ['sessions', 'own'] as const;
 const methodWords = {
   password: 'password',
   'password+second-factor': 'password and 2FA',
@@ -21,18 +20,16 @@ const methodWords = {
   setup: 'setup secret',
 } as const satisfies Record<Session['method'], string>;
 
-const ownSessionsQuery = (api: ApiClient) =>
-  queryOptions({ queryKey: ownSessionsKey, queryFn: ({ signal }) => api.access.sessions.list.query({ all: false }, { signal }) });
-
 /** Where the reader is signed in; each can be ended from here. */
 export const OwnSessionsPanel = ({ refusal }: { readonly refusal: string | null }) => {
   const session = useSession();
   const queryClient = useQueryClient();
-  const query = useQuery(ownSessionsQuery(session.api));
+  const trpc = useTRPC();
+  const query = useQuery(trpc.access.sessions.list.queryOptions({ all: false }));
   const [ending, setEnding] = useState<string | null>(null);
   const revoke = useChange({
     run: (input: { id: string }, once) => session.api.access.sessions.revoke.mutate(input, once),
-    onSettled: () => queryClient.invalidateQueries({ queryKey: ownSessionsKey }),
+    onSettled: () => queryClient.invalidateQueries(trpc.access.sessions.pathFilter()),
   });
   const endAll = useChange({ run: () => session.end(true) });
   return (

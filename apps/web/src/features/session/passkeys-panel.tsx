@@ -10,7 +10,7 @@ import { DocumentLink } from '../../components/document-link';
 import { FailureNotice } from '../../components/failure-notice';
 import { ListState } from '../../components/list-state';
 import { TimeText } from '../../components/time-text';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import type { SessionUser } from '../../lib/session/session';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
@@ -21,12 +21,10 @@ import { makePasskey, whyNotHere } from './authenticator';
 
 type Aim = { readonly kind: 'name'; readonly passkey: Passkey | null } | { readonly kind: 'remove'; readonly passkey: Passkey };
 
-const queryKey = ['account', 'passkeys'];
-
 /** The reader's passkeys: listed, renamed and removed anywhere, added where a browser allows it. */
 export const PasskeysPanel = ({ user, refusal }: { readonly user: SessionUser; readonly refusal: string | null }) => {
-  const { account } = useApi();
-  const query = useQuery({ queryKey, queryFn: ({ signal }) => account.passkeys.list.query(undefined, { signal }) });
+  const trpc = useTRPC();
+  const query = useQuery(trpc.account.passkeys.list.queryOptions());
   const [aim, setAim] = useState<Aim | null>(null);
   const passkeys = query.data?.passkeys ?? [];
   const notHere = whyNotHere();
@@ -95,7 +93,8 @@ const PasskeyFacts = ({ passkey: { name, rpId, isVerifying, lastUsedAt } }: { re
 
 const useRefresh = () => {
   const queryClient = useQueryClient();
-  return () => queryClient.invalidateQueries({ queryKey });
+  const trpc = useTRPC();
+  return () => queryClient.invalidateQueries(trpc.account.passkeys.pathFilter());
 };
 
 /** `passkey` null: a new one, which takes the password too. */

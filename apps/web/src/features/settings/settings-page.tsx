@@ -4,7 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useNow } from '../../components/clock';
 import { FailureNotice } from '../../components/failure-notice';
 import { useFrame } from '../../components/frame';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { formatTimestamp } from '../../lib/format';
 import { usePreference } from '../../lib/preference';
@@ -22,7 +22,7 @@ import { settingsQuery } from './settings-query';
 /** The serving replica, the cluster, and this browser. */
 export const SettingsPage = () => {
   const { status } = useFrame();
-  const query = useQuery(settingsQuery(useApi(), status.servedBy.memberId));
+  const query = useQuery(settingsQuery(useTRPC(), useApi(), status.servedBy.memberId));
   return (
     <div className="grid grid-cols-1 items-start gap-4 xl:grid-cols-[minmax(0,1fr)_26rem]">
       <div className="flex min-w-0 flex-col gap-4">

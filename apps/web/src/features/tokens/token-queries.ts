@@ -1,11 +1,10 @@
 'use client';
 
 import type { CreateJoinTokenOutput, JoinToken } from '@quorate/core/api/join-tokens';
-import type { PullInState } from '@quorate/core/api/push-join';
-import { infiniteQueryOptions, queryOptions, useQueryClient } from '@tanstack/react-query';
+import { useQueryClient } from '@tanstack/react-query';
 import { searchInput } from '../../components/list-search';
-import { type ApiClient, useApi } from '../../lib/api-context';
-import { queryKeys } from '../../lib/query-keys';
+import { type Trpc, useApi, useTRPC } from '../../lib/api-context';
+import { PAGINATED } from '../../lib/query-options';
 import { type Change, useChange } from '../../lib/use-change';
 
 const PAGE_SIZE = 50;
@@ -13,30 +12,21 @@ const PAGE_SIZE = 50;
 const LAST_JOIN_EVERY_MS = 2_000;
 
 /** The newest join tokens. The live stream marks them out of date when a join moves; opening the page or coming back to it reads them anew. */
-export const newestTokensQuery = (api: ApiClient) =>
-  queryOptions({
-    queryKey: [...queryKeys.joinTokens, 'newest'],
-    queryFn: ({ signal }) => api.joinTokens.list.query({ limit: PAGE_SIZE }, { signal }),
-  });
+export const newestTokensQuery = (trpc: Trpc) => trpc.joinTokens.list.queryOptions({ limit: PAGE_SIZE });
 
 /** All join tokens, page after page. */
-export const joinTokenPagesQuery = (api: ApiClient, search: string) =>
-  infiniteQueryOptions({
-    queryKey: [...queryKeys.joinTokens, 'pages', search],
-    queryFn: ({ pageParam, signal }) =>
-      api.joinTokens.list.query({ limit: PAGE_SIZE, ...searchInput(search), ...(pageParam === null ? {} : { cursor: pageParam }) }, { signal }),
-    initialPageParam: null as string | null,
-    getNextPageParam: (page) => page.nextCursor,
-  });
+export const joinTokenPagesQuery = (trpc: Trpc, search: string) =>
+  trpc.joinTokens.list.infiniteQueryOptions({ limit: PAGE_SIZE, ...searchInput(search) }, PAGINATED);
 
 /** The last join with a token, also after it ended: why it was undone is told nowhere else. */
-export const lastJoinQuery = (api: ApiClient, tokenId: string) =>
-  queryOptions({
-    queryKey: [...queryKeys.joinTokens, 'last-join', tokenId],
-    queryFn: ({ signal }): Promise<PullInState> => api.cluster.addReplicaStatus.query({ tokenId }, { signal }),
-    refetchInterval: LAST_JOIN_EVERY_MS,
-    refetchIntervalInBackground: false,
-  });
+export const lastJoinQuery = (trpc: Trpc, tokenId: string) =>
+  trpc.cluster.addReplicaStatus.queryOptions(
+    { tokenId },
+    {
+      refetchInterval: LAST_JOIN_EVERY_MS,
+      refetchIntervalInBackground: false,
+    },
+  );
 
 export type NewJoinToken = { readonly name?: string; readonly ttl: string; readonly maxUses: number; readonly standby?: boolean };
 
@@ -57,7 +47,12 @@ export const useRevokeJoinToken = (): Change<string, { token: JoinToken }> => {
 /** For after a change. */
 export const useInvalidateTokens = (): (() => Promise<void>) => {
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   return async () => {
-    await Promise.all([queryKeys.joinTokens, queryKeys.events].map((queryKey) => queryClient.invalidateQueries({ queryKey })));
+    await Promise.all([
+      queryClient.invalidateQueries(trpc.joinTokens.pathFilter()),
+      queryClient.invalidateQueries(trpc.cluster.addReplicaStatus.pathFilter()),
+      queryClient.invalidateQueries(trpc.events.list.queryFilter()),
+    ]);
   };
 };

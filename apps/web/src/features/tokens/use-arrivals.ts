@@ -4,7 +4,7 @@ import type { JoinToken } from '@quorate/core/api/join-tokens';
 import { useQuery } from '@tanstack/react-query';
 import { useEffect, useState } from 'react';
 import type { Frame } from '../../components/frame';
-import { useApi } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { type Arrival, arrivalsOf, rememberJoins } from './arrivals';
 import { lastJoinQuery, newestTokensQuery } from './token-queries';
 
@@ -16,9 +16,9 @@ type Arrivals = {
 
 /** Who comes with a token, live. */
 export const useArrivals = (tokenId: string, { joins, members }: Pick<Frame['status'], 'joins' | 'members'>): Arrivals => {
-  const api = useApi();
-  const tokens = useQuery(newestTokensQuery(api));
-  const last = useQuery(lastJoinQuery(api, tokenId));
+  const trpc = useTRPC();
+  const tokens = useQuery(newestTokensQuery(trpc));
+  const last = useQuery(lastJoinQuery(trpc, tokenId));
   const [seen, setSeen] = useState<ReturnType<typeof rememberJoins>>([]);
   useEffect(() => setSeen((before) => rememberJoins(before, joins, tokenId)), [joins, tokenId]);
   const token = tokens.data?.tokens.find(({ id }) => id === tokenId);

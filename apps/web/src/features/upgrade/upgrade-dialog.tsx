@@ -6,7 +6,7 @@ import { ArrowUpCircle } from 'lucide-react';
 import { useDeferredValue, useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FailureNotice } from '../../components/failure-notice';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { useChange } from '../../lib/use-change';
 import { Checkbox } from '../../ui/checkbox';
@@ -15,7 +15,7 @@ import { Skeleton } from '../../ui/skeleton';
 import { TextArea } from '../../ui/text-area';
 import { toneLooks } from '../../ui/tone';
 import { gateLooks, readBase64, readPaths, roundWords } from './describe-upgrade';
-import { upgradePlanQuery, upgradeQuery } from './upgrade-queries';
+import { upgradePlanQuery } from './upgrade-queries';
 
 type UpgradeDialogProps = { readonly refusal: string | null; readonly onClose: () => void };
 
@@ -23,23 +23,24 @@ type UpgradeDialogProps = { readonly refusal: string | null; readonly onClose: (
 export const UpgradeDialog = ({ refusal, onClose }: UpgradeDialogProps) => {
   const api = useApi();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const [paths, setPaths] = useState('');
   const [downgrade, setDowngrade] = useState(false);
   const [snapshot, setSnapshot] = useState(true);
   // Each wish asks every host: not for every letter that is typed.
   const wish = { etcd: readPaths(useDeferredValue(paths)), downgrade, snapshot };
-  const plan = useQuery(upgradePlanQuery(api, wish));
+  const plan = useQuery(upgradePlanQuery(trpc, wish));
   const change = useChange({
     run: (confirm: string, once) => api.upgrade.start.mutate({ ...wish, confirm }, once),
     onSuccess: async () => {
-      await queryClient.invalidateQueries({ queryKey: upgradeQuery(api).queryKey });
+      await queryClient.invalidateQueries(trpc.upgrade.pathFilter());
       onClose();
     },
   });
   const given = useChange({
     run: async ({ file }: { readonly file: File /** Tells one file from another. */; readonly mark: string }, once) =>
       (await api.upgrade.uploadPackage.mutate({ archive: await readBase64(file) }, once)).program,
-    onSuccess: () => queryClient.invalidateQueries({ queryKey: upgradePlanQuery(api, wish).queryKey.slice(0, 2) }),
+    onSuccess: () => queryClient.invalidateQueries(trpc.upgrade.plan.pathFilter()),
   });
   const confirm = plan.data?.confirm ?? null;
   return (

@@ -6,7 +6,7 @@ import { ArrowUpCircle, Pause, Play } from 'lucide-react';
 import { Suspense, useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { TimeText } from '../../components/time-text';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { createLazyPart } from '../../lib/lazy-part';
 import { useChange } from '../../lib/use-change';
@@ -21,7 +21,7 @@ const dialog = createLazyPart(() => import('./upgrade-dialog').then((file) => fi
 
 /** etcd and Quorate on every replica: how far an upgrade is, and the way to begin one. */
 export const UpgradePanel = ({ refusal }: { /** Why this reader may not; null when they may. */ readonly refusal: string | null }) => {
-  const { data, error } = useQuery(upgradeQuery(useApi()));
+  const { data, error } = useQuery(upgradeQuery(useTRPC()));
   const [isOpen, setOpen] = useState(false);
   const upgrade = data?.upgrade ?? null;
   const isBusy = upgrade?.state === 'running';
@@ -107,10 +107,11 @@ const Progress = ({ upgrade: { rounds, now, replicas } }: { readonly upgrade: Up
 const HoldButton = ({ upgrade, refusal }: { readonly upgrade: UpgradeStatus; readonly refusal: string | null }) => {
   const api = useApi();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const isRunning = upgrade.state === 'running';
   const change = useChange({
     run: (_: undefined, once) => (isRunning ? api.upgrade.pause : api.upgrade.resume).mutate(undefined, once),
-    onSettled: () => queryClient.invalidateQueries({ queryKey: upgradeQuery(api).queryKey }),
+    onSettled: () => queryClient.invalidateQueries(trpc.upgrade.pathFilter()),
   });
   return (
     <>

@@ -3,14 +3,15 @@
 import type { Worker } from '@quorate/core/api/workers';
 import { inNaturalOrder } from '@quorate/core/cluster/natural-order';
 import { BUILT_IN_FAMILIES } from '@quorate/core/jobs/job-class';
-import { infiniteQueryOptions, useInfiniteQuery } from '@tanstack/react-query';
+import { useInfiniteQuery } from '@tanstack/react-query';
 import { Cpu, Plug, Server } from 'lucide-react';
 import { countWords, ListSearch, NothingFound, searchInput, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { TimeText } from '../../components/time-text';
-import { type ApiClient, useApi } from '../../lib/api-context';
+import { type Trpc, useTRPC } from '../../lib/api-context';
 import { formatCount } from '../../lib/format';
 import { homeAddress } from '../../lib/navigate';
+import { PAGINATED } from '../../lib/query-options';
 import { CopyBlock } from '../../ui/copy-block';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
@@ -20,21 +21,20 @@ import { ToneMark } from '../../ui/tone-mark';
 const POLL_MS = 2_000;
 const PAGE = 200;
 
-const workersQuery = ({ workers }: ApiClient, search: string) =>
-  infiniteQueryOptions({
-    queryKey: ['workers', 'list', search],
-    queryFn: ({ pageParam, signal }) =>
-      workers.list.query({ limit: PAGE, ...searchInput(search), ...(pageParam === null ? {} : { cursor: pageParam }) }, { signal }),
-    initialPageParam: null as string | null,
-    getNextPageParam: ({ nextCursor }) => nextCursor,
-    refetchInterval: POLL_MS,
-    refetchIntervalInBackground: false,
-  });
+const workersQuery = (trpc: Trpc, search: string) =>
+  trpc.workers.list.infiniteQueryOptions(
+    { limit: PAGE, ...searchInput(search) },
+    {
+      ...PAGINATED,
+      refetchInterval: POLL_MS,
+      refetchIntervalInBackground: false,
+    },
+  );
 
 /** Who works: the replicas themselves, and programs of yours. */
 export const WorkersPanel = () => {
   const search = useSearch();
-  const query = useInfiniteQuery(workersQuery(useApi(), search));
+  const query = useInfiniteQuery(workersQuery(useTRPC(), search));
   const workers = (query.data?.pages.flatMap((page) => page.workers) ?? []).sort(byTypeAndName);
   const external = workers.filter(({ type }) => type === 'external');
   const isWhole = query.data !== undefined && search === '' && !query.hasNextPage;

@@ -1,23 +1,20 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { withCurrentResponseNames } from '@quorate/core/versions/legacy-names';
-import { queryOptions } from '@tanstack/react-query';
-import type { ApiClient } from '../api-context';
-import { queryKeys } from '../query-keys';
+import type { Trpc } from '../api-context';
 import { type Connection, isStreaming } from './connection';
 
 /** How often the status is asked for while the live stream is down. */
 const POLL_MS = 5_000;
 
 /** The status of the cluster as the serving replica sees it. The stream keeps it current; without the stream it is asked for again and again. */
-export const clusterStatusQuery = (api: ApiClient, connection: Connection) =>
-  queryOptions({
-    queryKey: queryKeys.clusterStatus,
-    queryFn: ({ signal }) => api.cluster.status.query(undefined, { signal }).then(withCurrentNames),
+export const clusterStatusQuery = (trpc: Trpc, connection: Connection) =>
+  trpc.cluster.status.queryOptions(undefined, {
+    select: withCurrentNames,
     staleTime: Number.POSITIVE_INFINITY,
     refetchInterval: isStreaming(connection) ? false : POLL_MS,
     refetchIntervalInBackground: true,
   });
 
 /** During a rolling upgrade, the dashboard can fail over to a replica that still runs 0.3.2. */
-export const withCurrentNames = (status: ClusterStatus): ClusterStatus =>
+const withCurrentNames = (status: ClusterStatus): ClusterStatus =>
   Object.hasOwn(status, 'healthChecks') ? status : (withCurrentResponseNames(status) as ClusterStatus);

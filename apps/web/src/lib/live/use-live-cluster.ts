@@ -3,10 +3,9 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useEffect, useReducer } from 'react';
-import { useApi, useServing } from '../api-context';
+import { useApi, useServing, useTRPC } from '../api-context';
 import { type ApiFailure, readFailure } from '../api-failure';
-import { queryKeys } from '../query-keys';
-import { clusterStatusQuery, withCurrentNames } from './cluster-status-query';
+import { clusterStatusQuery } from './cluster-status-query';
 import { type Connection, initialConnection, nextConnection } from './connection';
 import { fingerprintStatus } from './status-fingerprint';
 
@@ -32,8 +31,9 @@ export type LiveCluster = {
 export const useLiveCluster = (onFailure: (failure: ApiFailure) => void): LiveCluster => {
   const api = useApi();
   const queryClient = useQueryClient();
+  const trpc = useTRPC();
   const [connection, dispatch] = useReducer(nextConnection, initialConnection);
-  const query = useQuery(clusterStatusQuery(api, connection));
+  const query = useQuery(clusterStatusQuery(trpc, connection));
 
   const [attempt, openAgain] = useReducer((count: number) => count + 1, 0);
   // biome-ignore lint/correctness/useExhaustiveDependencies: `attempt` opens it anew
@@ -46,7 +46,7 @@ export const useLiveCluster = (onFailure: (failure: ApiFailure) => void): LiveCl
     };
     const subscription = api.cluster.watch.subscribe(undefined, {
       onData: ({ data }) => {
-        queryClient.setQueryData(queryKeys.clusterStatus, withCurrentNames(data));
+        queryClient.setQueryData(trpc.cluster.status.queryKey(), data);
         dispatch('received');
       },
       onConnectionStateChange: ({ state, error }) => {
@@ -62,21 +62,29 @@ export const useLiveCluster = (onFailure: (failure: ApiFailure) => void): LiveCl
       clearTimeout(timer);
       subscription.unsubscribe();
     };
-  }, [api, queryClient, attempt, onFailure]);
+  }, [api, trpc, queryClient, attempt, onFailure]);
 
   useSeekQuorum(query.data);
 
   // A broken stream does not say why: the status request does, at once.
   const isBroken = 'failures' in connection;
   useEffect(() => {
-    if (isBroken) void queryClient.invalidateQueries({ queryKey: queryKeys.clusterStatus });
-  }, [isBroken, queryClient]);
+    if (isBroken) void queryClient.invalidateQueries(trpc.cluster.status.queryFilter());
+  }, [isBroken, queryClient, trpc]);
 
   const fingerprint = query.data ? fingerprintStatus(query.data) : null;
   useEffect(() => {
     if (fingerprint === null) return;
-    for (const queryKey of [queryKeys.joinTokens, queryKeys.events, queryKeys.removalPreviews]) void queryClient.invalidateQueries({ queryKey });
-  }, [fingerprint, queryClient]);
+    const filters = [
+      trpc.joinTokens.pathFilter(),
+      trpc.events.list.queryFilter(),
+      trpc.cluster.addReplicaStatus.pathFilter(),
+      trpc.cluster.previewRemoval.pathFilter(),
+      trpc.cluster.previewLeadership.pathFilter(),
+      trpc.cluster.rebootSafe.pathFilter(),
+    ];
+    for (const filter of filters) void queryClient.invalidateQueries(filter);
+  }, [fingerprint, queryClient, trpc]);
 
   return {
     status: query.data,

@@ -7,7 +7,7 @@ import { useNow } from '../../../components/clock';
 import { ReadFailure } from '../../../components/failure-notice';
 import { useFrame } from '../../../components/frame';
 import { TimeText } from '../../../components/time-text';
-import { useApi } from '../../../lib/api-context';
+import { useApi, useTRPC } from '../../../lib/api-context';
 import { formatPlural } from '../../../lib/format';
 import { usePreference } from '../../../lib/preference';
 import { timeZonePreference } from '../../../lib/time-zone';
@@ -84,8 +84,9 @@ const useTimeline = () => {
   const { status } = useFrame();
   const [address, change] = useAddressQuery();
   const queryClient = useQueryClient();
-  const stream = useEventStream(() => void queryClient.resetQueries({ queryKey: ['event-log'] }));
-  const query = useQuery(timelineQuery(useApi()));
+  const options = timelineQuery(useTRPC(), useApi());
+  const stream = useEventStream(() => void queryClient.resetQueries({ queryKey: options.queryKey }));
+  const query = useQuery(options);
   const events = useMemo(() => {
     const listed = [...(query.data?.events ?? [])].reverse();
     return [...mergeEvents(stream.events, listed)].filter(({ type }) => !type.startsWith('token.')).reverse();

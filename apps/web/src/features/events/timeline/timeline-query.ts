@@ -1,6 +1,7 @@
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { queryOptions } from '@tanstack/react-query';
-import type { ApiClient } from '../../../lib/api-context';
+import type { ApiClient, Trpc } from '../../../lib/api-context';
+import { derivedQueryKey } from '../../../lib/query-options';
 
 const TYPES = 'cluster,join,member,learner,leader,replica';
 const PAGE = 200;
@@ -11,9 +12,9 @@ const PAGES = 10;
 export type History = { readonly events: readonly QuorateEvent[] /** Null: from the beginning of what is kept. */; readonly knownFromMs: number | null };
 
 /** What the timeline is drawn from. New events are added by the stream. */
-export const timelineQuery = (api: ApiClient) =>
+export const timelineQuery = (trpc: Trpc, api: ApiClient) =>
   queryOptions({
-    queryKey: ['event-log', 'timeline'],
+    queryKey: derivedQueryKey(trpc.events.list.pathKey(), { view: 'timeline' }),
     queryFn: async ({ signal }): Promise<History> => {
       const events: QuorateEvent[] = [];
       let cursor: string | undefined;
