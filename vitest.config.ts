@@ -12,14 +12,14 @@ const minuteMs = 60_000;
 /** How long a test waits for what it expects to come; the default of one second is too little for a busy machine. */
 const waits = { poll: { timeout: 15_000 } };
 
-/** Room for young objects, in MiB. By default they are collected so often that it takes an eighth of the processor time of all tests. */
-const execArgv = ['--max-semi-space-size=64'];
+/** `npm test` omits tests with this tag, and `npm run test:all` runs them. See CONTRIBUTING.md. */
+const tags = [{ name: 'extended', description: 'A slow variant of behavior that a faster test covers.' }];
 
 /** Tests reach nothing outside. Where a machine names certificates of its own, every Node.js that a test starts would read them all first: 60 ms each time. */
 const env = { NODE_EXTRA_CA_CERTS: '' };
 
 /** Their steps say themselves how long they may take. */
-const wholeClusters = { env, execArgv, expect: waits, testTimeout: 5 * minuteMs, hookTimeout: 5 * minuteMs, teardownTimeout: minuteMs };
+const wholeClusters = { env, tags, expect: waits, testTimeout: 5 * minuteMs, hookTimeout: 5 * minuteMs, teardownTimeout: minuteMs };
 
 /** Two leave a sixth of two processors unused, while they wait for elections and leases. A number of workers of its own needs a group of its own. */
 const threeAtOnce = { maxWorkers: 3, sequence: { groupOrder: 2 } };
@@ -47,6 +47,7 @@ export default defineConfig({
   test: {
     // Bounds the whole pool: CI has two cores.
     maxWorkers: 2,
+    tags,
     sequence: { sequencer: LongestFirst },
     projects: [
       {
@@ -54,11 +55,14 @@ export default defineConfig({
         resolve: { alias },
         test: {
           name: 'unit',
-          execArgv,
+          tags,
           expect: waits,
           include: ['**/*.test.{ts,tsx,mjs}'],
           exclude: [...never, '**/*.{int,page,drill}.test.ts'],
           isolate: false,
+          // A third worker uses the CPU while other tests wait for timers and child processes.
+          maxWorkers: 3,
+          sequence: { groupOrder: 3 },
           testTimeout: 30_000,
           hookTimeout: 30_000,
         },
@@ -69,13 +73,13 @@ export default defineConfig({
         test: {
           name: 'int',
           env,
-          execArgv,
+          tags,
           expect: waits,
           include: ['**/*.int.test.ts'],
           exclude: never,
           isolate: false,
           // Some wait for leases and elections as long as they work, most hardly at all.
-          maxWorkers: 4,
+          maxWorkers: 5,
           sequence: { groupOrder: 1 },
           testTimeout: minuteMs,
           hookTimeout: minuteMs,
@@ -85,7 +89,7 @@ export default defineConfig({
       {
         test: {
           name: 'pages',
-          execArgv,
+          tags,
           expect: waits,
           include: ['e2e/src/ui/*.page.test.ts'],
           exclude: never,

@@ -1,4 +1,4 @@
-// `npm test [-- --only CLASS] [-- file filters…]`: what a change is likely to break, in one command. `npm run test:all` adds the long drills.
+// `npm test [-- --only CLASS] [-- file filters…]`: what a change is likely to break, in one command. `npm run test:all` adds the extended tests and the drills.
 // Static checks run together and report together; tests run after them. The first class that fails ends the run.
 // The last line is always "N passed, N failed" (", N skipped" when some were). Skipped tests and flaky files are listed above it.
 import { join, relative } from 'node:path';
@@ -79,7 +79,9 @@ async function runChecks() {
 async function runProject(project, { env }) {
   const startedAt = performance.now();
   const chosen = project.etcd === undefined ? env : { ...env, TEST_ETCD_DIR: join(etcdVersionsDir, etcdVersions[project.etcd]) };
-  const counts = await runVitestProject({ project: project.project ?? project.name, filters, env: chosen, repeats: project.repeats });
+  // Files that are named on the command line run completely.
+  const extended = all || project.isLong === true || filters.length > 0;
+  const counts = await runVitestProject({ project: project.project ?? project.name, filters, env: chosen, extended, repeats: project.repeats });
   report(project.name, { ok: counts.failed === 0, startedAt, counts });
   return counts;
 }

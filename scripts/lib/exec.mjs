@@ -42,13 +42,14 @@ const sameWishMs = 300;
  *
  * @param {string} file
  * @param {string[]} args
- * @param {{ cwd?: string, env?: NodeJS.ProcessEnv, stdin?: 'inherit' | 'ignore', detached?: boolean }} [options]
+ * @param {{ cwd?: string, env?: NodeJS.ProcessEnv, stdin?: 'inherit' | 'ignore', output?: 'inherit' | number, detached?: boolean }} [options]
+ *   `output` is a file descriptor that receives stdout and stderr instead of the terminal.
  *   With `detached: false`, the program stays in this process group and must tolerate a repeated signal.
  * @returns {Promise<number>}
  */
-export function show(file, args, { cwd = root, env = process.env, stdin = 'ignore', detached = true } = {}) {
+export function show(file, args, { cwd = root, env = process.env, stdin = 'ignore', output = 'inherit', detached = true } = {}) {
   return new Promise((resolve) => {
-    const child = spawn(file, args, { cwd, env, stdio: [stdin, 'inherit', 'inherit'], detached });
+    const child = spawn(file, args, { cwd, env, stdio: [stdin, output, output], detached });
     let lastAt = Number.NEGATIVE_INFINITY;
     const forward = (signal) => {
       const now = performance.now();

@@ -1,5 +1,5 @@
 // Runs one vitest project and reads its counts from the JSON report, not from the screen.
-import { mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { closeSync, mkdirSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { show } from './exec.mjs';
 import { root, testDir } from './paths.mjs';
@@ -7,32 +7,53 @@ import { root, testDir } from './paths.mjs';
 /** More files than this do not fail by accident. */
 const mostRepeated = 3;
 
+/** The vitest tag of the tests that `npm test` omits. It is declared in vitest.config.ts. */
+const extendedTag = 'extended';
+
 /**
  * Runs a project. If `repeats` is set and at most three files fail, those files are run once more, alone. A file that
  * passes only then is reported as flaky, which is a bug to fix.
  *
- * @param {{ project: string, filters: string[], env: NodeJS.ProcessEnv, repeats?: boolean }} options
+ * @param {{ project: string, filters: string[], env: NodeJS.ProcessEnv, extended: boolean, repeats?: boolean }} options
+ *   With `extended: false`, tests with the tag `extended` are neither run nor counted.
  * @returns {Promise<{ passed: number, failed: number, skipped: number, flaky: string[], skippedFiles: { file: string, titles: string[] }[] }>}
  */
-export async function runVitestProject({ project, filters, env, repeats = false }) {
-  const first = await runOnce({ project, name: project, filters, env });
+export async function runVitestProject({ project, filters, env, extended, repeats = false }) {
+  const first = await runOnce({ project, name: project, filters, env, extended });
   const files = failedFiles(first.report);
   if (!repeats || !isWorthRepeating(first, files)) return { ...countResults(first), flaky: [], skippedFiles: skippedFiles(first.report) };
   process.stdout.write(`\n${project}: retrying the failed files one at a time: ${files.join(', ')}\n`);
-  const second = await runOnce({ project, name: `${project}-again`, filters: files, env, extra: ['--no-file-parallelism'] });
+  const second = await runOnce({ project, name: `${project}-again`, filters: files, env, extended, extra: ['--no-file-parallelism'] });
   const failedAgain = failedFiles(second.report);
   const flaky = second.report === undefined ? [] : files.filter((file) => !failedAgain.includes(file));
   return { ...countResults(afterRepeat(first.report, second)), flaky, skippedFiles: skippedFiles(first.report) };
 }
 
-async function runOnce({ project, name, filters, env, extra = [] }) {
+/** Runs vitest with its output in `.quorate/test/NAME.log`, and prints that file if the run fails. */
+async function runOnce({ project, name, filters, env, extended, extra = [] }) {
   mkdirSync(testDir, { recursive: true });
-  const report = join(testDir, `${name}.json`);
-  rmSync(report, { force: true });
+  const reportFile = join(testDir, `${name}.json`);
+  const logFile = join(testDir, `${name}.log`);
+  rmSync(reportFile, { force: true });
   const vitest = join(root, 'node_modules', 'vitest', 'vitest.mjs');
-  const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`];
-  const status = await show(process.execPath, [vitest, 'run', `--project=${project}`, '--passWithNoTests', ...reporters, ...extra, ...filters], { env });
-  return { report: readReport(report), status };
+  const selection = [`--project=${project}`, '--passWithNoTests', ...(extended ? [] : [`--tags-filter=!${extendedTag}`])];
+  const reporters = ['--reporter=minimal', '--reporter=json', `--outputFile.json=${reportFile}`];
+  const output = openSync(logFile, 'w');
+  const status = await show(process.execPath, [vitest, 'run', ...selection, ...reporters, ...extra, ...filters], { env, output });
+  closeSync(output);
+  if (status !== 0) process.stdout.write(readFileSync(logFile));
+  const report = readReport(reportFile);
+  return { report: extended ? report : withoutExtended(report), status };
+}
+
+/** Removes the extended tests from a report. Vitest reports the tests that a tag filter omits as skipped. */
+export function withoutExtended(report) {
+  if (report === undefined) return undefined;
+  const testResults = report.testResults.map((file) => ({
+    ...file,
+    assertionResults: file.assertionResults.filter(({ tags }) => !tags.includes(extendedTag)),
+  }));
+  return { testResults };
 }
 
 function readReport(file) {

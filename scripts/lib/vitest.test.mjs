@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { projects } from './steps.mjs';
-import { afterRepeat, countResults, failedFiles, isWorthRepeating, skippedFiles } from './vitest.mjs';
+import { afterRepeat, countResults, failedFiles, isWorthRepeating, skippedFiles, withoutExtended } from './vitest.mjs';
 
 const file = (status, ...tests) => ({ status, assertionResults: tests.map((test) => ({ status: test })) });
 
@@ -32,6 +32,16 @@ describe('listing skipped tests', () => {
       { name: 'b', assertionResults: [test('failed', 'fails')] },
     ];
     expect(skippedFiles({ testResults })).toEqual([{ file: 'a', titles: ['needs root'] }]);
+  });
+
+  it('does not list or count the extended tests that the run omitted', () => {
+    const assertionResults = [
+      { status: 'skipped', fullName: 'slow variant', tags: ['extended'] },
+      { status: 'skipped', fullName: 'needs root', tags: [] },
+    ];
+    const report = withoutExtended({ testResults: [{ name: 'a', status: 'passed', assertionResults }] });
+    expect(skippedFiles(report)).toEqual([{ file: 'a', titles: ['needs root'] }]);
+    expect(countResults({ report, status: 0 })).toEqual({ passed: 0, failed: 0, skipped: 1 });
   });
 });
 
