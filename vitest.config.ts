@@ -22,7 +22,7 @@ const env = { NODE_EXTRA_CA_CERTS: '' };
 const wholeClusters = { env, tags, expect: waits, testTimeout: 5 * minuteMs, hookTimeout: 5 * minuteMs, teardownTimeout: minuteMs };
 
 /** Two leave a sixth of two processors unused, while they wait for elections and leases. A number of workers of its own needs a group of its own. */
-const threeAtOnce = { maxWorkers: 3, sequence: { groupOrder: 2 } };
+const threeAtOnce = { maxWorkers: 3, sequence: { groupOrder: 3 } };
 
 const STORY = ['e2e/src/story/*.e2e.ts'];
 
@@ -62,7 +62,7 @@ export default defineConfig({
           isolate: false,
           // A third worker uses the CPU while other tests wait for timers and child processes.
           maxWorkers: 3,
-          sequence: { groupOrder: 3 },
+          sequence: { groupOrder: 1 },
           testTimeout: 30_000,
           hookTimeout: 30_000,
         },
@@ -80,7 +80,7 @@ export default defineConfig({
           isolate: false,
           // Some wait for leases and elections as long as they work, most hardly at all.
           maxWorkers: 5,
-          sequence: { groupOrder: 1 },
+          sequence: { groupOrder: 2 },
           testTimeout: minuteMs,
           hookTimeout: minuteMs,
           teardownTimeout: minuteMs,

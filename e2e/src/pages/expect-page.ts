@@ -13,15 +13,19 @@ const OPEN_DIALOG = '[role="dialog"]:not([popover]), [role="alertdialog"]';
 const TABS_AT_ONCE = 15;
 const MOST_TABS = 450;
 
+/** Waits until the page shows no loading placeholders. They have no accessible name, so this finds them by CSS class. */
+export const expectLoaded = async (page: Page): Promise<void> => {
+  await page.waitForFunction(
+    () => document.querySelector('main div[aria-hidden][class*="bg-raised"][class*="animate-pulse"], main[aria-busy="true"]') === null,
+  );
+};
+
 /**
  * Light and dark, narrow and wide: clean for assistive technology, without sideways scrolling, with pictures. Where a dialog is open that is looked at, and
  * is as wide on a wide screen as on the usual one. Leaves the page as it was opened.
  */
 export const expectLooks = async (page: Page, name: string): Promise<void> => {
-  // What stands in for content has no name: only its looks tell it.
-  await page.waitForFunction(
-    () => document.querySelector('main div[aria-hidden][class*="bg-raised"][class*="animate-pulse"], main[aria-busy="true"]') === null,
-  );
+  await expectLoaded(page);
   for (const colorScheme of ['light', 'dark'] as const) {
     await page.emulateMedia({ colorScheme });
     await takePicture(page, `page-${name}-${colorScheme}`);

@@ -1,4 +1,5 @@
 /** The access page: users with a password shown once, stale edits, the last administrator, API tokens, sessions, and what each role sees. */
+// @module-tag extended
 import type { Locator, Page } from '@playwright/test';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { takePicture } from '../harness/browser';

@@ -1,4 +1,5 @@
 /** The dashboard behind a proxy that puts the replica below a path of another site, and takes that path away again. */
+// @module-tag extended
 import { createServer, request, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

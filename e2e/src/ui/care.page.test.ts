@@ -1,4 +1,5 @@
 /** What an operator does about members, alerts, keys and hosts, on the page. */
+// @module-tag extended
 import type { Page } from '@playwright/test';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { takePicture } from '../harness/browser';

@@ -90,14 +90,24 @@ describe.runIf(hasBrowser)('what opens over the pages', () => {
     await expectPage(page.getByRole('dialog', { name: 'exec.command' })).toBeVisible();
   });
 
-  it.each(ROWS)('$name: is clean in light and dark, narrow and wide', async ({ name, path, button, menu, shows }) => {
-    const before = problems.length;
-    streams.length = 0;
+  const open = async ({ path, button, menu, shows }: Row): Promise<void> => {
     await goAfresh(page, path.replace(SNAPSHOT, played.replica().snapshot));
     if (button !== undefined) await page.getByRole('button', { name: button, exact: true }).first().click();
     if (menu !== undefined) await selectAction(page, ...menu);
     await expectPage(page.getByText(shows).first()).toBeVisible();
-    await expectLooks(page, name);
+  };
+
+  it.each(ROWS)('$name: opens without errors', async (row) => {
+    const before = problems.length;
+    await open(row);
+    expect(problems.slice(before)).toEqual([]);
+  });
+
+  it.each(ROWS)('$name: is accessible in both themes and on a narrow screen', { tags: ['extended'] }, async (row) => {
+    const before = problems.length;
+    streams.length = 0;
+    await open(row);
+    await expectLooks(page, row.name);
     expect(problems.slice(before)).toEqual([]);
     expect(streams.length, `streams that were opened: ${streams.join(', ')}`).toBeLessThanOrEqual(MOST_STREAMS);
   });
@@ -105,7 +115,7 @@ describe.runIf(hasBrowser)('what opens over the pages', () => {
   it.each([
     { where: 'a page', key: 'Escape', part: 'main h1' },
     { where: 'a dialog', key: '?', part: '[role="dialog"] dl' },
-  ])('in $where it would be noticed what is wrong in the dark alone, or on a narrow screen alone', async ({ key, part }) => {
+  ])('in $where it would be noticed what is wrong in the dark alone, or on a narrow screen alone', { tags: ['extended'] }, async ({ key, part }) => {
     await goAfresh(page, '/account');
     await page.keyboard.press(key);
     await expectPage(page.locator(part)).toBeVisible();
@@ -131,7 +141,7 @@ describe.runIf(hasBrowser)('what opens over the pages', () => {
     }
   });
 
-  it('held as a copy: each page says so, and one word ends it', async () => {
+  it('held as a copy: each page says so, and one word ends it', { tags: ['extended'] }, async () => {
     const hold = { why: 'restored', what: 'restored from quorate-20260606T031500Z.db on quorate-0', sinceMs: Date.now() - 60_000 } as const;
     played.replica().tell({ outward: { hold, contested: null, waiting: { schedules: 1, jobs: 14 } } });
     await goAfresh(page, '/jobs');

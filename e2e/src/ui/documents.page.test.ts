@@ -1,4 +1,5 @@
 /** The documents as each replica serves them, and the way there from the dashboard. */
+// @module-tag extended
 import { beforeAll, describe, expect, it } from 'vitest';
 import { expectPage } from '../harness/expect-page';
 import { createDashboardPage } from '../pages/dashboard-page';

@@ -1,4 +1,5 @@
 /** Finding things where there are many, and seeing little where little matters: lists, the palette, the overview, banners. */
+// @module-tag extended
 import type { Page } from '@playwright/test';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { takePicture } from '../harness/browser';

@@ -1,4 +1,5 @@
 /** The structure of the dashboard: how far the main tasks are from the overview, and whether tables show all their data and actions. */
+// @module-tag extended
 import type { Page } from '@playwright/test';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { takePicture } from '../harness/browser';

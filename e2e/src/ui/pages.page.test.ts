@@ -7,7 +7,8 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { expectPage } from '../harness/expect-page';
 import { ALL_PAGES, goAfresh, goTo, type PageRow } from '../pages/all-pages';
 import { createDashboardPage } from '../pages/dashboard-page';
-import { expectLooks, expectTabOrder } from '../pages/expect-page';
+import { expectAccessible } from '../pages/expect-accessible';
+import { expectLoaded, expectLooks, expectTabOrder } from '../pages/expect-page';
 import { createSignInPage } from '../pages/sign-in-page';
 import { hasBrowser, usePlayedReplica } from './testing/use-played-replica';
 
@@ -26,13 +27,22 @@ describe.runIf(hasBrowser)('every page of the dashboard', () => {
 
   const expectHeading = (on: Page, { heading }: PageRow): Promise<void> => expectPage(on.getByRole('heading', { level: 1, name: heading })).toBeVisible();
 
-  it.each(ALL_PAGES)('$name: is clean in light and dark, narrow and wide, and every key press finds its way', async (row) => {
+  it.each(ALL_PAGES)('$name: opens without errors and passes the accessibility scan', async (row) => {
     const before = problems.length;
     await goAfresh(page, row.path);
     await expectHeading(page, row);
     await expectPage(page).toHaveTitle(row.title);
     await expectPage(page.getByRole('heading', { level: 1 })).toHaveCount(1);
     if (row.change) await expectPage(page.getByRole('button', { name: row.change.button }).first()).toBeEnabled();
+    await expectLoaded(page);
+    await expectAccessible(page);
+    expect(problems.slice(before)).toEqual([]);
+  });
+
+  it.each(ALL_PAGES)('$name: is accessible in both themes, at every width and by keyboard', { tags: ['extended'] }, async (row) => {
+    const before = problems.length;
+    await goAfresh(page, row.path);
+    await expectHeading(page, row);
     await expectLooks(page, row.name);
     await expectTabOrder(page);
     expect(problems.slice(before)).toEqual([]);
@@ -44,6 +54,7 @@ describe.runIf(hasBrowser)('every page of the dashboard', () => {
     await page.keyboard.press('Control+k');
     await expectPage(page.getByRole('combobox', { name: /^Search pages/ })).toBeFocused();
     await page.keyboard.type('certif');
+    await expectPage(page.getByRole('option', { name: /^Certificates/, selected: true })).toBeVisible();
     await page.keyboard.press('Enter');
     await expectPage(page.getByRole('heading', { level: 1, name: 'Certificates' })).toBeVisible();
     // As long as it fades, the palette takes the keys.
@@ -67,7 +78,7 @@ describe.runIf(hasBrowser)('every page of the dashboard', () => {
     await expectPage(time).toContainText(await printed('UTC'));
   });
 
-  it('tells a viewer why what changes something is not for them', async () => {
+  it('tells a viewer why what changes something is not for them', { tags: ['extended'] }, async () => {
     const { url, viewer } = played.replica();
     const opened = await played.browser().openPage();
     await createSignInPage(opened.page).signIn(url, viewer);

@@ -1,4 +1,5 @@
 /** What a cluster has to show for itself: events, who led when, who asked for what and that nobody altered it, certificates, settings. */
+// @module-tag extended
 import { readFileSync } from 'node:fs';
 import type { Page } from '@playwright/test';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';

@@ -1,4 +1,5 @@
 /** Code of the page that its own replica does not give: a frozen one keeps the connection, a dead one refuses it. */
+// @module-tag extended
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Page, Route } from '@playwright/test';

@@ -1,4 +1,5 @@
 /** The simulator: failures tried by keyboard and pointer, shared by their address, and the same answer from API and command. */
+// @module-tag extended
 import type { Locator, Page } from '@playwright/test';
 import { SimulateOutputSchema } from '@quorate/core/api/cluster';
 import { beforeAll, describe, expect, it } from 'vitest';

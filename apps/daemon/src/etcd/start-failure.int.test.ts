@@ -1,3 +1,4 @@
+// @module-tag extended
 import { once } from 'node:events';
 import { mkdtemp, open, readdir, rm, truncate, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';

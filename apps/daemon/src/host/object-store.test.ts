@@ -30,7 +30,7 @@ const openStore = async (reply: () => Reply) => {
 };
 
 describe('Retry-After from an object store', { timeout: 60_000 }, () => {
-  it('delays the retry for longer than the SDK would', async () => {
+  it('delays the retry for longer than the SDK would', { tags: ['extended'] }, async () => {
     // The store is busy for eight seconds and rejects any earlier retry permanently.
     let readyAtMs: number | null = null;
     const store = await openStore(() => {

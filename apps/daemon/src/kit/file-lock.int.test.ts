@@ -95,7 +95,7 @@ describe('acquireLock', () => {
     await (await acquireLock(path)).release();
   });
 
-  it.each(['free', 'stale'] as const)('lets exactly one of many starters win a %s lock', async (state) => {
+  it.each(['free', 'stale'] as const)('lets exactly one of many starters win a %s lock', { tags: ['extended'] }, async (state) => {
     for (let round = 0; round < 5; round += 1) {
       if (state === 'stale') await leaveStale();
       else await rm(path, { recursive: true, force: true });

@@ -53,7 +53,7 @@ describe('a replica with backups enabled', () => {
     expect(await conditions()).toEqual([]);
   });
 
-  it('takes another when something has changed, and says so when it cannot', async () => {
+  it('takes another when something has changed, and says so when it cannot', { tags: ['extended'] }, async () => {
     await rename(dir, `${dir}-away`);
     await replica.call('mutation', 'joinTokens.create', { kind: 'cluster' });
     await expect.poll(conditions, PATIENCE).toEqual(['BACKUP_FAILING n0']);
@@ -63,7 +63,9 @@ describe('a replica with backups enabled', () => {
     expect((await snapshots()).length).toBeGreaterThan(0);
   });
 
-  it('goes by the policy of the cluster as soon as one is set, without a restart, and by its file again when that is removed', async () => {
+  it('goes by the policy of the cluster as soon as one is set, without a restart, and by its file again when that is removed', {
+    tags: ['extended'],
+  }, async () => {
     const status = async () => {
       const { replicas } = ((await replica.call('query', 'backups.status')) as { status: { replicas: Record<string, unknown>[] } }).status;
       return replicas.map(({ enabled, intervalMs, nextAt }) => ({ enabled, intervalMs, isPlanned: nextAt !== null }));
@@ -79,7 +81,7 @@ describe('a replica with backups enabled', () => {
   });
 });
 
-describe('a replica whose files were copied without their modes', () => {
+describe('a replica whose files were copied without their modes', { tags: ['extended'] }, () => {
   it('repairs its own files at the next start, and reports a file that an administrator supplied', async () => {
     const keyFile = join(replica.dataDir, 'ca', 'cluster.key');
     const secretFile = join(dir, '..', 'oidc-secret');
@@ -94,7 +96,7 @@ describe('a replica whose files were copied without their modes', () => {
   });
 });
 
-describe('a replica with a separate backup disk', () => {
+describe('a replica with a separate backup disk', { tags: ['extended'] }, () => {
   const run = (...command: string[]): boolean => spawnSync(command[0] ?? '', command.slice(1)).status === 0;
   type Status = { healthChecks: { code: string; remedy: string }[] };
 

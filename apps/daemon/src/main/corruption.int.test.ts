@@ -1,3 +1,4 @@
+// @module-tag extended
 import { mkdir, open, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type ClusterStatus, ClusterStatusSchema } from '@quorate/core/api/cluster';

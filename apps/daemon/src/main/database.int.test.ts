@@ -1,3 +1,4 @@
+// @module-tag extended
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ListAuditOutputSchema } from '@quorate/core/api/audit';

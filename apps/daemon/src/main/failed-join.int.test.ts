@@ -1,3 +1,4 @@
+// @module-tag extended
 import { access, readdir, readFile, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';

@@ -27,7 +27,7 @@ describe('the health of a replica', () => {
     expect((await ask('/v1/health/quorum')).status).toBe(200);
   });
 
-  it('is live and not ready while its etcd hangs, and says so in bounded time', async () => {
+  it('is live and not ready while its etcd hangs, and says so in bounded time', { tags: ['extended'] }, async () => {
     await etcd('SIGSTOP');
     try {
       const ready = await ask('/readyz');
@@ -40,7 +40,7 @@ describe('the health of a replica', () => {
     await expect.poll(async () => (await ask('/readyz')).status, { timeout: 10_000 }).toBe(200);
   });
 
-  it('is ready, and says that it is slow, when its etcd answers late', async () => {
+  it('is ready, and says that it is slow, when its etcd answers late', { tags: ['extended'] }, async () => {
     await etcd('SIGSTOP');
     const answers = Promise.all([ask('/readyz'), ask('/v1/health/quorum')]);
     // This pause is the injected fault.
@@ -50,7 +50,7 @@ describe('the health of a replica', () => {
     expect(await answers).toEqual([slow, slow]);
   });
 
-  it('comes back by itself when etcd was killed', async () => {
+  it('comes back by itself when etcd was killed', { tags: ['extended'] }, async () => {
     await etcd('SIGKILL');
     await expect.poll(async () => (await ask('/readyz')).status, { interval: 10 }).toBe(503);
     await expect.poll(async () => (await ask('/readyz')).status, { timeout: 20_000 }).toBe(200);

@@ -1,3 +1,4 @@
+// @module-tag extended
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ClusterStatusSchema, LeadershipPreviewSchema, TransferLeadershipOutputSchema } from '@quorate/core/api/cluster';

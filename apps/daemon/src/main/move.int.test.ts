@@ -174,7 +174,7 @@ describe.skipIf(qemuHere === null)('a machine that is moved', { timeout: 90_000 
     expect([traps.size, traces()]).toEqual([0, ['kept by r0', 'shared volume', 'shared volume']]);
   });
 
-  it('keeps its snapshots and its pause over a shared pool', async () => {
+  it('keeps its snapshots and its pause over a shared pool', { tags: ['extended'] }, async () => {
     await done('snapshot', { snapshot: 'five' });
     await type('CW', 'disk 6');
     await done('pause');
@@ -185,7 +185,7 @@ describe.skipIf(qemuHere === null)('a machine that is moved', { timeout: 90_000 
     expect(traces()).toEqual(['kept by h1', 'shared volume', 'shared volume']);
   });
 
-  it('is shut down and started again where a copy would lose its snapshots, and says so', async () => {
+  it('is shut down and started again where a copy would lose its snapshots, and says so', { tags: ['extended'] }, async () => {
     await done('migrate', { pool: 'local', node: 'r0' });
     expect(await lastMove()).toMatch(/from h1 to r0 and now uses storage pool local \(offline migration with a restart: .*snapshots/);
     await untilBooted(2);
@@ -195,7 +195,9 @@ describe.skipIf(qemuHere === null)('a machine that is moved', { timeout: 90_000 
     expect(traces()).toEqual(['kept by r0', 'volume on r0', 'volume on r0']);
   });
 
-  it('changes its pool on its node while it is stopped, leaves a node that is drained, and is stopped when no node is left', async () => {
+  it('changes its pool on its node while it is stopped, leaves a node that is drained, and is stopped when no node is left', {
+    tags: ['extended'],
+  }, async () => {
     const drain = async (name: string) => {
       const { tasks } = DrainNodeOutputSchema.parse(await replica.call('mutation', 'nodes.drain', { name }));
       expect(await Promise.all(tasks.map(({ jobId }) => outcome(jobId)))).toEqual(['succeeded']);
@@ -213,7 +215,7 @@ describe.skipIf(qemuHere === null)('a machine that is moved', { timeout: 90_000 
   });
 });
 
-describe.skipIf(qemuHere === null)('a migrated VM', { timeout: 120_000 }, () => {
+describe.skipIf(qemuHere === null)('a migrated VM', { tags: ['extended'], timeout: 120_000 }, () => {
   beforeAll(async () => {
     for (const name of ['r0', 'h1']) await replica.call('mutation', 'nodes.uncordon', { name });
   });
@@ -307,7 +309,7 @@ describe.skipIf(qemuHere === null)('a migrated VM', { timeout: 120_000 }, () => 
   });
 });
 
-describe.skipIf(qemuHere === null || !CAN_MOUNT)('a VM that a full pool has paused', { timeout: 120_000 }, () => {
+describe.skipIf(qemuHere === null || !CAN_MOUNT)('a VM that a full pool has paused', { tags: ['extended'], timeout: 120_000 }, () => {
   const ballast = (): string => join(dirOf('h1'), 'ballast');
   afterEach(() => rmSync(ballast(), { force: true }));
   /** Fills the file system that holds both the pool `local` and the records of h1. */

@@ -1,4 +1,5 @@
 /** A running replica sends its external requests through the proxy and honors Retry-After. */
+// @module-tag extended
 
 import { once } from 'node:events';
 import { createServer } from 'node:http';

@@ -1,3 +1,4 @@
+// @module-tag extended
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';

@@ -61,7 +61,7 @@ describe('a single replica', () => {
     expect(await readdir(replica.dataDir)).not.toContain('quorated.lock');
   });
 
-  it('resumes whatever the mode says, and tells the others when its peer URL changed', async () => {
+  it('resumes whatever the mode says, and tells the others when its peer URL changed', { tags: ['extended'] }, async () => {
     const url = 'https://127.0.24.142:2380';
     const cluster_join = { cp_url: 'https://127.0.24.199:8443', token: 'x', ca_fingerprint: 'y' };
     run = await replica.serve({ etcd: { mode: 'join', peer_url: url }, cluster_join });
@@ -70,7 +70,7 @@ describe('a single replica', () => {
     expect(await run.stop()).toBe('stopped');
   });
 
-  it('tells them also when it died between writing that down and telling', async () => {
+  it('tells them also when it died between writing that down and telling', { tags: ['extended'] }, async () => {
     const file = join(replica.dataDir, 'identity.json');
     await writeFile(file, (await readFile(file, 'utf8')).replace('127.0.24.142:2380', '127.0.24.141:2380'));
     run = await replica.serve();
@@ -108,7 +108,7 @@ describe('a single replica', () => {
   });
 });
 
-describe('the cluster key of a single replica', () => {
+describe('the cluster key of a single replica', { tags: ['extended'] }, () => {
   let replica: LocalReplica;
   let text: string;
   beforeAll(async () => {
@@ -147,7 +147,7 @@ describe('the cluster key of a single replica', () => {
   });
 });
 
-describe('a first start that fails', () => {
+describe('a first start that fails', { tags: ['extended'] }, () => {
   it('because a port is taken says so, and succeeds once it is free', async () => {
     const replica = await create('127.0.24.143');
     const blocker = createServer();
@@ -187,7 +187,7 @@ describe('a first start that fails', () => {
   });
 });
 
-describe('a second replica', () => {
+describe('a second replica', { tags: ['extended'] }, () => {
   let first: LocalReplica;
   let second: LocalReplica;
   /** The wire between the joiner and the replica listener of the first one, which advertises it instead of its own address. */

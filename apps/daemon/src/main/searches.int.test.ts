@@ -1,4 +1,5 @@
 /** Searches in long logs: with their index they find what they find without it, in the same order, and read next to nothing. */
+// @module-tag extended
 import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';

@@ -1,4 +1,5 @@
 /** A session through what happens to it: its access token runs out under an open stream, and answers about the own account are lost on the way. */
+// @module-tag extended
 import { ListAuditOutputSchema } from '@quorate/core/api/audit';
 import type { SessionAnswer } from '@quorate/core/api/session';
 import { type AccessTokenKeeper, createAccessTokenKeeper } from '@quorate/core/client/access-token';

@@ -130,7 +130,7 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     expect((await Promise.all([connect(), connect(), connect()])).sort()).toEqual([denied, denied, 'open']);
   });
 
-  it('leave nothing when the store refuses, and cost none that is there', async () => {
+  it('leave nothing when the store refuses, and cost none that is there', { tags: ['extended'] }, async () => {
     const before = [await backups(), await inBucket()];
     store.refuse({ status: 403, code: 'AccessDenied' });
     expect((await job('vmBackups.create', { vm: 'web1' })).error).toMatchObject({ code: 'OBJECT_STORE_DENIED' });
@@ -139,7 +139,7 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     await expect.poll(() => eventsOf('web1'), PATIENT).toEqual(expect.arrayContaining(['vm.backed-up', 'vm.backup-failed']));
   });
 
-  it('are kept as snapshots are, and the newest that was proven in any case', async () => {
+  it('are kept as snapshots are, and the newest that was proven in any case', { tags: ['extended'] }, async () => {
     await expect(tell('vmBackups.create', { vm: 'web1', to: 'node' })).rejects.toThrow(/NODE_UNSCHEDULABLE/);
     await done('vms.stop', { name: 'web1' });
     const [outside] = await backups();
@@ -155,7 +155,7 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     expect([inPool().length, volumes.filter(({ owner }) => owner?.kind === 'backup').length]).toEqual([4, 4]);
   });
 
-  it('that were taken manually are not pruned by a schedule', async () => {
+  it('that were taken manually are not pruned by a schedule', { tags: ['extended'] }, async () => {
     const manual = (await backups()).map(({ id }) => id);
     await tell('schedules.put', { name: 'often', timing: { every: '24h' }, job: { kind: 'vm.backup', payload: { vm: 'web1', node: 'n1', prove: false } } });
     const runSchedule = async (): Promise<string> => {
@@ -169,7 +169,7 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     await done('vmBackups.delete', { id: newest, confirm: 'web1' });
   });
 
-  it('fail their proof when a byte is another, and make no machine then', async () => {
+  it('fail their proof when a byte is another, and make no machine then', { tags: ['extended'] }, async () => {
     const { id = '' } = (await backups())[0] ?? {};
     const path = join(pool(), inPool().find((name) => name.includes(id) && name.endsWith('.qcow2')) ?? '');
     const bytes = readFileSync(path);
@@ -179,7 +179,7 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     await expect.poll(async () => JSON.stringify(await replica.call('query', 'vms.list')), PATIENT).not.toContain('"bad"');
   });
 
-  it('are kept when their record is of the time when they were being taken, as after a restore of the cluster', async () => {
+  it('are kept when their record is of the time when they were being taken, as after a restore of the cluster', { tags: ['extended'] }, async () => {
     const before = await backups();
     const key = keysIn('compute/vm-backups').keyOf(before[1]?.id ?? '');
     const row = JSON.parse((await etcdctlAt(replica, 'get', '--print-value-only', key)).stdout);
@@ -189,7 +189,7 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     expect(await backups()).toEqual(before);
   });
 
-  it('are found again without their records, outlive their machine, and go when they are deleted', async () => {
+  it('are found again without their records, outlive their machine, and go when they are deleted', { tags: ['extended'] }, async () => {
     const ids = (await backups()).map(({ id }) => id);
     await done('vms.delete', { name: 'web1', confirm: 'web1' });
     await etcdctlAt(replica, 'del', '--prefix', keysIn('compute/vm-backups').prefix);
@@ -200,7 +200,7 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     expect([await backups(), await inBucket(), inPool()]).toEqual([[], [], []]);
   });
 
-  it('list an unsigned or forged manifest separately, ignore it for retention, and restore it only on request', async () => {
+  it('list an unsigned or forged manifest separately, ignore it for retention, and restore it only on request', { tags: ['extended'] }, async () => {
     const real = await take({ verify: false });
     await putUnsigned(real, { id: 'unsigned0001', fence: '1', signature: undefined });
     await putUnsigned(real, { id: 'forged000001', fence: '1' });
@@ -224,7 +224,7 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     expect([answer.status, await answer.text()]).toEqual([403, expect.stringContaining('requires the admin role')]);
   });
 
-  it('are not hidden by a forged manifest with the same ID, and stay authenticated after a key rotation', async () => {
+  it('are not hidden by a forged manifest with the same ID, and stay authenticated after a key rotation', { tags: ['extended'] }, async () => {
     const { id = '' } = (await backups())[0] ?? {};
     // The scan reads this one first.
     await putUnsigned(id, { id, fence: '0' });
@@ -237,7 +237,7 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     for (const part of ['manifest.json', 'disk0.qcow2']) await objects.remove(await keyOf(`${id}-0-`, part), openPass(signal));
   });
 
-  it("are not restored from another backup's disk or from an unencrypted disk", async () => {
+  it("are not restored from another backup's disk or from an unencrypted disk", { tags: ['extended'] }, async () => {
     const { id: other = '' } = (await backups())[0] ?? {};
     const id = await take({ verify: false });
     const plain = readFileSync(join(pool(), readdirSync(pool()).find((name) => name.startsWith('web1-')) ?? ''));
@@ -247,7 +247,7 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     }
   });
 
-  it('do not trust a forged manifest that completes an unfinished record', async () => {
+  it('do not trust a forged manifest that completes an unfinished record', { tags: ['extended'] }, async () => {
     const { id = '' } = (await backups())[0] ?? {};
     const key = keysIn('compute/vm-backups').keyOf(id);
     const row = JSON.parse((await etcdctlAt(replica, 'get', '--print-value-only', key)).stdout);
@@ -257,7 +257,7 @@ describe.skipIf(qemuHere === null)('backups of a machine', () => {
     expect(await unauthenticatedIds()).toEqual([id]);
   });
 
-  it('include the cloud-init seed, whose user reaches restores and clones together with their own NICs', async () => {
+  it('include the cloud-init seed, whose user reaches restores and clones together with their own NICs', { tags: ['extended'] }, async () => {
     const seedOf = async (vm: string) => {
       const name = readdirSync(pool()).find((one) => one.startsWith(`${vm}-`) && one.includes('-seed.')) ?? '';
       const format = name.endsWith('.raw') ? 'raw' : 'qcow2';

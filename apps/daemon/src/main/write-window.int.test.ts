@@ -1,4 +1,5 @@
 /** Back-pressure of a real replica: its etcd stands still, and callers are told instead of kept waiting. */
+// @module-tag extended
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { InitOutputSchema } from '@quorate/core/api/access';

@@ -1,4 +1,5 @@
 /** What a call costs etcd when there is much of everything: reads, keys walked and keys sent are counted. */
+// @module-tag extended
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @module-tag extended
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { bytes } from '../etcd/testing/bytes';
 import { startTestEtcd, type TestEtcd } from '../etcd/testing/start-test-etcd';

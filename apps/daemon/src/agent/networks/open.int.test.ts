@@ -1,4 +1,5 @@
 /** With two real Linux guests. */
+// @module-tag extended
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { createSocket } from 'node:dgram';

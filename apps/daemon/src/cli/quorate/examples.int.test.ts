@@ -1,4 +1,5 @@
 /** Everything of docs/examples, and the way from a fresh replica to a signed-in command line, against a real replica with TLS. */
+// @module-tag extended
 import { execFile } from 'node:child_process';
 import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';

@@ -1,4 +1,5 @@
 /** The commands about work against a real replica: jobs that run, fail, wait and come again, and the same over /v1/tasks. */
+// @module-tag extended
 import { appendFile, readFile, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';

@@ -221,7 +221,7 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
     await expect.poll(names).toEqual(['web']);
   });
 
-  it('finds the same process after the daemon was killed, tells when that dies, and leaves nothing when it is deleted', async () => {
+  it('finds the same process after the daemon was killed, tells when that dies, and leaves nothing when it is deleted', { tags: ['extended'] }, async () => {
     const { pid } = await shown('web');
     daemon.signal('SIGKILL');
     await daemon.ended;

@@ -1,4 +1,5 @@
 /** Reboot, shutdown and cordoning from the command line, on one real replica that runs QEMU. */
+// @module-tag extended
 import { appendFile, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Vm } from '@quorate/core/api/vms';

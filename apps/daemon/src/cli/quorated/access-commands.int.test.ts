@@ -1,3 +1,4 @@
+// @module-tag extended
 import { access, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseStoredSecret } from '@quorate/core/access/secret';

@@ -1,3 +1,4 @@
+// @module-tag extended
 import { readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { formatJoinToken } from '@quorate/core/join/token';

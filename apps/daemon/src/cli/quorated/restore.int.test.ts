@@ -100,7 +100,7 @@ describe('quorated restore', () => {
     await stop();
   });
 
-  it('issues higher fencing tokens each time the same snapshot is restored on a new host', { timeout: 120_000 }, async () => {
+  it('issues higher fencing tokens each time the same snapshot is restored on a new host', { tags: ['extended'], timeout: 120_000 }, async () => {
     /** Each job is a write, so more jobs lead to a higher revision. */
     const fenceAfterRestore = async (name: string, jobCount: number): Promise<bigint> => {
       const host = await another(name);
@@ -117,7 +117,7 @@ describe('quorated restore', () => {
     expect(await fenceAfterRestore('f2', 1)).toBeGreaterThan(before);
   });
 
-  it('asks at a terminal whether the new cluster takes the place of the old one', async () => {
+  it('asks at a terminal whether the new cluster takes the place of the old one', { tags: ['extended'] }, async () => {
     const host = await another('n5');
     await keysFrom(first, host);
     const { code, stdout } = await quorated.type('y\n', 'restore', '--from', snapshot, '--config', host.configFile);
@@ -125,7 +125,7 @@ describe('quorated restore', () => {
     expect(stdout).not.toContain('are suspended until');
   });
 
-  it('refuses a host whose keys are not those of the snapshot, and one that has data', async () => {
+  it('refuses a host whose keys are not those of the snapshot, and one that has data', { tags: ['extended'] }, async () => {
     const host = await another('n2');
     const missing = await runInside('restore', '--from', snapshot, '--config', host.configFile);
     expect([missing.code, missing.stderr]).toEqual([errorRow('CA_MISSING').exit, expect.stringContaining(join(host.dataDir, 'ca', 'cluster-ca.crt'))]);
@@ -135,7 +135,7 @@ describe('quorated restore', () => {
     expect(full.stderr).toMatch(/error CONFLICT: .* already contains the data[\s\S]*--force/);
   });
 
-  it('with --force sets the data aside and goes back to the snapshot', async () => {
+  it('with --force sets the data aside and goes back to the snapshot', { tags: ['extended'] }, async () => {
     const { code, stdout } = await runInside('restore', '--from', snapshot, '--force', '--json', '--config', first.configFile);
     expect([code, JSON.parse(stdout)]).toEqual([0, { generation: 2, revision: expect.any(String), setAside: expect.stringContaining('set-aside') }]);
     await start(first);
@@ -146,7 +146,7 @@ describe('quorated restore', () => {
   });
 });
 
-describe('etcd.restore_from', () => {
+describe('etcd.restore_from', { tags: ['extended'] }, () => {
   it('begins a replica without data with the snapshot, and is ignored from then on', async () => {
     const moved = join(quorated.directory, 'at-boot.db');
     await copyFile(snapshot, moved);
@@ -163,7 +163,7 @@ describe('etcd.restore_from', () => {
   });
 });
 
-describe('the manual way', () => {
+describe('the manual way', { tags: ['extended'] }, () => {
   it('with etcdutl alone: the data put in place by hand are served under the identity that is there', async () => {
     const { dataDir, configFile } = await another('n4');
     const host = await another('n4');

@@ -1,3 +1,4 @@
+// @module-tag extended
 import { chmod, cp, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MemberListSchema } from '@quorate/core/api/cluster';

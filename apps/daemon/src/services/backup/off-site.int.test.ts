@@ -177,7 +177,7 @@ describe('a snapshot that is verified', () => {
   });
 });
 
-describe('a file that is gone', () => {
+describe('a file that is gone', { tags: ['extended'] }, () => {
   it('is not brought, and is no failure of the object store', async () => {
     const replica = await replicaOf('n1');
     const name = await replica.has(1, whole(1_000));
@@ -299,7 +299,7 @@ describe('another cluster with the same identity', () => {
   });
 });
 
-describe('an object store that cannot be used', () => {
+describe('an object store that cannot be used', { tags: ['extended'] }, () => {
   it.each([
     ['wrong secret', { secretAccessKey: 'wrong' }, 'OBJECT_STORE_DENIED'],
     ['unknown key', { accessKeyId: 'nobody' }, 'OBJECT_STORE_DENIED'],
@@ -377,7 +377,7 @@ describe('an object store that cannot be used', () => {
   });
 });
 
-describe('a copy that is fetched', () => {
+describe('a copy that is fetched', { tags: ['extended'] }, () => {
   const fetchTo = async (replica: Replica, name: string, at = signal) => {
     const verified: string[] = [];
     const seen: number[] = [];

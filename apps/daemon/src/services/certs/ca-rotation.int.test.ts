@@ -93,7 +93,7 @@ describe('replacing the CA', () => {
     for (const { value } of kvs) expect(new TextDecoder().decode(value)).not.toContain('PRIVATE KEY');
   });
 
-  it('waits where all trust both when it is to be held, hands out both meanwhile, and goes on when somebody says so', async () => {
+  it('waits where all trust both when it is to be held, hands out both meanwhile, and goes on when somebody says so', { tags: ['extended'] }, async () => {
     const { from, to } = await cluster.room.start({ by: 'ada', confirm: cluster.replicas[0]?.ca().fingerprint ?? '', id: ID, hold: true }, NEVER);
     for (let turn = 0; turn < TURNS; turn += 1) {
       for (const replica of cluster.replicas) await replica.turn();
@@ -107,7 +107,7 @@ describe('replacing the CA', () => {
     expect(cluster.replicas.map((replica) => replica.issuer())).toEqual([to.fingerprint, to.fingerprint, to.fingerprint]);
   });
 
-  it('can be done again', async () => {
+  it('can be done again', { tags: ['extended'] }, async () => {
     await start();
     await runUntil('done');
     const { to } = await start('00000000000000a2');
@@ -123,7 +123,7 @@ describe('replacing the CA', () => {
     ['c', 'ca-rotation:issue'],
     ['a', 'ca-rotation:replaced'],
     ['c', 'ca-rotation:drop-old'],
-  ])('goes on when %s is killed at %s, and waits for it meanwhile', async (replica, point) => {
+  ])('goes on when %s is killed at %s, and waits for it meanwhile', { tags: ['extended'] }, async (replica, point) => {
     const { to } = await start();
     deadly = { replica, point };
     let waited = 0;
@@ -142,7 +142,7 @@ describe('replacing the CA', () => {
     expect(cluster.replicas.map(({ trusts }) => trusts())).toEqual([[to.fingerprint], [to.fingerprint], [to.fingerprint]]);
   });
 
-  it('waits before the old CA is dropped for a replica that is away, and says so', async () => {
+  it('waits before the old CA is dropped for a replica that is away, and says so', { tags: ['extended'] }, async () => {
     await start();
     await runUntil('issue');
     cluster.replicas[2]?.kill();
@@ -156,7 +156,7 @@ describe('replacing the CA', () => {
   });
 });
 
-describe('taking it back', () => {
+describe('taking it back', { tags: ['extended'] }, () => {
   it('leaves the old CA alone everywhere, also where both were trusted already', async () => {
     const old = cluster.replicas[0]?.ca().fingerprint;
     await start();

@@ -1,3 +1,4 @@
+// @module-tag extended
 import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { type ClaimedJob, ClaimJobsInputSchema } from '@quorate/core/api/workers';

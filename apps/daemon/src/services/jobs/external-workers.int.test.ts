@@ -297,7 +297,7 @@ describe('a worker from outside that is gone', () => {
   });
 });
 
-describe('an attempt that does not end by itself', () => {
+describe('an attempt that does not end by itself', { tags: ['extended'] }, () => {
   it('is ended when its time is over, as a failure', async () => {
     const n1 = start('n1', true, hasty());
     const id = await register(n1);
@@ -322,7 +322,7 @@ describe('an attempt that does not end by itself', () => {
   });
 });
 
-describe('three replicas and twenty workers from outside that race for two pages', () => {
+describe('three replicas and twenty workers from outside that race for two pages', { tags: ['extended'] }, () => {
   it('give each of two hundred jobs to one worker, once', { timeout: 120_000 }, async () => {
     const replicas = await startThree();
     const at = (n: number): Replica => replicas[n % 3] ?? never('there are three');

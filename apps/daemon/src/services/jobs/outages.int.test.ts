@@ -1,3 +1,4 @@
+// @module-tag extended
 import { setMaxListeners } from 'node:events';
 import { JobRecordSchema } from '@quorate/core/jobs/job-record';
 import { RETRY_DEFAULTS } from '@quorate/core/jobs/retry';

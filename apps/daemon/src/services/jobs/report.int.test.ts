@@ -1,3 +1,4 @@
+// @module-tag extended
 import { setMaxListeners } from 'node:events';
 import { JOB_LOG_MAX_BYTES } from '@quorate/core/api/job-log';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag extended
 import { setMaxListeners } from 'node:events';
 import { JobLogMessageSchema, JobLogSchema } from '@quorate/core/api/job-log';
 import { EnqueueJobSchema, type Job, JobSchema } from '@quorate/core/api/jobs';

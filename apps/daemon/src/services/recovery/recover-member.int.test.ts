@@ -117,7 +117,7 @@ describe('a survivor that goes on alone', () => {
     expect(await serve()).toMatchObject({ known: 30, tail: true });
   });
 
-  it.each(['begun', 'proven', 'clearing', 'installed'])('and died after "%s": can be taken back, and is as it was', async (step) => {
+  it.each(['begun', 'proven', 'clearing', 'installed'])('and died after "%s": can be taken back, and is as it was', { tags: ['extended'] }, async (step) => {
     await expect(recoverMember(deps(`recover:${step}`), WISH)).rejects.toThrow(Killed);
     await undoRecovery(deps());
     await refuseUnfinishedRecovery(dataDir);
@@ -126,7 +126,7 @@ describe('a survivor that goes on alone', () => {
     expect(await readWal(join(dataDir, 'etcd'))).toMatchObject({ memberId: facts.memberId, lastIndex: facts.lastIndex, commitIndex: facts.commitIndex });
   });
 
-  it('whose undo dies after every step: does not start, and is taken back by the same command', async () => {
+  it('whose undo dies after every step: does not start, and is taken back by the same command', { tags: ['extended'] }, async () => {
     await recoverMember(deps(), WISH);
     for (const step of ['undoing', 'returning', 'returned']) {
       await expect(undoRecovery(deps(`recover:${step}`)), step).rejects.toThrow(Killed);
@@ -149,14 +149,14 @@ describe('a survivor that goes on alone', () => {
     expect((await serve()).revision).toBe(3_000_000_020n);
   });
 
-  it('whose old data are gone cannot be taken back, and stays as it is', async () => {
+  it('whose old data are gone cannot be taken back, and stays as it is', { tags: ['extended'] }, async () => {
     const { folder } = await recoverMember(deps(), WISH);
     await rm(join(dataDir, 'set-aside', folder ?? ''), { recursive: true });
     await expect(undoRecovery(deps())).rejects.toMatchObject({ code: 'NOT_FOUND', message: expect.stringContaining(`set-aside/${folder}`) });
     expect(await generation()).toBe(2);
   });
 
-  it('whose database etcdutl refuses keeps its data where they are', async () => {
+  it('whose database etcdutl refuses keeps its data where they are', { tags: ['extended'] }, async () => {
     await expect(recoverMember(deps(null, { etcdutl: '/bin/false' }), WISH)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
     expect(await readWal(join(dataDir, 'etcd'))).toMatchObject({ memberId: facts.memberId, commitIndex: facts.commitIndex });
     await undoRecovery(deps());

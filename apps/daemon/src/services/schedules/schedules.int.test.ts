@@ -341,7 +341,7 @@ describe('a tick', () => {
   });
 });
 
-describe('replicas that follow the schedules', () => {
+describe('replicas that follow the schedules', { tags: ['extended'] }, () => {
   const ticksOf = async (service: JobsService): Promise<number> => (await allJobs(service)).filter(({ createdBy }) => createdBy === 'schedule:a').length;
 
   it('fire each tick once between them, and go on when the one that fires is killed', async () => {

@@ -193,7 +193,7 @@ describe('restoring into a host without data', () => {
   });
 });
 
-describe('restoring with a recovery kit', () => {
+describe('restoring with a recovery kit', { tags: ['extended'] }, () => {
   const kitKeys = async (): Promise<KitKeys> => {
     const [caCert, caKey, clusterKey] = await Promise.all(
       ['cluster-ca.crt', 'cluster-ca.key', 'cluster.key'].map((name) => readFile(join(keep(), name), 'utf8')),

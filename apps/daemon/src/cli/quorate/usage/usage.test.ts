@@ -117,7 +117,7 @@ describe('suggestions', () => {
     expect(harmful).toEqual([]);
   });
 
-  it('never proposes a more harmful command for a verb of another noun or another tool', { timeout: 120_000 }, () => {
+  it('never proposes a more harmful command for a verb of another noun or another tool', { tags: ['extended'], timeout: 120_000 }, () => {
     const verbs = new Map([
       ...SYNONYMS.flatMap(({ typed, impact }) => typed.map((word) => [word, impact] as const)),
       ...leaves.map((command) => [command.name(), impactOf(command)] as const),

@@ -1,3 +1,4 @@
+// @module-tag extended
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { EtcdClient } from '../../../etcd/api';
 import { bytes } from '../../../etcd/testing/bytes';
