@@ -95,7 +95,7 @@ const inputTable = ({ input, pathParams, rest }: RestOperation): readonly string
   return ['| Parameter | Location | Type | Required | Description |', '|---|---|---|---|---|', ...rows, ''];
 };
 
-type Schema = z.core.JSONSchema._JSONSchema;
+type Schema = z.core.JSONSchema.JSONSchema | boolean;
 
 const typeWords = (schema: Schema): string => {
   if (typeof schema === 'boolean') return 'anything';

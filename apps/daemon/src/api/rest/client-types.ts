@@ -6,7 +6,7 @@ import { errorTable } from '@quorate/core/errors/codes';
 import { z } from 'zod';
 import { accessWords, type RestOperation, restOperations } from './operations';
 
-type Schema = z.core.JSONSchema._JSONSchema;
+type Schema = z.core.JSONSchema.JSONSchema | boolean;
 type Tree = { [name: string]: Tree | RestOperation };
 
 /** What follows `published.ts` in the package's `index.d.ts`. */

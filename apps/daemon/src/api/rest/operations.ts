@@ -1,8 +1,9 @@
 import type { AccessRule, Scope } from '@quorate/core/access/role';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { AnyTRPCProcedure, TRPCProcedureType } from '@trpc/server';
+import type { TRPCProcedureType } from '@trpc/server';
 import { z } from 'zod';
-import { type ProcedureMeta, type RestMeta, restTags } from '../trpc/init';
+import { type RestMeta, restTags } from '../trpc/init';
+import { listProcedures, type ProcedureDeclaration } from '../trpc/introspect';
 import { appRouter } from '../trpc/router';
 
 /** One procedure as REST shows it. */
@@ -27,19 +28,18 @@ export type RestOperation = {
 };
 
 /** Every procedure with what it declares, dotted names. */
-export const declaredProcedures = (): readonly { readonly procedure: string; readonly type: TRPCProcedureType; readonly meta: ProcedureMeta }[] =>
-  Object.entries(procedures()).map(([procedure, { _def }]) => ({ procedure, type: _def.type, meta: (_def.meta as ProcedureMeta | undefined) ?? {} }));
+export const declaredProcedures = (): readonly ProcedureDeclaration[] => listProcedures(appRouter);
 
 /**
  * All procedures with a REST shape, in the order of the router; the others are served on the admin socket alone. Throws INTERNAL when a
  * declaration is incomplete: at start, not at a request.
  */
 export const restOperations = (): readonly RestOperation[] =>
-  Object.entries(procedures()).flatMap(([procedure, { _def: definition }]) => {
-    const meta = (definition.meta as ProcedureMeta | undefined) ?? {};
+  declaredProcedures().flatMap((definition) => {
+    const { procedure, meta } = definition;
     const { rest, access } = meta;
     if (rest === undefined && meta.localOnly === true) return [];
-    const output = rest?.events ?? (definition as { output?: unknown }).output;
+    const output = rest?.events ?? definition.output;
     const pathParams = rest === undefined ? [] : pathParamsOf(rest.path);
     const [declared] = definition.inputs;
     const isFilter = (definition.type === 'subscription' || declared instanceof z.ZodOptional) && pathParams.length === 0;
@@ -84,9 +84,6 @@ export const accessWords = ({ access, scope }: Pick<RestOperation, 'access' | 's
     return `Requires the role set in \`membership.admission_role\` (admin by default). A scoped API token must have the ${scope} scope.`;
   return `Requires the ${access} role.${scope === null ? '' : ` A scoped API token must have the ${scope} scope.`}`;
 };
-
-/** Flat at run time, dotted names; the type of `_def.procedures` tells of the nested record that it was declared as. */
-const procedures = () => appRouter._def.procedures as unknown as Readonly<Record<string, AnyTRPCProcedure>>;
 
 const pathParamsOf = (path: string): readonly string[] => [...path.matchAll(/\{(\w+)\}/g)].map((match) => match[1] ?? '');
 

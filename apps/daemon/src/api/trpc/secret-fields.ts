@@ -1,12 +1,10 @@
-import type { AnyTRPCProcedure } from '@trpc/server';
 import { z } from 'zod';
+import { listProcedures } from './introspect';
 import { appRouter } from './router';
 
 /** Names of the input fields that a schema marks as secret (`.meta({ secret: true })`), by procedure. */
-export const secretFieldsByProcedure = (): ReadonlyMap<string, ReadonlySet<string>> => {
-  const procedures = appRouter._def.procedures as unknown as Readonly<Record<string, AnyTRPCProcedure>>;
-  return new Map(Object.entries(procedures).map(([path, { _def }]) => [path, new Set((_def.inputs as unknown[]).flatMap((input) => secretsIn(input)))]));
-};
+export const secretFieldsByProcedure = (): ReadonlyMap<string, ReadonlySet<string>> =>
+  new Map(listProcedures(appRouter).map(({ procedure, inputs }) => [procedure, new Set(inputs.flatMap(secretsIn))]));
 
 /** In a schema, and in the objects within. */
 const secretsIn = (schema: unknown): string[] => {
