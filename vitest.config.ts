@@ -95,6 +95,7 @@ export default defineConfig({
           exclude: never,
           // One browser for all files.
           globalSetup: 'e2e/src/ui/testing/shared-browser.ts',
+          setupFiles: 'e2e/src/ui/testing/keep-traces.ts',
           isolate: false,
           testTimeout: 3 * minuteMs,
           hookTimeout: minuteMs,
@@ -118,6 +119,7 @@ export default defineConfig({
           ...wholeClusters,
           ...threeAtOnce,
           name: 'drills',
+          setupFiles: 'e2e/src/ui/testing/keep-traces.ts',
           include: ['**/*.e2e.ts', '**/*.drill.test.ts'],
           exclude: [...never, 'e2e/src/story/**'],
           isolate: false,

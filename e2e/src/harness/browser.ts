@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type BrowserContext, type Browser as Chromium, type ConsoleMessage, chromium, type Page } from '@playwright/test';
 import { testDir } from './paths';
+import { saveTraceBeforeClose, startTrace } from './traces';
 
 export type PageOptions = {
   readonly colorScheme?: 'light' | 'dark';
@@ -82,6 +83,7 @@ const withPages = (browser: Chromium, onClosed: () => void): Browser => {
         ...(storageState ? { storageState } : {}),
       });
       contexts.push(context);
+      await startTrace(context);
       const page = await context.newPage();
       const problems: string[] = [];
       page.on('console', (message) => {
@@ -91,7 +93,10 @@ const withPages = (browser: Chromium, onClosed: () => void): Browser => {
       return { page, problems };
     },
     close: async () => {
-      for (const context of contexts) await context.close();
+      for (const context of contexts) {
+        await saveTraceBeforeClose(context);
+        await context.close();
+      }
       await browser.close();
       onClosed();
     },
