@@ -23,4 +23,18 @@ const config: NextConfig = {
   },
 };
 
-export default config;
+/** `npm run dev` sets this variable to the URL of the replica that serves the API. */
+const devApiUrl = process.env['DEV_API_URL'];
+
+/** The development server forwards every request that is not for a page or a file to the replica. */
+const devConfig: NextConfig = {
+  ...config,
+  output: undefined,
+  // Compression would buffer the event streams.
+  compress: false,
+  // Next.js would otherwise write an AGENTS.md file into the checkout.
+  agentRules: false,
+  rewrites: async () => ({ fallback: [{ source: '/:path*', destination: `${devApiUrl}/:path*` }] }),
+};
+
+export default devApiUrl === undefined ? config : devConfig;

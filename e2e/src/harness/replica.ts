@@ -30,6 +30,7 @@ export type ReplicaSpec = {
   readonly config?: Pick<
     ReplicaConfig,
     | 'isMobile'
+    | 'behindProxy'
     | 'advertiseUrl'
     | 'clusterToken'
     | 'evictAfter'

@@ -1,0 +1,149 @@
+/**
+ * The watch mode for development. It runs three programs:
+ *
+ * - one replica, whose data in .quorate/dev is kept across restarts;
+ * - `turbo watch`, which rebuilds the daemon when its sources or those of its workspace dependencies change;
+ * - `next dev`, which serves the dashboard with hot reloading and forwards API requests to the replica.
+ */
+import { spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { readFile } from 'node:fs/promises';
+import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { hasWholeLoopback } from '../harness/addresses';
+import { ADMINISTRATOR, makeAdministrator, readPassword } from '../harness/administrator';
+import { type Cluster, createCluster } from '../harness/cluster';
+import { hasQemu } from '../harness/machines';
+import { executable, repoRoot } from '../harness/paths';
+import { sendSignal } from '../harness/processes';
+import type { Replica } from '../harness/replica';
+import { commandDirOf, writeLabCommand } from './lab-command';
+import { makeNodes, powerOffMachines } from './lab-machines';
+import { takenPorts } from './port-holder';
+import { createProgress, type Progress } from './progress';
+
+/** The last octet of the replica's address. It is above those of the lab, so both can run at once on Linux. */
+const HOST = 21;
+const POLL_MS = 300;
+
+/**
+ * Runs the watch mode until a signal stops it.
+ *
+ * @param options - `port` is the TCP port of the dashboard on localhost.
+ * @throws Error if a port is in use, the replica fails its first start, or one of the two tools exits.
+ */
+export const runWatchMode = async ({ port }: { readonly port: string }): Promise<void> => {
+  const progress = createProgress((text) => process.stdout.write(text), { color: process.stdout.isTTY === true });
+  const cluster = await createDevCluster();
+  const replica = cluster.replica(0);
+  const stop = new AbortController();
+  const { signal } = stop;
+  for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, () => stop.abort());
+
+  const tasks = [
+    runReplica(cluster, { progress, signal, dashboardUrl: `http://localhost:${port}` }),
+    runTool(['turbo', 'watch', '@quorate/daemon#build', '--output-logs=errors-only'], { signal }),
+    runTool(['next', 'dev', 'apps/web', '--hostname=localhost', `--port=${port}`], {
+      signal,
+      env: { DEV_API_URL: replica.publicUrl },
+    }),
+  ];
+  try {
+    await Promise.race(tasks);
+  } finally {
+    stop.abort();
+    progress.say('\nStopping');
+    await replica.stop();
+    await Promise.allSettled(tasks);
+    await powerOffMachines(cluster, progress);
+    await cluster.close({ keepFiles: true });
+    progress.say('Stopped. The data is kept in .quorate/dev. Delete that directory to start with a new cluster.');
+  }
+};
+
+const createDevCluster = async (): Promise<Cluster> => {
+  const cluster = await createCluster({
+    dir: path.join(repoRoot(), '.quorate/dev'),
+    count: 1,
+    block: 0,
+    first: HOST,
+    wholeLoopback: await hasWholeLoopback(),
+    resume: true,
+    deathSignal: 'SIGTERM',
+    // The replica must trust the X-Forwarded-Host header from `next dev`, or it rejects changes as cross-site requests.
+    config: { isAsShipped: true, behindProxy: true },
+  });
+  const [taken] = await takenPorts([cluster.replica(0).address]);
+  if (taken) throw new Error(`${taken.where} is in use (${taken.holder}). Stop that process and try again.`);
+  cluster.replica(0).ensureConfig();
+  if (hasQemu()) makeNodes(cluster);
+  return cluster;
+};
+
+type ReplicaOptions = { readonly progress: Progress; readonly signal: AbortSignal; readonly dashboardUrl: string };
+
+/** Starts the replica, and restarts it after each build that changes the daemon. Resolves when `signal` aborts. */
+const runReplica = async (cluster: Cluster, { progress, signal, dashboardUrl }: ReplicaOptions): Promise<void> => {
+  const replica = cluster.replica(0);
+  const run = async (): Promise<void> => {
+    const files = ['quorated.mjs', 'quorated-program.js'].map((name) => path.join(path.dirname(executable('quorated')), name));
+    let build = await digestOf(files);
+    replica.start();
+    await replica.waitReady();
+    await makeAdministrator(replica);
+    writeLabCommand(cluster);
+    progress.say(`
+Dashboard   ${dashboardUrl} (user ${ADMINISTRATOR}, password ${readPassword(replica)})
+CLI         ${path.relative(repoRoot(), commandDirOf(cluster))}/quorate
+Daemon log  ${path.relative(repoRoot(), replica.logFile)}
+`);
+    for (;;) {
+      build = await nextBuild(files, { current: build, signal });
+      progress.step('daemon', 'rebuilt, restarting');
+      await replica.stop();
+      signal.throwIfAborted();
+      await startAgain(replica, progress);
+    }
+  };
+  await Promise.race([run(), once(signal, 'abort')]);
+};
+
+/** A build that fails to start does not end the watch mode, because the next edit may fix it. */
+const startAgain = async (replica: Replica, progress: Progress): Promise<void> => {
+  replica.start();
+  await replica.waitReady().then(
+    () => progress.step('daemon', 'ready'),
+    (error: Error) => progress.warn('daemon', error.message),
+  );
+};
+
+/** Resolves with the digest of `files` once it differs from `current` and the build has stopped writing them. */
+const nextBuild = async (files: readonly string[], { current, signal }: { current: string; signal: AbortSignal }): Promise<string> => {
+  let previous = current;
+  for (;;) {
+    await sleep(POLL_MS, undefined, { signal });
+    const digest = await digestOf(files).catch(() => current);
+    if (digest !== current && digest === previous) return digest;
+    previous = digest;
+  }
+};
+
+const digestOf = async (files: readonly string[]): Promise<string> => {
+  const hash = createHash('sha256');
+  for (const file of files) hash.update(await readFile(file));
+  return hash.digest('hex');
+};
+
+/** Runs a program from node_modules/.bin in its own process group, and stops the whole group when `signal` aborts. */
+const runTool = async ([name = '', ...args]: readonly string[], { signal, env }: { signal: AbortSignal; env?: Record<string, string> }): Promise<void> => {
+  const child = spawn(process.execPath, [path.join(repoRoot(), 'node_modules/.bin', name), ...args], {
+    cwd: repoRoot(),
+    env: { ...process.env, ...env },
+    stdio: ['ignore', 'inherit', 'inherit'],
+    detached: true,
+  });
+  signal.addEventListener('abort', () => child.pid !== undefined && sendSignal(-child.pid, 'SIGTERM'));
+  const [status] = await once(child, 'exit');
+  if (!signal.aborted) throw new Error(`${name} exited unexpectedly with status ${status}. Its output is shown above.`);
+};
