@@ -5,11 +5,11 @@ import { join, relative } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { parseArgs } from 'node:util';
 import { etcdVersions } from './lib/etcd-versions.mjs';
-import { capture } from './lib/exec.mjs';
 import { switchToPinnedNode } from './lib/node.mjs';
 import { etcdVersionsDir, root } from './lib/paths.mjs';
 import { printProblem, setup } from './lib/setup.mjs';
 import { checks, projects } from './lib/steps.mjs';
+import { runTasks } from './lib/turbo.mjs';
 import { runVitestProject } from './lib/vitest.mjs';
 
 /** Exit status of sysexits(3) for a wrong command line. */
@@ -26,7 +26,7 @@ async function main() {
   if (only === undefined || only === 'checks') classes.push({ name: 'checks', run: () => runChecks() });
   let prepared;
   try {
-    prepared = await setup(needsOf(wanted, classes), { require: all || wanted.some(({ isLong }) => isLong) ? 'all' : 'installable' });
+    prepared = await setup(needsOf(wanted), { require: all || wanted.some(({ isLong }) => isLong) ? 'all' : 'installable' });
     total.skipReasons = prepared.skipReasons;
   } catch (error) {
     printProblem(error);
@@ -55,25 +55,19 @@ function readArguments() {
   }
 }
 
-/** The types of the dashboard include files that its build writes, so the static checks want the build too. */
-function needsOf(wanted, classes) {
-  const needs = { etcd: false, etcdVersions: false, chromium: false, build: classes.length > 0 };
+function needsOf(wanted) {
+  const needs = { etcd: false, etcdVersions: false, chromium: false, build: false };
   for (const project of wanted) for (const [need, value] of Object.entries(project.needs)) needs[need] ||= value;
   return needs;
 }
 
 async function runChecks() {
-  const counts = { passed: 0, failed: 0, skipped: 0 };
-  const run = async (check) => {
-    const startedAt = performance.now();
-    const results = await Promise.all(check.commands.map((command) => capture(process.execPath, command, { cwd: root })));
-    const failures = results.filter((result) => result.status !== 0);
-    report(check.name, { ok: failures.length === 0, startedAt });
-    for (const { stdout, stderr } of failures) process.stdout.write(`${`${stdout}${stderr}`.trimEnd()}\n\n`);
-    counts[failures.length === 0 ? 'passed' : 'failed'] += 1;
-  };
-  await Promise.all(checks.map(run));
-  return counts;
+  const startedAt = performance.now();
+  const { status, stdout, stderr } = await runTasks(checks);
+  const ok = status === 0;
+  if (!ok) process.stdout.write(`${`${stdout}${stderr}`.trim()}\n\n`);
+  report('checks', { ok, startedAt });
+  return { passed: ok ? 1 : 0, failed: ok ? 0 : 1, skipped: 0 };
 }
 
 async function runProject(project, { env }) {

@@ -41,7 +41,11 @@ await build({
 async function writePage(file, target) {
   const directory = path.posix.dirname(target);
   const { html, assets } = renderMarkdown({ file, documents, directory });
-  for (const { source, copy } of assets) await cp(path.join(root, source), path.join(out, copy));
+  for (const { source, copy } of assets) {
+    // Only these directories are inputs of this build in turbo.json, so a copy of any other file could become stale.
+    if (!/^(?:docs|deploy)\//.test(source)) throw new Error(`${file} links to ${source}, which is outside docs/ and deploy/`);
+    await cp(path.join(root, source), path.join(out, copy));
+  }
   await writeOutput(target, renderPage({ file, title: titleOf(documents.get(file)), html, sections, directory }));
   return html;
 }

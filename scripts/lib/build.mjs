@@ -1,79 +1,55 @@
-// Builds what is stale: the daemon's bundles, the dashboard, the programs of e2e. A digest of the inputs answers "is it stale" in
-// milliseconds; only when it says yes does turbo run, which keeps its own cache per package.
-import { createHash } from 'node:crypto';
+// Builds the workspaces whose output is out of date. Turborepo computes the cache keys and runs the builds.
+//
+// A cache hit can rewrite the output files, which would break a test or a lab that is starting one of them. A stamp
+// file therefore records which cache key the output belongs to, and current output is left alone.
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { capture } from './exec.mjs';
 import { root, stampDir } from './paths.mjs';
 import { SetupProblem } from './problem.mjs';
+import { planTasks, runTasks } from './turbo.mjs';
 
-const everyone = ['package-lock.json', 'tsconfig.base.json', 'packages/core'];
-
-/** `source` marks a package that has something to build; `output` is what proves that it was built; `reads`: what else of the repository goes into it. */
-const targets = [
-  { name: '@quorate/daemon', dir: 'apps/daemon', source: 'apps/daemon/src/cli/quorated.ts', output: 'apps/daemon/dist/quorated.mjs' },
-  { name: '@quorate/web', dir: 'apps/web', source: 'apps/web/src/app', output: 'apps/web/out/index.html', reads: ['docs', 'scripts/lib/documents.mjs'] },
-  { name: '@quorate/e2e', dir: 'e2e', source: 'e2e/src/bin', output: 'e2e/dist/lab.mjs', reads: ['apps/daemon/src/store', 'apps/daemon/src/main/testing'] },
-];
-
-/** What builds and type checks write themselves: a package is not stale because it was built. */
-const skipped = new Set(['node_modules', 'dist', 'out', '.next', '.turbo', 'next-env.d.ts', 'tsconfig.tsbuildinfo']);
+/** Turborepo reports this command for a transit node and for a workspace that has no build script. */
+const NO_COMMAND = '<NONEXISTENT>';
 
 /**
- * @param {{ say: (line: string) => void, only?: string, except?: string }} options `only`, `except`: one package, by its name
- * @throws {SetupProblem} with the end of the build's output
+ * Builds all workspaces that are out of date.
+ *
+ * @param {{ say: (line: string) => void, only?: string, except?: string }} options `only` and `except` each name one
+ *   workspace, such as "@quorate/web".
+ * @throws {SetupProblem} with the end of the build's output.
  */
 export async function ensureBuilt({ say, only, except }) {
-  const stale = targets.filter((target) => (only === undefined || only === target.name) && except !== target.name && isStale(target));
+  const stale = (await staleBuilds(only)).filter((task) => task.package !== except);
   if (stale.length === 0) return;
-  say(`building ${stale.map((target) => target.name).join(', ')}`);
-  // Taken before the build: a file edited meanwhile makes the next run build again.
-  const digests = stale.map(digestOf);
-  const filters = stale.map((target) => `--filter=${target.name}`);
-  const turbo = join(root, 'node_modules', 'turbo', 'bin', 'turbo');
-  const built = await capture(process.execPath, [turbo, 'run', 'build', '--output-logs=errors-only', '--continue', ...filters], { env: quietEnv() });
-  if (built.status !== 0) throw new SetupProblem('the build failed', { detail: `${built.stdout}\n${built.stderr}`.trim().split('\n').slice(-60).join('\n') });
+  say(`building ${stale.map((task) => task.package).join(', ')}`);
+  const { status, stdout, stderr } = await runTasks(stale.map((task) => task.taskId));
+  if (status !== 0) {
+    const detail = `${stdout}\n${stderr}`.trim().split('\n').slice(-60).join('\n');
+    throw new SetupProblem('the build failed', { detail });
+  }
   mkdirSync(stampDir, { recursive: true });
-  stale.forEach((target, index) => {
-    writeFileSync(stampFile(target), digests[index]);
-  });
+  // The cache keys were computed before the build, so a file that was edited during the build causes another build.
+  for (const task of stale) writeFileSync(stampFile(task), stampOf(task));
 }
 
-/** Whether what was built of this package is that of its sources as they are now. */
-export function isBuilt(name) {
-  return targets.every((target) => target.name !== name || !isStale(target));
+/** Resolves with whether the output of the named workspace matches its current sources. */
+export async function isBuilt(name) {
+  return (await staleBuilds(name)).length === 0;
 }
 
-/** No tool phones home from a build, and none asks whether a newer one exists. */
-export function quietEnv() {
-  return { ...process.env, TURBO_TELEMETRY_DISABLED: '1', TURBO_NO_UPDATE_NOTIFIER: '1', NEXT_TELEMETRY_DISABLED: '1', DO_NOT_TRACK: '1' };
+async function staleBuilds(workspace) {
+  const tasks = await planTasks([workspace === undefined ? 'build' : `${workspace}#build`]);
+  const isCurrent = (task) => existsSync(stampFile(task)) && readFileSync(stampFile(task), 'utf8') === stampOf(task);
+  return tasks.filter((task) => task.command !== NO_COMMAND && !isCurrent(task));
 }
 
-function isStale(target) {
-  if (!existsSync(join(root, target.source))) return false;
-  if (!existsSync(join(root, target.output)) || !existsSync(stampFile(target))) return true;
-  return readFileSync(stampFile(target), 'utf8') !== digestOf(target);
+function stampFile(task) {
+  return join(stampDir, `${task.package.replace('@quorate/', 'build-')}.json`);
 }
 
-function stampFile(target) {
-  return join(stampDir, `${target.name.replace('@quorate/', 'build-')}.sha256`);
-}
-
-/** Content and not time decides: a fresh checkout of the same files needs no build. */
-function digestOf(target) {
-  const hash = createHash('sha256').update(process.version);
-  for (const path of [...everyone, ...(target.reads ?? []), target.dir]) addToHash(hash, path);
-  return hash.digest('hex');
-}
-
-function addToHash(hash, path) {
-  const full = join(root, path);
-  if (!existsSync(full)) return;
-  if (statSync(full).isFile()) {
-    hash.update(`${path}\0`).update(readFileSync(full));
-    return;
-  }
-  for (const name of readdirSync(full).sort()) {
-    if (!skipped.has(name)) addToHash(hash, `${path}/${name}`);
-  }
+/** The modification times reveal output that was deleted, or replaced by a build that was started in another way. */
+function stampOf(task) {
+  const directories = task.outputs.map((glob) => join(root, task.directory, glob.replace('/**', '')));
+  const files = directories.filter(existsSync).flatMap((dir) => readdirSync(dir).map((name) => join(dir, name)));
+  return JSON.stringify({ hash: task.hash, modified: files.sort().map((file) => statSync(file).mtimeMs) });
 }

@@ -7,6 +7,6 @@ import { root } from './paths.mjs';
 /** @returns {Promise<string>} the directory that holds `quorated.mjs` and `quorate.mjs` */
 export async function builtDaemon() {
   const say = (line) => process.stdout.write(`setup   ${line}\n`);
-  if (!isBuilt('@quorate/daemon')) await withSetupLock({ say, work: () => ensureBuilt({ say, only: '@quorate/daemon' }) });
+  if (!(await isBuilt('@quorate/daemon'))) await withSetupLock({ say, work: () => ensureBuilt({ say, only: '@quorate/daemon' }) });
   return join(root, 'apps/daemon/dist');
 }

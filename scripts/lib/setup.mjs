@@ -1,6 +1,6 @@
 // What `npm start` and `npm test` do first: make a fresh clone runnable with nothing but Node and npm. A second run only looks.
 import { performance } from 'node:perf_hooks';
-import { ensureBuilt, quietEnv } from './build.mjs';
+import { ensureBuilt } from './build.mjs';
 import { ensureChromium } from './chromium.mjs';
 import { ensureDebianGuest } from './debian-guest.mjs';
 import { ensureEtcd } from './etcd.mjs';
@@ -11,6 +11,7 @@ import { canInstallPackages, provideTool } from './optional-tools.mjs';
 import { SetupProblem } from './problem.mjs';
 import { ensureQemu } from './qemu.mjs';
 import { ensureTinyLinux } from './tiny-linux.mjs';
+import { quietEnv } from './turbo.mjs';
 
 /** Node releases before this lack features of the bundles; the same number stands in package.json. */
 const minimumNode = [20, 19];
