@@ -7,7 +7,7 @@ export type ReplicaConfig = {
   readonly socketPath: string;
   readonly address: ReplicaAddress;
   /** Replicas in network namespaces answer plain HTTP behind the forwarder that stands for a proxy. */
-  readonly behindProxy: boolean;
+  readonly behindProxy?: boolean;
   /** Of a proxy that asks all replicas, over TLS as an installed one answers. */
   readonly advertiseUrl?: string;
   /** Takes its address from the host, whatever that is, and listens on every one. */
