@@ -23,7 +23,9 @@ export async function runVitestProject({ project, filters, env, extended, repeat
   const files = failedFiles(first.report);
   if (!repeats || !isWorthRepeating(first, files)) return { ...countResults(first), flaky: [], skippedFiles: skippedFiles(first.report) };
   process.stdout.write(`\n${project}: retrying the failed files one at a time: ${files.join(', ')}\n`);
-  const second = await runOnce({ project, name: `${project}-again`, filters: files, env, extended, extra: ['--no-file-parallelism'] });
+  // The retry of a page test records a trace with DOM snapshots, which are too slow for every run.
+  const retryEnv = { ...env, TRACE_SNAPSHOTS: '1' };
+  const second = await runOnce({ project, name: `${project}-again`, filters: files, env: retryEnv, extended, extra: ['--no-file-parallelism'] });
   const failedAgain = failedFiles(second.report);
   const flaky = second.report === undefined ? [] : files.filter((file) => !failedAgain.includes(file));
   return { ...countResults(afterRepeat(first.report, second)), flaky, skippedFiles: skippedFiles(first.report) };

@@ -14,18 +14,25 @@ const contexts = new Set<BrowserContext>();
 const newContexts = new Set<BrowserContext>();
 /** The file name prefix for the current test or hook, or null if tracing is disabled. */
 let prefix: string | null = null;
+let hasSnapshots = false;
 let savedFiles: string[] = [];
 
-/** Enables tracing, and sets the name for the traces that are saved from now on. */
-export const nameTraces = (name: string): void => {
-  prefix = name.replace(/\W+/g, '-').slice(0, 120);
+/**
+ * Enables tracing for the contexts that are opened from now on.
+ *
+ * @param options - `name` starts the file name of each saved trace. A trace always contains the actions and console
+ *   messages. With `snapshots`, it also contains the DOM at each action and the network requests.
+ */
+export const configureTraces = ({ name, snapshots }: { readonly name: string; readonly snapshots: boolean }): void => {
+  prefix = `${name.replace(/\W+/g, '-').slice(0, 120)}${snapshots ? '-snapshots' : ''}`;
+  hasSnapshots = snapshots;
 };
 
 /** Starts to record a new context if tracing is enabled. */
 export const startTrace = async (context: BrowserContext): Promise<void> => {
   if (prefix === null) return;
   // The viewer renders pages from DOM snapshots. Screenshots would add a video, which is expensive without a GPU.
-  await context.tracing.start({ snapshots: true, screenshots: false });
+  await context.tracing.start({ snapshots: hasSnapshots, screenshots: false });
   contexts.add(context);
   newContexts.add(context);
   context.once('close', () => contexts.delete(context));
@@ -53,7 +60,8 @@ export const finishTraces = async ({ keep }: { readonly keep: boolean }): Promis
   if (!keep) for (const file of files) rmSync(file, { force: true });
   if (!keep || files.length === 0) return null;
   const commands = files.map((file) => `  npx playwright show-trace ${path.relative(repoRoot(), file)}`);
-  return `Open the trace of each browser context (newest first) with:\n${commands.join('\n')}`;
+  const hint = hasSnapshots ? [] : ['To record the DOM and the network requests too, run the test with TRACE_SNAPSHOTS=1.'];
+  return ['Open the trace of each browser context (newest first) with:', ...commands, ...hint].join('\n');
 };
 
 const saveTrace = async (context: BrowserContext): Promise<void> => {

@@ -1,16 +1,19 @@
 /** A Vitest setup file that keeps the Playwright traces of failed tests and adds their location to the failure. */
 import path from 'node:path';
 import { afterAll, beforeEach, expect } from 'vitest';
-import { finishTraces, nameTraces } from '../../harness/traces';
+import { configureTraces, finishTraces } from '../../harness/traces';
 
 const fileName = path.basename(expect.getState().testPath ?? 'test', '.ts');
+// Snapshots add about a third to the CPU time of a page test, so page tests record them only when they are retried.
+// Drills are never retried and always record them.
+const snapshots = process.env['TRACE_SNAPSHOTS'] === '1' || !fileName.endsWith('.page.test');
 let hasTestStarted = false;
 
-nameTraces(fileName);
+configureTraces({ name: fileName, snapshots });
 
 beforeEach(({ task, onTestFinished }) => {
   hasTestStarted = true;
-  nameTraces(`${fileName} ${task.name}`);
+  configureTraces({ name: `${fileName} ${task.name}`, snapshots });
   // Unlike `afterEach`, this callback runs last, and also runs if another hook fails.
   onTestFinished(() => reportTraces({ keep: task.result?.state === 'fail' }));
 });
