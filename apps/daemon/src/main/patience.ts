@@ -1,4 +1,6 @@
 /** What a start asks of the cluster: none of it ends a replica because the cluster is slow, away or full at that moment. */
+
+import { waitingStep } from '@quorate/core/cluster/startup-steps';
 import { errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { isTransient } from '../etcd/errors';
 import { createBackoff } from '../kit/backoff';
@@ -34,7 +36,7 @@ export const createPatience = ({ signal, background, logger, report }: PatienceD
       } catch (error) {
         signal.throwIfAborted();
         if (!isTransient(error)) throw error;
-        if (tries === 1) report(`waiting for the cluster in order to ${what}: ${errorChain(error)[0]}`);
+        if (tries === 1) report(waitingStep(`the cluster in order to ${what}: ${errorChain(error)[0]}`));
         await systemClock.sleep(backoff.next(), signal);
       }
     }

@@ -1,6 +1,7 @@
 /** From a spawned etcd to a serving replica, and what runs while it serves. */
 import { METRICS_STEPS } from '@quorate/core/api/metrics';
 import { reluctanceOf } from '@quorate/core/cluster/member-actions';
+import { JOINED_STEPS, WAITING_FOR_ETCD_STEP } from '@quorate/core/cluster/startup-steps';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import type { TcpServer } from '../api/http/tcp-server';
@@ -202,7 +203,7 @@ const bringUp = async (serving: Serving): Promise<void> => {
   const { asked, generation, logger, paths } = context;
   const pending = await readJoinerState(paths.dataDir);
   if (pending !== null && prepared.identity.joinId === pending.joinId) await finishJoin(serving, pending.joinId);
-  runLog.step('waiting for etcd');
+  runLog.step(WAITING_FOR_ETCD_STEP);
   await keeper.ready(signal);
   const { until, untilOrLater } = createPatience({ signal, background: context.signal, logger, report: runLog.step });
   const status = await until('read the etcd status', () => context.etcd.status({ signal }));
@@ -261,7 +262,7 @@ const finishJoin = async (serving: Serving, joinId: string): Promise<void> => {
   const state = await readJoinerState(dataDir);
   if (state && state.phase !== 'started') await writeJoinerState(dataDir, { ...state, phase: 'started' });
   try {
-    runLog.step((await followJoin(deps, joinId, signal)) === 'voter' ? 'promoted to voter' : 'kept as a standby');
+    runLog.step((await followJoin(deps, joinId, signal)) === 'voter' ? JOINED_STEPS.voter : JOINED_STEPS.standby);
   } catch (error) {
     if (isAppError(error, 'JOIN_ROLLED_BACK')) await serving.failedJoin.takeBack({ error, isFromEarlierRun: serving.resumesJoin });
     throw error;

@@ -2,8 +2,8 @@
  * The command line of a machine. QEMU reads a comma as the start of another option, so paths go in as JSON only; what takes no JSON gets the constant name of a
  * file in the directory that QEMU runs in.
  */
-import { withoutPadding } from '@quorate/core/compute/guest-memory';
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
+import { hardwareOf, isSameHardware } from '@quorate/core/compute/vm-hardware';
 import type { Qemu } from './probe';
 
 /** In the directory of a machine. */
@@ -75,14 +75,7 @@ export const qemuArguments = ({ spec, accel, pathOf, bases, network, board, isIn
   ];
 };
 
-/** What the memory of a machine fits, in words. */
-export const hardwareOf = ({ cpus, memoryBytes, disks, nics, iso }: VmSpec): string =>
-  // terminology-ignore: snapshots store this text, and it is compared when their memory is loaded.
-  `processors: ${cpus}, memory: ${memoryBytes / 2 ** 20} MiB, disks: ${disks.length}, network cards: ${nics.length}, ISO: ${iso?.image ?? 'none'}`;
-
-/** Whether a process that began with one spec is what the other describes. */
-export const isSameMachine = (one: VmSpec, other: VmSpec): boolean => {
-  // A VM that was migrated to this node while the node ran 0.3.2 has the padding in the spec of its process.
-  const configuredHardware = (spec: VmSpec): string => hardwareOf({ ...spec, memoryBytes: withoutPadding(spec.memoryBytes) });
-  return configuredHardware(one) === configuredHardware(other) && JSON.stringify(one.nics) === JSON.stringify(other.nics);
-};
+/** Returns true if a QEMU process that was started with one spec also matches the other spec. */
+export const isSameMachine = (one: VmSpec, other: VmSpec): boolean =>
+  // A VM that was migrated to this node while the node ran 0.3.2 has memory padding in its spec, which is ignored here.
+  isSameHardware(hardwareOf(one), hardwareOf(other)) && JSON.stringify(one.nics) === JSON.stringify(other.nics);

@@ -1,6 +1,7 @@
 /** Quorum arithmetic where Raft links are cut: a leader needs a majority of voters that it reaches directly. Pure. */
 import type { QuorumReport } from '../api/cluster';
 import type { Link } from './links';
+import { outageSummary } from './outage-summary';
 import { describeQuorum, type QuorumMember, votesNeeded } from './quorum';
 
 /** The ids of two members whose link is cut; the order does not matter. */
@@ -63,7 +64,7 @@ export const reportCuts = (cluster: CutCluster): QuorumReport => {
   return { ...figures, summary: !hasQuorum && reachable < upVoters.length ? describeSplit(voters, needed) : describeQuorum(figures) };
 };
 
-const describeSplit = (voters: number, needed: number): string => `cannot write: no replica reaches ${needed} of ${voters} voters`;
+const describeSplit = (voters: number, needed: number): string => outageSummary(`no replica reaches ${needed} of ${voters} voters`);
 
 /** The most further failures after which somebody can lead, whichever members fail. */
 const toleranceOf = (net: Net): number => {

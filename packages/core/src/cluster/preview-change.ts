@@ -1,6 +1,7 @@
 /** What a cluster would survive after a member is removed or promoted, and whether it may be. Pure. */
 import type { QuorumReport, RemovalPreview } from '../api/cluster';
 import { AppError } from '../errors/app-error';
+import { outageCause } from './outage-summary';
 import { type QuorumMember, reportQuorum, withSlowAsDown } from './quorum';
 
 export type RemovalVerdict = Pick<RemovalPreview, 'before' | 'after' | 'verdict' | 'consequences'> & {
@@ -55,7 +56,7 @@ const allowForSlowVoters = (judgement: Judgement, members: readonly QuorumMember
 const judgeRemoval = (member: QuorumMember, before: QuorumReport, after: QuorumReport): Judgement => {
   if (member.role === 'voter' && before.voters === 1) return { verdict: 'refused', why: ['This member is the last voter, and a cluster needs at least one.'] };
   if (!before.hasQuorum) {
-    const why = `Membership cannot be changed without quorum (${before.summary.replace('cannot write: ', '')}). Restore quorum first.`;
+    const why = `Membership cannot be changed without quorum (${outageCause(before.summary)}). Restore quorum first.`;
     return { verdict: 'refused', why: [why] };
   }
   if (member.role !== 'voter')

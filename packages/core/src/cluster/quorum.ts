@@ -5,6 +5,7 @@
  */
 import type { QuorumReport } from '../api/cluster';
 import { isUp, type Member, type MemberRole } from './member';
+import { outageSummary } from './outage-summary';
 
 /** A member as quorum arithmetic sees it. */
 export type QuorumMember = {
@@ -72,16 +73,16 @@ export const reportLiveQuorum = (members: readonly Member[], etcd: { readonly ha
     return { ...counted, reachable: needed, hasQuorum: true, summary };
   }
   if (!etcd.hasLeader && etcd.isLeaderOverdue && counted.hasQuorum)
-    return { ...counted, hasQuorum: false, toleranceNow: 0, summary: 'cannot write: etcd has no leader' };
+    return { ...counted, hasQuorum: false, toleranceNow: 0, summary: outageSummary('etcd has no leader') };
   if (voters === 1 && !counted.hasQuorum && members.some(({ isSelf, role }) => isSelf && role === 'voter'))
-    return { ...counted, summary: 'cannot write: the etcd process of this replica is not responding' };
+    return { ...counted, summary: outageSummary('the etcd process of this replica is not responding') };
   return counted;
 };
 
 /** What a cluster with these figures survives, in words. */
 export const describeQuorum = (report: Omit<QuorumReport, 'summary'>): string => {
-  if (report.voters === 0) return 'cannot write: the list of voters is unknown';
-  if (!report.hasQuorum) return `cannot write: ${report.voters - report.reachable} of ${report.voters} voters are down`;
+  if (report.voters === 0) return outageSummary('the list of voters is unknown');
+  if (!report.hasQuorum) return outageSummary(`${report.voters - report.reachable} of ${report.voters} voters are down`);
   if (report.voters === 1) return 'one replica: no redundancy, does not survive a failure';
   if (report.toleranceNow === 0) return 'does not survive another failure';
   return `survives ${report.toleranceNow} more failure${report.toleranceNow === 1 ? '' : 's'}`;

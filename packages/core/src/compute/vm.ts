@@ -57,7 +57,7 @@ export const VmSnapshotSchema = z.object({
   name: ComputeNameSchema,
   createdAt: Words,
   hasMemory: z.boolean(),
-  /** The machine that its memory fits. */
+  /** The hardware that the saved memory requires. `hardware` is the result of `encodeHardware`. */
   fits: z.object({ hardware: z.string().max(256), board: BoardSchema }).optional(),
   /** The NICs that the guest in the saved memory has configured. 0.3.2 did not record them. */
   nics: z

@@ -17,9 +17,9 @@ export const checkEtcd = ({ etcd }: Config): RuleProblem[] => [
 ];
 
 /** The rule that a peer URL breaks; null when it is fine. The form is etcd's: scheme, host, port, nothing else. */
-const peerUrlRule = (text: string): string | null => {
+const peerUrlRule = (text: string, { allowsAuto }: { readonly allowsAuto: boolean }): string | null => {
   const url = parsePlainUrl(text);
-  if (!url) return 'must be https://host:port, for example https://10.0.0.12:2380, or auto';
+  if (!url) return `must be https://host:port, for example https://10.0.0.12:2380${allowsAuto ? ', or auto' : ''}`;
   if (url.scheme !== 'https') return 'must use https, because peer traffic always uses mutual TLS';
   if (url.rest !== '') return `must not contain a path (found "${url.rest}")`;
   if (isWildcardHost(url.host)) return 'must be an address that the other replicas can reach, not a wildcard address';
@@ -28,7 +28,7 @@ const peerUrlRule = (text: string): string | null => {
 };
 
 const checkPeerUrl = ({ peer_url: value }: Etcd): RuleProblem[] => {
-  const rule = value === 'auto' ? null : peerUrlRule(value);
+  const rule = value === 'auto' ? null : peerUrlRule(value, { allowsAuto: true });
   return rule === null ? [] : [{ key: 'etcd.peer_url', value, rule, related: [] }];
 };
 
@@ -105,8 +105,8 @@ const checkEntries = (members: readonly InitialMember[], value: string): RulePro
   const rules: string[] = [];
   for (const { name, peerUrl } of members) {
     if (!MemberNameSchema.safeParse(name).success) rules.push(`"${name}" is not a valid member name (at most 63 letters, digits, ".", "_" or "-")`);
-    const rule = peerUrlRule(peerUrl);
-    if (rule !== null) rules.push(`the URL of ${name} ("${peerUrl}") ${rule.replace(', or auto', '')}`);
+    const rule = peerUrlRule(peerUrl, { allowsAuto: false });
+    if (rule !== null) rules.push(`the URL of ${name} ("${peerUrl}") ${rule}`);
   }
   for (const name of repeated(members.map((member) => member.name))) rules.push(`the name ${name} appears more than once`);
   for (const url of repeated(members.map((member) => normalizeUrl(member.peerUrl)))) rules.push(`the URL ${url} appears more than once`);

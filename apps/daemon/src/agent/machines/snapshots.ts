@@ -3,9 +3,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import { possibleMemorySizes } from '@quorate/core/compute/guest-memory';
 import { nicAddressesOf, type VmSnapshot, type VmSpec } from '@quorate/core/compute/vm';
+import { decodeHardware, describeHardware, encodeHardware, hardwareOf, isSameHardware } from '@quorate/core/compute/vm-hardware';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
-import { hardwareOf } from '../../qemu/arguments';
 import { basesOf } from '../../qemu/disk-chain';
 import { type Disks, heldDisks, restingDisks, snapshotIn } from '../../qemu/disks';
 import { resumeGuest } from '../../qemu/migration';
@@ -54,7 +54,7 @@ export const snapshot = async (machine: Machine, name: string, signal: AbortSign
   // The actual memory size is part of `hardware`, which 0.3.2 passes on unchanged and checks before it reverts any disk.
   const fits = live?.qmp
     ? {
-        fits: { hardware: hardwareOf({ ...live.run.spec, memoryBytes: machine.processMemoryBytes() }), board: await boardOf(live.qmp) },
+        fits: { hardware: encodeHardware(hardwareOf({ ...live.run.spec, memoryBytes: machine.processMemoryBytes() })), board: await boardOf(live.qmp) },
         nics: nicAddressesOf(live.run.spec.nics),
       }
     : {};
@@ -75,12 +75,10 @@ export const deleteSnapshot = async (machine: Machine, name: string): Promise<vo
 
 /** The exact size of a snapshot's memory in bytes. Throws VM_STATE if the VM's hardware was edited since the snapshot. */
 const snapshotMemoryBytes = (spec: VmSpec, { name, hardware }: { readonly name: string; readonly hardware: string }): number => {
-  const size = possibleMemorySizes(spec.memoryBytes).find((memoryBytes) => hardwareOf({ ...spec, memoryBytes }) === hardware);
-  if (size !== undefined) return size;
-  const configuredHardware = hardware
-    .replace(/\.\d+ MiB/, ' MiB')
-    .replace('processors', 'vCPUs')
-    .replace('network cards', 'NICs');
+  const saved = decodeHardware(hardware);
+  const isLoadable = saved !== null && isSameHardware(saved, hardwareOf(spec)) && possibleMemorySizes(spec.memoryBytes).includes(saved.memoryBytes);
+  if (isLoadable) return saved.memoryBytes;
+  const configuredHardware = saved === null ? hardware : describeHardware(saved);
   throw new AppError('VM_STATE', {
     message: `snapshot ${name} includes memory, so VM ${spec.name} must have the same hardware as when the snapshot was created (${configuredHardware})`,
     hint: 'Change the VM to the hardware configuration of the snapshot with "quorate vm set", then retry.',

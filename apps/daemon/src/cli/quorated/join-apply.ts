@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { JOINED_STEPS } from '@quorate/core/cluster/startup-steps';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { DEFAULT_CONFIG_PATH } from '../../config/load-config';
@@ -130,8 +131,8 @@ const follow = async (plan: JoinPlan, given: { readonly daemon: Daemon; readonly
       shown = state.log.length;
       lastStep = state.log.at(-1) ?? lastStep;
       hasJoined ||= state.stage === 'joining';
-      if (state.stage === 'serving' && state.log.includes('kept as a standby')) return { role: 'standby', lastStep };
-      if (state.stage === 'serving' && state.log.includes('promoted to voter')) return { role: 'voter', lastStep };
+      if (state.stage === 'serving' && state.log.includes(JOINED_STEPS.standby)) return { role: 'standby', lastStep };
+      if (state.stage === 'serving' && state.log.includes(JOINED_STEPS.voter)) return { role: 'voter', lastStep };
     }
     // A host also serves after a failed join, with its old data, so check for an error before reporting success.
     await throwLastError(plan.paths.dataDir);

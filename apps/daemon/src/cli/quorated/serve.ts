@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { isWaitingStep, WAITING_FOR_ETCD_STEP } from '@quorate/core/cluster/startup-steps';
 import { type AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { errorRow } from '@quorate/core/errors/codes';
 import { type Environment, readEnvironment } from '../../config/environment';
@@ -138,9 +139,9 @@ const createUnitTeller = (notifySocket: string | undefined, stop: AbortSignal): 
       if (stage === 'serving' || stage === 'joining') return tell({ ready: true, status: stage });
       tell({ status: step });
       // Whatever is said meanwhile, of an address or a clock: a start that never ends is killed by systemd.
-      if (step.startsWith('waiting for') && notifySocket)
+      if (isWaitingStep(step) && notifySocket)
         void systemClock.sleep(QUORUM_MS, stop).then(
-          () => tell({ ready: true, status: newest === 'waiting for etcd' ? 'waiting for a quorum' : newest }),
+          () => tell({ ready: true, status: newest === WAITING_FOR_ETCD_STEP ? 'waiting for a quorum' : newest }),
           () => undefined,
         );
     },

@@ -2,6 +2,8 @@
  * The address that this replica has, for as long as it runs. It changes seldom and never in haste: while the host still has the one that the others know,
  * nothing else is taken, and one that is gone is waited for a little, because DHCP may still bring it. Without any, this replica waits, and says so.
  */
+
+import { waitingStep } from '@quorate/core/cluster/startup-steps';
 import { type HostAddress, isAlone, pickAddress, type SeenAddresses } from '../../host/addresses';
 
 export type OwnAddress = {
@@ -40,7 +42,9 @@ export const describeAddress = (own: OwnAddress, { addresses, sources }: SeenAdd
   if (own.address === null)
     return 'this host has no routable IP address, so it uses 127.0.0.1 and other replicas cannot join. The replica switches to a routable address automatically when one is available.';
   if (own.goneSinceMs !== null)
-    return `waiting for an IP address: ${own.address} is no longer assigned to this host. The replica continues automatically when that address returns or another stable address is assigned.`;
+    return waitingStep(
+      `an IP address: ${own.address} is no longer assigned to this host. The replica continues automatically when that address returns or another stable address is assigned.`,
+    );
   const names = new Set(addresses.map(({ interfaceName }) => interfaceName));
   const isPlain = names.size < 2 || addresses.some(({ address, interfaceName }) => address === own.address && isOnRoute(interfaceName, { addresses, sources }));
   return isPlain

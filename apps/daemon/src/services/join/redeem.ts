@@ -2,6 +2,8 @@
  * The joiner's side until its member exists: find the cluster, check, be admitted, put the answer in place. Every step may be repeated;
  * the sidecar says where to go on. Check first, spend last: until every check of both sides passed, nothing is spent and nothing moves.
  */
+
+import { waitingStep } from '@quorate/core/cluster/startup-steps';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { firstFailure } from '@quorate/core/join/checks';
@@ -145,7 +147,7 @@ const createPatience = (deps: Pick<RedeemDeps, 'clock' | 'report'>, patienceMs: 
     const now = deps.clock.monotonic();
     if (next === null || now >= (next === 'queue' ? queueUntil : quietUntil)) throw error;
     if (next === 'queue') quietUntil = now + patienceMs;
-    const line = error instanceof AppError ? error.message : 'waiting for the cluster';
+    const line = error instanceof AppError ? error.message : waitingStep('the cluster');
     if (line !== lastLine) deps.report(line);
     lastLine = line;
     return next;
