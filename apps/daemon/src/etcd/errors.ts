@@ -221,7 +221,7 @@ export const isTransient = (error: unknown): boolean =>
   isAppError(error) && TRANSIENT.has(error.code) && !isEtcdFailure(error, 'closed', 'compacted', 'not-leader');
 
 /** True when time will tell, or somebody makes room: what was refused is as right as before, and may be sent again. */
-export const mayPass = (error: unknown): boolean => isTransient(error) || isAppError(error, 'NO_SPACE');
+export const isRetryableEtcdWrite = (error: unknown): boolean => isTransient(error) || isAppError(error, 'NO_SPACE');
 
 const TRANSIENT: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['ETCD_UNAVAILABLE', 'NO_LEADER', 'NO_QUORUM', 'TIMEOUT']);
 

@@ -19,7 +19,7 @@ export const machinesJob = (kind: BuiltInKind, payload: EnqueueJob['payload']): 
 });
 
 /** Whether another attempt may do better. */
-export const mayPass = ({ code, data }: AppError): boolean =>
+export const isRetryableVmJobError = ({ code, data }: AppError): boolean =>
   typeof data.isFinal === 'boolean'
     ? !data.isFinal
     : errorRow(code).http === 503 || ['TIMEOUT', 'HOST_UNREACHABLE', 'FILE_UNAVAILABLE', 'CLONE_SUSPENDED'].includes(code);
@@ -31,7 +31,7 @@ export const machinesKind = <S extends z.ZodType>({ run, ...kind }: JobKind<S, B
     run: (payload, at) =>
       (async () => run(payload, at))().catch((thrown: unknown) => {
         const error = toAppError(thrown);
-        if (at.signal.aborted || mayPass(error)) throw error;
+        if (at.signal.aborted || isRetryableVmJobError(error)) throw error;
         throw new AppError(error.code, { message: error.message, hint: error.hint, cause: error.cause, data: { ...error.data, isFinal: true } });
       }),
   });

@@ -13,7 +13,7 @@ import { identifyByAny } from '../pki/ca-trust';
 import type { AddressesRoom } from '../services/addresses/open';
 import { type PublicTls, readServerCertificate } from '../services/certs/public-tls';
 import type { PreparedMember } from '../services/supervisor/prepare-member';
-import { parseAddress } from '../services/supervisor/urls';
+import { parseListenAddress } from '../services/supervisor/urls';
 import type { ReplicaContext } from './replica-context';
 import type { RunOptions } from './run-options';
 
@@ -68,7 +68,7 @@ export const openListeners = async (door: Door, { publicTls, prepared, context, 
 /** Whether both would get their ports. */
 export const arePortsFree = async ({ listeners }: RunOptions['config']): Promise<boolean> => {
   const free = [listeners.public, listeners.replica].map(async ({ address }) => {
-    const { host, port } = parseAddress(address);
+    const { host, port } = parseListenAddress(address);
     return canListen({ host: await bindableHost(host), port });
   });
   return (await Promise.all(free)).every(Boolean);
@@ -91,7 +91,7 @@ const openPublicListener = async (
     publicUrls: given.publicUrls,
   });
   closer.push('public listener', () => server.close());
-  await server.listen(parseAddress(listener.address));
+  await server.listen(parseListenAddress(listener.address));
   return server;
 };
 
@@ -126,6 +126,6 @@ const openReplicaListener = async (
     known: identity.known,
   });
   closer.push('replica listener', () => server.close());
-  await server.listen(parseAddress(options.config.listeners.replica.address));
+  await server.listen(parseListenAddress(options.config.listeners.replica.address));
   return server;
 };

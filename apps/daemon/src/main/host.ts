@@ -15,7 +15,7 @@ import type { JoinRequest } from '../services/join/join-host';
 import type { JoinHost } from '../services/join/joining-host';
 import { readIdentity } from '../services/supervisor/identity';
 import { pkiDirOf } from '../services/supervisor/prepare-member';
-import { parseAddress, type ReplicaUrls } from '../services/supervisor/urls';
+import { parseListenAddress, type ReplicaUrls } from '../services/supervisor/urls';
 import { type EtcdChoice, etcdToStart, readEtcdChoice } from '../services/upgrade/etcd-choice';
 import { type OwnPlace, openOwnPlace } from './own-place';
 
@@ -121,7 +121,7 @@ export const toJoinHost = (config: Config, paths: ReplicaPaths, host: Host): Joi
   paths: toInstallPaths(paths),
   name: config.etcd.name,
   urls: host.urls,
-  replicaAddress: parseAddress(config.listeners.replica.address),
+  replicaAddress: parseListenAddress(config.listeners.replica.address),
   clusterToken: config.etcd.cluster_token,
   versions: { quorate: QUORATE_VERSION, etcd: host.etcdVersion },
   timers: host.timers,

@@ -1,5 +1,6 @@
 /** Jobs that come after others: an edge for each dependency that is not met yet, and what becomes of the one that waits. */
 import type { OverRecord } from '@quorate/core/jobs/job-record';
+import { FINISHED_JOB_PHASES } from '@quorate/core/jobs/phase';
 import type { KeyValue, Op } from '../etcd/api';
 import type { Bucket, LaneWrite } from './jobs-lane';
 import { atOneRevision, locateJobs } from './jobs-read-store';
@@ -20,7 +21,6 @@ import {
 import type { JobsEtcd } from './jobs-worker-store';
 import { keys } from './keys';
 
-const OVER = ['succeeded', 'failed', 'cancelled'] as const;
 /** Jobs looked at in one read: each has eight places, and a record of up to half a megabyte in one of them. */
 const LOOK_TOGETHER = 5;
 const EDGES_AT_ONCE = 1_000;
@@ -36,7 +36,7 @@ export const readStates = async (
 ): Promise<ReadonlyMap<string, DependencyState>> => {
   const parts = Array.from({ length: Math.ceil(ids.length / LOOK_TOGETHER) }, (_, at) => ids.slice(at * LOOK_TOGETHER, (at + 1) * LOOK_TOGETHER));
   const spots = (await Promise.all(parts.map((part) => atOneRevision(() => locateJobs(etcd, part, signal))))).flatMap((found) => found.spots);
-  return new Map(ids.map((id, at) => [id, OVER.find((phase) => phase === spots[at]?.place) ?? (spots[at] ? 'open' : 'gone')]));
+  return new Map(ids.map((id, at) => [id, FINISHED_JOB_PHASES.find((phase) => phase === spots[at]?.place) ?? (spots[at] ? 'open' : 'gone')]));
 };
 
 /** Who waits for this job. */

@@ -1,5 +1,6 @@
 /** The places that one job can be in, and what tells that it has moved or gone on. */
 import { pageOf } from '@quorate/core/jobs/job-id';
+import { FINISHED_JOB_PHASES } from '@quorate/core/jobs/phase';
 import type { JobsEtcd } from './jobs-worker-store';
 import { keys } from './keys';
 
@@ -17,7 +18,7 @@ export const watchPlaces = async (etcd: Pick<JobsEtcd, 'range' | 'watch'>, id: s
     keys.jobs.ends(pageOf(id)),
     keys.jobs.waiting(id),
     keys.jobs.quarantined(id),
-    ...(['succeeded', 'failed', 'cancelled'] as const).map((phase) => keys.jobs.over(phase, id)),
+    ...FINISHED_JOB_PHASES.map((phase) => keys.jobs.over(phase, id)),
     keys.jobs.progress(id),
   ];
   return { revision, sources: places.map((prefix) => etcd.watch({ prefix, fromRevision: revision + 1n, signal })) };

@@ -4,6 +4,7 @@ import { laterOf } from '@quorate/core/browse/key-order';
 import { idInPage, newestFirst } from '@quorate/core/jobs/job-id';
 import { shownPayload } from '@quorate/core/jobs/payload-secrets';
 import type { JobPhase } from '@quorate/core/jobs/phase';
+import { FINISHED_JOB_PHASES } from '@quorate/core/jobs/phase';
 import { PAGE_JOBS } from '@quorate/core/jobs/slots';
 import type { KeyValue } from '../etcd/api';
 import { searchTextOfEvent } from './events-store';
@@ -41,12 +42,16 @@ export type SkipJobs = (phase: JobPhase, after: string) => string | null;
 export type JobsIndex = SearchIndex<SkipJobs>;
 
 const { jobs } = keys;
-const OVER = ['succeeded', 'failed', 'cancelled'] as const;
 const READY = [jobs.pages, jobs.own(''), jobs.lives];
 
 export const createJobsIndex = (deps: IndexDeps): JobsIndex => {
   // Every write of the queue changes the key of a lane.
-  const log = { watched: jobs.root, prefixes: [...READY, jobs.waitings, ...OVER.map(jobs.overs)], pageSize: 100, newest: { prefix: jobs.lane('') } };
+  const log = {
+    watched: jobs.root,
+    prefixes: [...READY, jobs.waitings, ...FINISHED_JOB_PHASES.map(jobs.overs)],
+    pageSize: 100,
+    newest: { prefix: jobs.lane('') },
+  };
   return telling(createSearchIndex(deps, { ...log, textOf: textOfJobs }), (below) => (phase, after) => {
     if (phase === 'running' || phase === 'quarantined') return after;
     if (phase === 'queued') return READY.some((prefix) => below(prefix).length > 0) ? after : null;
@@ -68,7 +73,7 @@ const textOfJobs = (kv: KeyValue): string => {
     const ids = Array.from({ length: Math.min(PAGE_JOBS, text.split('\n').length) }, (_, slot) => idInPage(name.slice(-3), slot));
     return [text, name, ...ids].join(' ');
   }
-  const phase = OVER.find((one) => kv.key.startsWith(jobs.overs(one)));
+  const phase = FINISHED_JOB_PHASES.find((one) => kv.key.startsWith(jobs.overs(one)));
   const { record } = phase === undefined ? seeJob(name, kv) : seeOver(name, phase, kv);
   const { kind, queue, uniqueKey, createdBy, error } = record;
   return JSON.stringify([name, kind, queue, uniqueKey, createdBy, error?.message, shownPayload(record)]).toLowerCase();

@@ -3,7 +3,7 @@
  * would be alone. Where the common one is refused, each goes alone, all at once: so nobody fails for another's reason, and it costs them one commit more.
  */
 import type { Op } from '../etcd/api';
-import { mayPass } from '../etcd/errors';
+import { isRetryableEtcdWrite } from '../etcd/errors';
 import type { RecordsEtcd } from './records';
 import { type CommitResult, commit, commitUnwitnessed, isApplied, type Txn } from './txn';
 
@@ -61,7 +61,7 @@ const commitParts = async (etcd: RecordsEtcd, parts: readonly Part[]): Promise<v
   const common = commitUnwitnessed({ etcd }, { compares: parts.flatMap(({ txn }) => txn.compares), then: parts.flatMap(({ txn }) => txn.then), reads: [] });
   const resultOf = await common.then(
     (result) => (txn: Reading) => (result.ok ? common : result.isUnsure ? commitUnlessApplied(etcd, txn) : commit({ etcd }, txn)),
-    (error: unknown) => (txn: Reading) => (mayPass(error) ? common : commit({ etcd }, txn)),
+    (error: unknown) => (txn: Reading) => (isRetryableEtcdWrite(error) ? common : commit({ etcd }, txn)),
   );
   for (const { txn, end } of parts) end(resultOf(txn));
 };

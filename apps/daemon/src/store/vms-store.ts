@@ -47,6 +47,7 @@ const RowSchema = z.object({
   /** It is to run, no node can take it, and that was told. */
   isStranded: z.boolean().optional(),
   /** The newest job that was made for it: it alone may change the machine. `isDone`: it has done so. `asked` tells a repeat of the request from another. */
+  // `kind` is not an enum, so that a record with a task kind from a newer version stays readable.
   task: z.object({ jobId: z.string(), kind: z.string(), isDone: z.boolean(), asked: z.string(), generation: z.number().int() }).nullable(),
 });
 export type VmRow = z.infer<typeof RowSchema>;

@@ -4,11 +4,12 @@
 import type { AccessRule } from '@quorate/core/access/role';
 import type { Job } from '@quorate/core/api/jobs';
 import type { Forward } from '@quorate/core/compute/vm';
+import { isJobSettled } from '@quorate/core/jobs/phase';
 import { LoaderCircle, type LucideIcon } from 'lucide-react';
 import { type ComponentProps, type ReactNode, useEffect, useEffectEvent, useId } from 'react';
 import { useApi } from '../lib/api-context';
 import type { ApiFailure } from '../lib/api-failure';
-import { isJobOver, useComputeChange, useJob, useRefresh } from '../lib/compute-queries';
+import { useComputeChange, useJob, useRefresh } from '../lib/compute-queries';
 import { beginSentence } from '../lib/format';
 import { Button } from '../ui/button';
 import { Dialog } from '../ui/dialog';
@@ -183,7 +184,7 @@ export const JobNotice = ({ jobId, doing, done, isQuiet = false }: JobNoticeProp
   const refusal = useFrame().refusalFor('operator');
   const job = useJob(jobId).data;
   const cancel = useComputeChange({ run: (_input: undefined, once) => api.jobs.cancel.mutate({ id: jobId }, once) });
-  const isOver = job !== undefined && isJobOver(job);
+  const isOver = job !== undefined && isJobSettled(job.phase);
   const refresh = useEffectEvent(useRefresh());
   useEffect(() => {
     if (isOver) refresh();

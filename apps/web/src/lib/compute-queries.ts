@@ -2,6 +2,7 @@
 
 /** What the pages Machines and Hosts both read. State is asked of the nodes each time, so it is asked for again while it is shown. */
 import type { Job } from '@quorate/core/api/jobs';
+import { isJobSettled } from '@quorate/core/jobs/phase';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { type Trpc, useTRPC } from './api-context';
 import { derivedQueryKey } from './query-options';
@@ -37,8 +38,6 @@ export const useVmBackups = (vm?: string) => {
   return useQuery(trpc.vmBackups.list.queryOptions(vm ? { vm } : {}, { refetchInterval: POLL_MS }));
 };
 
-export const isJobOver = ({ phase }: Pick<Job, 'phase'>): boolean => ['succeeded', 'failed', 'cancelled', 'quarantined'].includes(phase);
-
 /** Followed until it is over. */
 export const useJob = (id: string) => {
   const trpc = useTRPC();
@@ -46,7 +45,7 @@ export const useJob = (id: string) => {
     trpc.jobs.show.queryOptions(
       { id },
       {
-        refetchInterval: ({ state }) => (state.status === 'error' ? POLL_MS : state.data && isJobOver(state.data) ? false : POLL_BUSY_MS),
+        refetchInterval: ({ state }) => (state.status === 'error' ? POLL_MS : state.data && isJobSettled(state.data.phase) ? false : POLL_BUSY_MS),
       },
     ),
   );

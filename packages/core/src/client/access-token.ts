@@ -65,7 +65,7 @@ export const createAccessTokenKeeper = <Token extends AccessToken>(options: Keep
       return true;
     } catch (thrown) {
       const error = toClientError(thrown);
-      if (!signal.aborted && endsSession(error)) {
+      if (!signal.aborted && isPermanentAuthError(error)) {
         stop();
         options.onEnded(error);
       }
@@ -98,5 +98,5 @@ export const createAccessTokenKeeper = <Token extends AccessToken>(options: Keep
 };
 
 /** True for refusals that another try, here or elsewhere, will not change. */
-const endsSession = (error: AppError): boolean =>
+const isPermanentAuthError = (error: AppError): boolean =>
   isAppError(error, 'UNAUTHENTICATED') || isAppError(error, 'SESSION_EXPIRED') || isAppError(error, 'FORBIDDEN');

@@ -1,6 +1,7 @@
 /** A *claim* is the right to run a machine that has `ha`: of one process on one node, under a lease. Its times, and when a machine without one is started. Pure. */
 import { z } from 'zod';
 import { nodeAsk } from './link';
+import { hasTaskTrait } from './task-kinds';
 import { hasProcess, type ProcessState, VmIdSchema } from './vm';
 
 /** `run`: names one process of the machine, and never another. */
@@ -41,11 +42,11 @@ export type Unclaimed = {
 
 /** `leave`: nothing is to be done until its record changes. `wait`: look again. `drop` and `give-up`: it is to stay stopped. */
 export const decideRestart = ({ task, state, isMade, restartsMs, nowMs }: Unclaimed): 'leave' | 'wait' | 'drop' | 'give-up' | 'start' => {
-  const isMaking = task?.kind === 'vm.create' || task?.kind === 'vm.clone';
+  const isMaking = task !== null && hasTaskTrait(task.kind, 'createsVm');
   // One that its node has never heard of is taken out again.
   if (isMaking && (!isMade || (state === 'absent' && task.job !== 'alive'))) return 'leave';
   // A stop needs no node, and going back to a snapshot may be writing the disks without a claim; all else would wait for a lost one in vain.
-  if (task?.job === 'alive' && (state !== 'lost' || task.kind === 'vm.stop' || task.kind === 'vm.revert')) return 'wait';
+  if (task?.job === 'alive' && (state !== 'lost' || hasTaskTrait(task.kind, 'delaysFailover'))) return 'wait';
   if (state === 'powered-off' || (state === 'stopped' && (isMaking || task?.kind === 'vm.start') && task?.job === 'cancelled')) return 'drop';
   if (state === 'silent' || (state !== 'lost' && state !== 'absent' && hasProcess(state))) return 'wait';
   if (restartsMs.length >= RESTARTS.most) return 'give-up';

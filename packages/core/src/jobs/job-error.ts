@@ -1,12 +1,11 @@
 /** Adds advice to the errors that the queue itself records, which have no handler that could give a hint. */
+
+import { hasTaskTrait } from '../compute/task-kinds';
 import { builtInRule, canRetryKind } from './built-in-kinds';
 import type { JobRecord } from './job-record';
 import type { JobPhase } from './phase';
 
 type JobState = { readonly id: string; readonly phase: JobPhase; readonly record: Pick<JobRecord, 'kind' | 'payload' | 'error'> };
-
-/** These kinds write the VM's record together with the job, so the VM exists before the first attempt starts. */
-const VM_CREATING_KINDS: readonly string[] = ['vm.create', 'vm.clone', 'vm.restore'];
 
 /** Returns the job's last error with the hint that fits the job's current phase, or null if the job has no error. */
 export const jobErrorOf = (job: JobState): NonNullable<JobRecord['error']> | null => {
@@ -22,7 +21,7 @@ const queueHint = ({ id, phase, record: { kind, payload } }: JobState, code: str
   if (code !== 'WORKER_LOST') return null;
   if (phase !== 'quarantined') return 'The job will run again automatically.';
   const cause = 'Check whether the replica that ran the job is overloaded or was restarted.';
-  if (!VM_CREATING_KINDS.includes(kind)) return `${cause} Then ${canRetryKind(kind) ? `run "quorate job retry ${id}"` : repeatCommand}.`;
+  if (!hasTaskTrait(kind, 'createsVm')) return `${cause} Then ${canRetryKind(kind) ? `run "quorate job retry ${id}"` : repeatCommand}.`;
   const name = String(payload['name']);
   return [
     `The VM ${name} exists and may be running, so do not create it again. See "quorate vm show ${name}".`,

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { isJobOver, JOB_EVENTS, JOB_PHASES, jobCan, nextJobPhase } from './phase';
+import { isJobOver, isJobSettled, JOB_EVENTS, JOB_PHASES, jobCan, nextJobPhase } from './phase';
 
 describe('the life of a job', () => {
   it('lets only a claim make a job run, and only a running one succeed', () => {
@@ -30,5 +30,12 @@ describe('the life of a job', () => {
         expect(isJobOver(phase) || nextJobPhase(phase, 'cancel') === 'cancelled').toBe(true);
       }),
     );
+  });
+});
+
+describe('finished and settled jobs', () => {
+  it('counts a quarantined job as settled but not as finished', () => {
+    expect(JOB_PHASES.filter(isJobOver)).toEqual(['succeeded', 'failed', 'cancelled']);
+    expect(JOB_PHASES.filter(isJobSettled)).toEqual(['succeeded', 'failed', 'cancelled', 'quarantined']);
   });
 });

@@ -50,8 +50,15 @@ export const nextJobPhase = (phase: JobPhase, event: JobEvent): JobPhase | null 
   return row[event] ?? null;
 };
 
-/** True for phases that end by themselves no more: the record is kept for a while and then goes. */
-export const isJobOver = (phase: JobPhase): boolean => phase === 'succeeded' || phase === 'failed' || phase === 'cancelled';
+/** The phases of a finished job. Its record is kept for the retention period and then deleted. */
+export const FINISHED_JOB_PHASES = ['succeeded', 'failed', 'cancelled'] as const satisfies readonly JobPhase[];
+export type FinishedJobPhase = (typeof FINISHED_JOB_PHASES)[number];
+
+/** Returns true if the job has finished. A quarantined job has not finished: see `isJobSettled`. */
+export const isJobOver = (phase: JobPhase): boolean => FINISHED_JOB_PHASES.some((finished) => finished === phase);
+
+/** Returns true if the job has finished or is quarantined, so that it will not run again unless a user retries it. */
+export const isJobSettled = (phase: JobPhase): boolean => isJobOver(phase) || phase === 'quarantined';
 
 /** What a person may ask for, by phase. */
 export const jobCan = {

@@ -84,19 +84,24 @@ export const evaluateVersions = ({ joiner, cluster }: { readonly joiner: Version
   const quorate = { joiner: parseVersion(joiner.quorate), cluster: parseVersion(cluster.quorate) };
   const quorateMismatch = `Quorate ${joiner.quorate} cannot join a cluster that runs Quorate ${cluster.quorate}`;
   if (isUnsupportedVersion(cluster.quorate) && !isUnsupportedVersion(joiner.quorate))
-    return fail(quorateMismatch, `Upgrade the cluster to ${OLDEST_SUPPORTED_VERSION} first, and then to ${minorOf(joiner.quorate)}.`);
+    return fail(quorateMismatch, `Upgrade the cluster to ${OLDEST_SUPPORTED_VERSION} first, and then to ${releaseSeriesOf(joiner.quorate)}.`);
   if (isUnsupportedVersion(joiner.quorate) && !isUnsupportedVersion(cluster.quorate))
     return fail(
       quorateMismatch,
-      `Install Quorate ${minorOf(cluster.quorate)} on this host. ` + `If the host already runs a replica, upgrade it to ${OLDEST_SUPPORTED_VERSION} first.`,
+      `Install Quorate ${releaseSeriesOf(cluster.quorate)} on this host. ` +
+        `If the host already runs a replica, upgrade it to ${OLDEST_SUPPORTED_VERSION} first.`,
     );
   if (!etcd.joiner || !etcd.cluster || etcd.joiner.major !== etcd.cluster.major || ![0, 1].includes(etcd.joiner.minor - etcd.cluster.minor))
-    return fail(`etcd ${joiner.etcd} cannot join a cluster that runs etcd ${cluster.etcd}`, `Install etcd ${minorOf(cluster.etcd)} on this host.`);
+    return fail(`etcd ${joiner.etcd} cannot join a cluster that runs etcd ${cluster.etcd}`, `Install etcd ${releaseSeriesOf(cluster.etcd)} on this host.`);
   if (!quorate.joiner || !quorate.cluster || quorate.joiner.major !== quorate.cluster.major || quorate.joiner.minor !== quorate.cluster.minor)
-    return fail(quorateMismatch, `Install Quorate ${minorOf(cluster.quorate)} on this host.`);
+    return fail(quorateMismatch, `Install Quorate ${releaseSeriesOf(cluster.quorate)} on this host.`);
   const detail = `etcd ${joiner.etcd} (cluster: ${cluster.etcd}), Quorate ${joiner.quorate} (cluster: ${cluster.quorate})`;
   if (etcd.joiner.minor === etcd.cluster.minor) return passCheck({ ...common, detail });
-  return warnCheck({ ...common, detail, fix: `Upgrade etcd on the other replicas to ${minorOf(joiner.etcd)} soon. Mixed versions should be temporary.` });
+  return warnCheck({
+    ...common,
+    detail,
+    fix: `Upgrade etcd on the other replicas to ${releaseSeriesOf(joiner.etcd)} soon. Mixed versions should be temporary.`,
+  });
 };
 
 export const evaluateTimers = ({ joiner, cluster }: { readonly joiner: Timers; readonly cluster: Timers }): JoinCheck => {
@@ -260,6 +265,6 @@ const parseVersion = (text: string): { readonly major: number; readonly minor: n
   const match = VERSION.exec(text);
   return match && { major: Number(match[1]), minor: Number(match[2]) };
 };
-const minorOf = (version: string): string => `${version.split('.').slice(0, 2).join('.')}.x`;
+const releaseSeriesOf = (version: string): string => `${version.split('.').slice(0, 2).join('.')}.x`;
 const figure = (ms: number): string => (ms < 10 ? `${Math.round(ms * 10) / 10} ms` : `${Math.round(ms)} ms`);
 const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 1_048_576)} MiB`;

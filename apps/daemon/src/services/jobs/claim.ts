@@ -2,7 +2,7 @@
 import type { QueueRecord } from '@quorate/core/jobs/job-record';
 import { listSlots, runsOf } from '@quorate/core/jobs/slots';
 import type { Compare, Op } from '../../etcd/api';
-import { mayPass } from '../../etcd/errors';
+import { isRetryableEtcdWrite } from '../../etcd/errors';
 import { createBackoff } from '../../kit/backoff';
 import type { Clock } from '../../kit/clock';
 import type { Lane } from '../../store/jobs-lane';
@@ -70,7 +70,7 @@ export const createClaim = (deps: ClaimDeps) => {
     try {
       return await readHomes(etcd, { jobs }, signal);
     } catch (error) {
-      if (!mayPass(error)) throw error;
+      if (!isRetryableEtcdWrite(error)) throw error;
       return clock.sleep(READ_AGAIN_MS, signal).then(() => readAgain(jobs));
     }
   };

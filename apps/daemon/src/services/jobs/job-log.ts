@@ -2,13 +2,13 @@
 import type { JobLog, JobLogLine, JobLogMessage } from '@quorate/core/api/job-log';
 import { AppError } from '@quorate/core/errors/app-error';
 import { parseJobId } from '@quorate/core/jobs/job-id';
+import { isJobSettled } from '@quorate/core/jobs/phase';
 import type { Clock } from '../../kit/clock';
 import { followLog, readLog } from '../../store/jobs-log-store';
 import { watchPlaces } from '../../store/jobs-places-store';
 import { findJob } from '../../store/jobs-read-store';
 import type { JobsEtcd } from '../../store/jobs-worker-store';
 import { lookAgain } from './look-again';
-import { isAtRest } from './watch-job';
 
 type LogDeps = { readonly etcd: JobsEtcd; readonly clock: Clock };
 type LogWish = { readonly id: string; readonly after: number; readonly limit: number };
@@ -19,16 +19,16 @@ const LINES_AT_ONCE = 500;
 /** Throws NOT_FOUND. */
 export const readJobLog = async (etcd: JobsEtcd, { id, after, limit }: LogWish, signal: AbortSignal): Promise<JobLog> => {
   // First whether it is over, then its lines: all that it said is written before it is over.
-  const isOver = await isJobAtRest(etcd, id, signal);
-  if (isOver === null) throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
+  const state = await readJobState(etcd, id, signal);
+  if (state === 'missing') throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
   const { lines, dropped, more } = await readLog(etcd, { id, after, limit }, signal);
-  return { lines: [...lines], dropped, nextAfter: more ? (lines.at(-1)?.seq ?? after) : null, isOver: isOver && !more };
+  return { lines: [...lines], dropped, nextAfter: more ? (lines.at(-1)?.seq ?? after) : null, isOver: state === 'settled' && !more };
 };
 
-/** Null: there is no such job. */
-const isJobAtRest = async (etcd: JobsEtcd, id: string, signal: AbortSignal): Promise<boolean | null> => {
+const readJobState = async (etcd: JobsEtcd, id: string, signal: AbortSignal): Promise<'active' | 'settled' | 'missing'> => {
   const job = parseJobId(id) === null ? null : await findJob(etcd, id, signal);
-  return job === null ? null : isAtRest(job.phase);
+  if (job === null) return 'missing';
+  return isJobSettled(job.phase) ? 'settled' : 'active';
 };
 
 /**
@@ -47,8 +47,8 @@ export async function* watchJobLog(
     return [...sources, followLog(etcd, { id, fromRevision: revision + 1n }, until)];
   };
   const look = async (until: AbortSignal) => {
-    const isOver = await isJobAtRest(etcd, id, until);
-    if (isOver === null && isFirst) throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
+    const state = await readJobState(etcd, id, until);
+    if (state === 'missing' && isFirst) throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
     const lines: JobLogLine[] = [];
     let page = await readLog(etcd, { id, after: seq, limit: LINES_AT_ONCE }, until);
     lines.push(...page.lines);
@@ -57,7 +57,7 @@ export async function* watchJobLog(
       page = await readLog(etcd, { id, after: lines.at(-1)?.seq ?? seq, limit: LINES_AT_ONCE }, until);
       lines.push(...page.lines);
     }
-    return { value: { lines, dropped: page.dropped, isOver: isOver !== false }, isLast: isOver !== false };
+    return { value: { lines, dropped: page.dropped, isOver: state !== 'active' }, isLast: state !== 'active' };
   };
   for await (const { lines, dropped, isOver } of lookAgain({ clock, hear, look }, signal)) {
     for (let at = 0; at < lines.length || (at === 0 && (isOver || isFirst)); at += LINES_AT_ONCE) {

@@ -1,7 +1,7 @@
 /** For who makes jobs in transactions of their own: checks a job, and writes it together with what the caller adds. */
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { isJobOver } from '@quorate/core/jobs/phase';
+import { isJobSettled } from '@quorate/core/jobs/phase';
 import type { Compare, Op } from '../../etcd/api';
 import type { Clock } from '../../kit/clock';
 import { findJob } from '../../store/jobs-read-store';
@@ -49,6 +49,6 @@ export const createJobMaker = ({ engine, service, etcd, clock }: MakerDeps) => (
   /** True when it will not run any more by itself: over, set aside, or not kept any more. */
   isOver: async (id: string, signal: AbortSignal): Promise<boolean> => {
     const job = await findJob(etcd, id, signal);
-    return job === null || isJobOver(job.phase) || job.phase === 'quarantined';
+    return job === null || isJobSettled(job.phase);
   },
 });

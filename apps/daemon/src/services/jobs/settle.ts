@@ -1,5 +1,5 @@
 /** The ends of a built-in worker on their way into etcd: the writer takes them along, those of one claim in one transaction at a time. */
-import { mayPass } from '../../etcd/errors';
+import { isRetryableEtcdWrite } from '../../etcd/errors';
 import type { Clock } from '../../kit/clock';
 import { type EndDeps, type Ended, type Ending, endJobs, fitEndings, type Room } from '../../store/jobs-end-store';
 import type { Lane, LaneWrite } from '../../store/jobs-lane';
@@ -79,7 +79,7 @@ export const createSettler = (deps: SettleDeps) => {
           const result = await lane.write(await prepare(), { signal, untilSure: true });
           return written(result.ok ? result.revision : await writtenBefore(parts));
         } catch (error) {
-          if (signal.aborted || !mayPass(error)) throw error;
+          if (signal.aborted || !isRetryableEtcdWrite(error)) throw error;
           await deps.clock.sleep(AGAIN_AFTER_MS, signal);
         }
       }

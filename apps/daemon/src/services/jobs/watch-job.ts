@@ -2,7 +2,7 @@
 import type { Job } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
 import { parseJobId } from '@quorate/core/jobs/job-id';
-import { isJobOver, type JobPhase } from '@quorate/core/jobs/phase';
+import { isJobSettled } from '@quorate/core/jobs/phase';
 import type { Clock } from '../../kit/clock';
 import { watchPlaces } from '../../store/jobs-places-store';
 import { readProgress } from '../../store/jobs-progress-store';
@@ -12,9 +12,6 @@ import { toJob, withProgress } from './job-view';
 import { lookAgain } from './look-again';
 
 type WatchDeps = { readonly etcd: JobsEtcd; readonly clock: Clock };
-
-/** True when nothing happens to it any more unless a person wants it. */
-export const isAtRest = (phase: JobPhase): boolean => isJobOver(phase) || phase === 'quarantined';
 
 /** The job with how far it is. Null: there is none. */
 export const showJob = async (etcd: JobsEtcd, id: string, signal: AbortSignal): Promise<Job | null> => {
@@ -35,7 +32,7 @@ export async function* watchJob({ etcd, clock }: WatchDeps, id: string, signal: 
   const look = async (until: AbortSignal) => {
     const job = await showJob(etcd, id, until);
     if (job === null && last === null) throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
-    return { value: job, isLast: job === null || isAtRest(job.phase) };
+    return { value: job, isLast: job === null || isJobSettled(job.phase) };
   };
   const hear = async (until: AbortSignal) => (await watchPlaces(etcd, id, until)).sources;
   for await (const job of lookAgain({ clock, hear, look }, signal)) {

@@ -67,7 +67,7 @@ export const createFailedJoin = (deps: FailedJoinDeps): FailedJoin => {
 /** Whether a join that failed like this is given up for old data of this host, or for nothing; null: it is not given up. */
 const decide = async ({ paths, isPushed, holdsLog, identity }: FailedJoinDeps, error: AppError): Promise<boolean | null> => {
   const state = await readJoinerState(paths.dataDir);
-  const isOver = !mayPass(error) || (isPushed === true && state?.phase === 'requested');
+  const isOver = !isRetryableJoinError(error) || (isPushed === true && state?.phase === 'requested');
   if (state === null || !isOver) return null;
   // Once its etcd wrote a log, the cluster's word decides what becomes of the join.
   if ((state.phase === 'installed' || state.phase === 'started') && (await holdsLog())) return null;
@@ -94,7 +94,7 @@ const giveUp = async ({ paths, request, report, restart, stopEtcd, onJoinFailed 
 const LOCAL_REASONS: readonly unknown[] = ['address-in-use', 'address-not-here', 'data-dir-in-use', 'disk-full', 'file-limit', 'permission', 'timers'];
 
 /** True when the same join may succeed at the next start. */
-const mayPass = (error: AppError): boolean => {
+const isRetryableJoinError = (error: AppError): boolean => {
   switch (error.code) {
     case 'JOIN_UNREACHABLE':
     case 'JOIN_TIMEOUT':

@@ -1,6 +1,7 @@
 /** What the job queue tells of its work on this replica: counted for monitoring, and gathered for the points of the charts. */
 import { randomInt } from 'node:crypto';
 import type { MetricsPoint } from '@quorate/core/api/metrics';
+import { FINISHED_JOB_PHASES, type FinishedJobPhase } from '@quorate/core/jobs/phase';
 import { Counter, Gauge, Histogram, type Registry } from 'prom-client';
 import { percentile } from '../../host/percentile';
 
@@ -10,7 +11,6 @@ const DURATION_BUCKETS = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 30, 60, 300,
 /** Waits kept for one point: enough for a 99th percentile, bounded under any load. */
 const MAX_WAITS = 512;
 
-type OverPhase = 'succeeded' | 'failed' | 'cancelled';
 export type JobsPart = Omit<NonNullable<MetricsPoint['jobs']>, 'pickupP50Ms' | 'pickupP99Ms'> & {
   readonly waitsMs: readonly number[];
 };
@@ -18,7 +18,7 @@ export type JobsPart = Omit<NonNullable<MetricsPoint['jobs']>, 'pickupP50Ms' | '
 export type JobFigures = {
   readonly enqueued: (jobs: number) => void;
   readonly pickedUp: (waitedMs: number) => void;
-  readonly finished: (phase: OverPhase, tookMs: number) => void;
+  readonly finished: (phase: FinishedJobPhase, tookMs: number) => void;
   readonly running: (jobs: number) => void;
   /** What came together since the last call. */
   readonly take: () => JobsPart;
@@ -45,7 +45,7 @@ export const createJobFigures = (registry: Registry): JobFigures => {
     registers,
   });
   const running = new Gauge({ name: 'quorate_jobs_running', help: 'Number of jobs currently running on this replica.', registers });
-  for (const phase of ['succeeded', 'failed', 'cancelled'] satisfies OverPhase[]) finished.inc({ phase }, 0);
+  for (const phase of FINISHED_JOB_PHASES) finished.inc({ phase }, 0);
 
   const empty = (now: number) => ({ enqueued: 0, succeeded: 0, failed: 0, running: now, waitsMs: [] as number[], waits: 0 });
   let now = 0;

@@ -10,7 +10,7 @@ import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { withTimeout } from '../../kit/abort';
 import type { JobRun } from '../../kit/job-kind';
-import { mayPass } from '../../kit/machines-job';
+import { isRetryableVmJobError } from '../../kit/machines-job';
 import { openDownload } from '../../kit/outgoing-request';
 import type { ImageRow } from '../../store/pools-store';
 import { commit } from '../../store/txn';
@@ -71,7 +71,7 @@ export const importImage = async (deps: PoolsDeps, { name, url, format }: Import
     return { name, ...content };
   } catch (thrown) {
     const error = toAppError(thrown);
-    if (!run.signal.aborted && !mayPass(error) && (await forget(deps, row, run)))
+    if (!run.signal.aborted && !isRetryableVmJobError(error) && (await forget(deps, row, run)))
       deps.events.record({ type: 'image.rejected', subject: name, detail: `The image was rejected: ${error.message}` });
     throw thrown;
   }

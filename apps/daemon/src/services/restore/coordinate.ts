@@ -10,7 +10,7 @@ import type { Failpoint } from '../../kit/failpoint';
 import type { Logger } from '../../kit/logger';
 import type { AskProgress } from './follow';
 import type { Journal } from './journal';
-import { mayPass, type Participant } from './participant';
+import { isRetryableRestoreError, type Participant } from './participant';
 import type { Register } from './register';
 
 export type CoordinateDeps = {
@@ -91,7 +91,7 @@ const prepareAt = async (deps: CoordinateDeps, { operation, other }: At, signal:
     const asked: Promise<RestoreProgress> =
       last === null ? deps.order(other.replicaUrl, { order: 'prepare', operation }, signal) : deps.ask(other.replicaUrl, operation.id, signal);
     const answer = await asked.catch((error: unknown) => {
-      if (signal.aborted || (last === null && !mayPass(error))) throw error;
+      if (signal.aborted || (last === null && !isRetryableRestoreError(error))) throw error;
       return null;
     });
     if (answer !== null) {

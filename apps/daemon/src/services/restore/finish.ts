@@ -16,7 +16,7 @@ import { OTHER_FAMILY } from '../../store/key-families';
 import type { RestoreStore } from '../../store/restore-store';
 import type { Journal } from './journal';
 import { endOf } from './news';
-import { mayPass } from './participant';
+import { isRetryableRestoreError } from './participant';
 import type { Register } from './register';
 import { asideOf, discardEarlier } from './swap';
 
@@ -68,7 +68,7 @@ const carry = async ({ journal, store, etcdDir, logger }: FinishDeps, id: string
       `preserved ${pluralize(entries, 'audit log entry', 'audit log entries')} and ${pluralize(events, 'event')} recorded after the backup`,
     );
   } catch (error) {
-    if (signal.aborted || mayPass(error)) throw error;
+    if (signal.aborted || isRetryableRestoreError(error)) throw error;
     logger.error({ id, database, chain: errorChain(error) }, 'failed to preserve the events and audit log entries recorded after the backup');
     await journal.note(
       id,

@@ -57,7 +57,7 @@ const PAUSE_MS = 1_000;
 const WRITTEN_BYTES = 2 * 1024 * 1024;
 
 /** What may pass by itself; everything else is an answer. */
-export const mayPass = (thrown: unknown): boolean => PASSING.has(toAppError(thrown).code);
+export const isRetryableRestoreError = (thrown: unknown): boolean => PASSING.has(toAppError(thrown).code);
 const PASSING: ReadonlySet<string> = new Set(['TIMEOUT', 'DAEMON_UNREACHABLE', 'STARTING', 'ETCD_UNAVAILABLE', 'NO_LEADER', 'INTERNAL'] satisfies ErrorCode[]);
 
 export type Participant = ReturnType<typeof createParticipant>;
@@ -126,7 +126,7 @@ const makeReadyAtLast = async (deps: ParticipantDeps, operation: RestoreOperatio
     try {
       return await makeReady(deps, operation);
     } catch (error) {
-      if (tries === PREPARE_TRIES || !mayPass(error) || deps.signal.aborted) throw error;
+      if (tries === PREPARE_TRIES || !isRetryableRestoreError(error) || deps.signal.aborted) throw error;
       await deps.journal.note(operation.id, `retrying after an error: ${errorChain(error).join(': ')}`);
       await deps.clock.sleep(PAUSE_MS, deps.signal);
     }

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { type Config, ConfigSchema } from '@quorate/core/config/schema';
 import { describe, expect, it } from 'vitest';
-import { listensOnIpv6, parseAddress, resolveUrls } from './urls';
+import { listensOnIpv6, parseListenAddress, resolveUrls } from './urls';
 
 type Part = {
   peer?: string;
@@ -82,10 +82,10 @@ describe('an address to listen on', () => {
     ['[::1]:8443', { host: '::1', port: 8443 }],
     ['localhost:65535', { host: 'localhost', port: 65_535 }],
   ])('may be %s', (text, parsed) => {
-    expect(parseAddress(text)).toEqual(parsed);
+    expect(parseListenAddress(text)).toEqual(parsed);
   });
 
   it.each(['', ':80', '127.0.0.1', '127.0.0.1:', '127.0.0.1:http', '127.0.0.1:65536'])('may not be "%s"', (text) => {
-    expect(() => parseAddress(text)).toThrow(expect.objectContaining({ code: 'CONFIG_INVALID' }));
+    expect(() => parseListenAddress(text)).toThrow(expect.objectContaining({ code: 'CONFIG_INVALID' }));
   });
 });

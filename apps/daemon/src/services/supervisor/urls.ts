@@ -55,21 +55,21 @@ export const resolveUrls = (config: Config, host: HostAddresses): ReplicaUrls =>
 
 /** Whether everything that is advertised under the address of "auto" listens on IPv6, too. */
 export const listensOnIpv6 = ({ listeners }: Config): boolean =>
-  [listeners.public, listeners.replica].every((listener) => listener.advertise_url !== 'auto' || parseAddress(listener.address).host !== '0.0.0.0');
+  [listeners.public, listeners.replica].every((listener) => listener.advertise_url !== 'auto' || parseListenAddress(listener.address).host !== '0.0.0.0');
 
 /** "host:port" or "[::1]:port" as a listener wants it. Throws CONFIG_INVALID. */
-export const parseAddress = (address: string): { readonly host: string; readonly port: number } => {
+export const parseListenAddress = (address: string): { readonly host: string; readonly port: number } => {
   const match = /^\[?([^\]]+?)\]?:(\d{1,5})$/.exec(address);
   const port = Number(match?.[2]);
   if (!match?.[1] || port > 65_535) throw new AppError('CONFIG_INVALID', { message: `"${address}" is not a valid host:port address` });
   return { host: match[1], port };
 };
 
-const portOf = (address: string): number => parseAddress(address).port;
+const portOf = (address: string): number => parseListenAddress(address).port;
 const hostOf = (url: string): string => new URL(url).hostname.replace(/^\[|\]$/g, '');
 const bracket = (host: string): string => (host.includes(':') ? `[${host}]` : host);
 /** A listener on all addresses is reached where the peer is. */
 const advertisedHost = (address: string, peerHost: string): string => {
-  const { host } = parseAddress(address);
+  const { host } = parseListenAddress(address);
   return host === '0.0.0.0' || host === '::' ? peerHost : host;
 };

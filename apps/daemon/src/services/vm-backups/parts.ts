@@ -20,7 +20,7 @@ import { createVmsStore } from '../../store/vms-store';
 import type { BackupsDeps, BackupsHere, Neighbours } from './deps';
 import { changeRow, deleteBackup, endWork, findKept, scanBackups, unknownBackup } from './keep';
 import { bringDisks } from './shelf';
-import { choosePlace, proveBackup, takeBackup, unknownVm } from './take';
+import { choosePlace, proveBackup, takeBackup, vmNotFoundError } from './take';
 
 export const createParts = (here: BackupsHere, neighbours: Neighbours) => {
   const deps: BackupsDeps = { ...here, ...neighbours, store: createVmBackupsStore(here.etcd), vms: createVmsStore(here.etcd) };
@@ -38,7 +38,7 @@ export const createParts = (here: BackupsHere, neighbours: Neighbours) => {
     /** Throws NOT_FOUND, and as `choosePlace` does. */
     take: async (wish: TakeVmBackupInput, change: AuditedChange): Promise<VmBackupTask> => {
       const vm = (await deps.vms.get(wish.vm, change.signal))?.value;
-      if (vm === undefined) throw unknownVm(wish.vm);
+      if (vm === undefined) throw vmNotFoundError(wish.vm);
       await choosePlace(deps, { wish, vm }, change.signal);
       change.audit.change({ target: wish.vm });
       // A replica that runs 0.3.2 may execute the job, and it rejects the field `verify`.

@@ -12,7 +12,7 @@ import type { Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { without } from '@quorate/core/versions/features';
 import type { JobRun } from '../../kit/job-kind';
-import { MACHINES_RETRY, mayPass } from '../../kit/machines-job';
+import { isRetryableVmJobError, MACHINES_RETRY } from '../../kit/machines-job';
 import { commit } from '../../store/txn';
 import { backupFileOf, diskFileOf, manifestFileOf, type VmBackupProof, type VmBackupRow, withoutSeed } from '../../store/vm-backups-store';
 import type { VmRow } from '../../store/vms-store';
@@ -61,7 +61,7 @@ export const choosePlace = async (
   });
 };
 
-export const unknownVm = (name: string): AppError =>
+export const vmNotFoundError = (name: string): AppError =>
   new AppError('NOT_FOUND', { message: `VM ${name} does not exist`, hint: 'Run "quorate vm list" to list the VMs.', data: { name } });
 
 /** Records what is about to be written where, so that it can be cleared away whoever dies. */
@@ -76,7 +76,7 @@ const begin = async (deps: BackupsDeps, wish: TakeVmBackupInput, { id, fence, si
   for (;;) {
     const { vms, turn } = await deps.vms.look(signal);
     const vm = vms.find(({ value }) => value.spec.name === wish.vm)?.value;
-    if (vm === undefined) throw unknownVm(wish.vm);
+    if (vm === undefined) throw vmNotFoundError(wish.vm);
     const { spec, node } = vm;
     const versions = deps.observer.feed.get().members.map(({ quorateVersion }) => ({ version: quorateVersion }));
     const seed =
@@ -152,7 +152,7 @@ const take = async (deps: BackupsDeps, wish: TakeVmBackupInput, run: JobRun): Pr
 const told = async <T>({ events }: BackupsDeps, { vm, run }: { readonly vm: string; readonly run: JobRun }, work: () => Promise<T>): Promise<T> =>
   work().catch((thrown: unknown) => {
     const error = toAppError(thrown);
-    if (!run.signal.aborted && (!mayPass(error) || run.attempt >= MACHINES_RETRY.attempts))
+    if (!run.signal.aborted && (!isRetryableVmJobError(error) || run.attempt >= MACHINES_RETRY.attempts))
       events.record({ type: 'vm.backup-failed', subject: vm, detail: `The VM backup failed: ${error.message}` });
     throw error;
   });

@@ -1,4 +1,6 @@
 /** The cluster's side of claims: who is given one, and what must hold before the disks of a machine with `ha` are opened anywhere. */
+
+import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Here } from '../../here';
 import { createClaimsStore } from '../../store/claims-store';
@@ -81,7 +83,6 @@ export const createClaims = ({ clock, config, etcd, gate, generation, signal: li
 export type Claims = ReturnType<typeof createClaims>;
 
 /** A start that was overtaken may still be on its way to the node. */
-const isToStayStopped = ({ wanted, task }: VmRow): boolean =>
-  wanted === 'stopped' && (task === null || task.isDone || ['vm.stop', 'vm.delete'].includes(task.kind));
+const isToStayStopped = ({ wanted, task }: VmRow): boolean => wanted === 'stopped' && (task === null || task.isDone || hasTaskTrait(task.kind, 'stopsVm'));
 
 const busy = (message: string): AppError => new AppError('VM_BUSY', { message, hint: "Retry after the VM's HA lease has expired.", data: { isFinal: false } });

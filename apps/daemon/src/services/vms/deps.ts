@@ -11,27 +11,6 @@ import type { JobRun } from '../../kit/job-kind';
 import type { VmRow, VmsStore } from '../../store/vms-store';
 import type { Claims } from './claims';
 
-/** The kinds of jobs that are tasks. */
-export const TASK_KINDS = [
-  'vm.create',
-  'vm.clone',
-  'vm.restore',
-  'vm.start',
-  'vm.stop',
-  'vm.reboot',
-  'vm.reset',
-  'vm.pause',
-  'vm.resume',
-  'vm.edit',
-  'vm.grow',
-  'vm.snapshot',
-  'vm.revert',
-  'vm.delete-snapshot',
-  'vm.move',
-  'vm.delete',
-] as const;
-export type TaskKindName = (typeof TASK_KINDS)[number];
-
 export type VmsHere = Pick<
   Here,
   'clock' | 'config' | 'etcd' | 'events' | 'failpoint' | 'gate' | 'generation' | 'logger' | 'observer' | 'signal' | 'untilServing'

@@ -1,5 +1,6 @@
 /** What is done to a machine that is there: each a request that records a task, and the kind of job that does it. */
 import type { DeleteVmInput, EditVmInput, GrowVmInput, RebootVmInput, StopVmInput, VmSnapshotInput, VmTask } from '@quorate/core/api/vms';
+import { hasTaskTrait, type TaskKindName } from '@quorate/core/compute/task-kinds';
 import { ComputeNameSchema, nicAddressesOf, type VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -7,20 +8,18 @@ import { formatBytes } from '@quorate/core/text/format';
 import { z } from 'zod';
 import type { VmRecord, VmRow } from '../../store/vms-store';
 import { wantedBy } from './confirm';
-import type { TaskKindName, VmsDeps } from './deps';
+import type { VmsDeps } from './deps';
 import { hasLostItsNode, planElsewhere } from './failover';
 import { requireImage } from './make';
 import { requireQuota } from './quota';
 import { requireRebootable } from './reboot';
 import { remove, requireNowhereElse } from './remove';
 import { needsOf, survey } from './survey';
-import { type Asking, beginTask, requireIdle, type TaskKind, type TaskPlan, taskKind, unknownVm, type Working } from './tasks';
+import { type Asking, beginTask, requireIdle, type TaskKind, type TaskPlan, taskKind, throwVmNotFound, type Working } from './tasks';
 import { requireStopped } from './view';
 
 const BUTTON_MS = 120_000;
 const SNAPSHOTS_MAX = 32;
-/** Tasks that a stop by force may take the machine from: none of them is in the middle of its disks. */
-const INTERRUPTIBLE = ['vm.start', 'vm.stop', 'vm.reboot', 'vm.reset', 'vm.pause', 'vm.resume'];
 
 type Named = { readonly name: string };
 type Plan = Omit<TaskPlan, 'records'> & { readonly row?: VmRow };
@@ -31,9 +30,9 @@ export const createLifecycle = (deps: VmsDeps) => {
     <Input extends Named>(kind: TaskKindName, plan: (row: VmRow, input: Input, signal: AbortSignal) => Promise<Plan> | Plan = () => ({})) =>
     (input: Input, asking: Asking): Promise<VmTask> => {
       const planned = async (found: VmRecord | null): Promise<TaskPlan> => {
-        const { value, modRevision } = found ?? unknownVm(input.name);
+        const { value, modRevision } = found ?? throwVmNotFound(input.name);
         const isForced = 'force' in input && input.force === true;
-        if (!(isForced && INTERRUPTIBLE.includes(value.task?.kind ?? ''))) await requireIdle(deps, value, asking.signal);
+        if (!(isForced && hasTaskTrait(value.task?.kind, 'interruptible'))) await requireIdle(deps, value, asking.signal);
         const { row = value, ...rest } = await plan(value, input, asking.signal);
         return { ...rest, records: [{ value: row, modRevision }] };
       };

@@ -4,6 +4,7 @@
  */
 import type { MoveVmInput, VmTask } from '@quorate/core/api/vms';
 import { moveCalls } from '@quorate/core/compute/move-calls';
+import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
@@ -15,7 +16,7 @@ import type { VmsDeps } from './deps';
 import { type Attempt, type Brought, bring, resumeIfPausedByJob } from './move-transfer';
 import { abandon } from './move-verdict';
 import { needsOf, survey } from './survey';
-import { type Asking, beginTask, isAlive, openJobOf, requireIdle, saveUnder, type TaskPlan, taskKind, unknownVm, type Working } from './tasks';
+import { type Asking, beginTask, isAlive, openJobOf, requireIdle, saveUnder, type TaskPlan, taskKind, throwVmNotFound, type Working } from './tasks';
 
 /** For taking a move back, when its job has no time left. Nodes that miss it ask by themselves. */
 const TAKE_BACK_MS = 15_000;
@@ -60,7 +61,7 @@ export const createMoves = (deps: VmsDeps, stop: (input: { name: string; force: 
   const move = async (input: MoveVmInput, asking: Asking): Promise<VmTask> => {
     const { signal } = asking;
     const plan = async (found: VmRecord | null) => {
-      const record = found ?? unknownVm(input.name);
+      const record = found ?? throwVmNotFound(input.name);
       await requireIdle(deps, record.value, signal);
       return planTask(deps, record, { ...input, signal });
     };
@@ -71,7 +72,7 @@ export const createMoves = (deps: VmsDeps, stop: (input: { name: string; force: 
   const clear = async (row: VmRow, asking: Asking): Promise<VmTask | null> => {
     const { name } = row.spec;
     const job = await openJobOf(deps, row, asking.signal);
-    if (isAlive(job) && ['vm.move', 'vm.stop', 'vm.delete'].includes(job.kind)) return { name, node: row.node, jobId: job.id };
+    if (isAlive(job) && hasTaskTrait(job.kind, 'vacatesNode')) return { name, node: row.node, jobId: job.id };
     return move({ name }, asking).catch((error: unknown) => {
       if (!isAppError(error) || !UNFIT.includes(error.code)) throw error;
       return row.wanted === 'running' ? stop({ name, force: false }, asking) : null;

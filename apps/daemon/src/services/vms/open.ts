@@ -6,12 +6,13 @@
 
 import { claimAsks } from '@quorate/core/compute/claims';
 import { moveAsks } from '@quorate/core/compute/move-calls';
+import { TASK_KINDS } from '@quorate/core/compute/task-kinds';
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
 import { vmAsks } from '@quorate/core/compute/vm-calls';
 import { z } from 'zod';
 import { lazy, onceLoaded } from '../../kit/lazy';
 import { machinesKind } from '../../kit/machines-job';
-import { type Neighbours, TASK_KINDS, type VmsHere } from './deps';
+import type { Neighbours, VmsHere } from './deps';
 
 const READS = ['list', 'get', 'figures', 'consoleLog'] as const;
 const CHANGES = [

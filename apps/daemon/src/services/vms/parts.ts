@@ -1,9 +1,11 @@
 /** The parts of the room, put together. Loaded when the first node links or the first caller asks. */
+
+import { type TaskKindName } from '@quorate/core/compute/task-kinds';
 import type { JobRun } from '../../kit/job-kind';
 import { createRateLimit } from '../../kit/rate-limit';
 import { createVmsStore } from '../../store/vms-store';
 import { createClaims } from './claims';
-import type { Neighbours, TaskKindName, VmsDeps, VmsHere } from './deps';
+import type { Neighbours, VmsDeps, VmsHere } from './deps';
 import { superviseClaims } from './failover';
 import { vmMetricsText } from './gauges';
 import { createLifecycle, lifecycleKinds } from './lifecycle';

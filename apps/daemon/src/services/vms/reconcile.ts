@@ -3,6 +3,7 @@
  * runs it. Nothing here stops a process or removes a disk that a node knows. It runs when a node links, and when a job has failed.
  */
 import type { VmTask } from '@quorate/core/api/vms';
+import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { hasProcess, type VmSpec, type VmStatus } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
@@ -20,7 +21,6 @@ const TRIES = 30;
 const CALL_MS = 15_000;
 /** However many a node tells of, it gets no more records. */
 const NODE_VMS_MAX = 1_000;
-const MAKING = ['vm.create', 'vm.clone', 'vm.restore'];
 const QUORATE = { name: 'quorate' };
 
 type Kept = { readonly node: string; readonly spec: VmSpec; readonly status: VmStatus; readonly fence: string };
@@ -145,7 +145,7 @@ const write = async (deps: VmsDeps, look: VmsLook, { row, modRevision, told }: E
 const takeOutUnmade = async (deps: VmsDeps, record: VmRecord): Promise<void> => {
   const { generation, signal } = deps;
   const { task, spec } = record.value;
-  if (task === null || task.isDone || task.generation !== generation || !MAKING.includes(task.kind)) return;
+  if (task === null || task.isDone || task.generation !== generation || !hasTaskTrait(task.kind, 'createsVm')) return;
   const job = await openJobOf(deps, record.value, signal);
   // The original of a clone names that job as well.
   if (job?.payload['name'] !== spec.name || isAlive(job)) return;

@@ -3,7 +3,7 @@ import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { hasProcess, ownVolumesOf } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
-import { mayPass } from '../../kit/machines-job';
+import { isRetryableVmJobError } from '../../kit/machines-job';
 import { commit } from '../../store/txn';
 import type { VmsDeps } from './deps';
 import type { Working } from './tasks';
@@ -53,7 +53,7 @@ export const orNothing = async (deps: VmsDeps, at: Working, make: () => Promise<
   } catch (error) {
     const undo = async () => !(await isKnownThere(at)) && remove(deps, at);
     // What cannot be undone now is when the job is over.
-    if (!at.run.signal.aborted && !mayPass(toAppError(error))) await undo().catch(() => undefined);
+    if (!at.run.signal.aborted && !isRetryableVmJobError(toAppError(error))) await undo().catch(() => undefined);
     throw error;
   }
 };

@@ -5,21 +5,22 @@
 import type { Job } from '@quorate/core/api/jobs';
 import type { VmTask } from '@quorate/core/api/vms';
 import type { NodeCall } from '@quorate/core/compute/link';
+import { hasTaskTrait, type TaskKindName } from '@quorate/core/compute/task-kinds';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { isJobOver } from '@quorate/core/jobs/phase';
+import { isJobSettled } from '@quorate/core/jobs/phase';
 import { z } from 'zod';
 import type { JobRun } from '../../kit/job-kind';
 import { machinesJob } from '../../kit/machines-job';
 import { type Change, commit, type Txn } from '../../store/txn';
 import type { VmRecord, VmRow } from '../../store/vms-store';
 import { confirm, isConfirmed } from './confirm';
-import type { TaskKindName, VmsDeps } from './deps';
+import type { VmsDeps } from './deps';
 
 /** Throws NOT_FOUND. */
 export const findVm = async ({ store }: Pick<VmsDeps, 'store'>, name: string, signal: AbortSignal): Promise<VmRecord> =>
-  (await store.get(name, signal)) ?? unknownVm(name);
+  (await store.get(name, signal)) ?? throwVmNotFound(name);
 
-export const unknownVm = (name: string): never => {
+export const throwVmNotFound = (name: string): never => {
   throw new AppError('NOT_FOUND', { message: `VM ${name} does not exist`, hint: 'Run "quorate vm list" to list the VMs.', data: { name } });
 };
 
@@ -32,7 +33,7 @@ export const openJobOf = ({ queue }: Pick<VmsDeps, 'queue'>, { task }: VmRow, si
         .catch((error: unknown) => (isAppError(error, 'NOT_FOUND') ? null : Promise.reject(error)));
 
 /** Whether it may still run by itself. */
-export const isAlive = (job: Job | null): job is Job => job !== null && !isJobOver(job.phase) && job.phase !== 'quarantined';
+export const isAlive = (job: Job | null): job is Job => job !== null && !isJobSettled(job.phase);
 
 /** Throws VM_BUSY. */
 export const requireIdle = async (deps: Pick<VmsDeps, 'queue'>, row: VmRow, signal: AbortSignal): Promise<void> => {
@@ -61,8 +62,6 @@ type TaskWish = {
   /** Decides on the record as it is, again whenever somebody else was faster; refuses by throwing. */
   readonly plan: (found: VmRecord | null) => Promise<TaskPlan>;
 };
-/** With one of these requests a user accepts the size of an adopted VM, which then counts toward the quota. */
-const ACCEPTS_ADOPTED_VM: readonly TaskKindName[] = ['vm.start', 'vm.edit', 'vm.grow'];
 
 /** Who asks: a caller, or Quorate itself (no `once`). */
 export type Asking = Pick<Change, 'actor' | 'signal'> & Partial<Pick<Change, 'once'>>;
@@ -88,7 +87,7 @@ export const beginTask = async (deps: VmsDeps, { name, kind, plan }: TaskWish, {
     const { enqueue } = await deps.queue().maker.prepare(job, actor.name);
     const unchanged = records.map(({ value, modRevision }) => store.unchanged(value.spec.name, modRevision));
     // Failover and clean-up have no `once`. A node can trigger those, so they must not make an adopted VM count.
-    const accepted = once !== undefined && ACCEPTS_ADOPTED_VM.includes(kind) ? { isAdopted: undefined } : {};
+    const accepted = once !== undefined && hasTaskTrait(kind, 'acceptsAdoptedVm') ? { isAdopted: undefined } : {};
     const jobId = await enqueue({
       compares: [...unchanged, ...(turn?.compares ?? [])],
       ops: (id) => {
@@ -137,8 +136,6 @@ export type TaskWork<Shape extends z.ZodRawShape, Result = Outcome> = {
 };
 export type TaskKind = { readonly kind: TaskKindName; readonly run: (payload: { readonly name: string }, run: JobRun) => Promise<void> };
 
-const OPEN_NO_DISK: readonly TaskKindName[] = ['vm.stop', 'vm.reset', 'vm.pause', 'vm.resume', 'vm.edit'];
-
 /** The handler of a kind of task. */
 export const taskKind = <Shape extends z.ZodRawShape>(deps: VmsDeps, { kind, shape, work }: TaskWork<Shape>): TaskKind => ({
   kind,
@@ -150,7 +147,7 @@ export const taskKind = <Shape extends z.ZodRawShape>(deps: VmsDeps, { kind, sha
     // The machine may have lived on since the snapshot: going back to a snapshot of its own, or a stop, is nothing to do twice.
     if (row.task.generation !== deps.generation)
       throw new AppError('CONFLICT', { message: 'the cluster was restored or recovered after this operation was requested; request the operation again' });
-    if (row.spec.ha && !OPEN_NO_DISK.includes(kind)) await deps.claims.requireFormerRunOut(name, run.signal);
+    if (row.spec.ha && !hasTaskTrait(kind, 'opensNoDisk')) await deps.claims.requireFormerRunOut(name, run.signal);
     const outcome = await work(z.object(shape).parse(payload), workingOn(deps, row, run));
     if (outcome !== 'removed') await saveUnder(deps, { name, run }, (now) => done(outcome?.(now) ?? now));
   },

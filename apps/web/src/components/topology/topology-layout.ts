@@ -1,3 +1,5 @@
+import { sharedLength } from '@quorate/core/browse/key-order';
+
 /**
  * Where replicas and the links between them are drawn. Pure: pixels in, pixels out.
  *
@@ -115,11 +117,6 @@ export const shortNames = (names: readonly string[], letters: number): readonly 
   });
 };
 
-const sharedLength = (one: string, other: string): number => {
-  let length = 0;
-  while (length < one.length && one[length] === other[length]) length += 1;
-  return length;
-};
 /** Where in the first name the longest end of whole labels begins that all have. */
 const sharedDomainAt = ([first = '', ...others]: readonly string[]): number => {
   for (let at = first.indexOf('.'); at > 0; at = first.indexOf('.', at + 1)) {

@@ -3,7 +3,7 @@ import { type QueryClient, queryOptions } from '@tanstack/react-query';
 import { searchInput } from '../../components/list-search';
 import type { ApiClient, Trpc } from '../../lib/api-context';
 import { derivedQueryKey, PAGINATED } from '../../lib/query-options';
-import { isOver } from './describe-operation';
+import { isJobSettled } from '@quorate/core/jobs/phase';
 
 const POLL_STATUS_MS = 5_000;
 const POLL_LIST_MS = 10_000;
@@ -61,7 +61,7 @@ export const operationQuery = (trpc: Trpc, id: string) =>
   trpc.jobs.show.queryOptions(
     { id },
     {
-      refetchInterval: ({ state }) => (state.data && isOver(state.data.phase) ? false : POLL_OPERATIONS_MS),
+      refetchInterval: ({ state }) => (state.data && isJobSettled(state.data.phase) ? false : POLL_OPERATIONS_MS),
       refetchIntervalInBackground: false,
     },
   );

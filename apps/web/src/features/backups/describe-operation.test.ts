@@ -1,6 +1,6 @@
 import type { Job } from '@quorate/core/api/jobs';
 import { describe, expect, it } from 'vitest';
-import { describeOperation, findingOf, isOver, nameOperation, snapshotOf } from './describe-operation';
+import { describeOperation, findingOf, nameOperation, snapshotOf } from './describe-operation';
 
 const NAME = 'quorate-20261121T031500Z.db';
 type Part = Pick<Job, 'kind' | 'phase' | 'history' | 'progress' | 'error' | 'replica' | 'result'>;
@@ -62,11 +62,7 @@ describe('findingOf', () => {
   });
 });
 
-describe('isOver and snapshotOf', () => {
-  it('knows what needs no further look', () => {
-    expect((['queued', 'running', 'retrying', 'scheduled'] as const).some(isOver)).toBe(false);
-    expect((['succeeded', 'failed', 'cancelled', 'quarantined'] as const).every(isOver)).toBe(true);
-  });
+describe('snapshotOf', () => {
   it('takes the name from the result, else from what was asked for', () => {
     expect(snapshotOf({ result: { name: NAME }, payload: {} })).toBe(NAME);
     expect(snapshotOf({ result: null, payload: { name: NAME } })).toBe(NAME);

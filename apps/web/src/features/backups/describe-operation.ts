@@ -3,8 +3,6 @@ import type { Job } from '@quorate/core/api/jobs';
 import type { JobPhase } from '@quorate/core/jobs/phase';
 import { capitalise } from '../../lib/format';
 
-export const isOver = (phase: JobPhase): boolean => phase === 'succeeded' || phase === 'failed' || phase === 'cancelled' || phase === 'quarantined';
-
 /** "Verification of quorate-….db": what the job is about. */
 export const nameOperation = ({ kind, payload }: Pick<Job, 'kind' | 'payload'>): string => {
   const name = typeof payload['name'] === 'string' ? payload['name'] : null;

@@ -1,6 +1,7 @@
 'use client';
 
 import type { Job } from '@quorate/core/api/jobs';
+import { isJobSettled } from '@quorate/core/jobs/phase';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useEffect } from 'react';
 import { JobPhaseMark } from '../../components/jobs/job-phase';
@@ -11,7 +12,7 @@ import { Panel } from '../../ui/panel';
 import { ProgressBar } from '../../ui/progress-bar';
 import { ToneMark } from '../../ui/tone-mark';
 import { operationQuery, operationsQuery, readBackupsAgain } from './backup-queries';
-import { describeOperation, findingOf, isOver, nameOperation, snapshotOf } from './describe-operation';
+import { describeOperation, findingOf, nameOperation, snapshotOf } from './describe-operation';
 
 type OperationsPanelProps = {
   /** The job that was started from here; null: none. */
@@ -51,7 +52,7 @@ type OperationItemProps = {
 };
 
 const OperationItem = ({ job, onDismiss, onOpen }: OperationItemProps) => {
-  const over = isOver(job.phase);
+  const over = isJobSettled(job.phase);
   const made = over ? snapshotOf(job) : null;
   return (
     <li className="flex flex-wrap items-center gap-x-4 gap-y-2 px-4 py-3">

@@ -1,7 +1,7 @@
 import type { Job } from '@quorate/core/api/jobs';
 import { JOB_PHASES } from '@quorate/core/jobs/phase';
 import { describe, expect, it } from 'vitest';
-import { describeNext, formatTook, timeOf, tookMs } from './describe-job';
+import { describeNext, formatJobDuration, timeOf, tookMs } from './describe-job';
 
 const AT = '2026-11-21T12:00:00.000Z';
 const LATER = '2026-11-21T12:00:05.000Z';
@@ -82,6 +82,6 @@ describe('how long an attempt took', () => {
     [245_000, '4 min 5 s'],
     [7_380_000, '2 h 3 min'],
   ])('writes %i ms as %s', (ms, text) => {
-    expect(formatTook(ms)).toBe(text);
+    expect(formatJobDuration(ms)).toBe(text);
   });
 });

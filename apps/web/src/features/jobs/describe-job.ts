@@ -54,7 +54,7 @@ export const outcomeLooks = {
 } as const satisfies Record<JobAttempt['outcome'], { readonly tone: string; readonly words: string }>;
 
 /** Exact to what matters: "0.4 ms"… "820 ms", "12.3 s", "4 min 5 s", "2 h 3 min". */
-export const formatTook = (ms: number): string => {
+export const formatJobDuration = (ms: number): string => {
   if (ms < 1_000) return `${Math.max(0, Math.round(ms))} ms`;
   if (ms < 60_000) return `${(ms / 1_000).toFixed(1)} s`;
   const seconds = Math.round(ms / 1_000);

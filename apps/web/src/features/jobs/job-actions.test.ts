@@ -1,6 +1,6 @@
-import { isJobOver, JOB_PHASES, jobCan } from '@quorate/core/jobs/phase';
+import { JOB_PHASES, jobCan } from '@quorate/core/jobs/phase';
 import { describe, expect, it } from 'vitest';
-import { actionsOf, isOver, JOB_ACTIONS, planAction } from './job-actions';
+import { actionsOf, JOB_ACTIONS, planAction } from './job-actions';
 
 const job = { kind: 'command.run', attempts: 1, maxAttempts: 25, history: [] };
 
@@ -8,7 +8,6 @@ describe('the actions on a job', () => {
   it.each(JOB_PHASES)('offers for %s what the core allows', (phase) => {
     const inCore = JOB_ACTIONS.filter((action) => (jobCan[action] as readonly string[]).includes(phase));
     expect(actionsOf({ ...job, phase })).toEqual(inCore);
-    expect(isOver(phase)).toBe(isJobOver(phase));
   });
 
   it('does not offer or promise a retry of a destructive job', () => {

@@ -3,26 +3,14 @@
 import type { Job } from '@quorate/core/api/jobs';
 import { canRetryKind } from '@quorate/core/jobs/built-in-kinds';
 import type { JobPhase } from '@quorate/core/jobs/phase';
+import { jobCan } from '@quorate/core/jobs/phase';
 
 export const JOB_ACTIONS = ['retry', 'cancel', 'delete'] as const;
 export type JobAction = (typeof JOB_ACTIONS)[number];
 
-/** The table of the core, without what the page need not load for it; a test compares the two. */
-const allowed = {
-  scheduled: ['cancel'],
-  queued: ['cancel'],
-  running: ['cancel'],
-  retrying: ['retry', 'cancel'],
-  succeeded: ['delete'],
-  failed: ['retry', 'delete'],
-  cancelled: ['retry', 'delete'],
-  quarantined: ['retry', 'cancel', 'delete'],
-} as const satisfies Record<JobPhase, readonly JobAction[]>;
-
 /** The actions that the API accepts for a job of this phase and kind. */
 export const actionsOf = ({ phase, kind }: Pick<Job, 'phase' | 'kind'>): readonly JobAction[] =>
-  allowed[phase].filter((action) => action !== 'retry' || canRetryKind(kind));
-export const isOver = (phase: JobPhase): boolean => phase === 'succeeded' || phase === 'failed' || phase === 'cancelled';
+  JOB_ACTIONS.filter((action) => jobCan[action].some((allowed) => allowed === phase) && (action !== 'retry' || canRetryKind(kind)));
 
 export type ActionPlan = {
   readonly title: string;

@@ -1,6 +1,7 @@
 'use client';
 
 import type { Job } from '@quorate/core/api/jobs';
+import { isJobOver, isJobSettled } from '@quorate/core/jobs/phase';
 import { useQueryClient } from '@tanstack/react-query';
 import { type ReactNode, useState } from 'react';
 import { useNow } from '../../components/clock';
@@ -12,9 +13,9 @@ import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { ProgressBar } from '../../ui/progress-bar';
 import { type Tone, toneLooks } from '../../ui/tone';
-import { describeNext, formatTook, type JobAttempt, outcomeLooks, tookMs } from './describe-job';
+import { describeNext, formatJobDuration, type JobAttempt, outcomeLooks, tookMs } from './describe-job';
 import { actionIcons, JobActionDialog } from './job-action-dialog';
-import { actionsOf, isOver, type JobAction } from './job-actions';
+import { actionsOf, type JobAction } from './job-actions';
 import { JobFacts } from './job-facts';
 import { JobLog } from './job-log';
 
@@ -69,8 +70,8 @@ export const JobDetails = ({ job, isQueuePaused, refusal, onNews, onGone }: JobD
       <Part title="Log">
         <JobLog
           id={job.id}
-          epoch={isOver(job.phase) || job.phase === 'quarantined' ? 'rests' : 'lives'}
-          isOver={isOver(job.phase)}
+          epoch={isJobSettled(job.phase) ? 'rests' : 'lives'}
+          isOver={isJobOver(job.phase)}
           onOver={() => void queryClient.invalidateQueries(trpc.jobs.show.queryFilter({ id: job.id }))}
         />
       </Part>
@@ -156,7 +157,7 @@ const AttemptItem = ({ attempt }: { readonly attempt: JobAttempt }) => {
           </p>
         </div>
         <p className="text-xs text-soft tabular-nums">
-          on {attempt.replica}, {attempt.endedAt === null ? 'running for' : 'took'} {formatTook(tookMs(attempt, nowMs))}
+          on {attempt.replica}, {attempt.endedAt === null ? 'running for' : 'took'} {formatJobDuration(tookMs(attempt, nowMs))}
         </p>
         {attempt.error && (
           <div className={`rounded-md border px-2.5 py-1.5 ${toneLooks[look.tone].fill} ${toneLooks[look.tone].edge}`}>

@@ -3,7 +3,7 @@ import type { JobPhase } from '@quorate/core/jobs/phase';
 import type { InfiniteData, QueryClient } from '@tanstack/react-query';
 import type { Trpc } from '../../lib/api-context';
 import { ABORT_ON_UNMOUNT, PAGINATED } from '../../lib/query-options';
-import { isOver } from './job-actions';
+import { isJobOver } from '@quorate/core/jobs/phase';
 import type { JobFilter } from './job-filter';
 
 /** How often counts, and what still lives, are asked for while the page can be seen. */
@@ -38,7 +38,7 @@ export const jobQuery = (trpc: Trpc, id: string) =>
   trpc.jobs.show.queryOptions(
     { id },
     {
-      refetchInterval: ({ state }) => (state.status === 'error' ? POLL_OVER_MS : state.data && isOver(state.data.phase) ? POLL_OVER_MS : POLL_MS),
+      refetchInterval: ({ state }) => (state.status === 'error' ? POLL_OVER_MS : state.data && isJobOver(state.data.phase) ? POLL_OVER_MS : POLL_MS),
       refetchIntervalInBackground: false,
     },
   );

@@ -1,6 +1,7 @@
 /** What state a machine is in, what can be done with it then, and what would happen were its host lost: in words. Pure. */
 import type { Pool } from '@quorate/core/api/pools';
 import type { Vm } from '@quorate/core/api/vms';
+import { type TaskKindName } from '@quorate/core/compute/task-kinds';
 import type { VmState } from '@quorate/core/compute/vm';
 import type { Tone } from '../../ui/tone';
 
@@ -35,25 +36,25 @@ export const STATES: Readonly<Record<VmState, StateWords>> = {
 
 /** For each kind of job: what to show while it runs, and the phrase that completes "Failed to …". */
 const JOB_LABELS: Readonly<Record<string, readonly [inProgress: string, infinitive: string]>> = {
-  create: ['Creating', 'create the VM'],
-  edit: ['Updating', 'update the VM'],
-  start: ['Starting', 'start the VM'],
-  stop: ['Stopping', 'stop the VM'],
-  reboot: ['Rebooting', 'reboot the VM'],
-  reset: ['Resetting', 'reset the VM'],
-  pause: ['Pausing', 'pause the VM'],
-  resume: ['Resuming', 'resume the VM'],
-  grow: ['Resizing a disk', 'resize a disk'],
-  snapshot: ['Creating a snapshot', 'create a snapshot'],
-  revert: ['Reverting to a snapshot', 'revert to a snapshot'],
-  'delete-snapshot': ['Deleting a snapshot', 'delete a snapshot'],
-  clone: ['Cloning', 'clone the VM'],
-  restore: ['Restoring', 'restore the VM'],
-  move: ['Migrating', 'migrate the VM'],
-  delete: ['Deleting', 'delete the VM'],
-};
+  'vm.create': ['Creating', 'create the VM'],
+  'vm.edit': ['Updating', 'update the VM'],
+  'vm.start': ['Starting', 'start the VM'],
+  'vm.stop': ['Stopping', 'stop the VM'],
+  'vm.reboot': ['Rebooting', 'reboot the VM'],
+  'vm.reset': ['Resetting', 'reset the VM'],
+  'vm.pause': ['Pausing', 'pause the VM'],
+  'vm.resume': ['Resuming', 'resume the VM'],
+  'vm.grow': ['Resizing a disk', 'resize a disk'],
+  'vm.snapshot': ['Creating a snapshot', 'create a snapshot'],
+  'vm.revert': ['Reverting to a snapshot', 'revert to a snapshot'],
+  'vm.delete-snapshot': ['Deleting a snapshot', 'delete a snapshot'],
+  'vm.clone': ['Cloning', 'clone the VM'],
+  'vm.restore': ['Restoring', 'restore the VM'],
+  'vm.move': ['Migrating', 'migrate the VM'],
+  'vm.delete': ['Deleting', 'delete the VM'],
+} satisfies Record<TaskKindName, readonly [string, string]>;
 
-const labelsOf = (kind: string) => JOB_LABELS[kind.replace(/^vm\./, '')] ?? [kind, `run the job ${kind}`];
+const labelsOf = (kind: string) => JOB_LABELS[kind] ?? [kind, `run the job ${kind}`];
 
 /** "vm.start" is "Starting". */
 export const doingOf = (kind: string): string => labelsOf(kind)[0];

@@ -1,4 +1,5 @@
 import type { Vm } from '@quorate/core/api/vms';
+import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { CirclePause, LoaderCircle } from 'lucide-react';
 import { ToneMark } from '../../ui/tone-mark';
 import { describeFailedJob, doingOf, STATES } from './describe-machine';
@@ -7,7 +8,7 @@ import { describeFailedJob, doingOf, STATES } from './describe-machine';
 export const MachineState = ({ vm: { state, task, failure, isRestartNeeded }, pill = false }: { readonly vm: Vm; readonly pill?: boolean }) => {
   const { word, tone } = STATES[state];
   // Its host has not heard of it yet.
-  const isNew = state === 'unknown' && task !== null && /create|clone|restore/.test(task.kind);
+  const isNew = state === 'unknown' && hasTaskTrait(task?.kind, 'createsVm');
   const icon = isNew ? LoaderCircle : state === 'paused' ? CirclePause : undefined;
   const note = task ? `${doingOf(task.kind)}…` : failure ? describeFailedJob(failure.kind) : isRestartNeeded ? 'Pending changes' : null;
   return (

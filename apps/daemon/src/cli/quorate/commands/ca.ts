@@ -6,7 +6,7 @@ import { Command } from 'commander';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { caPhaseText, caRotationView } from '../view/ca-rotation';
-import { type AddCommand, confirm, mayPass, show, verb } from './command';
+import { type AddCommand, confirm, isRetryableQueryError, show, verb } from './command';
 
 const caBundleCommand: AddCommand = (run) =>
   new Command('bundle')
@@ -126,7 +126,7 @@ const passing = (thrown: unknown, fingerprint: string): null => {
       hint: `To trust the new CA, run "quorate login --ca-fingerprint ${fingerprint}".`,
       cause: error,
     });
-  if (!mayPass(error)) throw error;
+  if (!isRetryableQueryError(error)) throw error;
   return null;
 };
 

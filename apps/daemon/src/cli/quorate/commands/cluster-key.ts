@@ -3,7 +3,7 @@ import { KeyRotationOutputSchema } from '@quorate/core/api/key-rotation';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { Command } from 'commander';
 import { keyRotationView } from '../view/key-rotation';
-import { type AddCommand, confirm, mayPass, show, verb } from './command';
+import { type AddCommand, confirm, isRetryableQueryError, show, verb } from './command';
 
 const LOOK_EVERY_MS = 500;
 
@@ -35,7 +35,7 @@ Create a new recovery kit after the rotation.`,
           const next = await client
             .ask(KeyRotationOutputSchema, (api, at) => api.clusterKey.rotation.query(undefined, at))
             .catch((thrown: unknown) => {
-              if (!mayPass(toAppError(thrown))) throw thrown;
+              if (!isRetryableQueryError(toAppError(thrown))) throw thrown;
               return null;
             });
           if (next?.rotation?.id === id) state = next.rotation;

@@ -9,7 +9,7 @@ import type { Session } from '../session';
 import { databaseView, reclaimEnd, stepLine } from '../view/database';
 import { simulationView } from '../view/quorum-change';
 import { statusView } from '../view/status';
-import { type AddCommand, confirm, mayPass, noun, show, verb } from './command';
+import { type AddCommand, confirm, isRetryableQueryError, noun, show, verb } from './command';
 import { eventsCommand } from './events';
 import { joinTokenCommand } from './join-token';
 import { leaderCommand } from './leader';
@@ -145,7 +145,7 @@ const follow = async (
       heardAt = performance.now();
     } catch (thrown) {
       const error = toAppError(thrown);
-      if (!mayPass(error) || performance.now() - heardAt > SILENCE_MS) throw error;
+      if (!isRetryableQueryError(error) || performance.now() - heardAt > SILENCE_MS) throw error;
     }
   }
 };

@@ -36,7 +36,7 @@ export const show = (session: Session, answer: unknown, text: () => string): voi
 };
 
 /** True when the same question may have another answer in a moment: whoever follows something goes on after it. */
-export const mayPass = (error: AppError): boolean => decideRetry({ kind: 'query', hasKey: false, code: error.code }).next !== 'give-up';
+export const isRetryableQueryError = (error: AppError): boolean => decideRetry({ kind: 'query', hasKey: false, code: error.code }).next !== 'give-up';
 
 /** Checks what goes to a replica before it goes, and names the option that is wrong. `where` stands before that name. Throws INVALID_INPUT. */
 export const checkInput = <S extends z.ZodType>(schema: S, given: z.input<S>, where = ''): z.input<S> => {

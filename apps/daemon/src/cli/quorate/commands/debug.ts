@@ -19,7 +19,7 @@ import type { z } from 'zod';
 import type { Session } from '../session';
 import { type Column, oneLine, table } from '../view/table';
 import { bytes, count } from '../view/words';
-import { type AddCommand, checkInput, mayPass, noun, show, verb, wholeNumber } from './command';
+import { type AddCommand, checkInput, isRetryableQueryError, noun, show, verb, wholeNumber } from './command';
 import { tellLost, watchPoll } from './watch';
 
 type Host = HostsOutput['hosts'][number];
@@ -104,7 +104,7 @@ const followLog = async (session: Session, first: string, print: (after: string)
     } catch (thrown) {
       if (signal.aborted) return;
       const error = toAppError(thrown);
-      if (!mayPass(error) && error.code !== 'HOST_UNREACHABLE') throw error;
+      if (!isRetryableQueryError(error) && error.code !== 'HOST_UNREACHABLE') throw error;
       if (!isLost) tellLost(session)(error);
       isLost = true;
     }

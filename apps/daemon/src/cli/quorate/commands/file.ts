@@ -21,7 +21,7 @@ import type { Session } from '../session';
 import { table } from '../view/table';
 import { bytes } from '../view/words';
 import { createProgress } from './backup';
-import { type AddCommand, checkInput, confirm, mayPass, noun, show, verb } from './command';
+import { type AddCommand, checkInput, confirm, isRetryableQueryError, noun, show, verb } from './command';
 
 const NAME = ['<name>', 'file name, as shown by "quorate file list"'] as const;
 const PIECE_BYTES = 1024 * 1024;
@@ -106,7 +106,7 @@ const fetchRest = async (session: Session, { client, file, part }: Fetching): Pr
           told(size);
         }
       } catch (error) {
-        if (!isAppError(error) || tries >= TRIES || !(mayPass(error) || error.code === 'FILE_CORRUPT')) throw error;
+        if (!isAppError(error) || tries >= TRIES || !(isRetryableQueryError(error) || error.code === 'FILE_CORRUPT')) throw error;
         await systemClock.sleep(PAUSE_MS * tries, session.signal);
       }
     }

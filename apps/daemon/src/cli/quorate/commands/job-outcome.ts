@@ -1,7 +1,7 @@
 /** How jobs ended, as an exit status. */
 import { type Job, JobSchema } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
-import { isJobOver } from '@quorate/core/jobs/phase';
+import { isJobSettled } from '@quorate/core/jobs/phase';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { jobLine } from '../view/jobs';
@@ -14,9 +14,6 @@ type Followed = {
   readonly deadline: AbortSignal | null;
 };
 
-/** True when a job does not move again by itself. */
-const isAtRest = ({ phase }: Pick<Job, 'phase'>): boolean => isJobOver(phase) || phase === 'quarantined';
-
 /** A job as it is now, then each time it has changed, until it is at rest; over lost replicas, too. Throws NOT_FOUND, and TIMEOUT at the deadline. */
 export async function* followJob(session: Session, { client, id, deadline }: Followed): AsyncGenerator<Job> {
   const until = deadline === null ? {} : { until: deadline };
@@ -26,7 +23,7 @@ export async function* followJob(session: Session, { client, id, deadline }: Fol
     const text = JSON.stringify(job);
     // A stream that goes on at another replica begins with the present state.
     if (text !== shown) yield job;
-    if (isAtRest(job)) return;
+    if (isJobSettled(job.phase)) return;
     shown = text;
   }
   session.signal.throwIfAborted();

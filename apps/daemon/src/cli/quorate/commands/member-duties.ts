@@ -15,7 +15,7 @@ import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { consequences, demotionView, safetyView } from '../view/quorum-change';
 import { oneLine } from '../view/table';
-import { type AddCommand, checkInput, confirm, findMember, mayPass, show, verb } from './command';
+import { type AddCommand, checkInput, confirm, findMember, isRetryableQueryError, show, verb } from './command';
 
 const MEMBER = 'member ID or name, as shown by "quorate cluster member list"';
 const LOOK_EVERY_MS = 250;
@@ -165,7 +165,7 @@ const keepAsking = async <T>({ signal }: Session, { ask, isGood, forMs }: Asking
       const answer = await ask();
       if (isGood(answer) || performance.now() >= deadline) return answer;
     } catch (thrown) {
-      if (!mayPass(toAppError(thrown)) || performance.now() >= deadline) throw thrown;
+      if (!isRetryableQueryError(toAppError(thrown)) || performance.now() >= deadline) throw thrown;
     }
     await sleep(LOOK_EVERY_MS, undefined, { signal });
   }

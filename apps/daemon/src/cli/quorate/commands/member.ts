@@ -23,7 +23,7 @@ import { checksView, pullInLine } from '../view/pull-in';
 import { promotionView, removalView } from '../view/quorum-change';
 import { oneLine } from '../view/table';
 import { count } from '../view/words';
-import { type AddCommand, confirm, findMember, mayPass, noun, show, verb } from './command';
+import { type AddCommand, confirm, findMember, isRetryableQueryError, noun, show, verb } from './command';
 import { memberDemoteCommand, memberDrainCommand, memberRestartCommand, memberResumeCommand, memberSetCommand } from './member-duties';
 import { watchStatus } from './watch';
 
@@ -140,7 +140,7 @@ const follow = async (
     } catch (thrown) {
       const error = toAppError(thrown);
       // While leadership moves, or the replica that was asked is gone for a moment: the join goes on without us.
-      if (!mayPass(error) || performance.now() - heardAt > SILENCE_MS) throw error;
+      if (!isRetryableQueryError(error) || performance.now() - heardAt > SILENCE_MS) throw error;
     }
   }
 };

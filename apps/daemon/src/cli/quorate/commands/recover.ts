@@ -5,7 +5,7 @@ import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { recoveryPlanView, recoveryReportView, recoveryStatusView } from '../view/recovery';
 import { oneLine } from '../view/table';
-import { type AddCommand, confirm, mayPass, show, verb } from './command';
+import { type AddCommand, confirm, isRetryableQueryError, show, verb } from './command';
 
 const POLL_MS = 200;
 
@@ -18,7 +18,7 @@ const followRecovery = async (session: Session, client: QuorateClient, wanted: P
       .catch((thrown: unknown) => {
         session.signal.throwIfAborted();
         const error = toAppError(thrown);
-        if (!mayPass(error)) throw error;
+        if (!isRetryableQueryError(error)) throw error;
         return null;
       });
     const recovery = status?.recovery ?? null;

@@ -5,7 +5,7 @@ import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { refusedView, restorePlanView, restoreStatusView } from '../view/restore';
 import { oneLine } from '../view/table';
-import { type AddCommand, confirm, mayPass, show, verb } from './command';
+import { type AddCommand, confirm, isRetryableQueryError, show, verb } from './command';
 
 const POLL_MS = 200;
 
@@ -39,7 +39,7 @@ const passing = ({ signal }: Session, id: string, thrown: unknown): null => {
       message: `restore ${id} is continuing, but it signed out all users, including this session`,
       hint: 'Sign in again with "quorate login", then run "quorate restore status".',
     });
-  if (!mayPass(error)) throw error;
+  if (!isRetryableQueryError(error)) throw error;
   return null;
 };
 

@@ -9,7 +9,7 @@ import { Command } from 'commander';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { upgradePlanView, upgradeView } from '../view/upgrade';
-import { type AddCommand, confirm, mayPass, show, verb } from './command';
+import { type AddCommand, confirm, isRetryableQueryError, show, verb } from './command';
 
 type WishOptions = { readonly etcd?: readonly string[]; readonly downgrade?: boolean; readonly snapshot?: boolean };
 
@@ -41,7 +41,7 @@ const followUpgrade = async (session: Session, client: QuorateClient, begun: Upg
     const next = await client
       .ask(UpgradeOutputSchema, (api, at) => api.upgrade.status.query(undefined, at))
       .catch((thrown: unknown) => {
-        if (!mayPass(toAppError(thrown))) throw thrown;
+        if (!isRetryableQueryError(toAppError(thrown))) throw thrown;
         return null;
       });
     if (next?.upgrade?.id === begun.id) state = next.upgrade;

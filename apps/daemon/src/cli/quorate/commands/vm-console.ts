@@ -7,7 +7,7 @@ import { systemClock } from '../../../kit/clock';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import type { RawTerminal } from '../terminal';
-import { type AddCommand, checkInput, mayPass, show, verb } from './command';
+import { type AddCommand, checkInput, isRetryableQueryError, show, verb } from './command';
 import { VM } from './vm-task';
 
 /** Ctrl-]. */
@@ -88,7 +88,7 @@ const stayConnected = async (client: QuorateClient, name: string, { signal, onOp
       .then((ticket) => client.holdConsole(ticket, handlers))
       .then(() => null, toAppError);
     signal.throwIfAborted();
-    if (lost !== null && !(state.hasBeenOpen && (mayPass(lost) || lost.code === 'NODE_UNREACHABLE'))) throw lost;
+    if (lost !== null && !(state.hasBeenOpen && (isRetryableQueryError(lost) || lost.code === 'NODE_UNREACHABLE'))) throw lost;
     if (state.isOpen) onLost(lost?.message ?? 'the node closed the console');
     state.isOpen = false;
     await systemClock.sleep(state.pauseMs, signal);

@@ -3,7 +3,7 @@ import { type ClusterStatus, ClusterStatusSchema } from '@quorate/core/api/clust
 import { type AppError, toAppError } from '@quorate/core/errors/app-error';
 import { errorText } from '../print-error';
 import type { Session } from '../session';
-import { mayPass } from './command';
+import { isRetryableQueryError } from './command';
 
 /** Where there is no stream to follow. */
 const POLL_MS = 2_000;
@@ -30,7 +30,7 @@ export const watchPoll = async <T>(session: Session, ask: () => Promise<T>, text
     } catch (thrown) {
       signal.throwIfAborted();
       const error = toAppError(thrown);
-      if (!mayPass(error)) throw error;
+      if (!isRetryableQueryError(error)) throw error;
       if (!isLost && !isJson) terminal.err(`Connection lost. Reconnecting.\n${errorText(error)}`);
       isLost = true;
     }

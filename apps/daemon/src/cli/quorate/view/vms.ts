@@ -1,5 +1,6 @@
 /** Text views of VMs. Pure. */
 import type { ListVmsOutput, Vm } from '@quorate/core/api/vms';
+import { type TaskKindName } from '@quorate/core/compute/task-kinds';
 import { formatTime } from '@quorate/core/text/format';
 import type { Terminal } from '../terminal';
 import { olderLine, pairs, type Reader, table } from './table';
@@ -23,7 +24,7 @@ const ACTIVITIES: Readonly<Record<string, string>> = {
   'vm.delete-snapshot': 'deleting snapshot',
   'vm.move': 'migrating',
   'vm.delete': 'deleting',
-};
+} satisfies Record<TaskKindName, string>;
 
 const stateOf = ({ state, task }: Vm): string => {
   const activity = task === null ? state : (ACTIVITIES[task.kind] ?? task.kind);

@@ -1,0 +1,52 @@
+/**
+ * The kinds of VM tasks and their traits. A task is the one job that may change a VM at a time.
+ *
+ * VM records store the kind as a plain string, so that a record with a kind from a newer version stays readable. An
+ * unknown kind has no traits.
+ */
+import type { BuiltInKind } from '../jobs/built-in-kinds';
+
+type TaskTrait =
+  /** The task writes the VM's record before the VM's disks exist. */
+  | 'createsVm'
+  /** The task leaves the VM stopped or deletes it. */
+  | 'stopsVm'
+  /** The VM no longer runs on its node after the task, so a drain waits for the task instead of starting another. */
+  | 'vacatesNode'
+  /** A forced stop may replace the task, because the task never leaves a disk partly written. */
+  | 'interruptible'
+  /** The task opens no disk, so it does not have to wait until an earlier HA lease of the VM has expired. */
+  | 'opensNoDisk'
+  /** Failover waits for the task even if the node is lost. A stop needs no node, and a revert may be writing the disks. */
+  | 'delaysFailover'
+  /** By requesting the task, a user accepts the size of an adopted VM, which then counts toward the quota. */
+  | 'acceptsAdoptedVm';
+
+const TASK_TRAITS = {
+  'vm.create': ['createsVm'],
+  'vm.clone': ['createsVm'],
+  'vm.restore': ['createsVm'],
+  'vm.start': ['interruptible', 'acceptsAdoptedVm'],
+  'vm.stop': ['stopsVm', 'vacatesNode', 'interruptible', 'opensNoDisk', 'delaysFailover'],
+  'vm.reboot': ['interruptible'],
+  'vm.reset': ['interruptible', 'opensNoDisk'],
+  'vm.pause': ['interruptible', 'opensNoDisk'],
+  'vm.resume': ['interruptible', 'opensNoDisk'],
+  'vm.edit': ['opensNoDisk', 'acceptsAdoptedVm'],
+  'vm.grow': ['acceptsAdoptedVm'],
+  'vm.snapshot': [],
+  'vm.revert': ['delaysFailover'],
+  'vm.delete-snapshot': [],
+  'vm.move': ['vacatesNode'],
+  'vm.delete': ['stopsVm', 'vacatesNode'],
+} as const satisfies Partial<Record<BuiltInKind, readonly TaskTrait[]>>;
+
+export type TaskKindName = keyof typeof TASK_TRAITS;
+export const TASK_KINDS = Object.keys(TASK_TRAITS) as readonly TaskKindName[];
+
+/** Returns true if tasks of this kind have the trait. Returns false for an unknown kind and for undefined (no task). */
+export const hasTaskTrait = (kind: string | undefined, trait: TaskTrait): boolean => {
+  if (kind === undefined || !Object.hasOwn(TASK_TRAITS, kind)) return false;
+  const traits: readonly TaskTrait[] = TASK_TRAITS[kind as TaskKindName];
+  return traits.includes(trait);
+};
