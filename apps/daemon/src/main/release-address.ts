@@ -9,13 +9,17 @@ import type { RunOptions } from './run-options';
 /** An election fits in; after twice as long the lease has ended by itself. */
 const TELL_MS = 3_000;
 
+/** `not-notified` means that no other replica responded, or that this host has no virtual IP to release. */
+export type ReleaseOutcome = 'was-active' | 'was-not-active' | 'not-notified';
+
 /**
- * Takes the address from this host, then tells the others. Resolves to whether this replica was the active one; null: nobody could be told, or there is no such address.
- * Throws DATA_DIR_LOCKED while the daemon runs, and what keeps the address from being taken away.
+ * Removes the virtual IP from this host and then notifies the other replicas.
+ *
+ * @throws AppError `DATA_DIR_LOCKED` while the daemon runs, and any error from removing the address.
  */
-export const releaseAddress = async ({ config, paths, searchPath }: Pick<RunOptions, 'config' | 'paths' | 'searchPath'>): Promise<boolean | null> => {
+export const releaseAddress = async ({ config, paths, searchPath }: Pick<RunOptions, 'config' | 'paths' | 'searchPath'>): Promise<ReleaseOutcome> => {
   const identity = config.virtual_ip && (await knownIdentity(paths.dataDir));
-  if (!config.virtual_ip || !identity) return null;
+  if (!config.virtual_ip || !identity) return 'not-notified';
   const lock = await acquireLock(join(paths.dataDir, 'quorated.lock'));
   const peers = await openFormerPeers({ config, paths });
   try {
@@ -24,7 +28,8 @@ export const releaseAddress = async ({ config, paths, searchPath }: Pick<RunOpti
     const told = peers?.urls.map((url) => peers.client.call({ ...call, url, signal: AbortSignal.timeout(TELL_MS) })) ?? [];
     // All are waited for: one that arrived after the next start would end the lease of that run.
     const answers = (await Promise.allSettled(told)).flatMap((one) => (one.status === 'fulfilled' ? [one.value.wasActive] : []));
-    return answers.length === 0 ? null : answers.includes(true);
+    if (answers.length === 0) return 'not-notified';
+    return answers.includes(true) ? 'was-active' : 'was-not-active';
   } finally {
     peers?.client.close();
     await lock.release();

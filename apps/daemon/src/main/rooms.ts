@@ -142,7 +142,7 @@ export const openRooms = (context: ReplicaContext, { host, isStopping, keeper, r
     reportOf: join.reportOf,
     undoJoin: join.undo,
     boundWork: context.waits.boundWork,
-    saidRemoved: () => saidRemoved(keeperState()),
+    etcdExit: () => etcdExitOf(keeperState()),
     createToken,
   });
   const corruption = openCorruptionRoom(context, { createToken, removeMember: membership.removeMember, joinAnew: join.joinAnew });
@@ -342,10 +342,11 @@ const troubleOf = (state: KeeperState | null): AppError | null =>
     ? new AppError('ETCD_UNAVAILABLE', { message: `etcd is crashing repeatedly: ${state.reason}`, hint: state.remedy ?? undefined })
     : null;
 
-/** Whether etcd ended because its member was removed; null: it has not ended. */
-const saidRemoved = (state: KeeperState | null): boolean | null => {
-  if (state?.phase === 'failed') return state.error.code === 'MEMBER_REMOVED';
-  return state?.phase === 'restarting' ? saysRemoved(state.lastLines) : null;
+/** Returns why the local etcd process exited. */
+const etcdExitOf = (state: KeeperState | null): 'member-removed' | 'other-reason' | 'not-exited' => {
+  if (state?.phase !== 'failed' && state?.phase !== 'restarting') return 'not-exited';
+  const wasRemoved = state.phase === 'failed' ? state.error.code === 'MEMBER_REMOVED' : saysRemoved(state.lastLines);
+  return wasRemoved ? 'member-removed' : 'other-reason';
 };
 
 const pidOf = (state: KeeperState | null): number | null => (state?.phase === 'running' ? state.pid : null);

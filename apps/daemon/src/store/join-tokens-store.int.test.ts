@@ -30,18 +30,18 @@ describe('join tokens', () => {
     const stored = await tokens.get('lease2');
     if (!stored) throw new Error('it was just written');
     const use = { joinId: joinIdOf(1), memberName: 'n1', atMs: NOON_MS, from: '127.0.24.200' };
-    expect(await tokens.replace(stored, { ...stored.value, uses: [use] })).toBe(true);
+    expect(await tokens.replace(stored, { ...stored.value, uses: [use] })).toBe('committed');
     const used = await tokens.get('lease2');
     expect(used).toMatchObject({ lease: stored.lease, value: { uses: [use] } });
   });
 
   it('are written once under an id, and changed only at the revision that was read', async () => {
-    expect(await tokens.create(makeToken('once'))).toBe(true);
-    expect(await tokens.create(makeToken('once', { name: 'another' }))).toBe(false);
+    expect(await tokens.create(makeToken('once'))).toBe('committed');
+    expect(await tokens.create(makeToken('once', { name: 'another' }))).toBe('conflict');
     const stored = await tokens.get('once');
     if (!stored) throw new Error('it was just written');
-    expect(await tokens.replace(stored, { ...stored.value, revokedAtMs: NOON_MS })).toBe(true);
-    expect(await tokens.replace(stored, { ...stored.value, revokedAtMs: null })).toBe(false);
+    expect(await tokens.replace(stored, { ...stored.value, revokedAtMs: NOON_MS })).toBe('committed');
+    expect(await tokens.replace(stored, { ...stored.value, revokedAtMs: null })).toBe('conflict');
     expect((await tokens.get('once'))?.value).toMatchObject({ name: null, revokedAtMs: NOON_MS });
   });
 

@@ -4,7 +4,8 @@ import type { EtcdClient } from '../etcd/api';
 import { rememberLast } from '../kit/remember';
 import { keys } from './keys';
 import { createMirror } from './mirror';
-import { createRecords, createSharedLease, type ReadOptions, type RecordsEtcd, type RecordWrite, readable, type Stored } from './records';
+import { createRecords, createSharedLease, type JoinableRecordWrite, type ReadOptions, type RecordsEtcd, readable, type Stored } from './records';
+import { type WriteOutcome } from './txn';
 /** A join token at rest: its digest, never the plaintext. Times are wall-clock milliseconds of the replica that wrote them. */
 export const JoinTokenRowSchema = z.object({
   v: z.literal(1),
@@ -36,15 +37,15 @@ export const createJoinTokensStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leas
     /** All that can be read: the very same array while none has changed. */
     list: async (signal: AbortSignal): Promise<readonly JoinTokenRow[]> => onlyReadable(await mirror.read(signal)),
     /** The record removes itself about 8 days later: a week and more after the token expired. */
-    create: async (row: JoinTokenRow, write: RecordWrite = {}): Promise<boolean> => {
+    create: async (row: JoinTokenRow, write: JoinableRecordWrite = {}): Promise<WriteOutcome> => {
       const lease = await shared.now(write);
-      return rows.create(row.id, row, { ...write, lease }).catch((error: unknown) => {
+      return rows.createOrJoin(row.id, row, { ...write, lease }).catch((error: unknown) => {
         shared.forget();
         throw error;
       });
     },
-    replace: (stored: Stored<JoinTokenRow>, value: JoinTokenRow, write: RecordWrite = {}): Promise<boolean> =>
-      rows.replace(value.id, { value, expected: stored.modRevision, lease: stored.lease }, write),
+    replace: (stored: Stored<JoinTokenRow>, value: JoinTokenRow, write: JoinableRecordWrite = {}): Promise<WriteOutcome> =>
+      rows.replaceOrJoin(value.id, { value, expected: stored.modRevision, lease: stored.lease }, write),
   };
 };
 export type JoinTokensStore = ReturnType<typeof createJoinTokensStore>;

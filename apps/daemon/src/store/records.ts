@@ -5,7 +5,7 @@ import type { z } from 'zod';
 import type { EtcdClient, KeyValue, Op } from '../etcd/api';
 import { systemClock } from '../kit/clock';
 import { confirmedRead } from './confirmed-read';
-import { type CommitOptions, commitOrJoin, grantLease, type Together } from './txn';
+import { type CommitOptions, commitOrJoin, grantLease, type JoinableCommitOptions, type WriteOutcome } from './txn';
 
 export type RecordsEtcd = Pick<EtcdClient, 'txn' | 'status' | 'range' | 'get'>;
 
@@ -15,12 +15,15 @@ export type ReadOptions = {
   readonly serializable?: boolean;
 };
 
-export type RecordWrite = CommitOptions & {
+type RecordWrite = CommitOptions & {
   /** What is written with the record, or not at all; the first of it tells a lost answer from a lost race, so it is nobody else's. */
   readonly besides?: readonly Op[];
-  /** Commits it later, with others. */
-  readonly together?: Together;
 };
+
+/** The options of a write that may be deferred, so that it is committed in one transaction with other writes. */
+export type JoinableRecordWrite = RecordWrite & JoinableCommitOptions;
+
+type Replacement<T> = { readonly value: T; readonly expected: bigint; readonly lease?: bigint };
 
 /** Records that are read at once. */
 const PAGE = 1_000;
@@ -42,6 +45,16 @@ export const createRecords = <S extends z.ZodType>(etcd: RecordsEtcd, options: R
   type T = z.output<S>;
   const codec = createCodec(options.schema, options.toStored);
   const call = (read: ReadOptions) => ({ ...(read.signal ? { signal: read.signal } : {}), ...(read.serializable ? { serializable: true } : {}) });
+  const createOrJoin = (id: string, value: T, { lease, besides = [], ...write }: JoinableRecordWrite & { lease?: bigint }): Promise<WriteOutcome> => {
+    const key = options.keyOf(id);
+    const then = [...besides, put(key, codec.encode(value), lease)];
+    return commitOrJoin({ etcd }, { compares: [{ kind: 'create-revision', key, equals: 0n }], then }, write);
+  };
+  const replaceOrJoin = (id: string, change: Replacement<T>, { besides = [], ...write }: JoinableRecordWrite): Promise<WriteOutcome> => {
+    const key = options.keyOf(id);
+    const then = [...besides, put(key, codec.encode(change.value), change.lease)];
+    return commitOrJoin({ etcd }, { compares: [{ kind: 'mod-revision', key, equals: change.expected }], then }, write);
+  };
   return {
     codec,
     get: async (id: string, read: ReadOptions = {}): Promise<Stored<T> | null> => {
@@ -62,18 +75,16 @@ export const createRecords = <S extends z.ZodType>(etcd: RecordsEtcd, options: R
       }
       return { records, unreadable };
     },
-    create: (id: string, value: T, { lease, besides = [], ...write }: RecordWrite & { lease?: bigint } = {}): Promise<boolean> => {
-      const key = options.keyOf(id);
-      const then = [...besides, put(key, codec.encode(value), lease)];
-      return commitOrJoin({ etcd }, { compares: [{ kind: 'create-revision', key, equals: 0n }], then }, write);
-    },
-    replace: (id: string, change: { value: T; expected: bigint; lease?: bigint }, { besides = [], ...write }: RecordWrite = {}): Promise<boolean> => {
-      const key = options.keyOf(id);
-      const then = [...besides, put(key, codec.encode(change.value), change.lease)];
-      return commitOrJoin({ etcd }, { compares: [{ kind: 'mod-revision', key, equals: change.expected }], then }, write);
-    },
+    createOrJoin,
+    replaceOrJoin,
+    /** Resolves to true if the record was written, and to false if it already exists. */
+    create: (id: string, value: T, write: RecordWrite & { lease?: bigint } = {}): Promise<boolean> => createOrJoin(id, value, write).then(isCommitted),
+    /** Resolves to true if the record was written, and to false if its revision is no longer `expected`. */
+    replace: (id: string, change: Replacement<T>, write: RecordWrite = {}): Promise<boolean> => replaceOrJoin(id, change, write).then(isCommitted),
   };
 };
+
+const isCommitted = (outcome: WriteOutcome): boolean => outcome === 'committed';
 
 const put = (key: string, value: Uint8Array, lease: bigint | undefined): Op => ({ kind: 'put', key, value, ...(lease === undefined ? {} : { lease }) });
 

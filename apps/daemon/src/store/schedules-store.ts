@@ -8,7 +8,7 @@ import { confirmedRead } from './confirmed-read';
 import { keys } from './keys';
 import { createMirror } from './mirror';
 import { createCodec, type Stored } from './records';
-import { type CommitOptions, type CommitResult, commit, commitOrJoin, type Together } from './txn';
+import { type CommitOptions, type CommitResult, commit, commitOrJoin, type JoinableCommitOptions, type WriteOutcome } from './txn';
 
 export const ScheduleRowSchema = z.object({
   v: z.literal(1),
@@ -81,8 +81,8 @@ export const createSchedulesStore = (etcd: SchedulesEtcd) => {
       const { count } = await confirmedRead(etcd, () => etcd.range({ prefix: keys.schedules, limit: 1, keysOnly: true }, { signal }));
       return Number(count);
     },
-    /** `expected` 0: it must not exist. False: somebody else was faster. */
-    put: (row: ScheduleRow, expected: bigint, write: CommitOptions & { readonly together?: Together }): Promise<boolean> =>
+    /** Writes the schedule if its revision is still `expected`. Pass 0 if the schedule must not exist yet. */
+    put: (row: ScheduleRow, expected: bigint, write: JoinableCommitOptions): Promise<WriteOutcome> =>
       commitOrJoin({ etcd }, { compares: [unchanged(row.name, expected)], then: [putOp(row)] }, write),
     remove: (name: string, expected: bigint, write: CommitOptions): Promise<CommitResult> =>
       commit({ etcd }, { compares: [unchanged(name, expected)], then: [{ kind: 'delete', key: keys.schedule(name) }] }, write),

@@ -84,13 +84,19 @@ export const commitUnwitnessed = async (
 };
 
 /**
- * Commits now, or leaves it to `together`. False: a comparison does not hold, nothing was written. What is left to others is taken to hold: whoever
- * commits it finds out.
+ * - `committed`: the transaction was applied.
+ * - `conflict`: a comparison failed, and nothing was written.
+ * - `deferred`: the transaction was passed to `together` and has not been sent. The code that commits it handles a conflict.
  */
-export const commitOrJoin = async (deps: TxnDeps, txn: Txn, { together, ...write }: CommitOptions & { readonly together?: Together }): Promise<boolean> => {
-  if (!together) return (await commit(deps, txn, write)).ok;
+export type WriteOutcome = 'committed' | 'conflict' | 'deferred';
+
+export type JoinableCommitOptions = CommitOptions & { readonly together?: Together };
+
+/** Commits the transaction, or passes it to `together` if that is given. Throws the errors of `commit`. */
+export const commitOrJoin = async (deps: TxnDeps, txn: Txn, { together, ...write }: JoinableCommitOptions): Promise<WriteOutcome> => {
+  if (!together) return (await commit(deps, txn, write)).ok ? 'committed' : 'conflict';
   together(txn);
-  return true;
+  return 'deferred';
 };
 
 /** A new lease. A grant whose answer was lost is granted again; the lease nobody knows of ends by itself. Throws as `commit` does. */

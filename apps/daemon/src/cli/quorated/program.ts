@@ -13,6 +13,7 @@ import { redactConfig } from '../../config/redact-config';
 import { decodeSnapshotFile } from '../../etcd/decode-snapshot';
 import { freeBytes } from '../../host/disk';
 import { requestJson } from '../../kit/http-json';
+import type { ReleaseOutcome } from '../../main/release-address';
 import type { AgentOptions } from './agent';
 import { backupVerifyCommand } from './backup-verify';
 import { caCommand } from './ca';
@@ -232,18 +233,18 @@ const addressCommand = (): Command => {
   return command;
 };
 
+const RELEASE_MESSAGES: Readonly<Record<ReleaseOutcome, string>> = {
+  'was-active': 'another replica is taking it over',
+  'was-not-active': 'this replica was not the active replica',
+  'not-notified': 'no other replica could be notified, so failover takes up to six seconds',
+};
+
 const release = async (options: ConfigOptions): Promise<void> => {
   const { config } = await loadFrom(options);
   if (config.virtual_ip === undefined) return;
   const { releaseAddress } = await import('../../main/release-address');
-  const wasActive = await releaseAddress({ config, paths: resolvePaths(config), searchPath: readEnvironment().PATH ?? '' });
-  const told =
-    wasActive === null
-      ? 'no other replica could be notified, so failover takes up to six seconds'
-      : wasActive
-        ? 'another replica is taking it over'
-        : 'this replica was not the active replica';
-  process.stdout.write(`released the virtual IP; ${told}\n`);
+  const outcome = await releaseAddress({ config, paths: resolvePaths(config), searchPath: readEnvironment().PATH ?? '' });
+  process.stdout.write(`released the virtual IP; ${RELEASE_MESSAGES[outcome]}\n`);
 };
 
 const set = async (places: readonly string[], options: ConfigOptions & { readonly json?: boolean }): Promise<void> => {

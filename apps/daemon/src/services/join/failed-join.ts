@@ -54,8 +54,8 @@ export const createFailedJoin = (deps: FailedJoinDeps): FailedJoin => {
   return {
     giveUp: async (error) => {
       try {
-        const goesBack = ending === null ? await decide(deps, error) : null;
-        if (ending !== null || goesBack !== null) await once(() => giveUp(deps, error, goesBack === true));
+        const decision = ending === null ? await decide(deps, error) : 'keep-join';
+        if (ending !== null || decision !== 'keep-join') await once(() => giveUp(deps, error, decision === 'abort-and-restore-data'));
       } catch (second) {
         deps.logger.error({ chain: errorChain(second) }, 'failed to roll back the join completely; the rollback continues at the next start');
       }
@@ -64,15 +64,17 @@ export const createFailedJoin = (deps: FailedJoinDeps): FailedJoin => {
   };
 };
 
-/** Whether a join that failed like this is given up for old data of this host, or for nothing; null: it is not given up. */
-const decide = async ({ paths, isPushed, holdsLog, identity }: FailedJoinDeps, error: AppError): Promise<boolean | null> => {
+type Decision = 'keep-join' | 'abort' | 'abort-and-restore-data';
+
+/** Decides whether a join that failed with this error is aborted, and whether the host's previous data is restored. */
+const decide = async ({ paths, isPushed, holdsLog, identity }: FailedJoinDeps, error: AppError): Promise<Decision> => {
   const state = await readJoinerState(paths.dataDir);
   const isOver = !isRetryableJoinError(error) || (isPushed === true && state?.phase === 'requested');
-  if (state === null || !isOver) return null;
+  if (state === null || !isOver) return 'keep-join';
   // Once its etcd wrote a log, the cluster's word decides what becomes of the join.
-  if ((state.phase === 'installed' || state.phase === 'started') && (await holdsLog())) return null;
-  const goesBack = await hasOldData(paths, state, await identity());
-  return state.phase === 'requested' || goesBack ? goesBack : null;
+  if ((state.phase === 'installed' || state.phase === 'started') && (await holdsLog())) return 'keep-join';
+  if (await hasOldData(paths, state, await identity())) return 'abort-and-restore-data';
+  return state.phase === 'requested' ? 'abort' : 'keep-join';
 };
 
 const giveUp = async ({ paths, request, report, restart, stopEtcd, onJoinFailed }: FailedJoinDeps, error: AppError, goesBack: boolean): Promise<void> => {

@@ -64,8 +64,8 @@ export const createJoinTokens = (deps: TokensDeps) => ({
       { type: 'token.created', subject: id, detail: `Created by ${actor.name}, valid for ${pluralize(fresh.maxUses, 'use')}` },
       signal,
     );
-    const isMade = await deps.store.create(fresh, { signal, besides: [told], together: once.together });
-    const row = isMade ? fresh : await madeBefore(deps.store, fresh, signal);
+    const outcome = await deps.store.create(fresh, { signal, besides: [told], together: once.together });
+    const row = outcome === 'conflict' ? await madeBefore(deps.store, fresh, signal) : fresh;
     audit.change({ target: id, after: describeToken(row, nowMs) });
     const urls = [...deps.replicaUrls()];
     const from = urls[0];
@@ -98,7 +98,8 @@ export const createJoinTokens = (deps: TokensDeps) => ({
       if (stored.value.revokedAtMs !== null) return describeToken(stored.value, deps.clock.now());
       const row = { ...stored.value, revokedAtMs: deps.clock.now() };
       const told = await deps.eventToPut({ type: 'token.revoked', subject: id, detail: `Revoked by ${actor.name}` }, signal);
-      if (!(await deps.store.replace(stored, row, { signal, besides: [told], together: once.together }))) continue;
+      const outcome = await deps.store.replace(stored, row, { signal, besides: [told], together: once.together });
+      if (outcome === 'conflict') continue;
       const [before, after] = [stored.value, row].map((one) => describeToken(one, deps.clock.now()));
       audit.change({ target: id, before, after });
       return describeToken(row, deps.clock.now());

@@ -27,8 +27,8 @@ type MembershipHere = StandbysHere &
 type Given = Pick<MembershipDeps, 'onChange' | 'reportOf' | 'undoJoin'> & {
   /** Work that only one replica may do, as known now. */
   readonly boundWork: () => readonly BoundWork[];
-  /** Whether the etcd of this replica ended because its member was removed; null: it has not said yet. */
-  readonly saidRemoved: () => boolean | null;
+  /** Returns why the etcd process of this replica exited. */
+  readonly etcdExit: () => 'member-removed' | 'other-reason' | 'not-exited';
   readonly createToken: (input: CreateJoinTokenInput, change: AuditedChange) => Promise<CreateJoinTokenOutput>;
 };
 
@@ -59,7 +59,7 @@ export const openMembershipRoom = (here: MembershipHere, given: Given) => {
     members,
     undoJoin,
     handOver: (wish: { readonly from: string; readonly reason: string }, signal: AbortSignal) => transferLeadership(leadership, { to: null, ...wish }, signal),
-    wasRemoved: (signal: AbortSignal) => wasRemoved(given.saidRemoved, signal),
+    wasRemoved: (signal: AbortSignal) => wasRemoved(given.etcdExit, signal),
     onChange,
   };
   /** A learner's join is undone with it; a leader hands over first. Throws as `removeMember` in `removal.ts` does. */
@@ -111,10 +111,10 @@ export const watchDepartures = async ({ observer, signal }: Pick<Here, 'observer
 const LAST_WORDS_MS = 3_000;
 const LAST_WORDS_LOOK_MS = 20;
 
-const wasRemoved = async (said: () => boolean | null, signal: AbortSignal): Promise<boolean> => {
+const wasRemoved = async (etcdExit: Given['etcdExit'], signal: AbortSignal): Promise<boolean> => {
   for (let waitedMs = 0; waitedMs < LAST_WORDS_MS; waitedMs += LAST_WORDS_LOOK_MS) {
-    const now = said();
-    if (now !== null) return now;
+    const exit = etcdExit();
+    if (exit !== 'not-exited') return exit === 'member-removed';
     await systemClock.sleep(LAST_WORDS_LOOK_MS, signal);
   }
   return false;

@@ -66,8 +66,8 @@ const takeStep = async (deps: FireDeps, { stored, step }: Step, signal: AbortSig
   const row = stored.value;
   const pass = async (problem: ScheduleRow['problem']): Promise<'passed' | 'lost'> => {
     const missedTicks = row.missedTicks + step.missed + (step.isRun ? 1 : 0);
-    const isWritten = await deps.store.put({ ...row, doneMs: step.toMs, missedTicks, problem }, stored.modRevision, { signal });
-    return isWritten ? 'passed' : 'lost';
+    const outcome = await deps.store.put({ ...row, doneMs: step.toMs, missedTicks, problem }, stored.modRevision, { signal });
+    return outcome === 'committed' ? 'passed' : 'lost';
   };
   if (!step.isRun) return pass(row.problem);
   if (row.overlap === 'skip' && row.last !== null && !(await deps.jobs.isOver(row.last.jobId, signal))) return pass(row.problem);

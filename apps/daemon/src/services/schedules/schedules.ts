@@ -73,8 +73,8 @@ const putSchedule = async (deps: SchedulesDeps, input: PutSchedule, { actor, onc
     const job = await check(deps, { ...input, job: withKnownSecrets(input.job, old) }, signal);
     const row = rowOf({ ...input, job }, { old, nowMs, by: actor.name, edit: tag });
     if (old !== null && isSame(deps, old, row)) return { before: toSchedule(old, nowMs), after: toSchedule(old, nowMs) };
-    if (await deps.store.put(row, found?.modRevision ?? 0n, { signal, together: once.together }))
-      return { before: old === null ? null : toSchedule(old, nowMs), after: toSchedule(row, nowMs) };
+    const outcome = await deps.store.put(row, found?.modRevision ?? 0n, { signal, together: once.together });
+    if (outcome !== 'conflict') return { before: old === null ? null : toSchedule(old, nowMs), after: toSchedule(row, nowMs) };
   }
 };
 
@@ -156,7 +156,8 @@ const edit = async (deps: SchedulesDeps, input: ChangeSchedule, { changing, to }
     const row = { ...to(stored.value), edit: tag };
     if (!row.isPaused) requireCreateJob(actor, row.job);
     if (row.isPaused === stored.value.isPaused) return { before, after: before };
-    if (await deps.store.put(row, stored.modRevision, { signal, together: once.together })) return { before, after: toSchedule(row, nowMs) };
+    const outcome = await deps.store.put(row, stored.modRevision, { signal, together: once.together });
+    if (outcome !== 'conflict') return { before, after: toSchedule(row, nowMs) };
   }
 };
 
