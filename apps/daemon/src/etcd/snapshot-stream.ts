@@ -19,6 +19,7 @@ import type { RunningSum } from './footer-sum';
 import { destroySoon } from './grpc-transport';
 import type { StreamSnapshot } from './snapshot-api';
 import { serverNameOf, type TlsMember } from './tls-member';
+import { bytesTag, varintTag } from './wire';
 
 /** The first two pages hold the state of the transaction, and in the file that of later ones. No page is larger than 64 KiB. */
 const STATE_BYTES = 2 * 64 * 1024;
@@ -279,8 +280,8 @@ const createIntake = (call: ClientHttp2Stream, stalledMs: number) => {
 const PREFIX_BYTES = 5;
 /** What stands before the part itself, the answer's header among it, has less than a hundred. */
 const HEAD_BYTES = 256;
-const REMAINING = (2 << 3) | 0;
-const BLOB = (3 << 3) | 2;
+const REMAINING = varintTag(2);
+const BLOB = bytesTag(3);
 const NOTHING = Buffer.alloc(0);
 
 type PartsReader = {

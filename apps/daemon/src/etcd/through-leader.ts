@@ -12,6 +12,7 @@ import { systemClock } from '../kit/clock';
 import { Cluster, KV, Maintenance, RangeRequestSchema, ResponseHeaderSchema, type StatusResponse } from './gen/rpc_pb';
 import { createGrpcTransport } from './grpc-transport';
 import type { MethodName, Transport, UnaryCall } from './transport';
+import { varintTag } from './wire';
 
 /** A connection that speaks HTTP/2 with the etcd of this member. */
 export type OpenTunnel = (leaderId: string) => Promise<Duplex>;
@@ -28,7 +29,7 @@ const OWN: readonly MethodName[] = [Maintenance.method.status, Maintenance.metho
 const OWN_WRITES_MS = 500;
 const LOOK_EVERY_MS = 5;
 /** Field 7 of a range, `serializable`: behind a message it takes the place of what that says. */
-const SERIALIZABLE = Uint8Array.of(7 << 3, 1);
+const SERIALIZABLE = Uint8Array.of(varintTag(7), 1);
 
 export const throughLeader = (own: Transport): ThroughLeader => {
   let open: OpenTunnel | null = null;

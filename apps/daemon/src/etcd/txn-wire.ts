@@ -4,16 +4,13 @@
  */
 import type { Compare, KeyValue, Op, RangeResult, TxnResult } from './api';
 import { keyText, prefixRange } from './key-range';
-import { createWireReader, createWireWriter, fieldSize, longSize, type WireWriter } from './wire';
+import { bytesTag, createWireReader, createWireWriter, fieldSize, longSize, varintTag, type WireWriter } from './wire';
 
 export type Txn = { readonly compares: readonly Compare[]; readonly then: readonly Op[]; readonly otherwise: readonly Op[] };
 
-/** A field's tag: its number, and that bytes or a number follow. */
-const BYTES = (field: number): number => (field << 3) | 2;
-const NUMBER = (field: number): number => field << 3;
-const TXN = { compare: BYTES(1), then: BYTES(2), otherwise: BYTES(3) } as const;
-const OP = { range: BYTES(1), put: BYTES(2), deleteRange: BYTES(3) } as const;
-const COMPARE = { 'create-revision': { target: 1, value: NUMBER(5) }, 'mod-revision': { target: 2, value: NUMBER(6) } } as const;
+const TXN = { compare: bytesTag(1), then: bytesTag(2), otherwise: bytesTag(3) } as const;
+const OP = { range: bytesTag(1), put: bytesTag(2), deleteRange: bytesTag(3) } as const;
+const COMPARE = { 'create-revision': { target: 1, value: varintTag(5) }, 'mod-revision': { target: 2, value: varintTag(6) } } as const;
 const LESS = 2;
 
 /** Room for tags, lengths and numbers of one comparison or operation. */
@@ -43,9 +40,9 @@ const writeCompare = (to: WireWriter, { kind, key, equals }: Exclude<Compare, { 
   const length = Buffer.byteLength(key);
   to.varint(TXN.compare);
   to.varint(2 + fieldSize(length) + 1 + longSize(equals));
-  to.varint(NUMBER(2));
+  to.varint(varintTag(2));
   to.varint(target);
-  to.text(BYTES(3), key, length);
+  to.text(bytesTag(3), key, length);
   to.varint(value);
   to.long(equals);
 };
@@ -58,16 +55,16 @@ const writeNoneCreatedAfter = (to: WireWriter, { prefix, revision }: Extract<Com
   to.varint(TXN.compare);
   // The tag of the range's end has two bytes.
   to.varint(4 + fieldSize(key.length) + 1 + longSize(next) + 1 + fieldSize(rangeEnd.length));
-  to.varint(NUMBER(1));
+  to.varint(varintTag(1));
   to.varint(LESS);
-  to.varint(NUMBER(2));
+  to.varint(varintTag(2));
   to.varint(target);
-  to.varint(BYTES(3));
+  to.varint(bytesTag(3));
   to.varint(key.length);
   to.bytes(key);
   to.varint(value);
   to.long(next);
-  to.varint(BYTES(64));
+  to.varint(bytesTag(64));
   to.varint(rangeEnd.length);
   to.bytes(rangeEnd);
 };
@@ -84,12 +81,12 @@ const writePut = (to: WireWriter, branch: number, { key, value, lease = 0n }: Ex
   to.varint(fieldSize(inner));
   to.varint(OP.put);
   to.varint(inner);
-  to.text(BYTES(1), key, length);
-  to.varint(BYTES(2));
+  to.text(bytesTag(1), key, length);
+  to.varint(bytesTag(2));
   to.varint(value.length);
   to.bytes(value);
   if (lease === 0n) return;
-  to.varint(NUMBER(3));
+  to.varint(varintTag(3));
   to.long(lease);
 };
 
@@ -102,12 +99,12 @@ const writeRange = (to: WireWriter, branch: number, { kind, key, through }: Extr
   to.varint(fieldSize(inner));
   to.varint(kind === 'get' ? OP.range : OP.deleteRange);
   to.varint(inner);
-  to.text(BYTES(1), key, length);
+  to.text(bytesTag(1), key, length);
   if (through === undefined) return;
-  to.text(BYTES(2), `${through}\0`, endLength);
+  to.text(bytesTag(2), `${through}\0`, endLength);
   if (kind === 'delete') return;
   // The first of them is all that is asked for.
-  to.varint(NUMBER(3));
+  to.varint(varintTag(3));
   to.varint(1);
 };
 

@@ -4,6 +4,7 @@
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import { crc32c } from './crc32c';
+import { bytesTag, varintTag } from './wire';
 
 export const WAL_RECORD = { metadata: 1, entry: 2, state: 3, crc: 4, snapshot: 5 } as const;
 
@@ -98,16 +99,25 @@ export const encodeWalRecord = (type: number, data: Uint8Array, crc: number): Bu
   const record = Buffer.concat([varintField(1, BigInt(type)), varintField(2, BigInt(crc32c(crc, data))), bytesField(3, data)]);
   const padding = (FRAME_BYTES - (record.length % FRAME_BYTES)) % FRAME_BYTES;
   const frame = Buffer.alloc(FRAME_BYTES);
-  frame.writeBigUInt64LE(BigInt(record.length) | (padding === 0 ? 0n : BigInt(0x80 | padding) << 56n));
+  frame.writeBigUInt64LE(encodeFrameSize(record.length, padding));
   return Buffer.concat([frame, record, Buffer.alloc(padding)]);
 };
 
-export const varintField = (field: number, value: bigint): Buffer => Buffer.from([(field << 3) | 0, ...varint(value)]);
+/**
+ * Encodes the 64-bit frame that precedes a record in etcd's write-ahead log. The low 56 bits hold the record's length in
+ * bytes. If the record is padded, the top byte has its highest bit set and holds the number of padding bytes.
+ */
+const encodeFrameSize = (length: number, padding: number): bigint => {
+  const topByte = padding === 0 ? 0 : 0x80 | padding;
+  return (BigInt(topByte) << 56n) | BigInt(length);
+};
+
+export const varintField = (field: number, value: bigint): Buffer => Buffer.from([varintTag(field), ...varint(value)]);
 
 /** The numbers of a protobuf message, by field; what is no number is left out. Null: this is no message. */
 export const readNumbers = (bytes: Uint8Array): ReadonlyMap<number, bigint> | null => readFields(bytes)?.numbers ?? null;
 
-const bytesField = (field: number, data: Uint8Array): Buffer => Buffer.concat([Buffer.from([(field << 3) | 2, ...varint(BigInt(data.length))]), data]);
+const bytesField = (field: number, data: Uint8Array): Buffer => Buffer.concat([Buffer.from([bytesTag(field), ...varint(BigInt(data.length))]), data]);
 
 const varint = (value: bigint): number[] => {
   const out: number[] = [];

@@ -1,5 +1,11 @@
 /** Protocol buffers by hand, for the two messages that pass by the ten thousand: transactions out, changes in. See `txn-wire.ts` and `watch-wire.ts`. */
 
+/** Returns the tag of a varint field: the field number followed by the 3-bit wire type 0. */
+export const varintTag = (field: number): number => field << 3;
+
+/** Returns the tag of a length-delimited field: the field number followed by the 3-bit wire type 2. */
+export const bytesTag = (field: number): number => (field << 3) | 2;
+
 /** Bytes that a number takes as a varint. Only for numbers that are not negative and safe. */
 export const varintSize = (value: number): number => {
   let size = 1;

@@ -3,6 +3,7 @@ import { createSocket } from 'node:dgram';
 import { readFile } from 'node:fs/promises';
 import { BlockList, isIP } from 'node:net';
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
+import { ipv6FromHex, withoutBrackets } from '@quorate/core/config/address';
 import { AppError } from '@quorate/core/errors/app-error';
 
 export type Family = 4 | 6;
@@ -22,8 +23,13 @@ type Interfaces = Readonly<Record<string, readonly Pick<NetworkInterfaceInfo, 'a
 const VIRTUAL = /^(docker|br-|veth|virbr|cni|flannel|cali|podman|lxc|lxd|vmnet|tap|tun|wg|zt|tailscale|clat)/;
 /** Of the documentation: nobody has them, so they are reached by the default route, if at all. */
 const ELSEWHERE = { 4: '192.0.2.1', 6: '2001:db8::1' } as const satisfies Record<Family, string>;
+// These address flags are defined in linux/if_addr.h.
+const IFA_F_TEMPORARY = 0x01;
+const IFA_F_DADFAILED = 0x08;
+const IFA_F_DEPRECATED = 0x20;
+const IFA_F_TENTATIVE = 0x40;
 /** Flags of the kernel for IPv6 addresses that come and go, or that nobody answers under: temporary, duplicate, deprecated, tentative. */
-const FLEETING = 0x01 | 0x08 | 0x20 | 0x40;
+const FLEETING = IFA_F_TEMPORARY | IFA_F_DADFAILED | IFA_F_DEPRECATED | IFA_F_TENTATIVE;
 
 /** What the system says now. Sends nothing. */
 export const seeAddresses = async (): Promise<SeenAddresses> => {
@@ -89,7 +95,7 @@ export const fleetingIn = (text: string): ReadonlySet<string> =>
       .split('\n')
       .map((line) => line.trim().split(/\s+/))
       .filter((fields) => (Number.parseInt(fields[4] ?? '0', 16) & FLEETING) !== 0)
-      .map(([digits = '']) => new URL(`http://[${digits.match(/.{4}/g)?.join(':') ?? '::'}]`).hostname.slice(1, -1)),
+      .map(([digits = '']) => ipv6FromHex(digits)),
   );
 
 const blockOf = (...subnets: readonly [string, number, 'ipv4' | 'ipv6'][]): BlockList => {
@@ -111,7 +117,7 @@ export const parseEndpointUrl = (text: string, defaultPort = 443): Endpoint => {
   const url = URL.canParse(text) ? new URL(text) : null;
   if (url === null || url.protocol !== 'https:' || url.pathname !== '/' || url.search !== '' || url.hash !== '' || url.username !== '' || url.hostname === '')
     throw new AppError('INVALID_INPUT', { message: `"${text}" must have the form https://host:port`, data: { url: text } });
-  return { host: url.hostname.replace(/^\[(.*)\]$/, '$1'), port: url.port === '' ? defaultPort : Number(url.port) };
+  return { host: withoutBrackets(url.hostname), port: url.port === '' ? defaultPort : Number(url.port) };
 };
 
 /** A member's peer URL: 2380 is the port when none is written. Throws INVALID_INPUT. */

@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { isOwnAddress } from './bindable';
+import { parseProcAddress } from './open-connections';
 
 const ESTABLISHED = '01';
 
@@ -27,17 +28,5 @@ export const localAddresses = (table: string, port: number): string[] =>
   table.split('\n').flatMap((line) => {
     const [, local = '', remote = '', state] = line.trim().split(/\s+/);
     const isOurs = [local, remote].some((end) => Number.parseInt(end.split(':')[1] ?? '', 16) === port);
-    return state === ESTABLISHED && isOurs ? [readAddress(local.split(':')[0] ?? '')] : [];
+    return state === ESTABLISHED && isOurs ? [parseProcAddress(local)] : [];
   });
-
-/** The kernel writes words of four bytes, the last byte first. */
-const readAddress = (digits: string): string => {
-  const bytes = (digits.match(/.{8}/g) ?? []).flatMap((word) => (word.match(/../g) ?? []).reverse());
-  const isIpv4 = bytes.length === 4 || /^0{20}ffff/i.test(bytes.join(''));
-  if (isIpv4)
-    return bytes
-      .slice(-4)
-      .map((byte) => Number.parseInt(byte, 16))
-      .join('.');
-  return new URL(`http://[${bytes.join('').match(/.{4}/g)?.join(':')}]`).hostname.slice(1, -1);
-};

@@ -1,5 +1,6 @@
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { isIP } from 'node:net';
+import { ipv6FromHex } from '@quorate/core/config/address';
 import type { Endpoint } from './addresses';
 
 /** Who holds a connection open, as the other end names itself. */
@@ -34,19 +35,25 @@ const parseTable = (table: string) =>
     const [, local = '', remote = '', state] = fields;
     if (state !== ESTABLISHED) return [];
     return [
-      { local: { address: addressIn(local), port: portIn(local) }, remote: { address: addressIn(remote), port: portIn(remote) }, inode: fields[INODE_FIELD] },
+      {
+        local: { address: parseProcAddress(local), port: portIn(local) },
+        remote: { address: parseProcAddress(remote), port: portIn(remote) },
+        inode: fields[INODE_FIELD],
+      },
     ];
   });
 
 const portIn = (end: string): number => Number.parseInt(end.split(':')[1] ?? '', 16);
 
-const addressIn = (end: string): string => {
-  const words = (end.split(':')[0] ?? '').match(/.{8}/g) ?? [];
-  const bytes = words.flatMap((word) => [...Buffer.from(word, 'hex')].reverse());
-  if (bytes.length === 4) return bytes.join('.');
-  const isMapped = bytes.slice(0, 10).every((byte) => byte === 0) && bytes[10] === 0xff && bytes[11] === 0xff;
-  if (isMapped) return bytes.slice(12).join('.');
-  const groups = Array.from({ length: 8 }, (_, at) => ((bytes[2 * at] ?? 0) * 256 + (bytes[2 * at + 1] ?? 0)).toString(16));
-  // The URL parser writes IPv6 in its one short form.
-  return new URL(`http://[${groups.join(':')}]`).hostname.slice(1, -1);
+/** The first 12 bytes of an IPv4-mapped IPv6 address (RFC 4291, section 2.5.5.2). */
+const IPV4_MAPPED_PREFIX = Buffer.from('00000000000000000000ffff', 'hex');
+
+/**
+ * Parses the address of an "ADDRESS:PORT" field in /proc/net/tcp or /proc/net/tcp6. The kernel prints the address as
+ * little-endian 32-bit words in hexadecimal. An IPv4-mapped address is returned as an IPv4 address.
+ */
+export const parseProcAddress = (field: string): string => {
+  const bytes = Buffer.from(field.split(':')[0] ?? '', 'hex').swap32();
+  const isIpv4 = bytes.length === 4 || bytes.subarray(0, IPV4_MAPPED_PREFIX.length).equals(IPV4_MAPPED_PREFIX);
+  return isIpv4 ? bytes.subarray(-4).join('.') : ipv6FromHex(bytes.toString('hex'));
 };

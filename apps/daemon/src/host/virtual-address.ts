@@ -9,6 +9,7 @@ import { createHash, randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
+import { addressOf, numberOf } from '@quorate/core/compute/network';
 import { AppError } from '@quorate/core/errors/app-error';
 import { exec } from '../kit/exec';
 
@@ -136,9 +137,9 @@ const neighboursOf = (cidr: string | null): string[] => {
   const [address = '', prefix = '32'] = cidr?.split('/') ?? [];
   const size = 2 ** (32 - Number(prefix));
   if (size < 4) return [];
-  const own = address.split('.').reduce((sum, part) => sum * 256 + Number(part), 0);
+  const own = numberOf(address);
   const numbers = Array.from({ length: ANNOUNCED_TO }, () => own - (own % size) + randomInt(1, size - 1));
-  return numbers.map((number) => [24, 16, 8, 0].map((shift) => (number >>> shift) & 0xff).join('.'));
+  return numbers.map(addressOf);
 };
 
 /**

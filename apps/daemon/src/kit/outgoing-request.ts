@@ -8,6 +8,7 @@ import { createHmac } from 'node:crypto';
 import type { LookupAddress } from 'node:dns';
 import { lookup } from 'node:dns/promises';
 import { isIP, type LookupFunction } from 'node:net';
+import { withoutBrackets } from '@quorate/core/config/address';
 import { AppError } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from './abort';
 import { isLocalAddress } from './address-guard';
@@ -133,7 +134,7 @@ export const isTemporaryStatus = (status: number): boolean => status >= 500 || [
  * cannot resolve is passed to the proxy unchecked: many company networks resolve external names only on the proxy.
  */
 const chooseRoute = async (url: URL, { allowLocal, proxySettings, signal }: Destination): Promise<Route> => {
-  const host = url.hostname.replace(/^\[(.*)\]$/, '$1');
+  const host = withoutBrackets(url.hostname);
   const proxy = proxySettings.proxyFor(url);
   if (proxy !== null) {
     if (allowLocal) return { proxy, options: {} };

@@ -1,6 +1,7 @@
 import { randomBytes, sign, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { BACKDATE_MS } from '@quorate/core/cluster/certificate-life';
+import { withoutBrackets } from '@quorate/core/config/address';
 import { AppError } from '@quorate/core/errors/app-error';
 import type Forge from 'node-forge';
 import type { CertificateContent, CertificateUse } from './api';
@@ -50,7 +51,7 @@ export const buildCertificate = async (spec: CertificateSpec): Promise<string> =
 
 /** A host as certificates spell it: brackets of a URL removed, IPv6 shortened, DNS names in lower case. Throws INVALID_INPUT. */
 export const canonicalHost = (host: string): string => {
-  const bare = host.replace(/^\[(.*)\]$/, '$1');
+  const bare = withoutBrackets(host);
   const version = isIP(bare);
   // The URL parser writes IPv6 (also ::ffff:1.2.3.4) in the one hexadecimal form that every library can read.
   if (version === 6 && !bare.includes('%')) return new URL(`http://[${bare}]`).hostname.slice(1, -1);

@@ -1,5 +1,6 @@
 import type { CertificationRequest } from '@peculiar/asn1-csr';
 import { AppError } from '@quorate/core/errors/app-error';
+import { chunkText } from '@quorate/core/text/strings';
 import { type Asn1, algorithmOf, isSignature, loadAsn1, nameOf, publicKeyInfoOf, signContent } from './asn1';
 import { publicKeySha256 } from './chain';
 import { isFitForLeaf, publicKeyOf } from './keys';
@@ -23,10 +24,7 @@ export const createCsr = async (keyPem: string, memberName: string): Promise<str
   });
   const signature = signContent(asn1, certificationRequestInfo, keyPem);
   const csr = new asn1.CertificationRequest({ certificationRequestInfo, signatureAlgorithm: algorithmOf(asn1, keyPem), signature });
-  const lines =
-    Buffer.from(asn1.AsnConvert.serialize(csr))
-      .toString('base64')
-      .match(/.{1,64}/g) ?? [];
+  const lines = chunkText(Buffer.from(asn1.AsnConvert.serialize(csr)).toString('base64'), 64);
   return `${[HEAD, ...lines, FOOT].join('\n')}\n`;
 };
 

@@ -39,11 +39,13 @@ export const readGuestUsers = async (): Promise<GuestUsers | null> => {
   return guestUsersFor(maps.filter((map) => map !== null));
 };
 
+const isBitSet = (mask: bigint, bit: number): boolean => ((mask >> BigInt(bit)) & 1n) === 1n;
+
 /** Whether this process can start children that switch to another user, and can still reach and kill them afterwards. */
 export const canChangeUser = async (): Promise<boolean> => {
   if (process.getuid?.() !== 0 || (await readFileIfExists('/proc/self/setgroups'))?.trim() === 'deny') return false;
   const effective = /^CapEff:\s*([0-9a-f]+)$/m.exec((await readFileIfExists('/proc/self/status')) ?? '')?.[1] ?? '0';
-  return REQUIRED_CAPABILITIES.every((bit) => ((BigInt(`0x${effective}`) >> BigInt(bit)) & 1n) === 1n);
+  return REQUIRED_CAPABILITIES.every((bit) => isBitSet(BigInt(`0x${effective}`), bit));
 };
 
 /**

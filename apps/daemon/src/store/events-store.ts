@@ -15,8 +15,11 @@ const EVENT_TTL_SECONDS = 30 * 24 * 3600;
 
 const toStored = (event: QuorateEvent) => ({ ...event, type: legacyEventType(event.type) });
 
+/** Matches the value of the `type` field in the JSON of an event. */
+const TYPE_FIELD_VALUE = /(?<="type":")[^"]+/;
+
 /** Returns the lower-case text of a stored event with its current type name, which is the name that users search for. */
-export const searchTextOfEvent = (kv: KeyValue): string => textIn(kv).replace(/(?<="type":")[^"]+/, currentEventType);
+export const searchTextOfEvent = (kv: KeyValue): string => textIn(kv).replace(TYPE_FIELD_VALUE, currentEventType);
 
 /** What happened, newest first. */
 export const createEventsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'watch'>) => {

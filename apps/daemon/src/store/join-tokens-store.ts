@@ -5,7 +5,7 @@ import { rememberLast } from '../kit/remember';
 import { keys } from './keys';
 import { createMirror } from './mirror';
 import { createRecords, createSharedLease, type JoinableRecordWrite, type ReadOptions, type RecordsEtcd, readable, type Stored } from './records';
-import { type WriteOutcome } from './txn';
+import type { WriteOutcome } from './txn';
 /** A join token at rest: its digest, never the plaintext. Times are wall-clock milliseconds of the replica that wrote them. */
 export const JoinTokenRowSchema = z.object({
   v: z.literal(1),

@@ -208,16 +208,23 @@ const createFilters = ({ prefixes, textOf = textIn }: Log) => {
 /** Knuth's multiplicative hash: its highest bits are the best. */
 const GOLDEN = 0x9e3779b1;
 
+/** Returns the position of a 32-bit hash in a filter of 2^`bits` bits. */
+const bitIndexOf = (hash: number, bits: number): number => hash >>> (32 - bits);
+
+const setBit = (filter: Uint8Array, index: number): void => {
+  filter[index >> 3] = (filter[index >> 3] as number) | (1 << (index & 7));
+};
+
+const isBitSet = (filter: Uint8Array, index: number): boolean => ((filter[index >> 3] as number) & (1 << (index & 7))) !== 0;
+
 /** Runs for every character of the log. */
 const mark = (text: string, block: Uint8Array, whole: Uint8Array): void => {
   let run = 0;
   for (let at = 0; at < text.length; at += 1) {
     run = (run << 8) | (text.charCodeAt(at) & 0xff);
     const hash = Math.imul(run, GOLDEN);
-    const inBlock = hash >>> (32 - BLOCK_BITS);
-    const inWhole = hash >>> (32 - WHOLE_BITS);
-    block[inBlock >> 3] = (block[inBlock >> 3] as number) | (1 << (inBlock & 7));
-    whole[inWhole >> 3] = (whole[inWhole >> 3] as number) | (1 << (inWhole & 7));
+    setBit(block, bitIndexOf(hash, BLOCK_BITS));
+    setBit(whole, bitIndexOf(hash, WHOLE_BITS));
   }
 };
 
@@ -227,5 +234,4 @@ const gramsOf = (texts: Texts): readonly number[] =>
     Array.from({ length: Math.max(0, word.length - GRAM + 1) }, (_, at) => Math.imul(Buffer.from(word, 'latin1').readInt32BE(at), GOLDEN)),
   );
 
-const hasAll = (filter: Uint8Array, bits: number, hashes: readonly number[]): boolean =>
-  hashes.every((hash) => ((filter[hash >>> (35 - bits)] as number) & (1 << ((hash >>> (32 - bits)) & 7))) !== 0);
+const hasAll = (filter: Uint8Array, bits: number, hashes: readonly number[]): boolean => hashes.every((hash) => isBitSet(filter, bitIndexOf(hash, bits)));

@@ -156,7 +156,7 @@ type JobFailureProps = { readonly title: string; readonly jobId: string; readonl
 export const JobFailure = ({ title, jobId, error: { code, message, hint }, children }: JobFailureProps) => (
   <Notice tone="critical" role="status" title={title}>
     <p className="wrap-anywhere">
-      {beginSentence(message).replace(/(?<![.!?])$/, '.')} <span className="text-soft">{hint ?? REMEDIES[code]}</span>
+      {withFinalPeriod(beginSentence(message))} <span className="text-soft">{hint ?? REMEDIES[code]}</span>
     </p>
     <div className="flex flex-wrap items-center gap-x-3 gap-y-2 text-xs">
       {children}
@@ -240,7 +240,7 @@ type RowButtonProps = {
 
 /** "Delete…" is read as "Delete web…". */
 export const RowButton = ({ verb, name, refusal, isDanger, onClick }: RowButtonProps) => (
-  <Button size="small" look={isDanger ? 'quiet-danger' : 'quiet'} aria-label={verb.replace(/(…?)$/, ` ${name}$1`)} disabledReason={refusal} onClick={onClick}>
+  <Button size="small" look={isDanger ? 'quiet-danger' : 'quiet'} aria-label={labelWithName(verb, name)} disabledReason={refusal} onClick={onClick}>
     {verb}
   </Button>
 );
@@ -254,3 +254,9 @@ export const Heads = ({ names, actions = false }: { readonly names: readonly str
     {actions && <ActionsHead />}
   </>
 );
+
+/** Appends a period unless the text already ends with a period, an exclamation mark or a question mark. */
+const withFinalPeriod = (text: string): string => (/[.!?]$/.test(text) ? text : `${text}.`);
+
+/** Adds a name to a button's label and keeps the ellipsis at the end: "Delete…" becomes "Delete web…". */
+const labelWithName = (label: string, name: string): string => (label.endsWith('…') ? `${label.slice(0, -1)} ${name}…` : `${label} ${name}`);

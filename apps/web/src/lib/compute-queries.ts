@@ -1,7 +1,6 @@
 'use client';
 
 /** What the pages Machines and Hosts both read. State is asked of the nodes each time, so it is asked for again while it is shown. */
-import type { Job } from '@quorate/core/api/jobs';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { type Trpc, useTRPC } from './api-context';

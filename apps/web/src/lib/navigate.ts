@@ -1,4 +1,6 @@
-'use client';
+import { withoutTrailingSlashes } from '@quorate/core/text/strings';
+
+('use client');
 
 /**
  * Moving between the pages without asking any replica for anything: the address changes, and the code of the other page is in memory already
@@ -17,7 +19,7 @@ export const linkTo = (address: string): string => below() + address;
 /** "/members.html" and "/members/" are "/members", and so is "/quorate/members" below that path. */
 export const pagePath = (pathname: string): string => {
   const own = pathname.startsWith(`${below()}/`) ? pathname.slice(below().length) : pathname;
-  const path = own.replace(/\.html$/, '').replace(/(.)\/+$/, '$1');
+  const path = withoutTrailingSlashes(own.replace(/\.html$/, ''));
   return path === '/index' ? '/' : path;
 };
 

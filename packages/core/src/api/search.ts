@@ -58,7 +58,7 @@ export const firstWhere = <Row>(rows: readonly Row[], holds: (row: Row) => boole
   let low = 0;
   let high = rows.length;
   while (low < high) {
-    const middle = (low + high) >> 1;
+    const middle = Math.floor((low + high) / 2);
     if (holds(rows[middle] as Row)) high = middle;
     else low = middle + 1;
   }

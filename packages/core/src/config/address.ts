@@ -1,4 +1,5 @@
 /** Reading of "host:port" and of URLs that are nothing but scheme, host and port. Names are not resolved here. */
+import { chunkText } from '../text/strings';
 
 export type Address = {
   /** Without the brackets of an IPv6 address; lower case. */
@@ -31,6 +32,15 @@ export const parsePlainUrl = (text: string): PlainUrl | null => {
 /** `host:port`, IPv6 in brackets. */
 export const formatAddress = ({ host, port }: Address): string => `${host.includes(':') ? `[${host}]` : host}:${port}`;
 
+/** Removes the brackets that enclose an IPv6 address in a URL: "[::1]" becomes "::1". Other hosts are unchanged. */
+export const withoutBrackets = (host: string): string => (host.startsWith('[') && host.endsWith(']') ? host.slice(1, -1) : host);
+
+/** Converts an IPv6 address of 32 hexadecimal digits, as Linux lists it in /proc, to the short form of RFC 5952. */
+export const ipv6FromHex = (digits: string): string => shortenIpv6(chunkText(digits, 4).join(':'));
+
+/** The URL parser writes every IPv6 address in the short form of RFC 5952. */
+const shortenIpv6 = (address: string): string => withoutBrackets(new URL(`http://[${address}]`).hostname);
+
 /** The same text for the same address, for comparisons: lower case, no trailing slash. Anything unreadable comes back as it is. */
 export const normalizeUrl = (text: string): string => {
   const url = parsePlainUrl(text);
@@ -46,9 +56,9 @@ export const normalizeUrl = (text: string): string => {
  */
 export const canonicalAddress = (text: string): string | null => {
   if (isIpv4(text)) return text;
-  const bare = text.replace(/^\[(.*)\]$/, '$1').replace(/%.*$/, '');
+  const bare = withoutBrackets(text).replace(/%.*$/, '');
   if (!/^[0-9a-f:.]+$/i.test(bare) || !URL.canParse(`http://[${bare}]`)) return null;
-  const short = new URL(`http://[${bare}]`).hostname.slice(1, -1);
+  const short = shortenIpv6(bare);
   const mapped = /^::ffff:([0-9a-f]+):([0-9a-f]+)$/.exec(short);
   if (mapped === null) return short;
   const groups = mapped.slice(1).map((group) => Number.parseInt(group, 16));
@@ -72,7 +82,7 @@ const isIpv4 = (host: string): boolean => {
 
 const toAddress = (host: string, port: string): Address | null => {
   const number = Number(port);
-  return number <= 65_535 ? { host: host.replace(/^\[(.*)\]$/, '$1').toLowerCase(), port: number } : null;
+  return number <= 65_535 ? { host: withoutBrackets(host).toLowerCase(), port: number } : null;
 };
 
 /** What stands between commas, as in workers.commands, workers.pools and listeners.public.proxies. */

@@ -1,4 +1,4 @@
-import { isLoopbackHost } from './address';
+import { isLoopbackHost, withoutBrackets } from './address';
 import type { OidcConfig } from './oidc-schema';
 import type { RuleProblem } from './rule-problem';
 import type { Config } from './schema';
@@ -21,8 +21,7 @@ const checkIssuer = ({ issuer: value, allow_insecure_issuer: allowInsecure }: Oi
     if (!allowInsecure) return [];
     return [{ key: insecure, value: allowInsecure, rule: `must be false because ${key} already uses https`, related: [key] }];
   }
-  if (!isLoopbackHost(url.hostname.replace(/^\[(.*)\]$/, '$1')))
-    return problem('must use https; otherwise an attacker on the network could sign in as any user');
+  if (!isLoopbackHost(withoutBrackets(url.hostname))) return problem('must use https; otherwise an attacker on the network could sign in as any user');
   return allowInsecure ? [] : problem(`must use https. To allow http for a provider on this host, set ${insecure} to true`, [insecure]);
 };
 

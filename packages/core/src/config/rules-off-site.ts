@@ -1,5 +1,5 @@
 /** Rules of what leaves the hosts of the cluster: copies in an object store, and signs of life. */
-import { isLoopbackHost } from './address';
+import { isLoopbackHost, withoutBrackets } from './address';
 import type { S3Config } from './off-site-schema';
 import type { RuleProblem } from './rule-problem';
 import type { Config } from './schema';
@@ -28,7 +28,7 @@ const safeUrl = (value: string): URL | null => {
   if (!URL.canParse(value)) return null;
   const url = new URL(value);
   if (url.protocol === 'https:') return url;
-  return url.protocol === 'http:' && isLoopbackHost(url.hostname.replace(/^\[(.*)\]$/, '$1')) ? url : null;
+  return url.protocol === 'http:' && isLoopbackHost(withoutBrackets(url.hostname)) ? url : null;
 };
 
 export const checkPingUrl = (value: string): RuleProblem[] =>

@@ -30,6 +30,10 @@ const UDP = 17;
 const DNS = 53;
 const DHCP_SERVER = 67;
 const DHCP_CLIENT = 68;
+// These fields of the IPv4 header are defined in RFC 791, section 3.1.
+const IPV4_HEADER_WORDS_MASK = 0x0f;
+const IPV4_FRAGMENT_OFFSET_MASK = 0x1fff;
+const IPV4_MORE_FRAGMENTS = 0x2000;
 const TCP_ACK_OR_RST = 0x14;
 /** Of Ethernet. */
 const HEADER = 14;
@@ -71,12 +75,12 @@ export const askingPortOf = (frame: Buffer, { gateway }: Pick<Card, 'gateway'>):
 type Packet = { readonly to: number; readonly protocol: number; readonly fromPort: number | null; readonly toPort: number | null; readonly isAnswer: boolean };
 
 const packetOf = (frame: Buffer): Packet | null => {
-  const payload = HEADER + (frame.readUInt8(HEADER) & 15) * 4;
+  const payload = HEADER + (frame.readUInt8(HEADER) & IPV4_HEADER_WORDS_MASK) * 4;
   const end = HEADER + frame.readUInt16BE(HEADER + 2);
   if (payload < HEADER + 20 || end > frame.length || payload > end) return null;
   const protocol = frame.readUInt8(HEADER + 9);
   const fragment = frame.readUInt16BE(HEADER + 6);
-  const hasPorts = (protocol === TCP || protocol === UDP) && (fragment & 0x1fff) === 0;
+  const hasPorts = (protocol === TCP || protocol === UDP) && (fragment & IPV4_FRAGMENT_OFFSET_MASK) === 0;
   if (hasPorts && end < payload + (protocol === TCP ? 20 : 8)) return null;
   return {
     to: frame.readUInt32BE(HEADER + 16),
@@ -84,7 +88,7 @@ const packetOf = (frame: Buffer): Packet | null => {
     fromPort: hasPorts ? frame.readUInt16BE(payload) : null,
     toPort: hasPorts ? frame.readUInt16BE(payload + 2) : null,
     // Of a segment in fragments, a later one could bring other flags.
-    isAnswer: hasPorts && protocol === TCP && (fragment & 0x2000) === 0 && (frame.readUInt8(payload + 13) & TCP_ACK_OR_RST) !== 0,
+    isAnswer: hasPorts && protocol === TCP && (fragment & IPV4_MORE_FRAGMENTS) === 0 && (frame.readUInt8(payload + 13) & TCP_ACK_OR_RST) !== 0,
   };
 };
 

@@ -183,7 +183,7 @@ export const runSwitch = (uid: number | null, exit: () => void): void => {
     idle.refresh();
   };
   const spread = (from: Plug, framed: Buffer): void => {
-    const isForAll = (framed.readUInt8(4) & 1) === 1;
+    const isForAll = isMulticast(framed);
     for (const { plug, mac, deliver } of ports.values())
       if (plug !== from && plug.network === from.network && (isForAll || mac.compare(framed, 4, 10) === 0)) deliver(framed);
   };
@@ -206,3 +206,6 @@ const becomeUser = (uid: number): void => {
   process.setgid?.(uid);
   process.setuid?.(uid);
 };
+
+/** The destination MAC address follows the 4-byte length prefix. Its lowest bit marks multicast and broadcast frames. */
+const isMulticast = (framed: Buffer): boolean => (framed.readUInt8(4) & 1) === 1;

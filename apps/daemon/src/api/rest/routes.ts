@@ -8,6 +8,7 @@ import { lazy } from '../../kit/lazy';
 import { callProcedure } from '../trpc/call';
 import type { ApiContext } from '../trpc/init';
 import { registerAuditExport } from './audit-export';
+import { routeOf } from './bytes';
 import { type Decoders, decodeParams, decodersOf, mergeInputs } from './decode';
 import { sendEvents } from './event-stream';
 import { registerMetricsExposition } from './metrics-exposition';
@@ -30,7 +31,7 @@ const addRoute = (fastify: FastifyInstance, operation: RestOperation, deps: Rest
   const { rest, type } = operation;
   // Most routes are never called between two starts of a replica.
   const decoders = lazy(() => decodersOf(operation.input));
-  const url = rest.path.replaceAll(/\{(\w+)\}/g, ':$1');
+  const url = routeOf(rest.path);
   fastify.route({
     method: rest.method === 'GET' && type !== 'subscription' ? ['GET', 'HEAD'] : rest.method,
     ...(rest.endsWithPath ? { url: url.replace(/:\w+$/, '*'), config: { declaredAs: url } } : { url }),

@@ -3,6 +3,7 @@ import { normalisePassword } from '@quorate/core/access/password';
 import { formatGroups } from '@quorate/core/access/secret';
 import { AppError } from '@quorate/core/errors/app-error';
 import { encodeBase32 } from '@quorate/core/join/base32';
+import { chunkText } from '@quorate/core/text/strings';
 import { Secret, TOTP } from 'otpauth';
 import type { Clock } from '../../kit/clock';
 import type { SessionsStore } from '../../store/sessions-store';
@@ -86,7 +87,7 @@ export const createAccount = (deps: AccountDeps) => ({
       return { ...credentials, pending: { sealed: requireKey(deps.key).sealer.seal(base32, sealContext(id)), atMs: deps.clock.now() } };
     });
     const uri = new TOTP({ issuer: 'Quorate', label: userName, secret: Secret.fromBase32(base32) }).toString();
-    return { uri, secret: (base32.match(/.{1,4}/g) ?? []).join(' ') };
+    return { uri, secret: chunkText(base32, 4).join(' ') };
   },
 
   /** Throws TWO_FACTOR_INVALID for a wrong code, CONFLICT when nothing was begun. */

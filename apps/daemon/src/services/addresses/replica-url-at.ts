@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { formatAddress } from '@quorate/core/config/address';
+import { formatAddress, withoutBrackets } from '@quorate/core/config/address';
 import { AppError } from '@quorate/core/errors/app-error';
 import { parseEndpointUrl } from '../../host/addresses';
 
@@ -11,10 +11,10 @@ const DEFAULT_PORT = 8443;
  */
 export const replicaUrlAt = (given: string, formerUrl: string | null): string => {
   const text = given.trim();
-  const host = /^https?:/.test(text) ? hostIn(text) : isIP(text) === 6 ? text : text.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1');
+  const host = /^https?:/.test(text) ? hostIn(text) : isIP(text) === 6 ? text : withoutBrackets(text.replace(/:\d+$/, ''));
   const url = `https://${formatAddress({ host, port: formerUrl === null ? DEFAULT_PORT : parseEndpointUrl(formerUrl).port })}`;
   if (URL.canParse(url)) return url;
   throw new AppError('INVALID_INPUT', { message: `"${given}" is not a valid IP address, host name or URL` });
 };
 
-const hostIn = (url: string): string => (URL.canParse(url) ? new URL(url).hostname.replace(/^\[(.*)\]$/, '$1') : '');
+const hostIn = (url: string): string => (URL.canParse(url) ? withoutBrackets(new URL(url).hostname) : '');

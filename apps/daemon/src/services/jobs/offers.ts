@@ -2,6 +2,8 @@
  * What may be claimed, as far as this replica knows: the first entries of each class, in the order of claiming. It is advice. An entry that is stale costs a
  * refused claim and nothing else, so the one thing that matters here is that none is missed.
  */
+
+import { firstWhere } from '@quorate/core/api/search';
 import { queueIdIn, rankOf } from '@quorate/core/jobs/job-id';
 import type { KeyValue, WatchEvent } from '../../etcd/api';
 import type { Clock } from '../../kit/clock';
@@ -41,16 +43,7 @@ const LIVE_EVERY_MS = 100;
 type Window = { readonly offers: Offer[]; horizon: string | null; meanwhile: WatchEvent[] | null };
 
 /** Where this key is, or would be. */
-const placeOf = (offers: readonly Offer[], key: string): number => {
-  let low = 0;
-  let high = offers.length;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if ((offers[middle]?.entry.key ?? '') < key) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-};
+const placeOf = (offers: readonly Offer[], key: string): number => firstWhere(offers, (offer) => offer.entry.key >= key);
 
 /** What is known of a key at a revision, unless something newer is. Null: it is gone. */
 const learn = (window: Window, { key, modRevision }: Pick<KeyValue, 'key' | 'modRevision'>, now: Pick<Offer, 'entry' | 'sinceMs'> | null): void => {

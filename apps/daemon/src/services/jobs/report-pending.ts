@@ -83,7 +83,7 @@ export const cutBytes = (text: string, maxBytes: number): string => {
   const bytes = Buffer.from(text);
   if (bytes.length <= maxBytes) return text;
   let end = maxBytes;
-  while (end > 0 && ((bytes[end] ?? 0) & 0xc0) === 0x80) end -= 1;
+  while (end > 0 && isUtf8Continuation(bytes[end] ?? 0)) end -= 1;
   return bytes.subarray(0, end).toString('utf8');
 };
 
@@ -103,3 +103,6 @@ export const createAllowance = ({ bytesPerSecond, burstBytes }: { bytesPerSecond
     },
   };
 };
+
+/** In UTF-8, every byte of a character except the first has the form 10xxxxxx. */
+const isUtf8Continuation = (byte: number): boolean => (byte & 0b1100_0000) === 0b1000_0000;

@@ -5,7 +5,7 @@ import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
 import type { CloneVmInput, CreateVmInput, VmTask } from '@quorate/core/api/vms';
 import { type Seed, SeedUserSchema, seedCalls } from '@quorate/core/compute/network-calls';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
-import { type TaskKindName } from '@quorate/core/compute/task-kinds';
+import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import { ComputeNameSchema, ownVolumesOf, type PoolPlace, type VmSpec, type Volume } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -32,9 +32,18 @@ export const requireImage = async ({ pools }: VmsDeps, { name, kind }: Pick<Usab
   throw new AppError('IMAGE_INVALID', { message: `image ${name} is ${is}`, hint: `Pass the image with the "${option}" option instead.` });
 };
 
+/**
+ * Formats the first 16 bytes as a version 4 UUID (RFC 9562, section 5.4). The version digit is always 4 and the variant
+ * digit is always 8. The mapping must not change, because a retried request must get the same ID on every replica.
+ */
+const uuidFromBytes = (bytes: Buffer): string => {
+  const hex = bytes.toString('hex', 0, 16);
+  return [hex.slice(0, 8), hex.slice(8, 12), `4${hex.slice(13, 16)}`, `8${hex.slice(17, 20)}`, hex.slice(20)].join('-');
+};
+
 /** Id and the fields that tell of its making; the same for each repeat of a request. */
 const birthOf = ({ clock }: VmsDeps, name: string, { actor, once }: Asking) => {
-  const id = (once?.seed('machine') ?? randomBytes(16)).toString('hex', 0, 16).replace(/(.{8})(.{4}).(.{3}).(.{3})/, '$1-$2-4$3-8$4-');
+  const id = uuidFromBytes(once?.seed('machine') ?? randomBytes(16));
   const volume = (pool: PoolPlace, part: string, format: Volume['format']): Volume => ({ pool, name: `${name}-${id.slice(0, 8)}-${part}.${format}`, format });
   return { volume, fields: { id, name, snapshots: [], createdAt: new Date(clock.now()).toISOString(), createdBy: actor.name } };
 };

@@ -1,6 +1,6 @@
 /** The parts of the room, put together. Loaded when the first node links or the first caller asks. */
 
-import { type TaskKindName } from '@quorate/core/compute/task-kinds';
+import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import type { JobRun } from '../../kit/job-kind';
 import { createRateLimit } from '../../kit/rate-limit';
 import { createVmsStore } from '../../store/vms-store';

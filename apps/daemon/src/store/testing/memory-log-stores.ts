@@ -8,6 +8,7 @@ import { type AuditDraft, type AuditStore, sha256Hex } from '../audit-store';
 import type { EventsStore } from '../events-store';
 import type { JoinTokenRow, JoinTokensStore } from '../join-tokens-store';
 import type { Stored } from '../records';
+import type { WriteOutcome } from '../txn';
 
 /** What is left to be written when a record is in memory already. */
 const NOTHING_MORE: Op = { kind: 'get', key: '' };
@@ -66,10 +67,10 @@ export const createMemoryAuditStore = (): Omit<AuditStore, 'trim' | 'noteOwed'> 
 
 export const createMemoryJoinTokensStore = (): Pick<JoinTokensStore, 'get' | 'list' | 'create' | 'replace'> => {
   const rows = new Map<string, Stored<JoinTokenRow>>();
-  const put = (value: JoinTokenRow, modRevision: bigint): boolean => {
-    if ((rows.get(value.id)?.modRevision ?? 0n) !== modRevision) return false;
+  const put = (value: JoinTokenRow, modRevision: bigint): WriteOutcome => {
+    if ((rows.get(value.id)?.modRevision ?? 0n) !== modRevision) return 'conflict';
     rows.set(value.id, { value, modRevision: modRevision + 1n, createRevision: 1n, lease: 0n });
-    return true;
+    return 'committed';
   };
   return {
     get: async (id) => rows.get(id) ?? null,

@@ -1,9 +1,9 @@
 import type { Job } from '@quorate/core/api/jobs';
+import { isJobSettled } from '@quorate/core/jobs/phase';
 import { type QueryClient, queryOptions } from '@tanstack/react-query';
 import { searchInput } from '../../components/list-search';
 import type { ApiClient, Trpc } from '../../lib/api-context';
 import { derivedQueryKey, PAGINATED } from '../../lib/query-options';
-import { isJobSettled } from '@quorate/core/jobs/phase';
 
 const POLL_STATUS_MS = 5_000;
 const POLL_LIST_MS = 10_000;

@@ -1,6 +1,5 @@
 /** What a job of the backups does and how it went, in words. Pure. */
 import type { Job } from '@quorate/core/api/jobs';
-import type { JobPhase } from '@quorate/core/jobs/phase';
 import { capitalise } from '../../lib/format';
 
 /** "Verification of quorate-….db": what the job is about. */

@@ -2,7 +2,6 @@
 
 import type { Job } from '@quorate/core/api/jobs';
 import { canRetryKind } from '@quorate/core/jobs/built-in-kinds';
-import type { JobPhase } from '@quorate/core/jobs/phase';
 import { jobCan } from '@quorate/core/jobs/phase';
 
 export const JOB_ACTIONS = ['retry', 'cancel', 'delete'] as const;

@@ -1,9 +1,9 @@
 import type { Job } from '@quorate/core/api/jobs';
 import type { JobPhase } from '@quorate/core/jobs/phase';
+import { isJobOver } from '@quorate/core/jobs/phase';
 import type { InfiniteData, QueryClient } from '@tanstack/react-query';
 import type { Trpc } from '../../lib/api-context';
 import { ABORT_ON_UNMOUNT, PAGINATED } from '../../lib/query-options';
-import { isJobOver } from '@quorate/core/jobs/phase';
 import type { JobFilter } from './job-filter';
 
 /** How often counts, and what still lives, are asked for while the page can be seen. */

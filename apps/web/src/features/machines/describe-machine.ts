@@ -1,7 +1,7 @@
 /** What state a machine is in, what can be done with it then, and what would happen were its host lost: in words. Pure. */
 import type { Pool } from '@quorate/core/api/pools';
 import type { Vm } from '@quorate/core/api/vms';
-import { type TaskKindName } from '@quorate/core/compute/task-kinds';
+import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import type { VmState } from '@quorate/core/compute/vm';
 import type { Tone } from '../../ui/tone';
 

@@ -57,10 +57,12 @@ export const showPages = async <P extends Page>(
   return show(session, page, () => view(page));
 };
 
+const CURSOR_OPTION_IN_LAST_LINE = / --cursor (?=.*\n$)/;
+
 /** An empty list would say that there are none at all, and the command that goes on would lose the search. */
 const searchView = (text: string, { count, total = count, nextCursor }: Page, search: string): string => {
   if (total === 0) return `No results match ${shellWord(search)}.\n`;
-  const list = nextCursor === null ? text : text.replace(/ --cursor (?=.*\n$)/, () => ` --search ${shellWord(search)} --cursor `);
+  const list = nextCursor === null ? text : text.replace(CURSOR_OPTION_IN_LAST_LINE, () => ` --search ${shellWord(search)} --cursor `);
   return total === undefined ? list : `${list}${total} ${total === 1 ? 'result' : 'results'} found.\n`;
 };
 

@@ -11,6 +11,7 @@ import {
   PoolTaskSchema,
   type PoolVolume,
 } from '@quorate/core/api/pools';
+import { withoutTrailingSlashes } from '@quorate/core/text/strings';
 import type { Command } from 'commander';
 import type { Session } from '../session';
 import { oneLine, pairs, table } from '../view/table';
@@ -125,7 +126,7 @@ const createCommand: AddCommand = (run) =>
     .option('--shared', 'mark the pool as shared; its directory must be on storage that all of its nodes mount, such as NFS')
     .action(
       run(async (session, { node: nodes, path, shared = false }: Nodes & { readonly path: string; readonly shared?: boolean }, [name = '']) => {
-        const input = checkInput(CreatePoolInputSchema, { name, nodes, path: path.replace(/(?<=.)\/+$/, ''), shared }, 'pool create');
+        const input = checkInput(CreatePoolInputSchema, { name, nodes, path: withoutTrailingSlashes(path), shared }, 'pool create');
         const pool = await (await session.connect()).ask(PoolSchema, (api, at) => api.pools.create.mutate(input, at));
         show(session, pool, () => poolView(pool, session));
       }),

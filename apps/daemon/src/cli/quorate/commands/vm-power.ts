@@ -13,7 +13,7 @@ const ON_TIMEOUT = 'If the guest does not shut down before the timeout, the VM k
 
 /** As in qm and incus, a number without a unit means seconds. Throws INVALID_INPUT. */
 const timeoutOf = (text: string | undefined): string | undefined => {
-  const duration = text?.replace(/^\d+$/, '$&s');
+  const duration = text !== undefined && /^\d+$/.test(text) ? `${text}s` : text;
   if (duration === undefined || parseDurationMs(duration) !== null) return duration;
   throw new AppError('INVALID_INPUT', { message: `invalid --timeout ${JSON.stringify(text)}`, hint: 'Use a whole number and a unit, such as 30s or 5m.' });
 };

@@ -2,11 +2,14 @@
 import type { Command, HelpConfiguration } from 'commander';
 import { namesOf, pathOf } from './tree';
 
+/** A sentence ends with a period that is followed by a space and then a capital letter or a quotation mark. */
+const firstSentence = (text: string): string => text.split(/(?<=\.) (?=[A-Z"])/)[0] ?? '';
+
 /** Lists show each subcommand with its aliases and the first sentence of its description. */
 export const HELP_LAYOUT: HelpConfiguration = {
   commandUsage: (command) => `${pathOf(command).join(' ')} ${command.usage()}`,
   subcommandTerm: (command) => namesOf(command).join(', '),
-  subcommandDescription: (command) => command.description().split(/(?<=\.) (?=[A-Z"])/)[0] ?? '',
+  subcommandDescription: (command) => firstSentence(command.description()),
 };
 
 /** The text that ends the help of every subcommand. */

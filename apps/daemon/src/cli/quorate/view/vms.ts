@@ -1,6 +1,6 @@
 /** Text views of VMs. Pure. */
 import type { ListVmsOutput, Vm } from '@quorate/core/api/vms';
-import { type TaskKindName } from '@quorate/core/compute/task-kinds';
+import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import { formatTime } from '@quorate/core/text/format';
 import type { Terminal } from '../terminal';
 import { olderLine, pairs, type Reader, table } from './table';
