@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
-# go.etcd.io/bbolt 1.5.0 (Go) says that a key with the value nil does not exist, until the transaction that wrote it is committed.
+# go.etcd.io/bbolt 1.5.0 (Go) reports a key with a nil value as missing until the transaction that wrote it commits.
 #
-# Guessed: Put(key, nil) stores an empty value, and Get gives an empty slice from then on; nil means that there is no such key, as documented.
-# Seen:    within the transaction Get gives nil, afterwards an empty slice. A cursor sees the key all the time. Code that asks "is it there yet?"
-#          in the transaction in which it writes is wrong just for keys whose values do not matter, such as those of an index.
+# Expected: Put(key, nil) stores an empty value, and Get returns an empty slice from then on. As documented, a nil
+#           result means that the key does not exist.
+# Observed: Get returns nil inside the transaction and an empty slice after the commit. A cursor sees the key at all
+#           times. Code that checks for a key in the transaction that wrote it gets the wrong result, but only for keys
+#           whose values do not matter, such as index keys.
 # Output:
 #> in the transaction: there = false, keys = 1
 #> after the commit: there = true, keys = 1

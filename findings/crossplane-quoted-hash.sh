@@ -1,9 +1,12 @@
 #!/usr/bin/env bash
-# crossplane 0.5.8 (PyPI; NGINX's own reader and writer of its configuration) writes a quoted "#" without quotes, which makes a comment of it.
+# crossplane 0.5.8 (PyPI), NGINX's own parser and writer for its configuration, writes a quoted "#" without quotes,
+# which turns the argument into a comment.
 #
-# Guessed: build(parse(file)) means the same to nginx as the file. Arguments are quoted again where they need it: with a blank, a ";" or a brace.
-# Seen:    a "#" at their beginning is not among the reasons for quotes. The rest of the line is a comment then, with the ";" that ends the directive:
-#          the next directive becomes arguments of this one, and nothing complains, neither when writing nor when reading again.
+# Expected: build(parse(file)) means the same to nginx as the original file. Arguments are quoted again where necessary,
+#           as they are when they contain a space, a ";" or a brace.
+# Observed: crossplane does not quote an argument that starts with "#". The rest of the line becomes a comment,
+#           including the ";" that ends the directive. The next directive then becomes arguments of this directive.
+#           Neither writing the file nor parsing it again reports an error.
 # Output:
 #> read: set [$colour, #c00] | listen [80]
 #> written: set $colour #c00; | listen 80;

@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
-# etcd 3.6 and 3.7 serve no client at all with the CRL file that 3.5 took, unless it is DER and of version 2.
-# (The server's listener, go.etcd.io/etcd/client/pkg/v3.)
+# etcd 3.6 and 3.7 reject every client if the certificate revocation list (CRL) is not a version 2 list in DER format.
+# etcd 3.5 accepts the same file. The script tests the server's listener in go.etcd.io/etcd/client/pkg/v3.
 #
-# Guessed: --client-crl-file takes what `openssl ca -gencrl` writes, in each version; a list that cannot be read stops the start.
-# Seen:    3.5 takes PEM, DER and the version 1 that openssl writes when its configuration names no crl_extensions. Later ones parse the file with
-#          Go's ParseRevocationList in place of ParseCRL. The server starts, and then every handshake fails, although the list revokes nobody.
+# Expected: In every etcd version, --client-crl-file accepts the output of `openssl ca -gencrl`, and an unreadable list
+#           prevents the server from starting.
+# Observed: etcd 3.5 accepts PEM, DER, and the version 1 list that openssl writes when its configuration has no
+#           crl_extensions. Later versions parse the file with Go's ParseRevocationList instead of ParseCRL. The server
+#           starts, and then every handshake fails, although the list revokes no certificate.
 # Output:
 #> 3.5.36 v1.der: accepted
 #> 3.5.36 v2.pem: accepted
@@ -20,7 +22,7 @@ self=$(realpath "$0") dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 cd "$dir"
 
-# One certificate is authority, server and client.
+# The same certificate serves as the CA, the server certificate and the client certificate.
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key.pem -out cert.pem -subj /CN=localhost \
   -addext subjectAltName=IP:127.0.0.1 -addext keyUsage=digitalSignature,keyCertSign,cRLSign 2> openssl.log
 touch index.txt

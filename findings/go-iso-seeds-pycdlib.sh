@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Two common writers of ISO 9660 in Go make cloud-init seeds that pycdlib 1.22.0 (PyPI) cannot open:
-# github.com/kdomanski/iso9660 0.4.0 and github.com/diskfs/go-diskfs 1.9.4.
+# Two common ISO 9660 writers for Go, github.com/kdomanski/iso9660 0.4.0 and github.com/diskfs/go-diskfs 1.9.4, create
+# cloud-init seed images that pycdlib 1.22.0 (PyPI) cannot open.
 #
-# Guessed: an image with a label and two small files, which isoinfo and blkid read, opens in any reader.
-# Seen:    the first writer leaves out the path table that ECMA-119 asks for; pycdlib ends in an IndexError, and bsdtar 3.6.2 lists
-#          nothing, without an error. The second one writes the serial number of a file (Rock Ridge, PX), which stands there once in each byte order,
-#          in one of them alone.
+# Expected: An image with a label and two small files that isoinfo and blkid can read opens in any reader.
+# Observed: iso9660 omits the path table that ECMA-119 requires. pycdlib then fails with an IndexError, and bsdtar 3.6.2
+#           lists no files and reports no error. A file's serial number (Rock Ridge PX record) must be stored in both
+#           byte orders, but go-diskfs writes it in only one.
 # Output:
 #> iso9660: IndexError: list index out of range
 #> go-diskfs: PyCdlibInvalidISO: PX record big and little-endian file serial number do not agree

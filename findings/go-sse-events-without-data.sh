@@ -1,11 +1,14 @@
 #!/usr/bin/env bash
-# Clients of event streams hand out events that the server did not send: github.com/launchdarkly/eventsource 1.14.2 and
-# github.com/tmaxmax/go-sse 0.12.0 (Go).
+# Two clients for server-sent events, github.com/launchdarkly/eventsource 1.14.2 and github.com/tmaxmax/go-sse 0.12.0
+# (Go), deliver events that the server did not send.
 #
-# Guessed: a block without "data" sets the retry time or the last id and is no event, as the HTML standard has it (9.2.6, dispatch the event).
-# Seen:    the one gives out an event with empty data for each such block, the other for all but "retry". Code that decodes JSON falls over the first
-#          block that keeps the connection alive. Comments are safe. With httpx-sse 0.4.3 (PyPI), r3labs/sse 2.10.0 (Go), fetch-event-stream 0.1.6 and
-#          @microsoft/fetch-event-source 2.0.1 (npm) it is as with the first one, with the last of them for comments too.
+# Expected: A block without a "data" field sets the retry time or the last event ID and is not an event, as the HTML
+#           standard specifies (section 9.2.6, "dispatch the event").
+# Observed: eventsource delivers an event with empty data for every such block. go-sse does so for every such block
+#           except "retry". Code that decodes JSON fails on the first keep-alive block. Comments are safe in both
+#           clients. httpx-sse 0.4.3 (PyPI), r3labs/sse 2.10.0 (Go), fetch-event-stream 0.1.6 (npm) and
+#           @microsoft/fetch-event-source 2.0.1 (npm) behave like eventsource. @microsoft/fetch-event-source also
+#           delivers an event for a comment.
 # Output:
 #> ": alive": eventsource 0, go-sse 0
 #> "retry: 2000": eventsource 1, go-sse 0

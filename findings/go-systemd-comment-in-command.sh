@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
-# github.com/coreos/go-systemd/v22 22.8.0 (Go) makes an option of its own out of an argument that follows a comment.
+# github.com/coreos/go-systemd/v22 22.8.0 (Go) parses a command argument that follows a comment as a separate option.
 #
-# Guessed: unit.Deserialize reads a command over several lines as systemd does: comment lines between them are skipped (systemd.syntax(7)).
-# Seen:    the comment is taken for the rest of the command. The line after it begins a new option, without an error where it has a "=", as the
-#          arguments of most daemons do. systemd 252 runs the whole command (`systemd-analyze verify` names no unknown key).
+# Expected: unit.Deserialize reads a multi-line command as systemd does, and skips comment lines inside it
+#           (systemd.syntax(7)).
+# Observed: The parser treats the comment as the end of the command, and the next line starts a new option. No error is
+#           reported if that line contains "=", as the arguments of most daemons do. systemd 252 runs the whole command
+#           (`systemd-analyze verify` reports no unknown key).
 # Output:
 #> ExecStart = "/usr/bin/etcd \\\n# on its own disk"
 #> --data-dir = "/data/etcd"

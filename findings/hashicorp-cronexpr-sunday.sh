@@ -1,9 +1,12 @@
 #!/usr/bin/env bash
-# github.com/hashicorp/cronexpr 1.1.3 (Go; the periodic jobs of Nomad) loses the Sunday at the end of a range of weekdays.
+# github.com/hashicorp/cronexpr 1.1.3 (Go), which schedules Nomad's periodic jobs, drops Sunday from the end of a range
+# of weekdays.
 #
-# Guessed: "1-7" and "mon-sun" are the whole week. The README names 7 as one more Sunday, after crontab(5), and "7" alone is one.
-# Seen:    a range that ends in 7 ends on Saturday: the "daily" job has six days a week, the weekend one day. Neither is refused. The 7 becomes 0 as
-#          it is read, and a range that ends in 0 is made to end in 6.
+# Expected: "1-7" and "mon-sun" mean the whole week. Following crontab(5), the README lists 7 as another number for
+#           Sunday, and "7" alone does mean Sunday.
+# Observed: A range that ends in 7 ends on Saturday. A daily job runs six days a week, and a weekend job runs on one
+#           day. Neither expression is rejected. The parser converts 7 to 0, and then changes a range that ends in 0 to
+#           end in 6.
 # Output:
 #> 7: Sun
 #> 6,7: Sat Sun

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# https-proxy-agent 9.1.0 (npm) on Node.js 24.24.0 fails a request if the server answers the TLS handshake quickly.
+# https-proxy-agent 9.1.0 (npm) on Node.js 24.24.0 fails a request if the server responds to the TLS handshake quickly.
 #
-# Guessed: the agent works on Node.js 24 as it does on Node.js 20.
-# Seen:    the agent returns its TLS socket during the handshake. Node.js 24.24.0 discards any socket with unread data
-#          before it assigns the socket to a request, and reports "socket hang up". On loopback this happened to between
-#          1 and 22 of 30 requests. The script blocks the event loop briefly so that it happens every time. Waiting for
-#          "secureConnect" in connect() avoids the failure.
+# Expected: The agent works on Node.js 24 as it does on Node.js 20.
+# Observed: The agent returns its TLS socket during the handshake. Node.js 24.24.0 discards any socket with unread data
+#           before it assigns the socket to a request, and reports "socket hang up". On loopback this happened to
+#           between 1 and 22 of 30 requests. The script blocks the event loop briefly so that it happens every time.
+#           Waiting for "secureConnect" in connect() avoids the failure.
 # Output:
 #> during the handshake: socket hang up
 #> after the handshake: status 200

@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
-# keepalived-config 0.2.1 (PyPI) cannot read a virtual address that says its interface.
+# keepalived-config 0.2.1 (PyPI) cannot parse a virtual IP address that specifies its interface.
 #
-# Guessed: a library for keepalived.conf reads the line that most of these files are about, as in the example of keepalived.conf(5).
-# Seen:    it reads an address alone. With " dev eth0", " label ..." or " brd ..." after it, the whole file is refused: the first word of a line with
-#          more than one must be made of letters, digits, "_" and "-".
+# Expected: A library for keepalived.conf parses the central line of most such files, as it appears in the example in
+#           keepalived.conf(5).
+# Observed: The library parses an address that stands alone. If " dev eth0", " label ..." or " brd ..." follows the
+#           address, the whole file is rejected. In a line with several words, the parser allows only letters, digits,
+#           "_" and "-" in the first word.
 # Output:
 #> 192.0.2.10/24: read
 #> 192.0.2.10/24 dev eth0: ValueError: Unexpected line format

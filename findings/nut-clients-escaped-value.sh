@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
-# PyNUTClient 2.8.5, nut2 2.1.1 and aionut 4.3.4 (PyPI) ask a UPS what it is, and give another text than it has.
+# PyNUTClient 2.8.5, nut2 2.1.1 and aionut 4.3.4 (PyPI) return the wrong description of a UPS if the description
+# contains an escaped character.
 #
-# Guessed: what upsd writes in quotes is read back: its protocol puts a backslash before quotes, backslashes and hashes in a value ("Command reference" of
-#          Network UPS Tools' net-protocol; `pconf_encode` in its parseconf.c).
-# Seen:    The first two end the value at the first quote and keep the backslash before it; the third keeps all of them. A program that looks for a device by
-#          its description, as it was typed in ups.conf, does not find it.
+# Expected: The clients unescape the quoted values that upsd sends. The protocol puts a backslash before quotes,
+#           backslashes and hash signs in a value (see "Command reference" in the net-protocol document of Network UPS
+#           Tools, and `pconf_encode` in its parseconf.c).
+# Observed: PyNUTClient and nut2 cut the value at the first quote and keep the backslash before it. aionut keeps all
+#           backslashes. A program that searches for a device by its description in ups.conf does not find the device.
 # Output:
 #> the device is called: Rack 19" left, outlet #2
 #> PyNUTClient: Rack 19\
@@ -28,7 +30,7 @@ line = 'VAR rack ups.id "' + re.sub(r'(["\\#])', r'\\\1', name) + '"'
 
 
 class Upsd(socketserver.StreamRequestHandler):
-    """As much of upsd as lists the variables of one device."""
+    """A minimal upsd that only lists the variables of one device."""
 
     def handle(self):
         for request in self.rfile:

@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
-# @peculiar/x509 3.1.0 (npm) writes revocation lists as PEM that OpenSSL does not read.
+# @peculiar/x509 3.1.0 (npm) writes certificate revocation lists in a PEM format that OpenSSL cannot read.
 #
-# Guessed: toString('pem') of a list is what `openssl crl` takes, as it is with the library's certificates and requests.
-# Seen:    the lines around the list say "CRL"; RFC 7468, section 6, has "X509 CRL". OpenSSL finds nothing to decode. The bytes within are fine: with
-#          the label exchanged the same file is read. The library reads both labels, so that its own round trip does not tell.
+# Expected: `openssl crl` accepts the result of toString('pem'), just as OpenSSL accepts the library's certificates and
+#           certificate requests.
+# Observed: The PEM label is "CRL", but RFC 7468, section 6, specifies "X509 CRL". OpenSSL finds nothing to decode. The
+#           encoded bytes are correct: OpenSSL reads the same file after the label is replaced. The library reads both
+#           labels, so a round trip through the library does not reveal the problem.
 # Output:
 #> -----BEGIN CRL-----
 #> openssl: refused
@@ -25,7 +27,7 @@ const signingAlgorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' }
 const { privateKey } = await webcrypto.subtle.generateKey(signingAlgorithm, true, ['sign', 'verify']);
 const list = await X509CrlGenerator.create({ issuer: 'CN=Example', signingAlgorithm, signingKey: privateKey });
 writeFileSync('list.pem', `${list.toString('pem')}\n`);
-new X509Crl(list.toString('pem')); // Throws nothing.
+new X509Crl(list.toString('pem')); // The library parses its own output without an error.
 JS
 node try.mjs
 reads() { openssl crl -noout 2> openssl.log && echo read || echo refused; }

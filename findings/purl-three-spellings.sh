@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
-# packageurl-python 0.17.6 (PyPI), packageurl-js 2.0.1 (npm) and packageurl-go 0.1.7 (Go) each write the package URL of one package in another way.
+# packageurl-python 0.17.6 (PyPI), packageurl-js 2.0.1 (npm) and packageurl-go 0.1.7 (Go) each write the same package
+# URL differently.
 #
-# Guessed: a package URL is canonical, so that two bills of materials can be compared by text: what one of the project's own libraries has read and written
-#          again, the others write alike.
-# Seen:    Python leaves "/" in qualifiers as it is, Go encodes it, JavaScript encodes ":" as well and leaves "+" in versions. A package of Debian with a "+"
-#          in its version, or an image with its registry, is another one in each.
+# Expected: A package URL is canonical, so two bills of materials can be compared as text. All of the project's own
+#           libraries produce the same text when they parse a URL and write it again.
+# Observed: Python leaves "/" in qualifiers unencoded, and Go encodes it. JavaScript also encodes ":" and leaves "+" in
+#           versions unencoded. A Debian package with "+" in its version, or a container image with its registry, gets a
+#           different URL depending on the library.
 # Output:
 #> python: pkg:deb/debian/etcd-server@3.5.30%2Bds1-1?repository_url=localhost:5000/apt
 #> javascript: pkg:deb/debian/etcd-server@3.5.30+ds1-1?repository_url=localhost%3A5000%2Fapt

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# zstandard 0.26.0 (PyPI) reads nothing of what pzstd wrote, unless it reads as a stream.
+# zstandard 0.26.0 (PyPI) can read the output of pzstd only through its stream reader.
 #
-# Guessed: pzstd comes with zstd, and what it writes is a .zst file for everybody: it puts a skippable frame (RFC 8878, section 3.1.2) with a size
-#          before each frame.
-# Seen:    decompress() takes the length of the skippable frame for that of the content and fails; decompressobj() gives nothing, without an error.
-#          stream_reader() reads it all.
+# Expected: pzstd ships with zstd, and any reader can open its .zst files. pzstd writes a skippable frame (RFC 8878,
+#           section 3.1.2) with a size before each frame.
+# Observed: decompress() uses the length of the skippable frame as the length of the content and fails. decompressobj()
+#           returns no data and reports no error. stream_reader() returns all of the data.
 # Output:
 #> decompress: ZstdError: decompression error: decompressed 0 bytes; expected 4
 #> decompressobj: b''
@@ -22,7 +22,7 @@ import struct
 import zstandard
 
 frame = zstandard.ZstdCompressor().compress(b"content")
-written = struct.pack("<III", 0x184D2A50, 4, len(frame)) + frame  # As pzstd does it.
+written = struct.pack("<III", 0x184D2A50, 4, len(frame)) + frame  # This is the layout that pzstd writes.
 reader = zstandard.ZstdDecompressor()
 for name, read in {
     "decompress": reader.decompress,

@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# QEMU 7.2 gives PCI slots to all devices that are written as key=value before any that is written as JSON. It takes the QEMU that is installed.
+# QEMU 7.2 assigns PCI slots to all devices in key=value syntax before any device in JSON syntax. The script uses the
+# installed QEMU.
 #
-# Guessed: devices get their slots in the order of the command line, however each is written.
-# Seen:    the second one comes first. With disks the guest then calls the second one /dev/vda, and boots from /dev/vdb.
+# Expected: Devices get their slots in command-line order, regardless of their syntax.
+# Observed: If the first device is JSON and the second is key=value, the second device gets the first slot. With disks,
+#           the guest then names the second disk /dev/vda and boots from /dev/vdb.
 # Output:
 #> both as key=value: first second
 #> both as JSON: first second

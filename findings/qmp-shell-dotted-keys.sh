@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
-# qmp-shell of qemu.qmp 0.0.6 (PyPI, by the QEMU project) nests dotted keys in one another.
+# qmp-shell in qemu.qmp 0.0.6 (PyPI, maintained by the QEMU project) nests dotted keys inside each other.
 #
-# Guessed: file.driver=file file.filename=/a.qcow2 make one object "file" with two members, as they do after QEMU's own -blockdev.
-# Seen:    after the first dotted key the shell stays in its object: the next "file." opens a second one within, and what follows without a dot, here
-#          read-only, lands there too. One dotted key at the end of the line is right, so that a first try works.
+# Expected: "file.driver=file file.filename=/a.qcow2" creates one object "file" with two members, as it does in QEMU's
+#           own -blockdev option.
+# Observed: After the first dotted key, the shell stays inside that key's object. The next "file." creates a second
+#           object inside the first. Later keys without a dot, here read-only, are also placed there. A single dotted
+#           key at the end of the line works, so a first test succeeds.
 # Output:
 #> {"driver": "qcow2", "read-only": true, "file": {"driver": "file"}}
 #> {"driver": "qcow2", "file": {"driver": "file", "file": {"filename": "/a.qcow2", "read-only": true}}}
@@ -14,7 +16,7 @@ cd "$dir"
 
 python3 -m pip install --quiet --disable-pip-version-check --no-deps --target . qemu.qmp==0.0.6 2> pip.log
 cat > try.py <<'PY'
-"""Stands in for QEMU and prints the arguments of each blockdev-add."""
+"""A fake QMP server that prints the arguments of each blockdev-add command."""
 import json
 import os
 import socket

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# structured-headers 2.1.0 (npm) writes a decimal next to a whole number without its last digit.
+# structured-headers 2.1.0 (npm) omits the last digit when it serializes a decimal that is close to an integer.
 #
-# Guessed: 2.0001 becomes "2.0", rounded to three places, as RFC 9651, section 4.1.5, has it.
-# Seen:    it becomes "2.", which is no structured field: the library's own parser refuses it. 2 and 2.001 are written well, so that a measured
-#          value breaks its header once in a thousand times.
+# Expected: 2.0001 is rounded to three decimal places and serialized as "2.0", as RFC 9651, section 4.1.5, specifies.
+# Observed: The result is "2.", which is not a valid structured field. The library's own parser rejects it. 2 and 2.001
+#           are serialized correctly, so a measured value produces an invalid header about once in a thousand times.
 # Output:
 #> 2 "2"
 #> 2.001 "2.001"

@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# unixcrypt 3.0.4 (npm) hashes a password of 64 or 128 bytes, as 32 random bytes in hexadecimal are, to what no Linux accepts.
+# unixcrypt 3.0.4 (npm) computes a hash that Linux does not accept for a password of 64 or 128 bytes. For example, 32
+# random bytes in hexadecimal are a 64-byte password.
 #
-# Guessed: the same SHA-512 crypt as OpenSSL and /etc/shadow have, at every length.
-# Seen:    another hash where the length is a multiple of the digest's. The library's own verify() accepts it, so only the first sign-in tells.
+# Expected: The library computes the same SHA-512 crypt hash as OpenSSL and /etc/shadow for every password length.
+# Observed: The hash differs if the password's length is a multiple of the digest's length. The library's own verify()
+#           accepts the hash, so the problem appears only at the first login.
 # Output:
 #> 63 as OpenSSL: true, verifies: true
 #> 64 as OpenSSL: false, verifies: true

@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# @xterm/xterm 6.0.0 (npm) makes one of its three style elements with the window's document, whatever `documentOverride` says.
+# @xterm/xterm 6.0.0 (npm) creates one of its three style elements with the window's document, regardless of
+# `documentOverride`.
 #
-# Guessed: with that option all elements of a terminal are made by the document that is given.
-# Seen:    the style of the scroll bar is not. A page that catches styles there, since its policy allows no style element, misses that one.
+# Expected: With this option, the given document creates all elements of a terminal.
+# Observed: The window's document creates the style element of the scroll bar. A page that intercepts styles through the
+#           given document, because its content security policy forbids style elements, misses this element.
 # Output:
 #> styles made by the document that was given: 2
 #> styles made by the window's document: 1
