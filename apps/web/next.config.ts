@@ -9,6 +9,8 @@ const config: NextConfig = {
   output: 'export',
   reactStrictMode: true,
   transpilePackages: ['@quorate/core'],
+  // The Content-Security-Policy forbids zod's just-in-time compiler.
+  turbopack: { resolveAlias: { zod: './src/lib/zod-jitless.ts' } },
   typescript: { ignoreBuildErrors: true },
   // One source makes one export, byte for byte; a random id would change every page and every policy hash with each build.
   generateBuildId: () => QUORATE_VERSION,

@@ -1,22 +1,18 @@
 'use client';
 
-/** What the pages Machines and Hosts are both built from. */
-import type { AccessRule } from '@quorate/core/access/role';
 import type { Job } from '@quorate/core/api/jobs';
 import type { Forward } from '@quorate/core/compute/vm';
 import { isJobSettled } from '@quorate/core/jobs/phase';
-import { LoaderCircle, type LucideIcon } from 'lucide-react';
-import { type ComponentProps, type ReactNode, useEffect, useEffectEvent, useId } from 'react';
+import { LoaderCircle } from 'lucide-react';
+import { type ReactNode, useEffect, useEffectEvent } from 'react';
 import { useApi } from '../lib/api-context';
 import type { ApiFailure } from '../lib/api-failure';
 import { useComputeChange, useJob, useRefresh } from '../lib/compute-queries';
 import { beginSentence } from '../lib/format';
 import { Button } from '../ui/button';
-import { Dialog } from '../ui/dialog';
 import { Notice } from '../ui/notice';
 import { ProgressBar } from '../ui/progress-bar';
 import { ActionsHead, Head } from '../ui/table';
-import { TextField } from '../ui/text-field';
 import { FailureFacts, FailureNotice } from './failure-notice';
 import { useFrame } from './frame';
 import { PageLink } from './page-link';
@@ -64,91 +60,8 @@ export const MachineLinks = ({ names }: { readonly names: readonly string[] }) =
 /** "2222:22", "53:53/udp": as it is typed. */
 export const formatForward = ({ protocol, hostPort, guestPort }: Forward): string => `${hostPort}:${guestPort}${protocol === 'udp' ? '/udp' : ''}`;
 
-/** Of a machine, a pool, a network, a snapshot. */
-export const NameField = (props: Pick<ComponentProps<typeof TextField>, 'value' | 'onValue'> & { readonly label?: string }) => (
-  <TextField
-    label="Name"
-    mono
-    required
-    pattern="[a-z]([a-z0-9\-]{0,38}[a-z0-9])?"
-    autoComplete="off"
-    autoCapitalize="none"
-    spellCheck={false}
-    hint="Use up to 40 lowercase letters, digits and hyphens. Start with a letter and do not end with a hyphen."
-    {...props}
-  />
-);
-
 export const ComputeFailure = ({ failure, what }: { readonly failure: ApiFailure | null; readonly what: string }) =>
   failure && <FailureNotice failure={failure} what={what} hint={REMEDIES[failure.code] ?? null} />;
-
-type FormDialogProps = {
-  readonly title: string;
-  readonly description?: string;
-  readonly verb: string;
-  readonly icon: LucideIcon;
-  readonly isDanger?: boolean;
-  /** Default: operator. */
-  readonly rule?: AccessRule;
-  /** What is still wrong with it. */
-  readonly lack?: string | null;
-  readonly change: { readonly isPending: boolean; readonly failure: ApiFailure | null };
-  /** What did not happen, when it failed. */
-  readonly what: string;
-  readonly onSubmit: () => void;
-  readonly onClose: () => void;
-  readonly children: ReactNode;
-};
-
-/** Fields, and one change that is made of them. */
-export const FormDialog = ({
-  title,
-  description,
-  verb,
-  icon,
-  isDanger,
-  rule = 'operator',
-  lack = null,
-  change,
-  what,
-  onSubmit,
-  onClose,
-  children,
-}: FormDialogProps) => {
-  const formId = useId();
-  const refusal = useFrame().refusalFor(rule) ?? lack;
-  const footer = (
-    <>
-      <Button onClick={onClose}>Cancel</Button>
-      <Button look={isDanger ? 'danger' : 'primary'} type="submit" form={formId} icon={icon} disabledReason={refusal} busy={change.isPending}>
-        {verb}
-      </Button>
-    </>
-  );
-  return (
-    <Dialog open sticky onClose={onClose} title={title} description={description} footer={footer}>
-      <form
-        id={formId}
-        className="flex flex-col gap-3"
-        // A field that is folded away could not be shown with what is wrong with it.
-        onInvalid={({ target }) => (target as HTMLElement).closest('details')?.setAttribute('open', '')}
-        onSubmit={(event) => {
-          event.preventDefault();
-          if (refusal === null && !change.isPending) onSubmit();
-        }}
-      >
-        {children}
-      </form>
-      {change.failure && (
-        <div ref={bringIntoSight}>
-          <ComputeFailure failure={change.failure} what={what} />
-        </div>
-      )}
-    </Dialog>
-  );
-};
-
-const bringIntoSight = (element: HTMLElement | null): void => element?.scrollIntoView({ block: 'nearest' });
 
 type JobFailureProps = { readonly title: string; readonly jobId: string; readonly error: NonNullable<Job['error']>; readonly children?: ReactNode };
 

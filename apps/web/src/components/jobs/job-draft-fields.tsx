@@ -1,11 +1,10 @@
 'use client';
 
 import { useQuery } from '@tanstack/react-query';
+import { useFormContext } from 'react-hook-form';
 import { useTRPC } from '../../lib/api-context';
-import { SelectField } from '../../ui/select-field';
-import { TextArea } from '../../ui/text-area';
-import { TextField } from '../../ui/text-field';
-import { type DraftProblems, type JobDraft, KIND_EXAMPLES, OTHER_KIND, withKind } from './job-draft';
+import { FormSelect, FormText, FormTextArea } from '../form/fields';
+import { type JobValues, KIND_EXAMPLES, OTHER_KIND, withKind } from './job-draft';
 
 const kindOptions = [...Object.keys(KIND_EXAMPLES).map((kind) => ({ value: kind, label: kind })), { value: OTHER_KIND, label: 'Custom kind…' }];
 const priorityOptions = Array.from({ length: 10 }, (_, priority) => ({
@@ -14,10 +13,6 @@ const priorityOptions = Array.from({ length: 10 }, (_, priority) => ({
 }));
 
 type JobDraftFieldsProps = {
-  readonly draft: JobDraft;
-  readonly onDraft: (draft: JobDraft) => void;
-  /** Empty until they should be shown. */
-  readonly problems: DraftProblems;
   /** Names of the replicas that there are. */
   readonly replicas: readonly string[];
   /** A job that comes again has no delay. */
@@ -25,22 +20,21 @@ type JobDraftFieldsProps = {
 };
 
 /** The fields that say what a job does and where it waits. */
-export const JobDraftFields = ({ draft, onDraft, problems, replicas, withDelay }: JobDraftFieldsProps) => {
+export const JobDraftFields = ({ replicas, withDelay }: JobDraftFieldsProps) => {
   const commands = useAllowedCommands();
-  const change = (part: Partial<JobDraft>): void => onDraft({ ...draft, ...part });
+  const { control, getValues, setValue, watch } = useFormContext<JobValues>();
+  const draft = watch('job');
+  const showExample = (choice: string, previous: string): void =>
+    setValue('job.payload', withKind({ ...getValues('job'), choice: previous }, choice, commands?.[0]).payload);
   return (
     <>
       <div className="flex flex-col gap-1">
         <div className="grid grid-cols-1 items-start gap-3 sm:grid-cols-2">
-          <SelectField
-            size="normal"
-            label="Kind"
-            options={kindOptions}
-            value={draft.choice}
-            onValue={(choice) => onDraft(withKind(draft, choice, commands?.[0]))}
-          />
+          <FormSelect control={control} name="job.choice" label="Kind" options={kindOptions} onValue={showExample} />
           {draft.choice === OTHER_KIND && (
-            <TextField
+            <FormText
+              control={control}
+              name="job.otherKind"
               label="Custom kind"
               mono
               placeholder="mail.send"
@@ -48,9 +42,6 @@ export const JobDraftFields = ({ draft, onDraft, problems, replicas, withDelay }
               autoComplete="off"
               spellCheck={false}
               maxLength={63}
-              error={problems.otherKind ?? null}
-              value={draft.otherKind}
-              onValue={(otherKind) => change({ otherKind })}
             />
           )}
         </div>
@@ -59,16 +50,17 @@ export const JobDraftFields = ({ draft, onDraft, problems, replicas, withDelay }
         </p>
         {draft.choice === 'command.run' && commands !== null && <AllowedCommands commands={commands} />}
       </div>
-      <TextArea
+      <FormTextArea
+        control={control}
+        name="job.payload"
         label="Payload (JSON)"
         hint="The input that is passed to the job. The maximum size is 256 KiB."
         rows={7}
-        error={problems.payload ?? null}
-        value={draft.payload}
-        onValue={(payload) => change({ payload })}
       />
       <div className="grid grid-cols-1 items-start gap-3 sm:grid-cols-2">
-        <TextField
+        <FormText
+          control={control}
+          name="job.queue"
           label="Queue"
           hint="The queue is created if it does not exist."
           mono
@@ -76,30 +68,25 @@ export const JobDraftFields = ({ draft, onDraft, problems, replicas, withDelay }
           autoComplete="off"
           spellCheck={false}
           maxLength={63}
-          error={problems.queue ?? null}
-          value={draft.queue}
-          onValue={(queue) => change({ queue })}
         />
         {withDelay && (
-          <TextField
+          <FormText
+            control={control}
+            name="job.delay"
             label="Delay"
             hint="For example 30s, 15m, 6h or 7d. Leave empty to run the job as soon as a worker is free."
             mono
             autoCapitalize="none"
             autoComplete="off"
             spellCheck={false}
-            error={problems.delay ?? null}
-            value={draft.delay}
-            onValue={(delay) => change({ delay })}
           />
         )}
-        <SelectField size="normal" label="Priority" options={priorityOptions} value={draft.priority} onValue={(priority) => change({ priority })} />
-        <SelectField
-          size="normal"
+        <FormSelect control={control} name="job.priority" label="Priority" options={priorityOptions} />
+        <FormSelect
+          control={control}
+          name="job.replica"
           label="Runs on"
           options={[{ value: '', label: 'Any replica' }, ...replicas.map((name) => ({ value: name, label: `Only ${name}` }))]}
-          value={draft.replica}
-          onValue={(replica) => change({ replica })}
         />
       </div>
     </>

@@ -1,5 +1,7 @@
 /** What somebody types to make a job, and what the API is asked for. Pure. */
+import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { beginSentence } from '../../lib/format';
+import { type FormRules, toOptional } from '../form/form-rules';
 
 /** A kind of an external worker, named in the field beside. */
 export const OTHER_KIND = 'other';
@@ -52,7 +54,6 @@ export const withKind = (draft: JobDraft, choice: string, command?: string): Job
 
 export const kindOf = ({ choice, otherKind }: JobDraft): string => (choice === OTHER_KIND ? otherKind.trim() : choice);
 
-export type DraftProblems = Partial<Record<'otherKind' | 'payload' | 'queue' | 'delay', string>>;
 export type JobWish = {
   readonly kind: string;
   readonly payload: Record<string, JsonValue>;
@@ -63,26 +64,37 @@ export type JobWish = {
 };
 export type JsonValue = string | number | boolean | null | JsonValue[] | { [key: string]: JsonValue };
 
-/** What to ask for, or what is wrong with each field. The server judges the input of the kind. */
-export const readJobDraft = (draft: JobDraft): { readonly ok: true; readonly wish: JobWish } | { readonly ok: false; readonly problems: DraftProblems } => {
+/** The values of a form that contains the fields of a job. */
+export type JobValues = { readonly job: JobDraft };
+
+/** Builds the request for a job. A payload that is not a JSON object is left empty, and `JOB_FORM.check` reports it. */
+export const toJobInput = (draft: JobDraft): JobWish => {
   const payload = readPayload(draft.payload);
-  const kind = kindOf(draft);
-  const queue = draft.queue.trim();
-  const delay = draft.delay.trim();
-  const problems: DraftProblems = {
-    ...(KIND.test(kind) ? {} : { otherKind: 'Use lowercase letters and digits separated by dots, such as mail.send.' }),
-    ...(typeof payload === 'string' ? { payload } : {}),
-    ...(QUEUE.test(queue) ? {} : { queue: 'Use lowercase letters, digits, ".", "_" or "-", and start with a letter or digit.' }),
-    ...(delay === '' || DELAY.test(delay) ? {} : { delay: 'Enter a whole number and a unit, such as 30s, 15m, 6h or 7d.' }),
+  return {
+    kind: kindOf(draft),
+    payload: typeof payload === 'string' ? {} : payload,
+    queue: draft.queue.trim(),
+    priority: Number(draft.priority),
+    delay: toOptional(draft.delay),
+    replica: toOptional(draft.replica),
   };
-  if (Object.keys(problems).length > 0 || typeof payload === 'string') return { ok: false, problems };
-  const wish = { kind, payload, queue, priority: Number(draft.priority) };
-  return { ok: true, wish: { ...wish, ...(delay === '' ? {} : { delay }), ...(draft.replica === '' ? {} : { replica: draft.replica }) } };
 };
 
-const KIND = /^[a-z][a-z0-9-]*(\.[a-z][a-z0-9-]*){0,4}$/;
-const QUEUE = /^[a-z0-9][a-z0-9._-]{0,62}$/;
-const DELAY = /^\d{1,9}(ms|s|m|h|d)$/;
+/** Validates a new job. Only the server can check whether the payload suits the job's kind. */
+export const JOB_FORM = {
+  schema: EnqueueJobSchema,
+  toInput: ({ job }) => toJobInput(job),
+  fields: { kind: 'job.otherKind', payload: 'job.payload', queue: 'job.queue', delay: 'job.delay' },
+  messages: {
+    'job.otherKind': 'Use lowercase letters and digits separated by dots, such as mail.send.',
+    'job.queue': 'Use lowercase letters, digits, ".", "_" or "-", and start with a letter or digit.',
+    'job.delay': 'Enter a whole number and a unit, such as 30s, 15m, 6h or 7d.',
+  },
+  check: ({ job }) => {
+    const payload = readPayload(job.payload);
+    return { 'job.payload': typeof payload === 'string' ? payload : null };
+  },
+} satisfies FormRules<JobValues, JobWish>;
 
 /** The object, or what is wrong with the text. */
 const readPayload = (text: string): Record<string, JsonValue> | string => {

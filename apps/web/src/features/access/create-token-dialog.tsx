@@ -1,23 +1,24 @@
 'use client';
 
 import type { Role, Scope } from '@quorate/core/access/role';
+import { CreateApiTokenInputSchema } from '@quorate/core/api/access';
 import { KeyRound } from 'lucide-react';
-import { useId, useState } from 'react';
+import { useId } from 'react';
+import { Controller } from 'react-hook-form';
 import { FailureNotice } from '../../components/failure-notice';
+import { FormCheckboxList, FormSegmented, FormText } from '../../components/form/fields';
+import { Form } from '../../components/form/form';
+import { useApiForm } from '../../components/form/use-api-form';
 import { useApi } from '../../lib/api-context';
 import { useSessionState } from '../../lib/session/session-context';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
-import { Checkbox } from '../../ui/checkbox';
 import { CopyBlock } from '../../ui/copy-block';
 import { Dialog } from '../../ui/dialog';
 import { Notice } from '../../ui/notice';
-import { Segmented } from '../../ui/segmented';
-import { TextField } from '../../ui/text-field';
 import { useInvalidateAccess } from './access-queries';
 import { type Lifetime, lifetimes, scopeWords, toCreateInput, widenings } from './api-token-form';
 import { RoleField } from './role-field';
-import { displayNameProblem } from './user-edit';
 
 type CreateTokenDialogProps = {
   readonly refusal: string | null;
@@ -31,18 +32,21 @@ const ranges = [
   { value: 'some', label: 'Selected scopes' },
 ] as const;
 
+const scopeOptions = Object.entries(scopeWords).map(([value, label]) => ({ value, label }));
+
 /** Makes an API token and shows it once. */
 export const CreateTokenDialog = ({ refusal, limit, onClose }: CreateTokenDialogProps) => {
   const { access } = useApi();
   const formId = useId();
-  const [name, setName] = useState('');
-  const [role, setRole] = useState<Role>('viewer');
-  const [range, setRange] = useState<'all' | 'some'>('all');
-  const [scopes, setScopes] = useState<readonly Scope[]>([]);
-  const [lifetime, setLifetime] = useState<Lifetime>('90d');
-  const [password, setPassword] = useState('');
-  const [isTried, setIsTried] = useState(false);
   const session = useSessionState();
+  const hasPassword = session.phase === 'signed-in' && session.user?.hasPassword === true;
+  const { form, control, values } = useApiForm({
+    schema: CreateApiTokenInputSchema,
+    defaultValues: { name: '', role: 'viewer' as Role, range: 'all', scopes: [] as Scope[], lifetime: '90d' as Lifetime, password: '' },
+    toInput: (draft) => toCreateInput({ ...draft, scopes: draft.range === 'all' ? null : draft.scopes }),
+    messages: { scopes: 'Select at least one scope.' },
+  });
+  const { role, range, scopes, lifetime } = values;
   const creation = useChange({
     run: (input: ReturnType<typeof toCreateInput>, once) => access.tokens.create.mutate(input, once),
     onSettled: useInvalidateAccess(),
@@ -50,13 +54,6 @@ export const CreateTokenDialog = ({ refusal, limit, onClose }: CreateTokenDialog
   });
   if (creation.data) return <MadeToken plaintext={creation.data.plaintext} name={creation.data.token.name} onClose={onClose} />;
 
-  const nameProblem = displayNameProblem(name);
-  const scopeProblem = range === 'some' && scopes.length === 0 ? 'Select at least one scope.' : null;
-  const submit = (): void => {
-    setIsTried(true);
-    if (refusal !== null || creation.isPending || nameProblem !== null || scopeProblem !== null) return;
-    creation.mutate(toCreateInput({ name, role, scopes: range === 'all' ? null : scopes, lifetime, password }));
-  };
   return (
     <Dialog
       open
@@ -72,79 +69,63 @@ export const CreateTokenDialog = ({ refusal, limit, onClose }: CreateTokenDialog
         </>
       }
     >
-      <form
+      <Form
+        form={form}
         id={formId}
-        noValidate
         className="flex flex-col gap-4"
-        onSubmit={(event) => {
-          event.preventDefault();
-          submit();
-        }}
+        isBlocked={refusal !== null || creation.isPending}
+        onSubmit={(input) => creation.mutate(input)}
       >
-        <TextField
+        <FormText
+          control={control}
+          name="name"
           label="Name"
           hint="Describe what the token is used for."
-          error={isTried ? nameProblem : null}
           autoComplete="off"
           required
           maxLength={80}
           placeholder="monitoring"
-          value={name}
-          onValue={setName}
         />
-        <RoleField value={role} onValue={setRole} limit={limit} />
+        <Controller control={control} name="role" render={({ field }) => <RoleField value={field.value} onValue={field.onChange} limit={limit} />} />
         <div className="flex flex-col items-start gap-2">
           <span aria-hidden className="text-sm font-medium">
             Access
           </span>
-          <Segmented label="Access" segments={ranges} value={range} onChange={setRange} />
+          <FormSegmented control={control} name="range" label="Access" segments={ranges} />
           {range === 'some' && (
             <fieldset className="grid w-full grid-cols-1 gap-1.5 sm:grid-cols-2">
               <legend className="sr-only">Scopes</legend>
-              {(Object.keys(scopeWords) as Scope[]).map((scope) => (
-                <Checkbox
-                  key={scope}
-                  checked={scopes.includes(scope)}
-                  onChange={(isChosen) => setScopes(isChosen ? [...scopes, scope] : scopes.filter((one) => one !== scope))}
-                >
-                  {scopeWords[scope]}
-                </Checkbox>
-              ))}
+              <FormCheckboxList control={control} name="scopes" options={scopeOptions} />
             </fieldset>
           )}
           {range === 'some' && widenings(role, scopes).length > 0 && (
             <p className="text-xs text-warning">These scopes are equivalent to full administrator access. {widenings(role, scopes).join(' ')}</p>
-          )}
-          {isTried && scopeProblem !== null && (
-            <p role="alert" className="text-xs text-critical">
-              {scopeProblem}
-            </p>
           )}
         </div>
         <div className="flex flex-col items-start gap-2">
           <span aria-hidden className="text-sm font-medium">
             Expires after
           </span>
-          <Segmented label="Expires after" segments={lifetimes} value={lifetime} onChange={setLifetime} />
+          <FormSegmented control={control} name="lifetime" label="Expires after" segments={lifetimes} />
           {lifetime === 'never' && (
             <p className="text-xs text-warning">
               The token stays valid until it is revoked. It is safer to set an expiration date and rotate the token regularly.
             </p>
           )}
         </div>
-        {lifetime === 'never' && session.phase === 'signed-in' && session.user?.hasPassword === true && (
-          <TextField
+        {lifetime === 'never' && hasPassword && (
+          <FormText
+            control={control}
+            name="password"
             label="Current password"
             type="password"
-            name="password"
+            inputName="password"
             autoComplete="current-password"
             required
             hint="Confirm your password to create a token that never expires."
-            value={password}
-            onValue={setPassword}
           />
         )}
-      </form>
+      </Form>
       {creation.failure && <FailureNotice failure={creation.failure} what="Failed to create the API token" />}
     </Dialog>
   );

@@ -1,18 +1,22 @@
 'use client';
 
 import type { Role } from '@quorate/core/access/role';
+import { CreateUserInputSchema } from '@quorate/core/api/access';
 import { UserPlus } from 'lucide-react';
-import { useId, useState } from 'react';
+import { useId } from 'react';
+import { Controller } from 'react-hook-form';
 import { FailureNotice } from '../../components/failure-notice';
+import { FormText } from '../../components/form/fields';
+import { Form } from '../../components/form/form';
+import { toOptional } from '../../components/form/form-rules';
+import { useApiForm } from '../../components/form/use-api-form';
 import { useApi } from '../../lib/api-context';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
-import { TextField } from '../../ui/text-field';
 import { useInvalidateAccess } from './access-queries';
 import { MadePassword } from './made-password';
 import { RoleField } from './role-field';
-import { displayNameProblem, userNameProblem } from './user-edit';
 
 type CreateUserDialogProps = { readonly refusal: string | null; readonly onClose: () => void };
 
@@ -20,26 +24,22 @@ type CreateUserDialogProps = { readonly refusal: string | null; readonly onClose
 export const CreateUserDialog = ({ refusal, onClose }: CreateUserDialogProps) => {
   const { access } = useApi();
   const formId = useId();
-  const [userName, setUserName] = useState('');
-  const [displayName, setDisplayName] = useState('');
-  const [role, setRole] = useState<Role>('viewer');
-  const [isTried, setIsTried] = useState(false);
   const creation = useChange({
     run: (input: { userName: string; displayName?: string; role: Role }, once) => access.users.create.mutate(input, once),
     onSettled: useInvalidateAccess(),
     gcTime: 0,
   });
+  const { form, control } = useApiForm({
+    schema: CreateUserInputSchema,
+    defaultValues: { userName: '', displayName: '', role: 'viewer' as Role },
+    toInput: ({ userName, displayName, role }) => ({ userName: userName.trim(), displayName: toOptional(displayName), role }),
+    messages: { userName: 'Use lowercase letters, digits, ".", "_", "-" or "@", and start with a letter or digit.' },
+    onChange: () => creation.isError && creation.reset(),
+  });
   const made = creation.data;
   if (made) return <MadePassword title={`User ${made.user.userName} created`} userName={made.user.userName} password={made.password} onClose={onClose} />;
 
-  const nameProblem = userNameProblem(userName.trim());
-  const shownProblem = displayName.trim() === '' ? null : displayNameProblem(displayName);
   const isTaken = creation.failure?.code === 'USER_NAME_TAKEN';
-  const submit = (): void => {
-    setIsTried(true);
-    if (refusal !== null || creation.isPending || nameProblem !== null || shownProblem !== null) return;
-    creation.mutate({ userName: userName.trim(), role, ...(displayName.trim() === '' ? {} : { displayName: displayName.trim() }) });
-  };
   return (
     <Dialog
       open
@@ -55,41 +55,28 @@ export const CreateUserDialog = ({ refusal, onClose }: CreateUserDialogProps) =>
         </>
       }
     >
-      <form
+      <Form
+        form={form}
         id={formId}
-        noValidate
         className="flex flex-col gap-4"
-        onSubmit={(event) => {
-          event.preventDefault();
-          submit();
-        }}
+        isBlocked={refusal !== null || creation.isPending}
+        onSubmit={(input) => creation.mutate(input)}
       >
-        <TextField
+        <FormText
+          control={control}
+          name="userName"
           label="Username"
           hint="The name used to sign in. It cannot be changed later."
-          error={isTried && nameProblem !== null ? nameProblem : isTaken ? creation.failure?.message : null}
           autoComplete="off"
           autoCapitalize="none"
           spellCheck={false}
           required
           maxLength={64}
-          value={userName}
-          onValue={(value) => {
-            setUserName(value);
-            if (creation.isError) creation.reset();
-          }}
+          externalError={isTaken ? creation.failure?.message : null}
         />
-        <TextField
-          label="Display name"
-          hint="Optional. Defaults to the username."
-          error={isTried ? shownProblem : null}
-          autoComplete="off"
-          maxLength={80}
-          value={displayName}
-          onValue={setDisplayName}
-        />
-        <RoleField value={role} onValue={setRole} />
-      </form>
+        <FormText control={control} name="displayName" label="Display name" hint="Optional. Defaults to the username." autoComplete="off" maxLength={80} />
+        <Controller control={control} name="role" render={({ field }) => <RoleField value={field.value} onValue={field.onChange} />} />
+      </Form>
       {creation.failure && !isTaken && <FailureNotice failure={creation.failure} what="Failed to create the user" />}
     </Dialog>
   );

@@ -1,7 +1,6 @@
-import { DisplayNameSchema, UserNameSchema } from '@quorate/core/access/user-name';
 import type { User } from '@quorate/core/api/access';
 import { describe, expect, it } from 'vitest';
-import { changesOf, displayNameProblem, divergencesOf, isEdited, lastAdminReason, rolesUpTo, userNameProblem } from './user-edit';
+import { changesOf, divergencesOf, isEdited, lastAdminReason, rolesUpTo } from './user-edit';
 
 const user = (userName: string, part: Partial<User> = {}): User => ({
   id: userName,
@@ -39,13 +38,6 @@ describe('an edit of a user', () => {
     ]);
     expect(divergencesOf(was, was, { displayName: 'bob', role: 'viewer' })).toEqual([]);
   });
-
-  it.each(['Ada', '<b>Ada</b>', 'Ådá 雪 🙂', '', ' ', 'a\u202eb', 'a\nb', 'x'.repeat(80), 'x'.repeat(81)])('takes the same names as the daemon: %j', (text) =>
-    expect(displayNameProblem(text) === null).toBe(DisplayNameSchema.safeParse(text).success),
-  );
-  it.each(['ada', 'ada@example.net', 'Ada', '-ada', '', '<b>', 'a'.repeat(64), 'a'.repeat(65)])('takes the same user names as the daemon: %j', (text) =>
-    expect(userNameProblem(text) === null).toBe(UserNameSchema.safeParse(text).success),
-  );
 });
 
 describe('the last administrator', () => {

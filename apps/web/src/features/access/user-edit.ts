@@ -5,9 +5,6 @@ import type { User } from '@quorate/core/api/access';
 export type UserEdit = { readonly displayName: string; readonly role: Role };
 type Facts = Pick<User, 'displayName' | 'role' | 'state'>;
 
-const DISPLAY_NAME = /^[^\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]{1,80}$/u;
-const USER_NAME = /^[a-z0-9][a-z0-9._@-]{0,63}$/;
-
 export const editOf = ({ displayName, role }: Facts): UserEdit => ({ displayName, role });
 
 /** Only what is different goes over the wire. */
@@ -29,12 +26,6 @@ export const divergencesOf = (was: Facts, now: Facts, mine: UserEdit): Divergenc
   ].filter((row) => row.was !== row.now || row.mine !== row.now);
 
 const signInWord = ({ state }: Facts): string => (state === 'disabled' ? 'Disabled' : 'Enabled');
-
-/** Why a name is none; null when it is one. */
-export const displayNameProblem = (text: string): string | null =>
-  DISPLAY_NAME.test(text.trim()) ? null : 'Enter 1 to 80 characters. Control characters are not allowed.';
-export const userNameProblem = (text: string): string | null =>
-  USER_NAME.test(text) ? null : 'Use lowercase letters, digits, ".", "_", "-" or "@", and start with a letter or digit.';
 
 /** Why this user must stay an administrator who may sign in; null when somebody else would be left. `isComplete`: all users are known. */
 export const lastAdminReason = (user: User, users: readonly User[], isComplete: boolean): string | null => {

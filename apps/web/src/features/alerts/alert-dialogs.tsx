@@ -2,20 +2,24 @@
 
 import type { Channel, ChannelKind } from '@quorate/core/alerts/channel';
 import type { Alert } from '@quorate/core/api/alerts';
+import { MuteInputSchema, PutChannelInputSchema } from '@quorate/core/api/alerts';
 import type { ConditionCode } from '@quorate/core/health/condition';
 import { BellOff, Trash2 } from 'lucide-react';
-import { useId, useState } from 'react';
+import { useId } from 'react';
+import { useFormContext } from 'react-hook-form';
+import type { z } from 'zod';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FailureNotice } from '../../components/failure-notice';
+import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
+import { Form } from '../../components/form/form';
+import { toList, toOptional } from '../../components/form/form-rules';
+import { useApiForm } from '../../components/form/use-api-form';
 import { useFrame } from '../../components/frame';
 import { useApi } from '../../lib/api-context';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
-import { Checkbox } from '../../ui/checkbox';
 import { CopyBlock } from '../../ui/copy-block';
 import { Dialog } from '../../ui/dialog';
-import { SelectField } from '../../ui/select-field';
-import { TextField } from '../../ui/text-field';
 import { kindLabels, severityLabels, useReadAlertsAgain } from './alert-queries';
 
 type Closing = { readonly onClose: () => void };
@@ -39,22 +43,37 @@ const draftOf = (channel: Channel | null) => ({
   from: channel?.from ?? '',
   to: channel?.to.join(', ') ?? '',
   severity: channel?.severity ?? 'warning',
-  quiet: channel?.quiet ?? null,
+  hasQuietHours: Boolean(channel?.quiet),
+  quiet: channel?.quiet ?? { from: '22:00', to: '07:00', timeZone: Intl.DateTimeFormat().resolvedOptions().timeZone },
 });
 type Draft = ReturnType<typeof draftOf>;
 
-const inputOf = ({ name, kind, url, secret, from, to, severity, quiet }: Draft) => ({
-  ...{ name: name.trim(), kind, severity, quiet },
+const inputOf = ({ name, kind, url, secret, from, to, severity, hasQuietHours, quiet }: Draft) => ({
+  ...{ name: name.trim(), kind, severity, quiet: hasQuietHours ? quiet : null },
   ...(url.trim() === '' ? {} : { url: url.trim() }),
   ...(secret === '' || kindFields[kind].secret === null ? {} : { secret }),
-  ...(kind === 'mail' ? { from: from.trim(), to: to.split(/[\s,]+/).filter((one) => one !== '') } : {}),
+  ...(kind === 'mail' ? { from: from.trim(), to: toList(to) } : {}),
 });
 
 /** Makes a channel or changes one. `taken`: the names that there are. */
 export const ChannelDialog = ({ edited, taken, onClose }: Closing & { readonly edited: Channel | null; readonly taken: readonly string[] }) => {
   const api = useApi();
   const formId = useId();
-  const [draft, setDraft] = useState(() => draftOf(edited));
+  const keptOrigin = (kind: ChannelKind): string | null => (edited?.kind === kind ? edited.origin : null);
+  const {
+    form,
+    control,
+    values: draft,
+  } = useApiForm({
+    schema: PutChannelInputSchema,
+    defaultValues: draftOf(edited),
+    toInput: inputOf,
+    fields: { quiet: 'quiet.to', 'quiet.from': 'quiet.from', 'quiet.timeZone': 'quiet.timeZone' },
+    check: ({ kind, url, to }) => ({
+      url: url.trim() === '' && keptOrigin(kind) === null ? 'Enter a URL.' : null,
+      to: kind === 'mail' && toList(to).length === 0 ? 'Enter at least one email address.' : null,
+    }),
+  });
   const put = useChange({
     run: (input: ReturnType<typeof inputOf>, once) => api.alerts.putChannel.mutate(input, once),
     onSuccess: ({ secret }) => secret === null && onClose(),
@@ -84,92 +103,77 @@ export const ChannelDialog = ({ edited, taken, onClose }: Closing & { readonly e
         </>
       }
     >
-      <form
-        id={formId}
-        className="flex flex-col gap-3"
-        onSubmit={(event) => {
-          event.preventDefault();
-          if (refusal === null && !put.isPending) put.mutate(inputOf(draft));
-        }}
-      >
+      <Form form={form} id={formId} className="flex flex-col gap-3" isBlocked={refusal !== null || put.isPending} onSubmit={(input) => put.mutate(input)}>
         {edited === null && (
-          <TextField
+          <FormText
+            control={control}
+            name="name"
             label="Name"
             required
-            error={isTaken ? 'A channel with this name already exists.' : null}
             hint="Use lowercase, for example on-call."
-            value={draft.name}
-            onValue={(name) => setDraft({ ...draft, name })}
+            externalError={isTaken ? 'A channel with this name already exists.' : null}
           />
         )}
-        <TargetFields draft={draft} kept={edited?.kind === draft.kind ? edited.origin : null} onDraft={setDraft} />
-        <WhenFields draft={draft} onDraft={setDraft} />
-      </form>
+        <TargetFields kept={keptOrigin(draft.kind)} />
+        <WhenFields />
+      </Form>
       {put.failure && <FailureNotice failure={put.failure} what="Failed to save the channel" />}
     </Dialog>
   );
 };
 
-type FieldsProps = { readonly draft: Draft; readonly onDraft: (draft: Draft) => void };
-
 /** `kept`: where it goes when no URL is given; null: one is needed. */
-const TargetFields = ({ draft, kept, onDraft }: FieldsProps & { readonly kept: string | null }) => {
-  const fields = kindFields[draft.kind];
-  const text = (field: 'url' | 'secret' | 'from' | 'to') => ({
-    value: draft[field],
-    autoComplete: 'off',
-    onValue: (value: string) => onDraft({ ...draft, [field]: value }),
-  });
+const TargetFields = ({ kept }: { readonly kept: string | null }) => {
+  const { control, watch } = useFormContext<Draft>();
+  const kind = watch('kind');
+  const fields = kindFields[kind];
   return (
     <>
-      <SelectField label="Type" size="normal" options={optionsOf(kindLabels)} value={draft.kind} onValue={(kind) => onDraft({ ...draft, kind })} />
-      <TextField
+      <FormSelect control={control} name="kind" label="Type" options={optionsOf(kindLabels)} />
+      <FormText
+        control={control}
+        name="url"
         label="URL"
         mono
         required={kept === null}
         placeholder={fields.example}
         {...(kept === null ? {} : { hint: `Leave empty to keep the current URL (${kept}).` })}
-        {...text('url')}
+        autoComplete="off"
       />
       {fields.secret !== null && (
-        <TextField
+        <FormText
+          control={control}
+          name="secret"
           label={fields.secret}
           type="password"
           hint={kept === null ? fields.without : 'Leave empty to keep the current value. If you change the host in the URL, enter the value again.'}
-          {...text('secret')}
+          autoComplete="off"
         />
       )}
-      {draft.kind === 'mail' && (
+      {kind === 'mail' && (
         <>
-          <TextField label="Sender" required {...text('from')} />
-          <TextField label="Recipients" required hint="Separate multiple email addresses with commas." {...text('to')} />
+          <FormText control={control} name="from" label="Sender" required autoComplete="off" />
+          <FormText control={control} name="to" label="Recipients" required hint="Separate multiple email addresses with commas." autoComplete="off" />
         </>
       )}
     </>
   );
 };
 
-const WhenFields = ({ draft, onDraft }: FieldsProps) => {
-  const { quiet } = draft;
-  const night = () => ({ from: '22:00', to: '07:00', timeZone: Intl.DateTimeFormat().resolvedOptions().timeZone });
+const WhenFields = () => {
+  const { control, watch } = useFormContext<Draft>();
   return (
     <>
-      <SelectField
-        label="Severity"
-        size="normal"
-        options={optionsOf(severityLabels)}
-        value={draft.severity}
-        onValue={(severity) => onDraft({ ...draft, severity })}
-      />
-      <Checkbox checked={quiet !== null} onChange={(isOn) => onDraft({ ...draft, quiet: isOn ? night() : null })}>
+      <FormSelect control={control} name="severity" label="Severity" options={optionsOf(severityLabels)} />
+      <FormCheckbox control={control} name="hasQuietHours">
         <span className="font-medium">Quiet hours</span>
         <span className="block text-soft">During quiet hours, only critical alerts are sent. Other alerts are sent afterward if they are still firing.</span>
-      </Checkbox>
-      {quiet !== null && (
+      </FormCheckbox>
+      {watch('hasQuietHours') && (
         <div className="grid grid-cols-2 gap-3 sm:grid-cols-3">
-          <TextField label="From" type="time" required value={quiet.from} onValue={(from) => onDraft({ ...draft, quiet: { ...quiet, from } })} />
-          <TextField label="To" type="time" required value={quiet.to} onValue={(to) => onDraft({ ...draft, quiet: { ...quiet, to } })} />
-          <TextField label="Time zone" required value={quiet.timeZone} onValue={(timeZone) => onDraft({ ...draft, quiet: { ...quiet, timeZone } })} />
+          <FormText control={control} name="quiet.from" label="From" type="time" required />
+          <FormText control={control} name="quiet.to" label="To" type="time" required />
+          <FormText control={control} name="quiet.timeZone" label="Time zone" required />
         </div>
       )}
     </>
@@ -205,10 +209,16 @@ const SPANS = { '1h': '1 hour', '1d': '1 day', '7d': '7 days', '30d': '30 days' 
 
 export const MuteDialog = ({ alert: { code, subject, title }, onClose }: Closing & { readonly alert: Alert }) => {
   const api = useApi();
-  const [span, setSpan] = useState<keyof typeof SPANS>('1d');
-  const [reason, setReason] = useState('');
-  const input = { code: code as ConditionCode, for: span, ...(subject === null ? {} : { subject }), ...(reason.trim() === '' ? {} : { reason }) };
-  const change = useChange({ run: (asked: typeof input, once) => api.alerts.mute.mutate(asked, once), onSuccess: onClose, onSettled: useReadAlertsAgain() });
+  const { form, control } = useApiForm({
+    schema: MuteInputSchema,
+    defaultValues: { span: '1d', reason: '' },
+    toInput: ({ span, reason }) => ({ code: code as ConditionCode, for: span, subject: subject ?? undefined, reason: toOptional(reason) }),
+  });
+  const change = useChange({
+    run: (asked: z.input<typeof MuteInputSchema>, once) => api.alerts.mute.mutate(asked, once),
+    onSuccess: onClose,
+    onSettled: useReadAlertsAgain(),
+  });
   return (
     <ConfirmDialog
       title="Mute this alert?"
@@ -220,15 +230,15 @@ export const MuteDialog = ({ alert: { code, subject, title }, onClose }: Closing
       busy={change.isPending}
       failure={change.failure}
       what="Failed to mute the alert"
-      onConfirm={() => change.mutate(input)}
+      onConfirm={form.handleSubmit((input) => change.mutate(input))}
       onClose={onClose}
     >
       <p>
         <span className="font-medium">{title}</span> No notifications are sent for this alert while it is muted. The health check is still shown on the Overview
         page.
       </p>
-      <SelectField label="Duration" size="normal" options={optionsOf(SPANS)} value={span} onValue={setSpan} />
-      <TextField label="Reason" maxLength={80} value={reason} onValue={setReason} />
+      <FormSelect control={control} name="span" label="Duration" options={optionsOf(SPANS)} />
+      <FormText control={control} name="reason" label="Reason" maxLength={80} />
     </ConfirmDialog>
   );
 };

@@ -132,3 +132,9 @@ export const placeChangeOf = (draft: PlaceDraft, now: Place): PlaceChange => {
     ...(typed.pingUrl === '' ? {} : { ping_url: typed.pingUrl === NO_PING ? null : typed.pingUrl }),
   };
 };
+
+/** The values of the policy form. */
+export type PolicyValues = PolicyDraft & { readonly place: PlaceDraft };
+
+/** Fills the policy form from a stored policy. */
+export const policyValuesOf = ({ rules, place }: BackupPolicy): PolicyValues => ({ ...policyDraftOf(rules), place: placeDraftOf(place) });

@@ -1,17 +1,11 @@
 'use client';
 
 import type { BackupPolicy } from '@quorate/core/api/backup-policy';
+import { Controller, useFormContext } from 'react-hook-form';
+import { FormSelect, FormSwitch, FormText } from '../../components/form/fields';
 import { formatBytes } from '../../lib/format';
 import { SelectField } from '../../ui/select-field';
-import { Switch } from '../../ui/switch';
-import { TextField } from '../../ui/text-field';
-import { NO_PING, type PlaceDraft, type PolicyDraft, type RuleProblems, ruleNames } from './policy-draft';
-
-type PolicyFieldsProps = {
-  readonly draft: PolicyDraft;
-  readonly problems: RuleProblems;
-  readonly onChange: (part: Partial<PolicyDraft>) => void;
-};
+import { NO_PING, type PlaceDraft, type PolicyValues, type RuleProblems, ruleNames } from './policy-draft';
 
 const takers = [
   { value: 'one', label: 'One replica' },
@@ -30,26 +24,27 @@ const tiers = { retention: 'Last', keep_hourly: 'Hourly', keep_daily: 'Daily', k
 const TIERS = ['retention', 'keep_hourly', 'keep_daily', 'keep_weekly', 'keep_monthly'] as const;
 
 /** Every rule that may hold for the whole cluster. */
-export const PolicyFields = ({ draft, problems, onChange }: PolicyFieldsProps) => {
+export const PolicyFields = ({ problems }: { readonly problems: RuleProblems }) => {
+  const { control, watch } = useFormContext<PolicyValues>();
   const text = (rule: 'interval' | 'target_age' | 'rate_limit' | (typeof TIERS)[number], hint?: string) => (
-    <TextField
+    <FormText
+      control={control}
+      name={rule}
       key={rule}
       label={rule in tiers ? tiers[rule as keyof typeof tiers] : ruleNames[rule]}
       {...(hint === undefined ? {} : { hint })}
-      error={problems[rule] ?? null}
       inputMode={rule === 'interval' || rule === 'target_age' ? 'text' : 'numeric'}
       autoComplete="off"
       spellCheck={false}
-      value={draft[rule]}
-      onValue={(value) => onChange({ [rule]: value })}
+      externalError={problems[rule] ?? null}
     />
   );
-  const limit = Number(draft.rate_limit);
+  const limit = Number(watch('rate_limit'));
   return (
     <>
-      <Switch checked={draft.enabled} onChange={() => onChange({ enabled: !draft.enabled })}>
+      <FormSwitch control={control} name="enabled">
         Enable scheduled backups
-      </Switch>
+      </FormSwitch>
       <div className="grid grid-cols-1 gap-3 sm:grid-cols-2">
         {text('interval', 'For example, 30m, 6h or 1d.')}
         {text('target_age', 'A health check fails if the latest verified backup is older than this target age.')}
@@ -62,53 +57,42 @@ export const PolicyFields = ({ draft, problems, onChange }: PolicyFieldsProps) =
         </p>
       </fieldset>
       <div className="grid grid-cols-1 gap-3 sm:grid-cols-2">
-        <SelectField
-          size="normal"
-          label={ruleNames.per_replica}
-          options={takers}
-          value={draft.per_replica ? 'each' : 'one'}
-          onValue={(value) => onChange({ per_replica: value === 'each' })}
+        <Controller
+          control={control}
+          name="per_replica"
+          render={({ field }) => (
+            <SelectField
+              size="normal"
+              label={ruleNames.per_replica}
+              options={takers}
+              value={field.value ? 'each' : 'one'}
+              onValue={(value) => field.onChange(value === 'each')}
+            />
+          )}
         />
         {text('rate_limit', limit > 0 ? `${formatBytes(limit)}/s` : '0 means unlimited.')}
-        <SelectField
-          size="normal"
-          label={ruleNames.compression}
-          options={compressions}
-          value={draft.compression}
-          onValue={(compression) => onChange({ compression })}
-        />
-        <SelectField
-          size="normal"
-          label={ruleNames.encryption}
-          options={encryptions}
-          value={draft.encryption}
-          onValue={(encryption) => onChange({ encryption })}
-        />
+        <FormSelect control={control} name="compression" label={ruleNames.compression} options={compressions} />
+        <FormSelect control={control} name="encryption" label={ruleNames.encryption} options={encryptions} />
       </div>
-      <Switch checked={draft.copies} onChange={() => onChange({ copies: !draft.copies })}>
+      <FormSwitch control={control} name="copies">
         Copy each backup to the other replicas and verify it there
-      </Switch>
+      </FormSwitch>
     </>
   );
 };
 
-type PlaceFieldsProps = {
-  readonly draft: PlaceDraft;
-  readonly now: BackupPolicy['place'];
-  readonly onChange: (part: Partial<PlaceDraft>) => void;
-};
-
 /** Where snapshots lie, and who else gets them or hears of them. */
-export const PlaceFields = ({ draft, now, onChange }: PlaceFieldsProps) => {
+export const PlaceFields = ({ now }: { readonly now: BackupPolicy['place'] }) => {
+  const { control, watch } = useFormContext<PolicyValues>();
   const text = (key: Exclude<keyof PlaceDraft, 'isContinuous'>, label: string, hint?: string) => (
-    <TextField
+    <FormText
+      control={control}
+      name={`place.${key}`}
       label={label}
       {...(hint === undefined ? {} : { hint })}
       type={key === 'secret' ? 'password' : 'text'}
       autoComplete="off"
       spellCheck={false}
-      value={draft[key]}
-      onValue={(value) => onChange({ [key]: value })}
     />
   );
   return (
@@ -132,10 +116,10 @@ export const PlaceFields = ({ draft, now, onChange }: PlaceFieldsProps) => {
             now.s3 === null ? 'The key is stored encrypted and cannot be displayed again.' : 'Leave empty to keep the current key.',
           )}
         </div>
-        {draft.endpoint.trim() !== '' && (
-          <Switch checked={draft.isContinuous} onChange={() => onChange({ isContinuous: !draft.isContinuous })}>
+        {watch('place.endpoint').trim() !== '' && (
+          <FormSwitch control={control} name="place.isContinuous">
             Continuous backup: also upload changes every second
-          </Switch>
+          </FormSwitch>
         )}
       </fieldset>
       {text(

@@ -2,11 +2,14 @@
 
 import { roleAllows } from '@quorate/core/access/role-allows';
 import type { BackupPolicy } from '@quorate/core/api/backup-policy';
+import { SetBackupPolicyInputSchema } from '@quorate/core/api/backup-policy';
 import { toClientError } from '@quorate/core/client/client-error';
 import { useQuery } from '@tanstack/react-query';
 import { Save } from 'lucide-react';
-import { useId, useState } from 'react';
+import { useEffect, useEffectEvent, useId, useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
+import { Form } from '../../components/form/form';
+import { useApiForm } from '../../components/form/use-api-form';
 import { useFrame } from '../../components/frame';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
@@ -15,17 +18,7 @@ import { Dialog } from '../../ui/dialog';
 import { Notice } from '../../ui/notice';
 import { Cell, Head, RowHead, Table } from '../../ui/table';
 import { PolicyConsequence } from './policy-consequence';
-import {
-  isSameRules,
-  type PolicyDraft,
-  placeChangeOf,
-  placeDraftOf,
-  policyDraftOf,
-  problemsOfIssues,
-  type Rules,
-  readPolicyDraft,
-  ruleChanges,
-} from './policy-draft';
+import { isSameRules, placeChangeOf, policyValuesOf, problemsOfIssues, type Rules, readPolicyDraft, ruleChanges } from './policy-draft';
 import { PlaceFields, PolicyFields, SaidByFiles } from './policy-fields';
 import { policyPreviewQuery } from './policy-queries';
 import { useSetPolicy } from './use-set-policy';
@@ -37,6 +30,17 @@ type PolicyFormProps = {
   readonly onDone: (news: string) => void;
 };
 
+const PLACE_FIELDS = {
+  dir: 'place.dir',
+  ping_url: 'place.pingUrl',
+  s3: 'place.endpoint',
+  's3.bucket': 'place.bucket',
+  's3.region': 'place.region',
+  's3.prefix': 'place.prefix',
+  's3.access_key_id': 'place.accessKeyId',
+  's3.secret_access_key': 'place.secret',
+} as const;
+
 /** Nothing is saved before it was seen what it does, nor over what somebody else has set meanwhile. */
 export const PolicyForm = ({ now, onClose, onDone }: PolicyFormProps) => {
   const api = useApi();
@@ -44,29 +48,38 @@ export const PolicyForm = ({ now, onClose, onDone }: PolicyFormProps) => {
   const { refusalFor, reader } = useFrame();
   const formId = useId();
   const [base, setBase] = useState(now);
-  const [draft, setDraft] = useState(() => policyDraftOf(now.rules));
-  const [place, setPlace] = useState(() => placeDraftOf(now.place));
   const [typed, setTyped] = useState('');
+  const { form, values } = useApiForm({
+    schema: SetBackupPolicyInputSchema,
+    defaultValues: policyValuesOf(now),
+    toInput: ({ place: placeDraft, ...rulesDraft }) => {
+      // The form cannot be submitted while a number is invalid, so the stored rules are never sent in its place.
+      const parsed = readPolicyDraft(rulesDraft);
+      return { ...(parsed.ok ? parsed.rules : base.rules), ...placeChangeOf(placeDraft, base.place), ifMatch: base.etag };
+    },
+    fields: PLACE_FIELDS,
+    // A confirmation applies only to the values for which the user gave it.
+    onChange: () => setTyped(''),
+  });
+  const { place, ...draft } = values;
   const read = readPolicyDraft(draft);
   const mine = read.ok ? read.rules : base.rules;
   const placeChange = placeChangeOf(place, base.place);
   const isDirty = !read.ok || !isSameRules(base.rules, mine) || Object.keys(placeChange).length > 0;
   const preview = useQuery({ ...policyPreviewQuery(trpc, api, mine), enabled: read.ok });
   const { change: saving } = useSetPolicy();
-  const change = (part: Partial<PolicyDraft>): void => {
-    setDraft({ ...draft, ...part });
-    // What was confirmed is not what it would do now.
-    setTyped('');
-  };
   const take = (): void => {
     setBase(now);
-    setDraft(policyDraftOf(now.rules));
-    setPlace(placeDraftOf(now.place));
+    form.reset(policyValuesOf(now));
     saving.reset();
   };
-  const isStale = now.etag !== base.etag && !saving.isPending && !saving.isSuccess;
-  // Nothing was typed yet: the form follows.
-  if (isStale && !isDirty) take();
+  const isOutdated = now.etag !== base.etag && !saving.isPending && !saving.isSuccess;
+  const isStale = isOutdated && isDirty;
+  // As long as the user has changed nothing, the form shows the latest version of the policy.
+  const followPolicy = useEffectEvent(take);
+  useEffect(() => {
+    if (isOutdated && !isDirty) followPolicy();
+  }, [isOutdated, isDirty]);
 
   const refused = preview.error ? problemsOfIssues(toClientError(preview.error).data.issues) : {};
   const problems = read.ok ? refused : read.problems;
@@ -82,10 +95,6 @@ export const PolicyForm = ({ now, onClose, onDone }: PolicyFormProps) => {
       isKnown: shown !== null && !preview.isPlaceholderData,
       isConfirmed: !isDeleting || typed.trim() === 'delete',
     });
-  const save = (): void => {
-    if (reason === null && !saving.isPending)
-      saving.mutate({ ...mine, ...placeChange, ifMatch: base.etag }, { onSuccess: () => onDone('The backup policy was saved and applies to all replicas.') });
-  };
   return (
     <Dialog
       open
@@ -107,21 +116,19 @@ export const PolicyForm = ({ now, onClose, onDone }: PolicyFormProps) => {
           {refusalFor('admin')}
         </Notice>
       )}
-      <form
+      <Form
+        form={form}
         id={formId}
-        noValidate
-        onSubmit={(event) => {
-          event.preventDefault();
-          save();
-        }}
+        isBlocked={reason !== null || saving.isPending}
+        onSubmit={(input) => saving.mutate(input, { onSuccess: () => onDone('The backup policy was saved and applies to all replicas.') })}
       >
         <fieldset disabled={isReader} className="flex min-w-0 flex-col gap-4">
-          <PolicyFields draft={draft} problems={problems} onChange={change} />
-          <PlaceFields draft={place} now={base.place} onChange={(part) => setPlace({ ...place, ...part })} />
+          <PolicyFields problems={problems} />
+          <PlaceFields now={base.place} />
           <SaidByFiles replicas={now.replicas} />
           {shown && <PolicyConsequence preview={shown} typed={typed} onTyped={setTyped} />}
         </fieldset>
-      </form>
+      </Form>
       {isStale && <PolicyStale now={now} mine={mine} onTake={take} onKeep={() => setBase(now)} />}
       {preview.error && Object.keys(refused).length === 0 && <FailureNotice failure={readFailure(preview.error)} what="Failed to preview the changes" />}
       {saving.failure && saving.failure.code !== 'STALE_EDIT' && <FailureNotice failure={saving.failure} what="Failed to save the backup policy" />}

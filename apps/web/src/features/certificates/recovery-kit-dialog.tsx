@@ -1,9 +1,13 @@
 'use client';
 
+import { CreateRecoveryKitInputSchema } from '@quorate/core/api/recovery-kit';
 import { useQueryClient } from '@tanstack/react-query';
 import { Download } from 'lucide-react';
-import { useId, useState } from 'react';
+import { useId } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
+import { FormText } from '../../components/form/fields';
+import { Form } from '../../components/form/form';
+import { useApiForm } from '../../components/form/use-api-form';
 import { useFrame } from '../../components/frame';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { saveFile } from '../../lib/save-file';
@@ -11,7 +15,6 @@ import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { CopyBlock } from '../../ui/copy-block';
 import { Dialog } from '../../ui/dialog';
-import { TextField } from '../../ui/text-field';
 import { passphraseProblem } from './describe-kit';
 
 type RecoveryKitDialogProps = { /** Of the reader's account. */ readonly hasPassword: boolean; readonly onClose: () => void };
@@ -23,9 +26,12 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const formId = useId();
-  const [passphrase, setPassphrase] = useState('');
-  const [again, setAgain] = useState('');
-  const [password, setPassword] = useState('');
+  const { form, control, values } = useApiForm({
+    schema: CreateRecoveryKitInputSchema,
+    defaultValues: { passphrase: '', again: '', password: '' },
+    toInput: (draft) => ({ passphrase: draft.passphrase, ...(hasPassword ? { password: draft.password } : {}) }),
+  });
+  const { passphrase, again } = values;
   const change = useChange({
     run: (input: { readonly passphrase: string; readonly password?: string }, once) => api.recoveryKit.create.mutate(input, once),
     onSuccess: ({ fileName, kit }) => {
@@ -79,50 +85,43 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
       }
     >
       {change.failure && <FailureNotice failure={change.failure} what="Failed to create the recovery kit" />}
-      <form
-        id={formId}
-        className="flex flex-col gap-4"
-        onSubmit={(event) => {
-          event.preventDefault();
-          if (isReady && !change.isPending) change.mutate({ passphrase, ...(password === '' ? {} : { password }) });
-        }}
-      >
-        <TextField
+      <Form form={form} id={formId} className="flex flex-col gap-4" isBlocked={!isReady || change.isPending} onSubmit={(input) => change.mutate(input)}>
+        <FormText
+          control={control}
+          name="passphrase"
           label="Kit passphrase"
           type="password"
-          name="kit-passphrase"
+          inputName="kit-passphrase"
           autoComplete="off"
           required
           hint="Choose a passphrase that you do not use anywhere else."
-          error={problem.first}
-          value={passphrase}
-          onValue={setPassphrase}
+          externalError={problem.first}
         />
-        <TextField
+        <FormText
+          control={control}
+          name="again"
           label="Confirm passphrase"
           type="password"
-          name="kit-passphrase-again"
+          inputName="kit-passphrase-again"
           autoComplete="off"
           required
-          error={problem.second}
-          value={again}
-          onValue={setAgain}
+          externalError={problem.second}
         />
         {hasPassword ? (
-          <TextField
+          <FormText
+            control={control}
+            name="password"
             label="Current password"
             type="password"
-            name="password"
+            inputName="password"
             autoComplete="current-password"
             required
             hint="Enter your account password to confirm your identity."
-            value={password}
-            onValue={setPassword}
           />
         ) : (
           <p className="text-xs text-faint">Your account has no password, so you must have signed in within the last ten minutes.</p>
         )}
-      </form>
+      </Form>
     </Dialog>
   );
 };

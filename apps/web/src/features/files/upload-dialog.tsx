@@ -1,21 +1,28 @@
 'use client';
 
+import { UploadFileInputSchema } from '@quorate/core/api/files';
 import { Upload } from 'lucide-react';
 import { useId, useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
+import { FormText } from '../../components/form/fields';
+import { Form } from '../../components/form/form';
+import { useApiForm } from '../../components/form/use-api-form';
 import { useFrame } from '../../components/frame';
 import { UploadProgress, useUpload } from '../../components/upload';
 import { formatBytes } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { FileField } from '../../ui/file-field';
-import { TextField } from '../../ui/text-field';
 
 /** Brings a file from the reader's disk to the cluster; it closes when a majority of the voters has it. */
 export const UploadDialog = ({ onClose, onChange }: { readonly onClose: () => void; readonly onChange: () => unknown }) => {
   const formId = useId();
   const [file, setFile] = useState<File | null>(null);
-  const [name, setName] = useState('');
+  const { form, control } = useApiForm({
+    schema: UploadFileInputSchema.pick({ name: true }),
+    defaultValues: { name: '' },
+    toInput: ({ name }) => ({ name: name.trim() }),
+  });
   const { change, progress } = useUpload(file, onChange);
   const refusal = useFrame().refusalFor('operator') ?? (file === null ? 'Select a file first.' : null);
   return (
@@ -34,13 +41,7 @@ export const UploadDialog = ({ onClose, onChange }: { readonly onClose: () => vo
         </>
       }
     >
-      <form
-        id={formId}
-        onSubmit={(event) => {
-          event.preventDefault();
-          if (refusal === null && !change.isPending) change.mutate(name.trim(), { onSuccess: onClose });
-        }}
-      >
+      <Form form={form} id={formId} isBlocked={refusal !== null || change.isPending} onSubmit={({ name }) => change.mutate(name, { onSuccess: onClose })}>
         <fieldset disabled={change.isPending} className="flex min-w-0 flex-col gap-3">
           <FileField
             label="File"
@@ -48,7 +49,8 @@ export const UploadDialog = ({ onClose, onChange }: { readonly onClose: () => vo
             hint={file ? formatBytes(file.size) : 'Do not upload secrets. Any user with the viewer role can download files.'}
             onFile={(chosen) => {
               setFile(chosen);
-              setName(
+              form.setValue(
+                'name',
                 (chosen?.name ?? '')
                   .replaceAll(/[^\w.+@-]+/g, '-')
                   .slice(-100)
@@ -57,18 +59,9 @@ export const UploadDialog = ({ onClose, onChange }: { readonly onClose: () => vo
               change.reset();
             }}
           />
-          <TextField
-            label="Name"
-            mono
-            required
-            pattern="\w[\w.+@\-]{0,99}"
-            autoComplete="off"
-            hint="Allowed characters: letters, digits and _ . + @ -"
-            value={name}
-            onValue={setName}
-          />
+          <FormText control={control} name="name" label="Name" mono required autoComplete="off" hint="Allowed characters: letters, digits and _ . + @ -" />
         </fieldset>
-      </form>
+      </Form>
       {change.isPending && <UploadProgress {...progress} />}
       {change.failure && <FailureNotice failure={change.failure} what="Failed to upload the file" />}
     </Dialog>

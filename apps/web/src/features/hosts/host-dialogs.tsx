@@ -5,8 +5,10 @@ import type { Node } from '@quorate/core/api/nodes';
 import { backupsOnlyOn } from '@quorate/core/api/vm-backups';
 import { KeyRound, Trash2, Wrench } from 'lucide-react';
 import { useState } from 'react';
-import { Code, ENABLE_NODE, FormDialog } from '../../components/compute-parts';
+import { useForm } from 'react-hook-form';
+import { Code, ENABLE_NODE } from '../../components/compute-parts';
 import { ConfirmDialog } from '../../components/confirm-dialog';
+import { FormDialog } from '../../components/form/form-dialog';
 import { useFrame } from '../../components/frame';
 import { RelativeTime } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
@@ -21,9 +23,12 @@ import { Notice } from '../../ui/notice';
 export const AddHostDialog = ({ onClose }: { readonly onClose: () => void }) => {
   const api = useApi();
   const create = useComputeChange({ run: (_input: undefined, once) => api.joinTokens.create.mutate({ kind: 'node' }, once), gcTime: 0 });
+  // The dialog has no fields, so there is nothing to validate.
+  const form = useForm();
   if (create.data) return <HostCommand issued={create.data} onClose={onClose} />;
   return (
     <FormDialog
+      form={form}
       title="Add node"
       verb="Create join command"
       icon={KeyRound}

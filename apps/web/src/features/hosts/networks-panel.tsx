@@ -1,11 +1,16 @@
 'use client';
 
 import type { Network } from '@quorate/core/api/networks';
+import { CreateNetworkInputSchema, SetNetworkRulesInputSchema } from '@quorate/core/api/networks';
 import { Network as NetworkIcon, Plus, Shield, Trash2 } from 'lucide-react';
 import { useState } from 'react';
-import { FormDialog, formatForward, Heads, MachineLink, NameField, RowButton } from '../../components/compute-parts';
+import { formatForward, Heads, MachineLink, RowButton } from '../../components/compute-parts';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { ReadFailure } from '../../components/failure-notice';
+import { FormSelect, FormText, FormTextArea } from '../../components/form/fields';
+import { FormDialog, NameField } from '../../components/form/form-dialog';
+import { toList, toOptional } from '../../components/form/form-rules';
+import { useApiForm } from '../../components/form/use-api-form';
 import { useFrame } from '../../components/frame';
 import { useApi } from '../../lib/api-context';
 import { useComputeChange, useNetworks } from '../../lib/compute-queries';
@@ -14,11 +19,8 @@ import { useDoing } from '../../lib/use-address-query';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
-import { SelectField } from '../../ui/select-field';
 import { Skeleton } from '../../ui/skeleton';
 import { Cell, RowHead, Table } from '../../ui/table';
-import { TextArea } from '../../ui/text-area';
-import { TextField } from '../../ui/text-field';
 
 const TYPES = [
   { value: 'nat', label: 'NAT (no setup required)' },
@@ -116,15 +118,17 @@ const describeRules = ({ type, rules: { allow, deny } }: Network): string => {
   ].join(' ');
 };
 
-const destinationsIn = (text: string): string[] => text.split(/[\s,]+/).filter(Boolean);
-
 const RulesDialog = ({ network: { name, rules }, onClose }: { readonly network: Network; readonly onClose: () => void }) => {
   const api = useApi();
-  const [allow, setAllow] = useState(rules.allow.join('\n'));
-  const [deny, setDeny] = useState(rules.deny.join('\n'));
+  const { form, control } = useApiForm({
+    schema: SetNetworkRulesInputSchema,
+    defaultValues: { allow: rules.allow.join('\n'), deny: rules.deny.join('\n') },
+    toInput: ({ allow, deny }) => ({ name, allow: toList(allow), deny: toList(deny) }),
+  });
   const save = useComputeChange({ run: (edited: Network['rules'], once) => api.networks.setRules.mutate({ name, ...edited }, once), onSuccess: onClose });
   return (
     <FormDialog
+      form={form}
       title={`Traffic rules for network ${name}`}
       description="Enter one destination per line, such as 10.0.0.5, 10.0.0.0/24:443 or 10.0.0.5:8000-8099. The most specific rule applies."
       verb="Save rules"
@@ -132,57 +136,71 @@ const RulesDialog = ({ network: { name, rules }, onClose }: { readonly network: 
       rule="admin"
       change={save}
       what="Failed to save the rules"
-      onSubmit={() => save.mutate({ allow: destinationsIn(allow), deny: destinationsIn(deny) })}
+      onSubmit={(input) => save.mutate(input)}
       onClose={onClose}
     >
-      <TextArea label="Allow" hint='Enter "api" for the Quorate API, or "object-store" for the backup object store.' value={allow} onValue={setAllow} />
-      <TextArea label="Deny" hint="Enter 0.0.0.0/0 to deny everything that is not allowed above." value={deny} onValue={setDeny} />
+      <FormTextArea control={control} name="allow" label="Allow" hint='Enter "api" for the Quorate API, or "object-store" for the backup object store.' />
+      <FormTextArea control={control} name="deny" label="Deny" hint="Enter 0.0.0.0/0 to deny everything that is not allowed above." />
     </FormDialog>
   );
 };
 
-const AddNetworkDialog = ({ onClose }: { readonly onClose: () => void }) => {
-  const api = useApi();
-  const [type, setType] = useState<Network['type']>('nat');
-  const [draft, setDraft] = useState({ name: '', bridge: 'br0', cidr: '', gateway: '', dns: '', first: '', last: '' });
-  const field = (key: keyof typeof draft) => ({ mono: true, value: draft[key], onValue: (text: string) => setDraft({ ...draft, [key]: text }) });
-  const { name, bridge, cidr, gateway, dns, first, last } = draft;
-  const isManaged = type === 'bridge' && cidr !== '';
-  const input = {
+const NEW_NETWORK = { name: '', type: 'nat' as Network['type'], bridge: 'br0', cidr: '', gateway: '', dns: '', first: '', last: '' };
+
+/** Whether Quorate assigns the addresses on a bridge, in place of an external DHCP server. */
+const isManagedBridge = ({ type, cidr }: typeof NEW_NETWORK): boolean => type === 'bridge' && cidr.trim() !== '';
+
+const toNetworkInput = (values: typeof NEW_NETWORK) => {
+  const { name, type, bridge, cidr, gateway, dns, first, last } = values;
+  return {
     name,
     type,
+    cidr: toOptional(cidr),
     ...(type === 'bridge' ? { bridge } : {}),
-    ...(cidr === '' ? {} : { cidr }),
-    ...(isManaged ? { range: { first, last }, dns: dns.split(/[\s,]+/).filter(Boolean), ...(gateway === '' ? {} : { gateway }) } : {}),
+    ...(isManagedBridge(values) ? { range: { first, last }, dns: toList(dns), gateway: toOptional(gateway) } : {}),
   };
-  const add = useComputeChange({ run: (asked: typeof input, once) => api.networks.create.mutate(asked, once), onSuccess: onClose });
+};
+
+const AddNetworkDialog = ({ onClose }: { readonly onClose: () => void }) => {
+  const api = useApi();
+  const { form, control, values } = useApiForm({
+    schema: CreateNetworkInputSchema,
+    defaultValues: NEW_NETWORK,
+    toInput: toNetworkInput,
+    fields: { 'range.first': 'first', 'range.last': 'last' },
+  });
+  const { type } = values;
+  const add = useComputeChange({ run: (asked: ReturnType<typeof toNetworkInput>, once) => api.networks.create.mutate(asked, once), onSuccess: onClose });
   return (
     <FormDialog
+      form={form}
       title="Create network"
       verb="Create"
       icon={NetworkIcon}
       rule="admin"
       change={add}
       what="Failed to create the network"
-      onSubmit={() => add.mutate(input)}
+      onSubmit={(input) => add.mutate(input)}
       onClose={onClose}
     >
-      <NameField {...field('name')} />
-      <SelectField label="Type" size="normal" options={TYPES} value={type} onValue={setType} />
+      <NameField control={control} name="name" />
+      <FormSelect control={control} name="type" label="Type" options={TYPES} />
       <p className="text-xs text-soft">{MEANINGS[type]}</p>
-      {type === 'bridge' && <TextField label="Bridge" required hint="The name of the Linux bridge on each node." {...field('bridge')} />}
-      <TextField
+      {type === 'bridge' && <FormText control={control} name="bridge" label="Bridge" required hint="The name of the Linux bridge on each node." mono />}
+      <FormText
+        control={control}
+        name="cidr"
         label="Subnet (CIDR)"
         placeholder="10.93.0.0/24"
         hint={type === 'nat' ? 'Leave empty to choose an unused subnet automatically.' : "Leave empty to use the network's own DHCP server."}
-        {...field('cidr')}
+        mono
       />
-      {isManaged && (
+      {isManagedBridge(values) && (
         <div className="grid grid-cols-2 gap-3">
-          <TextField label="First VM address" required {...field('first')} />
-          <TextField label="Last VM address" required {...field('last')} />
-          <TextField label="Gateway" {...field('gateway')} />
-          <TextField label="DNS servers" {...field('dns')} />
+          <FormText control={control} name="first" label="First VM address" required mono />
+          <FormText control={control} name="last" label="Last VM address" required mono />
+          <FormText control={control} name="gateway" label="Gateway" mono />
+          <FormText control={control} name="dns" label="DNS servers" mono />
         </div>
       )}
     </FormDialog>

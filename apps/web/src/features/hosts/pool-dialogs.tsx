@@ -1,30 +1,37 @@
 'use client';
 
 import type { Pool } from '@quorate/core/api/pools';
+import { CreatePoolInputSchema, EditPoolInputSchema } from '@quorate/core/api/pools';
 import { HardDrive, Trash2 } from 'lucide-react';
-import { useState } from 'react';
-import { FormDialog, NameField } from '../../components/compute-parts';
 import { ConfirmDialog } from '../../components/confirm-dialog';
+import { FormCheckbox, FormCheckboxList, FormText } from '../../components/form/fields';
+import { FormDialog, NameField } from '../../components/form/form-dialog';
+import { useApiForm } from '../../components/form/use-api-form';
 import { useFrame } from '../../components/frame';
 import { useApi } from '../../lib/api-context';
 import { useComputeChange, useNodes } from '../../lib/compute-queries';
-import { Checkbox } from '../../ui/checkbox';
-import { TextField } from '../../ui/text-field';
 
 /** Adds a pool (null), or changes which hosts have one. */
 export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; readonly onClose: () => void }) => {
   const api = useApi();
   const hosts = useNodes().data?.nodes ?? [];
-  const [draft, setDraft] = useState({ name: '', path: '', shared: false });
-  const [chosen, setChosen] = useState(pool?.nodes.map(({ node }) => node) ?? null);
-  const nodes = chosen ?? hosts.filter(({ isAlive }) => isAlive).map(({ name }) => name);
+  const aliveNodes = hosts.filter(({ isAlive }) => isAlive).map(({ name }) => name);
+  const { form, control, values } = useApiForm({
+    schema: pool ? EditPoolInputSchema : CreatePoolInputSchema,
+    // For a new pool, `nodes` is null until the user changes the selection, because the nodes may still be loading.
+    defaultValues: { name: pool?.name ?? '', path: '', shared: false, nodes: pool?.nodes.map(({ node }) => node) ?? null },
+    toInput: (draft) => ({ ...draft, path: draft.path.trim().replace(/(?<=.)\/+$/, ''), nodes: draft.nodes ?? aliveNodes }),
+  });
+  const nodes = values.nodes ?? aliveNodes;
+  const nodeOptions = [...new Set([...hosts.map(({ name }) => name), ...nodes])].map((name) => ({ value: name, label: name }));
   const save = useComputeChange({
-    run: async (input: typeof draft & { nodes: string[] }, once): Promise<unknown> =>
+    run: async (input: typeof values & { nodes: string[] }, once): Promise<unknown> =>
       pool ? api.pools.edit.mutate({ name: pool.name, nodes: input.nodes }, once) : api.pools.create.mutate(input, once),
     onSuccess: onClose,
   });
   return (
     <FormDialog
+      form={form}
       title={pool ? `Select nodes for storage pool ${pool.name}` : 'Create storage pool'}
       description="Quorate checks that each node can write to the directory. For a shared pool, Quorate also checks that all nodes see the same files and that file locking works between them."
       verb={pool ? 'Check and save' : 'Check and create'}
@@ -33,35 +40,30 @@ export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; read
       lack={nodes.length === 0 ? 'Select at least one node.' : null}
       change={save}
       what={pool ? 'Failed to update the storage pool' : 'Failed to create the storage pool'}
-      onSubmit={() => save.mutate({ ...draft, path: draft.path.trim().replace(/(?<=.)\/+$/, ''), nodes })}
+      onSubmit={(input) => save.mutate(input)}
       onClose={onClose}
     >
       {pool === null && (
         <>
-          <NameField value={draft.name} onValue={(name) => setDraft({ ...draft, name })} />
-          <TextField
+          <NameField control={control} name="name" />
+          <FormText
+            control={control}
+            name="path"
             label="Directory"
             mono
             required
-            pattern="/.+"
             placeholder="/srv/vms"
             hint="The directory must exist on each selected node and be writable by Quorate."
-            value={draft.path}
-            onValue={(path) => setDraft({ ...draft, path })}
           />
-          <Checkbox checked={draft.shared} onChange={(shared) => setDraft({ ...draft, shared })}>
+          <FormCheckbox control={control} name="shared">
             Shared storage, such as NFS or CephFS
             <span className="block text-xs text-soft">VMs on shared storage can migrate without copying their disks, and can use high availability (HA).</span>
-          </Checkbox>
+          </FormCheckbox>
         </>
       )}
       <fieldset className="flex flex-col gap-2">
         <legend className="mb-1 text-sm font-medium">Nodes</legend>
-        {[...new Set([...hosts.map(({ name }) => name), ...nodes])].map((name) => (
-          <Checkbox key={name} checked={nodes.includes(name)} onChange={(isOn) => setChosen(isOn ? [...nodes, name] : nodes.filter((one) => one !== name))}>
-            {name}
-          </Checkbox>
-        ))}
+        <FormCheckboxList control={control} name="nodes" options={nodeOptions} fallback={aliveNodes} />
       </fieldset>
     </FormDialog>
   );

@@ -2,10 +2,12 @@
 
 import { useQueryClient } from '@tanstack/react-query';
 import { Send } from 'lucide-react';
-import { useId, useState } from 'react';
+import { useId } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
+import { Form } from '../../components/form/form';
+import { useApiForm } from '../../components/form/use-api-form';
 import { useFrame } from '../../components/frame';
-import { type JobWish, newJobDraft, readJobDraft } from '../../components/jobs/job-draft';
+import { JOB_FORM, type JobWish, newJobDraft } from '../../components/jobs/job-draft';
 import { JobDraftFields } from '../../components/jobs/job-draft-fields';
 import { memberLabel, sortMembers } from '../../components/member-label';
 import { useApi, useTRPC } from '../../lib/api-context';
@@ -27,18 +29,12 @@ export const NewJobDialog = ({ refusal, onClose, onMade }: NewJobDialogProps) =>
   const formId = useId();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  const [draft, setDraft] = useState(newJobDraft);
-  const [isTried, setIsTried] = useState(false);
   const creation = useChange({
     run: (input: JobWish, once) => jobs.enqueue.mutate(input, once),
     onSuccess: ({ job }) => queryClient.setQueryData(trpc.jobs.show.queryKey({ id: job.id }), job),
     onSettled: () => void queryClient.invalidateQueries(trpc.jobs.queues.pathFilter()),
   });
-  const read = readJobDraft(draft);
-  const submit = (): void => {
-    setIsTried(true);
-    if (refusal === null && !creation.isPending && read.ok) creation.mutate(read.wish, { onSuccess: ({ job }) => onMade(job.id) });
-  };
+  const { form } = useApiForm({ ...JOB_FORM, defaultValues: { job: newJobDraft }, onChange: () => creation.isError && creation.reset() });
   return (
     <Dialog
       open
@@ -55,28 +51,20 @@ export const NewJobDialog = ({ refusal, onClose, onMade }: NewJobDialogProps) =>
         </>
       }
     >
-      <form
+      <Form
+        form={form}
         id={formId}
-        noValidate
         className="flex flex-col gap-4"
-        onSubmit={(event) => {
-          event.preventDefault();
-          submit();
-        }}
+        isBlocked={refusal !== null || creation.isPending}
+        onSubmit={(input) => creation.mutate(input, { onSuccess: ({ job }) => onMade(job.id) })}
       >
         <JobDraftFields
-          draft={draft}
-          onDraft={(next) => {
-            setDraft(next);
-            if (creation.isError) creation.reset();
-          }}
-          problems={isTried && !read.ok ? read.problems : {}}
           replicas={sortMembers(status.members)
             .filter(({ name }) => name !== '')
             .map(memberLabel)}
           withDelay
         />
-      </form>
+      </Form>
       {creation.failure && <FailureNotice failure={creation.failure} what="Failed to create the job" />}
     </Dialog>
   );

@@ -1,19 +1,21 @@
 'use client';
 
 import type { Queue } from '@quorate/core/api/jobs';
+import { ChangeQueueInputSchema } from '@quorate/core/api/queues';
 import { useQueryClient } from '@tanstack/react-query';
 import { Pause, Play, Save, Waves } from 'lucide-react';
-import { useId, useState } from 'react';
+import { useId } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FailureNotice } from '../../components/failure-notice';
+import { FormText } from '../../components/form/fields';
+import { Form } from '../../components/form/form';
+import { useApiForm } from '../../components/form/use-api-form';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { formatCount, formatPlural } from '../../lib/format';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
-import { TextField } from '../../ui/text-field';
 import type { QueueAction } from './queue-item';
-import { readLimit } from './queue-limits';
 
 type QueueDialogProps = {
   readonly action: QueueAction;
@@ -107,25 +109,27 @@ const consequencesOf = (action: Exclude<QueueAction, 'limits'>, { counts }: Queu
   ];
 };
 
+const LIMIT_MESSAGE = 'Enter a whole number from 1 to 100000, or leave the field empty.';
+
+/** An empty field removes the limit. */
+const toLimit = (text: string): number | null => (text.trim() === '' ? null : Number(text));
+
 const LimitsDialog = ({ queue, refusal, onClose, onDone }: QueueDialogProps) => {
   const { queues } = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const formId = useId();
-  const [cluster, setCluster] = useState(queue.concurrency.cluster?.toString() ?? '');
-  const [replica, setReplica] = useState(queue.concurrency.replica?.toString() ?? '');
+  const { form, control } = useApiForm({
+    schema: ChangeQueueInputSchema,
+    defaultValues: { cluster: queue.concurrency.cluster?.toString() ?? '', replica: queue.concurrency.replica?.toString() ?? '' },
+    toInput: ({ cluster, replica }) => ({ name: queue.name, cluster: toLimit(cluster), replica: toLimit(replica) }),
+    messages: { cluster: LIMIT_MESSAGE, replica: LIMIT_MESSAGE },
+    mode: 'onChange',
+  });
   const change = useChange({
     run: (input: { readonly name: string; readonly cluster: number | null; readonly replica: number | null }, once) => queues.change.mutate(input, once),
     onSettled: () => void queryClient.invalidateQueries(trpc.jobs.queues.pathFilter()),
   });
-  const limits = { cluster: readLimit(cluster), replica: readLimit(replica) };
-  const submit = (): void => {
-    if (refusal !== null || change.isPending || !limits.cluster.ok || !limits.replica.ok) return;
-    change.mutate(
-      { name: queue.name, cluster: limits.cluster.value, replica: limits.replica.value },
-      { onSuccess: () => onDone(`The concurrency limits of queue ${queue.name} were updated.`) },
-    );
-  };
   const field = { mono: true, inputMode: 'numeric', autoComplete: 'off', placeholder: 'Unlimited' } as const;
   return (
     <Dialog
@@ -142,32 +146,16 @@ const LimitsDialog = ({ queue, refusal, onClose, onDone }: QueueDialogProps) => 
         </>
       }
     >
-      <form
+      <Form
+        form={form}
         id={formId}
-        noValidate
         className="grid grid-cols-1 items-start gap-4 sm:grid-cols-2"
-        onSubmit={(event) => {
-          event.preventDefault();
-          submit();
-        }}
+        isBlocked={refusal !== null || change.isPending}
+        onSubmit={(input) => change.mutate(input, { onSuccess: () => onDone(`The concurrency limits of queue ${queue.name} were updated.`) })}
       >
-        <TextField
-          {...field}
-          label="Cluster-wide limit"
-          hint="Leave empty for no limit."
-          error={limits.cluster.ok ? null : limits.cluster.problem}
-          value={cluster}
-          onValue={setCluster}
-        />
-        <TextField
-          {...field}
-          label="Per-replica limit"
-          hint="Leave empty for no limit."
-          error={limits.replica.ok ? null : limits.replica.problem}
-          value={replica}
-          onValue={setReplica}
-        />
-      </form>
+        <FormText control={control} name="cluster" {...field} label="Cluster-wide limit" hint="Leave empty for no limit." />
+        <FormText control={control} name="replica" {...field} label="Per-replica limit" hint="Leave empty for no limit." />
+      </Form>
       {change.failure && <FailureNotice failure={change.failure} what="Failed to update the concurrency limits" />}
     </Dialog>
   );

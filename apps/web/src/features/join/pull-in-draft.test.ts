@@ -1,8 +1,13 @@
 import { PullInInputSchema } from '@quorate/core/api/push-join';
 import { describe, expect, it } from 'vitest';
-import { draftFrom, draftProblems, fieldOf, inputOf, type PullInDraft, queryOf } from './pull-in-draft';
+import { readForm } from '../../components/form/form-rules';
+import { draftFrom, fieldOf, inputOf, PULL_IN_FORM, type PullInDraft, queryOf } from './pull-in-draft';
 
 const draft: PullInDraft = { url: 'https://10.0.0.12:8080', fingerprint: `sha256:${'ab'.repeat(32)}`, credential: 'qrt_api_secret', name: 'r2', force: false };
+const draftProblems = (values: PullInDraft) => {
+  const result = readForm(PULL_IN_FORM, values);
+  return result.ok ? {} : result.errors;
+};
 const wrong = (part: Partial<PullInDraft>) => Object.keys(draftProblems({ ...draft, ...part }));
 
 describe('the draft of a pull', () => {

@@ -1,6 +1,9 @@
 /** What the reader types to pull a host in, what is wrong with it, and which part of it the address may hold. Pure. */
+
 import type { PullInInput } from '@quorate/core/api/push-join';
+import { PullInInputSchema } from '@quorate/core/api/push-join';
 import { isFingerprint } from '@quorate/core/join/fingerprint';
+import type { FormRules } from '../../components/form/form-rules';
 
 export type PullInDraft = {
   readonly url: string;
@@ -14,22 +17,6 @@ export type PullInDraft = {
 export type DraftField = Exclude<keyof PullInDraft, 'force'>;
 export type DraftProblems = Readonly<Partial<Record<DraftField, string>>>;
 
-const URL_FORM = /^https?:\/\/[^\s/?#@]+\/?$/;
-const MEMBER_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
-const ONE_WORD = /^[\x21-\x7e]{1,512}$/;
-
-/** What keeps the draft from being sent, by field. The daemon has the last word. */
-export const draftProblems = ({ url, fingerprint, credential, name }: PullInDraft): DraftProblems => {
-  const problems: Partial<Record<DraftField, string>> = {};
-  const isSecure = !/^http:/.test(url.trim());
-  if (!URL_FORM.test(url.trim())) problems.url = 'Enter a URL without a path, such as https://10.0.0.12:8080.';
-  if (isSecure && !isFingerprint(fingerprint.trim())) problems.fingerprint = 'Enter "sha256:" followed by 64 lowercase hexadecimal digits.';
-  if (credential.trim() === '') problems.credential = 'Enter an administrator API token for the host.';
-  else if (!ONE_WORD.test(credential.trim())) problems.credential = 'The token must contain only printable ASCII characters and no spaces.';
-  if (name.trim() !== '' && !MEMBER_NAME.test(name.trim())) problems.name = 'Use up to 63 letters, digits, ".", "_" or "-", and start with a letter or digit.';
-  return problems;
-};
-
 /** What is sent. */
 export const inputOf = (draft: PullInDraft, checkOnly: boolean): PullInInput => ({
   url: draft.url.trim(),
@@ -39,6 +26,22 @@ export const inputOf = (draft: PullInDraft, checkOnly: boolean): PullInInput => 
   force: draft.force,
   checkOnly,
 });
+
+/** Validates the host's details. */
+export const PULL_IN_FORM = {
+  schema: PullInInputSchema,
+  toInput: (draft) => inputOf(draft, true),
+  fields: { hostCaFingerprint: 'fingerprint' },
+  messages: {
+    url: 'Enter a URL without a path, such as https://10.0.0.12:8080.',
+    credential: 'The token must contain only printable ASCII characters and no spaces.',
+    name: 'Use up to 63 letters, digits, ".", "_" or "-", and start with a letter or digit.',
+  },
+  check: ({ url, fingerprint, credential }) => ({
+    fingerprint: /^http:/.test(url.trim()) || isFingerprint(fingerprint.trim()) ? null : 'Enter "sha256:" followed by 64 lowercase hexadecimal digits.',
+    credential: credential.trim() === '' ? 'Enter an administrator API token for the host.' : null,
+  }),
+} satisfies FormRules<PullInDraft, PullInInput>;
 
 /** The draft that an address holds; the credential is never there. */
 export const draftFrom = (query: URLSearchParams): PullInDraft => ({

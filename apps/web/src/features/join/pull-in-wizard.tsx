@@ -62,14 +62,7 @@ const NameHost = ({ steps, refusal }: StepProps) => {
         Use this method for a host that already runs Quorate as a standalone cluster. The host runs preflight checks, moves its data to the set-aside directory,
         and restarts as a replica of this cluster.
       </p>
-      <PullInForm
-        id={formId}
-        draft={steps.draft}
-        refusals={refused?.fields ?? {}}
-        onDraft={steps.change}
-        onSettled={steps.settle}
-        onSubmit={() => refusal === null && steps.check()}
-      />
+      <PullInForm id={formId} form={steps.form} refusals={refused?.fields ?? {}} onSettled={steps.settle} onSubmit={() => refusal === null && steps.check()} />
       {refused && <FailureNotice failure={refused.failure} what={refused.what} />}
       {refused && refused.failed.length > 0 && <CheckList label="Failed checks" checks={refused.failed} />}
       <div>

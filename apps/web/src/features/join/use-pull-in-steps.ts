@@ -1,9 +1,11 @@
 'use client';
 
-import type { PullInState } from '@quorate/core/api/push-join';
-import { useRef, useState } from 'react';
+import type { PullInInput, PullInState } from '@quorate/core/api/push-join';
+import { useState } from 'react';
+import type { UseFormReturn } from 'react-hook-form';
+import { useApiForm } from '../../components/form/use-api-form';
 import type { ApiFailure } from '../../lib/api-failure';
-import { type DraftProblems, fieldOf, inputOf, type PullInDraft } from './pull-in-draft';
+import { type DraftProblems, fieldOf, inputOf, PULL_IN_FORM, type PullInDraft } from './pull-in-draft';
 import { usePullIn } from './pull-in-queries';
 import { type RefusalFacts, refusalFacts } from './refusal-facts';
 
@@ -11,7 +13,7 @@ type Refused = { readonly failure: ApiFailure; readonly what: string; readonly f
 
 export type PullInSteps = {
   readonly draft: PullInDraft;
-  readonly change: (draft: PullInDraft) => void;
+  readonly form: UseFormReturn<PullInDraft, unknown, PullInInput>;
   readonly settle: () => void;
   /** What the checks found about the draft as it is; null while they were not asked. */
   readonly checked: PullInState | null;
@@ -32,9 +34,7 @@ const emptyDraft: PullInDraft = { url: '', fingerprint: '', credential: '', name
 
 /** What the steps of the wizard share. `onProgress` gets the draft and the host that is followed. */
 export const usePullInSteps = (firstDraft: PullInDraft, onProgress: (draft: PullInDraft, tokenId: string | null) => void): PullInSteps => {
-  const [draft, setDraft] = useState(firstDraft);
   const [checked, setChecked] = useState<PullInState | null>(null);
-  const latest = useRef(draft);
   const checking = usePullIn();
   const starting = usePullIn();
 
@@ -43,14 +43,10 @@ export const usePullInSteps = (firstDraft: PullInDraft, onProgress: (draft: Pull
     checking.reset();
     starting.reset();
   };
-  const change = (next: PullInDraft): void => {
-    latest.current = next;
-    setDraft(next);
-    forget();
-  };
+  const { form, values: draft } = useApiForm({ ...PULL_IN_FORM, defaultValues: firstDraft, onChange: forget });
   return {
     draft,
-    change,
+    form,
     settle: () => onProgress(draft, null),
     checked,
     isReady: checked !== null && checked.error === null && checked.checks.every(({ verdict }) => verdict !== 'fail'),
@@ -61,7 +57,8 @@ export const usePullInSteps = (firstDraft: PullInDraft, onProgress: (draft: Pull
       setChecked(null);
       onProgress(draft, null);
       // What was changed meanwhile has not been checked.
-      checking.mutate(inputOf(draft, true), { onSuccess: (state) => latest.current === draft && setChecked(state) });
+      const submitted = JSON.stringify(draft);
+      checking.mutate(inputOf(draft, true), { onSuccess: (state) => JSON.stringify(form.getValues()) === submitted && setChecked(state) });
     },
     isChecking: checking.isPending,
     start: () => starting.mutate(inputOf(draft, false), { onSuccess: (state) => onProgress(draft, state.tokenId), onError: () => setChecked(null) }),
@@ -71,7 +68,8 @@ export const usePullInSteps = (firstDraft: PullInDraft, onProgress: (draft: Pull
       onProgress(draft, null);
     },
     beginAnew: () => {
-      change(emptyDraft);
+      form.reset(emptyDraft);
+      forget();
       onProgress(emptyDraft, null);
     },
   };

@@ -1,17 +1,19 @@
 'use client';
 
 import type { KvEntry, PutKvInput } from '@quorate/core/api/kv';
+import { PutKvInputSchema } from '@quorate/core/api/kv';
 import { Trash2 } from 'lucide-react';
-import { useId, useState } from 'react';
+import { useId } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FailureNotice } from '../../components/failure-notice';
+import { FormText, FormTextArea } from '../../components/form/fields';
+import { Form } from '../../components/form/form';
+import { useApiForm } from '../../components/form/use-api-form';
 import { useFrame } from '../../components/frame';
 import { useApi } from '../../lib/api-context';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
-import { TextArea } from '../../ui/text-area';
-import { TextField } from '../../ui/text-field';
 import { useReadKeysAgain } from './kv-queries';
 
 type Closing = { readonly onClose: () => void };
@@ -20,8 +22,11 @@ type Closing = { readonly onClose: () => void };
 export const KeyDialog = ({ edited, onClose }: Closing & { readonly edited: KvEntry | null }) => {
   const api = useApi();
   const formId = useId();
-  const [key, setKey] = useState(edited?.key ?? '');
-  const [value, setValue] = useState(edited?.value ?? '');
+  const { form, control } = useApiForm({
+    schema: PutKvInputSchema,
+    defaultValues: { key: edited?.key ?? '', value: edited?.value ?? '' },
+    toInput: ({ key, value }) => ({ key: key.trim(), value, ifVersion: edited?.version ?? 0 }),
+  });
   const put = useChange({ run: (input: PutKvInput, once) => api.kv.put.mutate(input, once), onSuccess: onClose, onSettled: useReadKeysAgain() });
   const refusal = useFrame().refusalFor('operator');
   return (
@@ -41,19 +46,12 @@ export const KeyDialog = ({ edited, onClose }: Closing & { readonly edited: KvEn
         </>
       }
     >
-      <form
-        id={formId}
-        className="flex flex-col gap-3"
-        onSubmit={(event) => {
-          event.preventDefault();
-          if (refusal === null && !put.isPending) put.mutate({ key: key.trim(), value, ifVersion: edited?.version ?? 0 });
-        }}
-      >
+      <Form form={form} id={formId} className="flex flex-col gap-3" isBlocked={refusal !== null || put.isPending} onSubmit={(input) => put.mutate(input)}>
         {edited === null && (
-          <TextField label="Key" mono required autoComplete="off" hint="A slash-separated path, for example db/main/primary." value={key} onValue={setKey} />
+          <FormText control={control} name="key" label="Key" mono required autoComplete="off" hint="A slash-separated path, for example db/main/primary." />
         )}
-        <TextArea label="Value" rows={8} hint="Do not store secrets here. Any user with the viewer role can read values." value={value} onValue={setValue} />
-      </form>
+        <FormTextArea control={control} name="value" label="Value" rows={8} hint="Do not store secrets here. Any user with the viewer role can read values." />
+      </Form>
       {put.failure && <FailureNotice failure={put.failure} what="Failed to save the key" />}
     </Dialog>
   );

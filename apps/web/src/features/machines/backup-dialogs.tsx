@@ -1,21 +1,24 @@
 'use client';
 
+import { PutScheduleInputSchema } from '@quorate/core/api/schedules';
 import type { VM_BACKUP_KIND, VmBackup, VmBackupTask } from '@quorate/core/api/vm-backups';
+import { RestoreVmBackupInputSchema, TakeVmBackupInputSchema } from '@quorate/core/api/vm-backups';
 import type { Vm } from '@quorate/core/api/vms';
 import { Archive, ArchiveRestore, CalendarClock, Trash2 } from 'lucide-react';
-import { useState } from 'react';
-import { FormDialog, machineAddress, NameField } from '../../components/compute-parts';
+import type { z } from 'zod';
+import { machineAddress } from '../../components/compute-parts';
 import { ConfirmDialog } from '../../components/confirm-dialog';
+import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
+import { FormDialog, NameField } from '../../components/form/form-dialog';
+import { toOptional } from '../../components/form/form-rules';
+import { useApiForm } from '../../components/form/use-api-form';
 import { useFrame } from '../../components/frame';
 import { TimeText } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
 import { useComputeChange } from '../../lib/compute-queries';
 import { navigate } from '../../lib/navigate';
-import { Checkbox } from '../../ui/checkbox';
-import { SelectField } from '../../ui/select-field';
-import { TextField } from '../../ui/text-field';
 import { PlaceFields } from './machine-fields';
-import { useBackupDestination } from './use-backup-destination';
+import { DestinationField, useBackupDestination } from './use-backup-destination';
 
 /** Written out, so that the page need not load the schemas beside it. */
 export const BACKUP_KIND: typeof VM_BACKUP_KIND = 'vm.backup';
@@ -31,12 +34,18 @@ type VmProps = { readonly vm: Vm; readonly onClose: () => void };
 export const CreateBackupDialog = ({ vm, onBegun, onClose }: VmProps & { readonly onBegun: (task: VmBackupTask) => void }) => {
   const api = useApi();
   const destination = useBackupDestination(vm);
+  const { form } = useApiForm({
+    schema: TakeVmBackupInputSchema,
+    defaultValues: { destination: '' },
+    toInput: (values) => ({ vm: vm.name, ...destination.inputOf(values.destination) }),
+  });
   const create = useComputeChange({
-    run: (input: typeof destination.input, once) => api.vmBackups.create.mutate({ vm: vm.name, ...input }, once),
+    run: (input: z.input<typeof TakeVmBackupInputSchema>, once) => api.vmBackups.create.mutate(input, once),
     onSuccess: onBegun,
   });
   return (
     <FormDialog
+      form={form}
       title={`Back up ${vm.name}`}
       description="A running VM keeps running during the backup. Afterward, Quorate verifies the backup by booting a temporary copy without network access."
       verb="Create backup"
@@ -44,10 +53,10 @@ export const CreateBackupDialog = ({ vm, onBegun, onClose }: VmProps & { readonl
       lack={destination.lack}
       change={create}
       what="Failed to start the backup"
-      onSubmit={() => create.mutate(destination.input, { onSuccess: onClose })}
+      onSubmit={(input) => create.mutate(input, { onSuccess: onClose })}
       onClose={onClose}
     >
-      {destination.field}
+      <DestinationField {...destination} />
     </FormDialog>
   );
 };
@@ -56,18 +65,25 @@ export const ScheduleBackupsDialog = ({ vm, onClose }: VmProps) => {
   const api = useApi();
   const { name } = vm;
   const destination = useBackupDestination(vm);
-  const [days, setDays] = useState('*');
-  const [time, setTime] = useState('03:00');
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   const schedule = `backup-${name}`;
+  const { form, control } = useApiForm({
+    schema: PutScheduleInputSchema,
+    defaultValues: { days: '*', time: '03:00', destination: '' },
+    toInput: (values) => {
+      const [hour, minute] = values.time.split(':').map(Number);
+      const job = { kind: BACKUP_KIND, payload: { vm: name, ...destination.inputOf(values.destination) } };
+      return { name: schedule, timing: { cron: `${minute} ${hour} * * ${values.days}`, zone }, job, overlap: 'skip' as const };
+    },
+    check: ({ time }) => ({ time: time === '' ? 'Enter a time.' : null }),
+  });
   const put = useComputeChange({
-    run: ({ cron, ...target }: typeof destination.input & { cron: string }, once) =>
-      api.schedules.put.mutate({ name: schedule, timing: { cron, zone }, job: { kind: BACKUP_KIND, payload: { vm: name, ...target } }, overlap: 'skip' }, once),
+    run: (input: z.input<typeof PutScheduleInputSchema>, once) => api.schedules.put.mutate(input, once),
     onSuccess: onClose,
   });
-  const [hour, minute] = time.split(':').map(Number);
   return (
     <FormDialog
+      form={form}
       title={`Schedule backups of ${name}`}
       description={`This creates or replaces the schedule ${schedule}. You can edit, pause or delete the schedule on the Schedules tab of the Jobs page.`}
       verb="Save schedule"
@@ -75,14 +91,14 @@ export const ScheduleBackupsDialog = ({ vm, onClose }: VmProps) => {
       lack={destination.lack}
       change={put}
       what="Failed to save the schedule"
-      onSubmit={() => put.mutate({ cron: `${minute} ${hour} * * ${days}`, ...destination.input })}
+      onSubmit={(input) => put.mutate(input)}
       onClose={onClose}
     >
       <div className="grid grid-cols-2 gap-3">
-        <SelectField label="Days" size="normal" options={DAYS} value={days} onValue={setDays} />
-        <TextField label="Time" type="time" required hint={zone} value={time} onValue={setTime} />
+        <FormSelect control={control} name="days" label="Days" options={DAYS} />
+        <FormText control={control} name="time" label="Time" type="time" required hint={zone} />
       </div>
-      {destination.field}
+      <DestinationField {...destination} />
     </FormDialog>
   );
 };
@@ -91,36 +107,43 @@ type Props = { readonly backup: VmBackup; readonly onClose: () => void };
 
 export const RestoreBackupDialog = ({ backup: { id, vm, isAuthenticated }, onClose }: Props) => {
   const api = useApi();
-  const [draft, setDraft] = useState({ as: `${vm.slice(0, 31)}-restored`, node: '', pool: '', start: false, allowUnauthenticated: false });
-  const set = (part: Partial<typeof draft>): void => setDraft({ ...draft, ...part });
+  const { form, control } = useApiForm({
+    schema: RestoreVmBackupInputSchema,
+    defaultValues: { as: `${vm.slice(0, 31)}-restored`, node: '', pool: '', start: false, allowUnauthenticated: false },
+    toInput: ({ as, node, pool, start, allowUnauthenticated }) => ({
+      id,
+      as,
+      start,
+      node: toOptional(node),
+      pool: toOptional(pool),
+      allowUnauthenticated: allowUnauthenticated || undefined,
+    }),
+  });
   const restore = useComputeChange({
-    run: ({ node, pool, allowUnauthenticated, ...rest }: typeof draft, once) =>
-      api.vmBackups.restore.mutate(
-        { id, ...rest, ...(node ? { node } : {}), ...(pool ? { pool } : {}), ...(allowUnauthenticated ? { allowUnauthenticated } : {}) },
-        once,
-      ),
+    run: (input: z.input<typeof RestoreVmBackupInputSchema>, once) => api.vmBackups.restore.mutate(input, once),
     onSuccess: ({ name }) => navigate(machineAddress(name)),
   });
   return (
     <FormDialog
+      form={form}
       title={`Restore a backup of ${vm}`}
       description="The backup is restored as a new VM with new MAC and IP addresses. Existing VMs are not changed."
       verb="Restore"
       icon={ArchiveRestore}
       change={restore}
       what="Failed to restore the backup"
-      onSubmit={() => restore.mutate(draft)}
+      onSubmit={(input) => restore.mutate(input)}
       onClose={onClose}
     >
-      <NameField label="Name of the new VM" value={draft.as} onValue={(as) => set({ as })} />
-      <PlaceFields draft={draft} set={set} anyPool="Default (the node's local pool)" />
-      <Checkbox checked={draft.start} onChange={(start) => set({ start })}>
+      <NameField control={control} name="as" label="Name of the new VM" />
+      <PlaceFields anyPool="Default (the node's local pool)" />
+      <FormCheckbox control={control} name="start">
         Start the new VM
-      </Checkbox>
+      </FormCheckbox>
       {!isAuthenticated && (
-        <Checkbox checked={draft.allowUnauthenticated} onChange={(allowUnauthenticated) => set({ allowUnauthenticated })}>
+        <FormCheckbox control={control} name="allowUnauthenticated">
           Restore this backup even though it has no valid signature. Anyone with write access to the backup storage could have created it.
-        </Checkbox>
+        </FormCheckbox>
       )}
     </FormDialog>
   );

@@ -1,10 +1,14 @@
 'use client';
 
 import type { Image, ImageTask } from '@quorate/core/api/images';
+import { AddImageInputSchema } from '@quorate/core/api/images';
 import { Disc, Plus, Trash2 } from 'lucide-react';
-import { useState } from 'react';
-import { FormDialog, Heads, JobNotice, MachineLinks, RowButton } from '../../components/compute-parts';
+import { useEffect, useRef, useState } from 'react';
+import { Heads, JobNotice, MachineLinks, RowButton } from '../../components/compute-parts';
 import { ConfirmDialog } from '../../components/confirm-dialog';
+import { FormSegmented, FormText } from '../../components/form/fields';
+import { FormDialog } from '../../components/form/form-dialog';
+import { useApiForm } from '../../components/form/use-api-form';
 import { useFrame } from '../../components/frame';
 import { ListState } from '../../components/list-state';
 import { RelativeTime } from '../../components/time-text';
@@ -16,9 +20,7 @@ import { useDoing } from '../../lib/use-address-query';
 import { Button } from '../../ui/button';
 import { FileField } from '../../ui/file-field';
 import { Panel } from '../../ui/panel';
-import { Segmented } from '../../ui/segmented';
 import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
-import { TextField } from '../../ui/text-field';
 import type { Tone } from '../../ui/tone';
 import { ToneMark } from '../../ui/tone-mark';
 
@@ -114,11 +116,24 @@ const nameFrom = (text: string): string =>
 const AddImageDialog = ({ onBegun, onClose }: { readonly onBegun: (task: ImageTask) => void; readonly onClose: () => void }) => {
   const api = useApi();
   const taken = useImages().data?.images.filter(({ phase }) => phase !== 'failed') ?? [];
-  const [source, setSource] = useState<'file' | 'url'>('file');
   const [file, setFile] = useState<File | null>(null);
-  const [{ url, sha256, typed }, setDraft] = useState({ url: '', sha256: '', typed: null as string | null });
-  const set = (part: object): void => setDraft({ url, sha256, typed, ...part });
-  const name = typed ?? nameFrom(source === 'url' ? url : (file?.name ?? ''));
+  const { form, control, values } = useApiForm({
+    schema: AddImageInputSchema,
+    defaultValues: { source: 'file' as 'file' | 'url', url: '', sha256: '', name: '' },
+    // An uploaded file that is named after the image is deleted together with the image.
+    toInput: ({ source, name, url, sha256 }) =>
+      source === 'file' ? { name, file: `${name}.image` } : { name, url: url.trim(), sha256: sha256.trim().toLowerCase() },
+    fields: { file: 'name' },
+    messages: { url: 'Enter a URL that starts with https:// or http://.' },
+  });
+  const { source, name } = values;
+  // The name follows the file or the URL until the user edits the name.
+  const isNameEdited = useRef(false);
+  const suggestedName = nameFrom(source === 'url' ? values.url : (file?.name ?? ''));
+  const { setValue } = form;
+  useEffect(() => {
+    if (!isNameEdited.current) setValue('name', suggestedName);
+  }, [setValue, suggestedName]);
   const upload = useUpload(file, () => undefined);
   const add = useComputeChange({
     run: async (input: { name: string; file?: string; url?: string; sha256?: string }, once) => {
@@ -131,6 +146,7 @@ const AddImageDialog = ({ onBegun, onClose }: { readonly onBegun: (task: ImageTa
     source === 'file' && file === null ? 'Choose a file first.' : taken.some((one) => one.name === name) ? `An image named ${name} already exists.` : null;
   return (
     <FormDialog
+      form={form}
       title="Add image"
       description="Use a cloud image (qcow2 or raw) to create VMs that are ready to run. Use an ISO to install an operating system through the VNC console."
       verb="Add"
@@ -138,13 +154,12 @@ const AddImageDialog = ({ onBegun, onClose }: { readonly onBegun: (task: ImageTa
       lack={lack}
       change={add}
       what="Failed to add the image"
-      // A file of this name belongs to the image, and goes with it.
-      onSubmit={() => add.mutate(source === 'file' ? { name, file: `${name}.image` } : { name, url, sha256: sha256.toLowerCase() }, { onSuccess: onClose })}
+      onSubmit={(input) => add.mutate(input, { onSuccess: onClose })}
       onClose={onClose}
     >
       <fieldset disabled={add.isPending} className="flex min-w-0 flex-col gap-3">
         <div>
-          <Segmented label="Source" segments={SOURCES} value={source} onChange={setSource} />
+          <FormSegmented control={control} name="source" label="Source" segments={SOURCES} />
         </div>
         <div hidden={source !== 'file'}>
           <FileField
@@ -156,35 +171,21 @@ const AddImageDialog = ({ onBegun, onClose }: { readonly onBegun: (task: ImageTa
         </div>
         {source === 'url' && (
           <>
-            <TextField
-              label="URL"
-              type="url"
-              mono
-              required
-              hint="The cluster downloads the image directly from this URL."
-              value={url}
-              onValue={(text) => set({ url: text })}
-            />
-            <TextField
-              label="SHA-256"
-              mono
-              required
-              pattern="[0-9a-fA-F]{64}"
-              hint="The checksum published with the image (64 hexadecimal digits)."
-              value={sha256}
-              onValue={(text) => set({ sha256: text.trim() })}
-            />
+            <FormText control={control} name="url" label="URL" type="url" mono required hint="The cluster downloads the image directly from this URL." />
+            <FormText control={control} name="sha256" label="SHA-256" mono required hint="The checksum published with the image (64 hexadecimal digits)." />
           </>
         )}
-        <TextField
+        <FormText
+          control={control}
+          name="name"
           label="Name"
           mono
           required
-          pattern="[a-z0-9][a-z0-9._\-]{0,63}"
           autoComplete="off"
           hint="Use lowercase letters, digits, dots, underscores and hyphens."
-          value={name}
-          onValue={(text) => set({ typed: text })}
+          onValue={() => {
+            isNameEdited.current = true;
+          }}
         />
       </fieldset>
       {upload.change.isPending && <UploadProgress {...upload.progress} />}

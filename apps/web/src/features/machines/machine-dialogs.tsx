@@ -1,21 +1,24 @@
 'use client';
 
-/** What is asked before something is done to one machine. */
 import type { Vm } from '@quorate/core/api/vms';
+/** What is asked before something is done to one machine. */
+import { CloneVmInputSchema, EditVmInputSchema, GrowVmInputSchema, MoveVmInputSchema, RebootVmInputSchema, StopVmInputSchema } from '@quorate/core/api/vms';
+import { ComputeNameSchema } from '@quorate/core/compute/vm';
 import { ArrowRightLeft, Camera, Copy, HardDrive, Power, PowerOff, RotateCcw, RotateCw, Save, Trash2 } from 'lucide-react';
-import { useState } from 'react';
-import { FormDialog, machineAddress, NameField } from '../../components/compute-parts';
+import { z } from 'zod';
+import { machineAddress } from '../../components/compute-parts';
 import { ConfirmDialog } from '../../components/confirm-dialog';
+import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
+import { FormDialog, NameField } from '../../components/form/form-dialog';
+import { pickDirty, toNumber, toOptional } from '../../components/form/form-rules';
+import { useApiForm } from '../../components/form/use-api-form';
 import { useFrame } from '../../components/frame';
 import { useApi } from '../../lib/api-context';
 import { useComputeChange, useImages, useNodes, usePools } from '../../lib/compute-queries';
 import { formatBytes, formatPlural } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
-import { Checkbox } from '../../ui/checkbox';
-import { SelectField } from '../../ui/select-field';
-import { TextField } from '../../ui/text-field';
 import { isOff } from './describe-machine';
-import { bytesOfGib, freeName, GIB, MIB, nicDrafts, nicsLack, nicWishes } from './machine-draft';
+import { bytesOfGib, DISK_MESSAGE, freeName, GIB, MEMORY_MESSAGE, MIB, nicDrafts, nicsLack, nicWishes } from './machine-draft';
 import { canRunMachines, HaField, NicFields, PlaceFields, SizeFields } from './machine-fields';
 
 type Props = { readonly vm: Vm; readonly onClose: () => void };
@@ -31,26 +34,30 @@ type Timeout = (typeof WAITS)[number]['value'];
 /** Asks the guest to shut down (ACPI), and optionally powers off the VM if the guest does not. */
 export const ShutdownDialog = ({ vm: { name }, onClose }: Props) => {
   const api = useApi();
-  const [wait, setWait] = useState<Timeout>('2m');
-  const [force, setForce] = useState(false);
+  const { form, control, values } = useApiForm({
+    schema: StopVmInputSchema,
+    defaultValues: { wait: '2m' as Timeout, force: false },
+    toInput: (options) => ({ name, ...options }),
+  });
   const stop = useComputeChange({ run: (input: { wait: Timeout; force: boolean }, once) => api.vms.stop.mutate({ name, ...input }, once), onSuccess: onClose });
   return (
     <FormDialog
+      form={form}
       title={`Shut down ${name}?`}
       description="The guest receives an ACPI shutdown request. By default, the VM keeps running if the guest does not shut down before the timeout."
       verb="Shut down"
       icon={Power}
-      isDanger={force}
+      isDanger={values.force}
       change={stop}
       what="Failed to shut down the VM"
-      onSubmit={() => stop.mutate({ wait, force })}
+      onSubmit={(input) => stop.mutate(input)}
       onClose={onClose}
     >
-      <SelectField label="Timeout" size="normal" options={WAITS} value={wait} onValue={setWait} />
-      <Checkbox checked={force} onChange={setForce}>
+      <FormSelect control={control} name="wait" label="Timeout" options={WAITS} />
+      <FormCheckbox control={control} name="force">
         Power off the VM when the timeout expires
         <span className="block text-xs text-soft">Data that the guest has not written to disk is lost.</span>
-      </Checkbox>
+      </FormCheckbox>
     </FormDialog>
   );
 };
@@ -58,20 +65,21 @@ export const ShutdownDialog = ({ vm: { name }, onClose }: Props) => {
 /** Shuts the guest down gracefully and starts the VM again, which applies pending changes. */
 export const RebootDialog = ({ vm: { name }, onClose }: Props) => {
   const api = useApi();
-  const [wait, setWait] = useState<Timeout>('2m');
+  const { form, control } = useApiForm({ schema: RebootVmInputSchema, defaultValues: { wait: '2m' as Timeout }, toInput: ({ wait }) => ({ name, wait }) });
   const reboot = useComputeChange({ run: (timeout: Timeout, once) => api.vms.reboot.mutate({ name, wait: timeout }, once), onSuccess: onClose });
   return (
     <FormDialog
+      form={form}
       title={`Reboot ${name}?`}
       description="The VM shuts down gracefully and starts again with any pending changes applied. If the guest does not shut down before the timeout, the VM keeps running."
       verb="Reboot"
       icon={RotateCw}
       change={reboot}
       what="Failed to reboot the VM"
-      onSubmit={() => reboot.mutate(wait)}
+      onSubmit={({ wait }) => reboot.mutate(wait)}
       onClose={onClose}
     >
-      <SelectField label="Timeout" size="normal" options={WAITS} value={wait} onValue={setWait} />
+      <FormSelect control={control} name="wait" label="Timeout" options={WAITS} />
     </FormDialog>
   );
 };
@@ -119,33 +127,44 @@ export const ResetDialog = ({ vm: { name }, onClose }: Props) => {
   );
 };
 
+const editValuesOf = (vm: Vm) => ({
+  cpus: String(vm.cpus),
+  memoryMib: String(vm.memoryBytes / MIB),
+  iso: vm.iso ?? '',
+  nics: nicDrafts(vm),
+  ha: vm.ha,
+  startOrder: String(vm.startOrder),
+});
+
+const toSettings = ({ cpus, memoryMib, iso, nics, ha, startOrder }: ReturnType<typeof editValuesOf>) => ({
+  cpus: toNumber(cpus),
+  memoryBytes: toNumber(memoryMib) * MIB,
+  iso: iso || null,
+  nics: nicWishes(nics),
+  ha,
+  startOrder: toNumber(startOrder),
+});
+
+const EDIT_FIELDS = { memoryBytes: 'memoryMib' } as const;
+
 export const EditDialog = ({ vm, onClose }: Props) => {
   const api = useApi();
-  const [before] = useState({
-    cpus: String(vm.cpus),
-    memoryMib: String(vm.memoryBytes / MIB),
-    iso: vm.iso ?? '',
-    nics: nicDrafts(vm),
-    ha: vm.ha,
-    order: String(vm.startOrder),
+  const { form, control, values } = useApiForm({
+    schema: EditVmInputSchema.omit({ name: true }),
+    defaultValues: editValuesOf(vm),
+    toInput: toSettings,
+    fields: EDIT_FIELDS,
+    messages: { memoryMib: MEMORY_MESSAGE },
   });
-  const [draft, setDraft] = useState(before);
-  const set = (part: Partial<typeof draft>): void => setDraft({ ...draft, ...part });
   const isos = (useImages().data?.images ?? []).filter(({ format, phase }) => format === 'iso' && phase === 'ready');
   const pool = usePools().data?.pools.find(({ name }) => name === vm.disks[0]?.pool);
-  // Only what was changed here: somebody else may have changed the rest.
-  const changes = {
-    ...(draft.cpus === before.cpus ? {} : { cpus: Number(draft.cpus) }),
-    ...(draft.memoryMib === before.memoryMib ? {} : { memoryBytes: Number(draft.memoryMib) * MIB }),
-    ...(draft.iso === before.iso ? {} : { iso: draft.iso || null }),
-    ...(draft.nics === before.nics ? {} : { nics: nicWishes(draft.nics) }),
-    ...(draft.ha === before.ha ? {} : { ha: draft.ha }),
-    ...(draft.order === before.order ? {} : { startOrder: Number(draft.order) }),
-  };
+  // Only the changed settings are sent, because another user may have changed the others in the meantime.
+  const changes = pickDirty(toSettings(values), form.formState.dirtyFields, EDIT_FIELDS);
   const edit = useComputeChange({ run: (asked: typeof changes, once) => api.vms.edit.mutate({ name: vm.name, ...asked }, once), onSuccess: onClose });
-  const lack = 'ha' in changes && !isOff(vm) ? 'Shut down the VM before changing its high availability setting.' : nicsLack(draft.nics);
+  const lack = 'ha' in changes && !isOff(vm) ? 'Shut down the VM before changing its high availability setting.' : nicsLack(values.nics);
   return (
     <FormDialog
+      form={form}
       title={`Edit ${vm.name}`}
       description="If the VM is running, changes take effect at the next reboot."
       verb="Save"
@@ -157,79 +176,88 @@ export const EditDialog = ({ vm, onClose }: Props) => {
       onClose={onClose}
     >
       <div className="grid grid-cols-2 gap-3">
-        <SizeFields draft={draft} set={set} />
-        <SelectField
+        <SizeFields />
+        <FormSelect
+          control={control}
+          name="iso"
           label="CD-ROM"
-          size="normal"
           options={[{ value: '', label: 'Empty' }, ...isos.map(({ name }) => ({ value: name, label: name }))]}
-          value={draft.iso}
-          onValue={(iso) => set({ iso })}
         />
-        <TextField
+        <FormText
+          control={control}
+          name="startOrder"
           label="Start order"
           type="number"
           required
           min={0}
           max={1_000}
           hint="VMs with lower numbers start first and stop last."
-          value={draft.order}
-          onValue={(order) => set({ order })}
         />
       </div>
-      <NicFields draft={draft} set={set} />
-      <HaField draft={draft} set={set} pool={pool} />
+      <NicFields />
+      <HaField pool={pool} />
     </FormDialog>
   );
 };
 
 export const CloneDialog = ({ vm: { name }, onClose }: Props) => {
   const api = useApi();
-  const [draft, setDraft] = useState({ as: `${name.slice(0, 35)}-copy`, start: false });
+  const { form, control } = useApiForm({
+    schema: CloneVmInputSchema,
+    defaultValues: { as: `${name.slice(0, 35)}-copy`, start: false },
+    toInput: (options) => ({ name, ...options }),
+  });
   const clone = useComputeChange({
-    run: (asked: typeof draft, once) => api.vms.clone.mutate({ name, ...asked }, once),
+    run: (asked: { as: string; start: boolean }, once) => api.vms.clone.mutate({ name, ...asked }, once),
     onSuccess: (_task, { as }) => navigate(machineAddress(as)),
   });
   return (
     <FormDialog
+      form={form}
       title={`Clone ${name}`}
       description="Creates a new VM with copies of this VM's disks and with new MAC and IP addresses."
       verb="Clone"
       icon={Copy}
       change={clone}
       what="Failed to clone the VM"
-      onSubmit={() => clone.mutate(draft)}
+      onSubmit={(input) => clone.mutate(input)}
       onClose={onClose}
     >
-      <NameField label="Name of the new VM" value={draft.as} onValue={(as) => setDraft({ ...draft, as })} />
-      <Checkbox checked={draft.start} onChange={(start) => setDraft({ ...draft, start })}>
+      <NameField control={control} name="as" label="Name of the new VM" />
+      <FormCheckbox control={control} name="start">
         Start the new VM
-      </Checkbox>
+      </FormCheckbox>
     </FormDialog>
   );
 };
 
 export const MoveDialog = ({ vm, onClose }: Props) => {
   const api = useApi();
-  const [draft, setDraft] = useState({ node: '', pool: '' });
+  const { form, values } = useApiForm({
+    schema: MoveVmInputSchema,
+    defaultValues: { node: '', pool: '' },
+    toInput: ({ node, pool }) => ({ name: vm.name, node: toOptional(node), pool: toOptional(pool) }),
+  });
   const own = vm.disks[0]?.pool ?? '';
-  const staysPut = usePools().data?.pools.some(({ name, isShared }) => name === own && isShared) === true && [own, ''].includes(draft.pool);
+  const staysPut = usePools().data?.pools.some(({ name, isShared }) => name === own && isShared) === true && [own, ''].includes(values.pool);
   const isAlone = useNodes().data?.nodes.every((node) => node.name === vm.node || !canRunMachines(node)) === true;
   const move = useComputeChange({
-    run: ({ node, pool }: typeof draft, once) => api.vms.migrate.mutate({ name: vm.name, ...(node ? { node } : {}), ...(pool ? { pool } : {}) }, once),
+    run: (input: z.input<typeof MoveVmInputSchema>, once) => api.vms.migrate.mutate(input, once),
     onSuccess: onClose,
   });
   return (
     <FormDialog
+      form={form}
       title={`Migrate ${vm.name} from ${vm.node}`}
       verb="Migrate"
       icon={ArrowRightLeft}
       lack={isAlone ? 'No other node is ready.' : null}
       change={move}
       what="Failed to migrate the VM"
-      onSubmit={() => move.mutate(draft)}
+      onSubmit={(input) => move.mutate(input)}
       onClose={onClose}
     >
-      <PlaceFields draft={draft} set={(part) => setDraft({ ...draft, ...part })} from={vm.node} anyPool={`Current pool (${own})`} />
+      <PlaceFields from={vm.node} anyPool={`Current pool (${own})`} />
       <p className="text-soft">
         {isAlone && 'No other node is ready to run VMs. '}
         {staysPut ? "The VM's disks are on shared storage and do not need to be copied." : "The VM's disks will be copied to the target node."}
@@ -280,36 +308,44 @@ export const DeleteDialog = ({ vm, onClose }: Props) => {
 export const GrowDialog = ({ vm, disk = 0, onClose }: Props & { readonly disk?: number }) => {
   const api = useApi();
   const nowBytes = vm.disks[disk]?.sizeBytes ?? 0;
-  const [gib, setGib] = useState(String(Math.floor(nowBytes / GIB) + 1));
+  const { form, control, values } = useApiForm({
+    schema: GrowVmInputSchema,
+    defaultValues: { gib: String(Math.floor(nowBytes / GIB) + 1) },
+    toInput: ({ gib }) => ({ name: vm.name, disk, sizeBytes: bytesOfGib(gib) }),
+    fields: { sizeBytes: 'gib' },
+    messages: { gib: DISK_MESSAGE },
+  });
   const grow = useComputeChange({ run: (sizeBytes: number, once) => api.vms.resize.mutate({ name: vm.name, disk, sizeBytes }, once), onSuccess: onClose });
   return (
     <FormDialog
+      form={form}
       title={`Resize disk ${disk} of ${vm.name}`}
       description="Disks can be enlarged but not shrunk. The guest must extend its partition and file system. Cloud images do this automatically at boot."
       verb="Resize"
       icon={HardDrive}
-      lack={bytesOfGib(gib) > nowBytes ? null : `The new size must be larger than ${formatBytes(nowBytes)}.`}
+      lack={bytesOfGib(values.gib) > nowBytes ? null : `The new size must be larger than ${formatBytes(nowBytes)}.`}
       change={grow}
       what="Failed to resize the disk"
-      onSubmit={() => grow.mutate(bytesOfGib(gib))}
+      onSubmit={({ sizeBytes }) => grow.mutate(sizeBytes)}
       onClose={onClose}
     >
-      <TextField label="New size (GiB)" type="number" required step="any" hint={`The current size is ${formatBytes(nowBytes)}.`} value={gib} onValue={setGib} />
+      <FormText control={control} name="gib" label="New size (GiB)" type="number" required step="any" hint={`The current size is ${formatBytes(nowBytes)}.`} />
     </FormDialog>
   );
 };
 
 export const SnapshotDialog = ({ vm, onClose }: Props) => {
   const api = useApi();
-  const [name, setName] = useState(() =>
-    freeName(
-      'snapshot',
-      vm.snapshots.map((one) => one.name),
-    ),
-  );
+  const taken = vm.snapshots.map(({ name }) => name);
+  const { form, control } = useApiForm({
+    schema: z.object({ snapshot: ComputeNameSchema }),
+    defaultValues: { snapshot: freeName('snapshot', taken) },
+    toInput: (values) => values,
+  });
   const take = useComputeChange({ run: (snapshot: string, once) => api.vms.snapshot.mutate({ name: vm.name, snapshot }, once), onSuccess: onClose });
   return (
     <FormDialog
+      form={form}
       title={`Create a snapshot of ${vm.name}`}
       description={
         isOff(vm) ? "The snapshot contains the VM's disks." : "The snapshot contains the VM's disks and memory. The VM is paused while the snapshot is written."
@@ -318,10 +354,10 @@ export const SnapshotDialog = ({ vm, onClose }: Props) => {
       icon={Camera}
       change={take}
       what="Failed to create the snapshot"
-      onSubmit={() => take.mutate(name)}
+      onSubmit={({ snapshot }) => take.mutate(snapshot)}
       onClose={onClose}
     >
-      <NameField value={name} onValue={setName} />
+      <NameField control={control} name="snapshot" />
     </FormDialog>
   );
 };

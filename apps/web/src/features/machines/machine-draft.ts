@@ -1,8 +1,10 @@
 /** What is typed into the forms of a machine, and what is asked for with it. Pure but for the password. */
+
 import type { Image } from '@quorate/core/api/images';
 import type { CreateVmInput, NicWish, Vm } from '@quorate/core/api/vms';
 import type { Forward } from '@quorate/core/compute/vm';
 import { formatForward } from '../../components/compute-parts';
+import { toNumber } from '../../components/form/form-rules';
 import { formatBytes, formatPlural } from '../../lib/format';
 
 export const MIB = 2 ** 20;
@@ -11,7 +13,7 @@ export const GIB = 2 ** 30;
 const TINY_LINUX = 'tiny-linux';
 const TINY = 'tiny';
 
-export type NicDraft = { readonly key: number; readonly network: string; readonly forwards: string };
+export type NicDraft = { readonly network: string; readonly forwards: string };
 export type MachineDraft = {
   readonly name: string;
   /** Empty: an empty disk. */
@@ -26,7 +28,7 @@ export type MachineDraft = {
   /** Empty: the cluster chooses. */
   readonly node: string;
   readonly pool: string;
-  readonly nics: readonly NicDraft[];
+  readonly nics: NicDraft[];
   readonly ha: boolean;
   readonly start: boolean;
 };
@@ -52,7 +54,7 @@ export const firstDraft = (images: readonly Source[], taken: readonly string[]):
   sshKeys: '',
   node: '',
   pool: '',
-  nics: [{ key: 0, network: 'default', forwards: '' }],
+  nics: [{ network: 'default', forwards: '' }],
   ha: false,
   start: true,
 });
@@ -80,8 +82,12 @@ export const parseForwards = (text: string): Forward[] | null => {
 export const nicsLack = (nics: readonly NicDraft[]): string | null =>
   nics.some(({ forwards }) => parseForwards(forwards) === null) ? 'Correct the port forwarding rules.' : null;
 
-export const nicDrafts = ({ nics }: Pick<Vm, 'nics'>): readonly NicDraft[] =>
-  nics.map(({ network, forwards }, key) => ({ key, network, forwards: forwards.map(formatForward).join(', ') }));
+/** The API's messages about sizes are in bytes, but the form's fields are in MiB and GiB. */
+export const MEMORY_MESSAGE = 'Enter a whole number from 16 to 4194304.';
+export const DISK_MESSAGE = 'Enter a size from 0.001 to 65536 GiB.';
+
+export const nicDrafts = ({ nics }: Pick<Vm, 'nics'>): NicDraft[] =>
+  nics.map(({ network, forwards }) => ({ network, forwards: forwards.map(formatForward).join(', ') }));
 
 export const nicWishes = (nics: readonly NicDraft[]): NicWish[] => nics.map(({ network, forwards }) => ({ network, forwards: parseForwards(forwards) ?? [] }));
 
@@ -93,8 +99,8 @@ export const toCreateInput = (draft: MachineDraft, image: Source | undefined): O
   const sshKeys = draft.sshKeys.split('\n').flatMap((line) => line.trim() || []);
   return {
     name,
-    cpus: Number(draft.cpus),
-    memoryBytes: Number(draft.memoryMib) * MIB,
+    cpus: toNumber(draft.cpus),
+    memoryBytes: toNumber(draft.memoryMib) * MIB,
     nics: nicWishes(draft.nics),
     ha,
     start,

@@ -1,6 +1,7 @@
 'use client';
 
 /** The dialogs about what a voter is to do: lead or not, rest, restart. */
+import { BeginMaintenanceInputSchema } from '@quorate/core/api/duties';
 import { describeMaintenance, whyNoWitness } from '@quorate/core/cluster/duties';
 import { LEADERSHIPS, type Leadership } from '@quorate/core/cluster/member';
 import { useQuery } from '@tanstack/react-query';
@@ -8,6 +9,9 @@ import { RotateCw, Wrench } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FailureNotice } from '../../components/failure-notice';
+import { FormSelect, FormText } from '../../components/form/fields';
+import { toOptional } from '../../components/form/form-rules';
+import { useApiForm } from '../../components/form/use-api-form';
 import { useFrame } from '../../components/frame';
 import { TimeText } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
@@ -19,7 +23,6 @@ import { Dialog } from '../../ui/dialog';
 import { Notice } from '../../ui/notice';
 import { SelectField } from '../../ui/select-field';
 import { Skeleton } from '../../ui/skeleton';
-import { TextField } from '../../ui/text-field';
 import type { MemberDialogProps } from './member-dialog-props';
 import { safetyQuery } from './member-queries';
 import { Consequences, QuorumChange } from './quorum-change';
@@ -90,8 +93,11 @@ export const DrainDialog = ({ member, refusal, onClose, onDone }: MemberDialogPr
   const api = useApi();
   const { members } = useFrame().status;
   const { id, name, maintenance } = member;
-  const [span, setSpan] = useState<(typeof SPANS)[number]['value']>('1h');
-  const [reason, setReason] = useState(maintenance?.reason ?? '');
+  const { form, control } = useApiForm({
+    schema: BeginMaintenanceInputSchema,
+    defaultValues: { span: '1h', reason: maintenance?.reason ?? '' },
+    toInput: ({ span, reason }) => ({ id, for: span, reason: toOptional(reason) }),
+  });
   const begin = useChange({
     run: (input: { readonly id: string; readonly for: string; readonly reason?: string }, once) => api.cluster.beginMaintenance.mutate(input, once),
     onSuccess: () => onDone(`${name} is in maintenance mode.`),
@@ -115,13 +121,7 @@ export const DrainDialog = ({ member, refusal, onClose, onDone }: MemberDialogPr
               Uncordon
             </Button>
           )}
-          <Button
-            look="primary"
-            icon={Wrench}
-            disabledReason={refusal}
-            busy={begin.isPending}
-            onClick={() => begin.mutate({ id, for: span, ...(reason.trim() === '' ? {} : { reason }) })}
-          >
+          <Button look="primary" icon={Wrench} disabledReason={refusal} busy={begin.isPending} onClick={form.handleSubmit((input) => begin.mutate(input))}>
             {maintenance ? 'Update maintenance' : `Drain ${name}`}
           </Button>
         </>
@@ -132,8 +132,8 @@ export const DrainDialog = ({ member, refusal, onClose, onDone }: MemberDialogPr
           {maintenance.by} put this replica in maintenance mode until <TimeText at={maintenance.until} />.
         </p>
       )}
-      <SelectField label="Duration (from now)" size="normal" options={SPANS} value={span} onValue={setSpan} />
-      <TextField label="Reason" hint="The reason is shown to other operators." maxLength={80} value={reason} onValue={setReason} />
+      <FormSelect control={control} name="span" label="Duration (from now)" options={SPANS} />
+      <FormText control={control} name="reason" label="Reason" hint="The reason is shown to other operators." maxLength={80} />
       <Consequences lines={describeMaintenance(members, member)} />
       {failure && <FailureNotice failure={failure} what="Failed to change maintenance mode" />}
     </Dialog>

@@ -2,17 +2,17 @@
 
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Trash2 } from 'lucide-react';
-import { useRef, useState } from 'react';
+import { useRef } from 'react';
+import { useForm } from 'react-hook-form';
 import { FailureNotice } from '../../components/failure-notice';
+import { FormCheckbox, FormText } from '../../components/form/fields';
 import { memberLabel } from '../../components/member-label';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
-import { Checkbox } from '../../ui/checkbox';
 import { Dialog } from '../../ui/dialog';
 import { Skeleton } from '../../ui/skeleton';
-import { TextField } from '../../ui/text-field';
 import type { MemberDialogProps } from './member-dialog-props';
 import { removalPreviewQuery } from './member-queries';
 import { MEMBERS_ANCHOR } from './members-anchor';
@@ -24,8 +24,8 @@ export const RemoveMemberDialog = ({ member, refusal, onClose, onDone }: MemberD
   const api = useApi();
   const trpc = useTRPC();
   const label = memberLabel(member);
-  const [typed, setTyped] = useState('');
-  const [isForced, setIsForced] = useState(false);
+  const { control, watch } = useForm({ defaultValues: { typed: '', isForced: false } });
+  const { typed, isForced } = watch();
   const preview = useQuery(removalPreviewQuery(trpc, member.id));
   const queryClient = useQueryClient();
   const removal = useChange({
@@ -71,13 +71,15 @@ export const RemoveMemberDialog = ({ member, refusal, onClose, onDone }: MemberD
       {preview.isError && <FailureNotice failure={readFailure(preview.error)} what="Failed to check whether the removal is safe" />}
       {preview.data && <RemovalPreviewView preview={preview.data} />}
       {verdict === 'unsafe' && (
-        <Checkbox checked={isForced} onChange={setIsForced}>
+        <FormCheckbox control={control} name="isForced">
           <span className="font-medium">Remove anyway</span>
           <span className="block text-soft">I accept the reduced failure tolerance described above.</span>
-        </Checkbox>
+        </FormCheckbox>
       )}
       {(verdict === 'safe' || verdict === 'unsafe') && (
-        <TextField
+        <FormText
+          control={control}
+          name="typed"
           label={
             <>
               Type <code className="rounded-sm bg-raised px-1 font-mono text-xs">{label}</code> to confirm
@@ -86,8 +88,6 @@ export const RemoveMemberDialog = ({ member, refusal, onClose, onDone }: MemberD
           mono
           autoComplete="off"
           spellCheck={false}
-          value={typed}
-          onValue={setTyped}
         />
       )}
       {removal.failure && <FailureNotice failure={removal.failure} what={`Failed to ${isLearner ? 'evict' : 'remove'} ${label}`} />}

@@ -1,13 +1,14 @@
 'use client';
 
 import type { RecoveryPlanOutput, RecoveryStatus } from '@quorate/core/api/recovery';
+import { ApplyRecoveryInputSchema } from '@quorate/core/api/recovery';
 import { LifeBuoy } from 'lucide-react';
-import { useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
+import { FormCheckbox, FormText } from '../../components/form/fields';
+import { Form } from '../../components/form/form';
+import { useApiForm } from '../../components/form/use-api-form';
 import type { Reader } from '../../components/frame';
 import { Button } from '../../ui/button';
-import { Checkbox } from '../../ui/checkbox';
-import { TextField } from '../../ui/text-field';
 import { applyObstacle } from './describe-recovery';
 import { useApplyRecovery } from './recovery-queries';
 
@@ -15,20 +16,17 @@ type RecoveryConfirmProps = { readonly status: RecoveryStatus; readonly plan: Re
 
 /** What will happen, the word to type, and the button that says why it cannot be pressed. */
 export const RecoveryConfirm = ({ status, plan, reader }: RecoveryConfirmProps) => {
-  const [typed, setTyped] = useState('');
-  const [acceptLoss, setAcceptLoss] = useState(false);
+  const { form, control, values } = useApiForm({
+    schema: ApplyRecoveryInputSchema,
+    defaultValues: { confirm: '', acceptLoss: false },
+    toInput: ({ confirm, acceptLoss }) => ({ confirm: confirm.trim(), acceptLoss }),
+  });
   const change = useApplyRecovery();
   const roleObstacle = reader.role === 'admin' ? null : `This action requires the admin role. Your role is ${reader.role}.`;
-  const obstacle = roleObstacle ?? applyObstacle(status, { plan, acceptLoss, typed });
+  const obstacle = roleObstacle ?? applyObstacle(status, { plan, acceptLoss: values.acceptLoss, typed: values.confirm });
   const canAccept = plan.blockers.length > 0 && plan.blockers.every((blocker) => blocker.canAccept);
   return (
-    <form
-      className="flex flex-col gap-4"
-      onSubmit={(event) => {
-        event.preventDefault();
-        if (obstacle === null && !change.isPending) change.mutate({ confirm: typed.trim(), acceptLoss });
-      }}
-    >
+    <Form form={form} className="flex flex-col gap-4" isBlocked={obstacle !== null || change.isPending} onSubmit={(input) => change.mutate(input)}>
       <ul aria-label="Consequences" className="flex max-w-prose list-disc flex-col gap-1 pl-5">
         <li>
           {plan.memberName} keeps all of its data and becomes the only voter of a new cluster generation ({plan.toGeneration}). The cluster cannot tolerate a
@@ -42,15 +40,17 @@ export const RecoveryConfirm = ({ status, plan, reader }: RecoveryConfirmProps) 
         <li>The dashboard is unavailable while {plan.memberName} restarts. It then reconnects automatically.</li>
       </ul>
       {canAccept && (
-        <Checkbox checked={acceptLoss} onChange={setAcceptLoss}>
+        <FormCheckbox control={control} name="acceptLoss">
           <span className="font-medium">Proceed and accept the data loss</span>
           <span className="block text-soft">
             Another recovery method would lose less data. Select this option only if that method is permanently unavailable.
           </span>
-        </Checkbox>
+        </FormCheckbox>
       )}
       <div className="max-w-sm">
-        <TextField
+        <FormText
+          control={control}
+          name="confirm"
           label={
             <>
               Type <code className="rounded-sm bg-raised px-1 font-mono text-xs wrap-anywhere">{plan.confirmation}</code> to confirm
@@ -59,8 +59,6 @@ export const RecoveryConfirm = ({ status, plan, reader }: RecoveryConfirmProps) 
           mono
           autoComplete="off"
           spellCheck={false}
-          value={typed}
-          onValue={setTyped}
         />
       </div>
       {change.failure && <FailureNotice failure={change.failure} what={`Failed to recover the cluster from ${plan.memberName}`} />}
@@ -69,6 +67,6 @@ export const RecoveryConfirm = ({ status, plan, reader }: RecoveryConfirmProps) 
           Recover from {plan.memberName}
         </Button>
       </div>
-    </form>
+    </Form>
   );
 };

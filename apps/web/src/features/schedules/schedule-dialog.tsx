@@ -3,9 +3,12 @@
 import type { Schedule } from '@quorate/core/api/schedules';
 import { useQueryClient } from '@tanstack/react-query';
 import { CalendarPlus, Save } from 'lucide-react';
-import { useId, useState } from 'react';
+import { useId } from 'react';
 import { useNow } from '../../components/clock';
 import { FailureNotice } from '../../components/failure-notice';
+import { FormSelect, FormSwitch, FormText } from '../../components/form/fields';
+import { Form } from '../../components/form/form';
+import { useApiForm } from '../../components/form/use-api-form';
 import { useFrame } from '../../components/frame';
 import { JobDraftFields } from '../../components/jobs/job-draft-fields';
 import { memberLabel, sortMembers } from '../../components/member-label';
@@ -13,10 +16,7 @@ import { useApi, useTRPC } from '../../lib/api-context';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
-import { SelectField } from '../../ui/select-field';
-import { Switch } from '../../ui/switch';
-import { TextField } from '../../ui/text-field';
-import { draftOf, newScheduleDraft, readScheduleDraft, type ScheduleDraft, type ScheduleWish } from './schedule-draft';
+import { draftOf, newScheduleDraft, type ScheduleWish, scheduleFormRules } from './schedule-draft';
 import { TimingFields } from './timing-fields';
 
 type ScheduleDialogProps = {
@@ -45,26 +45,18 @@ export const ScheduleDialog = ({ edited, refusal, onClose, onDone }: ScheduleDia
   const formId = useId();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  const [draft, setDraft] = useState(() => {
-    const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
-    return edited ? draftOf(edited, zone) : newScheduleDraft(zone);
-  });
-  const [isTried, setIsTried] = useState(false);
   const saving = useChange({
     run: (input: ScheduleWish, once) => schedules.put.mutate(input, once),
     onSettled: () => void queryClient.invalidateQueries(trpc.schedules.pathFilter()),
   });
-  const change = (part: Partial<ScheduleDraft>): void => {
-    setDraft({ ...draft, ...part });
-    if (saving.isError) saving.reset();
-  };
-  const read = readScheduleDraft(draft, { nowMs, edited });
-  const problems = read.ok ? null : read.problems;
-  const submit = (): void => {
-    setIsTried(true);
-    if (refusal !== null || saving.isPending || !read.ok) return;
-    saving.mutate(read.wish, { onSuccess: () => onDone(`Schedule ${read.wish.name} was ${edited ? 'updated' : 'created'}.`) });
-  };
+  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+  const { form, control } = useApiForm({
+    ...scheduleFormRules(nowMs, edited),
+    defaultValues: edited ? draftOf(edited, zone) : newScheduleDraft(zone),
+    onChange: () => saving.isError && saving.reset(),
+  });
+  const save = (input: ScheduleWish): void =>
+    saving.mutate(input, { onSuccess: () => onDone(`Schedule ${input.name} was ${edited ? 'updated' : 'created'}.`) });
   return (
     <Dialog
       open
@@ -81,17 +73,11 @@ export const ScheduleDialog = ({ edited, refusal, onClose, onDone }: ScheduleDia
         </>
       }
     >
-      <form
-        id={formId}
-        noValidate
-        className="flex flex-col gap-4"
-        onSubmit={(event) => {
-          event.preventDefault();
-          submit();
-        }}
-      >
+      <Form form={form} id={formId} className="flex flex-col gap-4" isBlocked={refusal !== null || saving.isPending} onSubmit={save}>
         {!edited && (
-          <TextField
+          <FormText
+            control={control}
+            name="name"
             label="Name"
             mono
             placeholder="nightly-report"
@@ -99,35 +85,23 @@ export const ScheduleDialog = ({ edited, refusal, onClose, onDone }: ScheduleDia
             autoComplete="off"
             spellCheck={false}
             maxLength={63}
-            error={isTried ? (problems?.name ?? null) : null}
-            value={draft.name}
-            onValue={(name) => change({ name })}
           />
         )}
-        <TimingFields draft={draft} onChange={change} />
+        <TimingFields />
         <JobDraftFields
-          draft={draft.job}
-          onDraft={(job) => change({ job })}
-          problems={isTried ? (problems?.job ?? {}) : {}}
           replicas={sortMembers(status.members)
             .filter(({ name }) => name !== '')
             .map(memberLabel)}
           withDelay={false}
         />
         <div className="grid grid-cols-1 gap-3 sm:grid-cols-2">
-          <SelectField size="normal" label="Missed runs" options={missedOptions} value={draft.missed} onValue={(missed) => change({ missed })} />
-          <SelectField
-            size="normal"
-            label="If the previous job is still running"
-            options={overlapOptions}
-            value={draft.overlap}
-            onValue={(overlap) => change({ overlap })}
-          />
+          <FormSelect control={control} name="missed" label="Missed runs" options={missedOptions} />
+          <FormSelect control={control} name="overlap" label="If the previous job is still running" options={overlapOptions} />
         </div>
-        <Switch checked={draft.isPaused} onChange={() => change({ isPaused: !draft.isPaused })}>
+        <FormSwitch control={control} name="isPaused">
           Paused (creates no jobs until resumed)
-        </Switch>
-      </form>
+        </FormSwitch>
+      </Form>
       {saving.failure && <FailureNotice failure={saving.failure} what="Failed to save the schedule" />}
     </Dialog>
   );

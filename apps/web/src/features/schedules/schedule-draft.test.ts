@@ -1,11 +1,11 @@
 import { PutScheduleInputSchema, type Schedule } from '@quorate/core/api/schedules';
-import { formatDuration, parseDurationMs } from '@quorate/core/config/duration';
 import { describe, expect, it } from 'vitest';
-import { draftOf, msOf, msText, newScheduleDraft, previewTicks, readScheduleDraft, type ScheduleDraft } from './schedule-draft';
+import { readForm } from '../../components/form/form-rules';
+import { draftOf, newScheduleDraft, previewTicks, type ScheduleDraft, scheduleFormRules } from './schedule-draft';
 
 const NOW = Date.parse('2026-11-21T12:00:00.000Z');
 const draft: ScheduleDraft = { ...newScheduleDraft('UTC'), name: 'nightly' };
-const read = (part: Partial<ScheduleDraft>, edited: Schedule | null = null) => readScheduleDraft({ ...draft, ...part }, { nowMs: NOW, edited });
+const read = (part: Partial<ScheduleDraft>, edited: Schedule | null = null) => readForm(scheduleFormRules(NOW, edited), { ...draft, ...part });
 const stored: Schedule = {
   name: 'nightly',
   timing: { everyMs: 90_000 },
@@ -30,19 +30,19 @@ const stored: Schedule = {
   etag: '77',
 };
 
-describe('readScheduleDraft', () => {
+describe('the schedule form', () => {
   it('makes of a new draft what the API takes', () => {
     const wish = read({});
-    expect(wish.ok && PutScheduleInputSchema.strict().safeParse(wish.wish).success).toBe(true);
-    expect(wish.ok && wish.wish.timing).toEqual({ cron: '0 3 * * *', zone: 'UTC' });
-    expect(wish.ok && 'ifMatch' in wish.wish).toBe(false);
+    expect(wish.ok && PutScheduleInputSchema.strict().safeParse(wish.input).success).toBe(true);
+    expect(wish.ok && wish.input.timing).toEqual({ cron: '0 3 * * *', zone: 'UTC' });
+    expect(wish.ok && 'ifMatch' in wish.input).toBe(false);
   });
 
   it('keeps of a changed schedule what the form does not show', () => {
-    const wish = readScheduleDraft(draftOf(stored, 'UTC'), { nowMs: NOW, edited: stored });
+    const wish = read(draftOf(stored, 'UTC'), stored);
     expect(wish).toEqual({
       ok: true,
-      wish: {
+      input: {
         name: 'nightly',
         timing: { every: '90s' },
         job: {
@@ -60,18 +60,18 @@ describe('readScheduleDraft', () => {
         ifMatch: '77',
       },
     });
-    expect(wish.ok && PutScheduleInputSchema.strict().safeParse(wish.wish).success).toBe(true);
+    expect(wish.ok && PutScheduleInputSchema.strict().safeParse(wish.input).success).toBe(true);
   });
 
   it.each([
-    [{ name: 'Nightly' }, ['job', 'name']],
-    [{ cron: '99 * * * *' }, ['job', 'timing']],
-    [{ zone: 'Mars/Olympus' }, ['job', 'timing']],
-    [{ way: 'every' as const, every: '10ms' }, ['job', 'timing']],
-    [{ way: 'every' as const, every: 'often' }, ['job', 'timing']],
+    [{ name: 'Nightly' }, ['name']],
+    [{ cron: '99 * * * *' }, ['cron']],
+    [{ zone: 'Mars/Olympus' }, ['cron']],
+    [{ way: 'every' as const, every: '10ms' }, ['every']],
+    [{ way: 'every' as const, every: 'often' }, ['every']],
   ])('names what is wrong with %o', (part, fields) => {
     const wish = read(part);
-    expect(wish.ok ? [] : Object.keys(wish.problems).toSorted()).toEqual(fields);
+    expect(wish.ok ? [] : Object.keys(wish.errors).toSorted()).toEqual(fields);
   });
 
   it('hands on what is wrong with the job', () => {
@@ -90,15 +90,5 @@ describe('previewTicks', () => {
   it('counts an interval from now, and says when nothing ever comes', () => {
     expect(previewTicks({ ...draft, way: 'every', every: '1h' }, NOW).at[0]).toBe(NOW + 3_600_000);
     expect(previewTicks({ ...draft, cron: '0 0 30 2 *' }, NOW).problem).toBe('This cron expression does not match any date.');
-  });
-});
-
-describe('durations', () => {
-  it.each(['500ms', '30s', '15m', '6h', '7d', '1', 'x', '', '1.5h', '9999999999s'])('reads "%s" as the core does', (text) => {
-    expect(msOf(text)).toBe(parseDurationMs(text));
-  });
-
-  it.each([0, 1, 1_000, 90_000, 86_400_000, 1_500])('writes %i ms as the core does', (ms) => {
-    expect(msText(ms)).toBe(formatDuration(ms));
   });
 });

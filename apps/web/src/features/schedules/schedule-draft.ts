@@ -1,7 +1,11 @@
 /** What somebody types to make or change a schedule, when it would run, and what the API is asked for. Pure. */
+
 import type { Schedule } from '@quorate/core/api/schedules';
+import { PutScheduleInputSchema } from '@quorate/core/api/schedules';
+import { formatDuration, parseDurationMs } from '@quorate/core/config/duration';
 import { nextTicks, type Timing, ticksOf } from '@quorate/core/schedules/ticks';
-import { type DraftProblems, type JobDraft, type JobWish, KIND_EXAMPLES, newJobDraft, OTHER_KIND, pretty, readJobDraft } from '../../components/jobs/job-draft';
+import type { FormRules } from '../../components/form/form-rules';
+import { JOB_FORM, type JobDraft, type JobWish, KIND_EXAMPLES, newJobDraft, OTHER_KIND, pretty, toJobInput } from '../../components/jobs/job-draft';
 
 export type ScheduleDraft = {
   readonly name: string;
@@ -43,7 +47,7 @@ export const newScheduleDraft = (zone: string): ScheduleDraft => ({
 export const draftOf = ({ name, timing, job, missed, overlap, isPaused }: Schedule, zone: string): ScheduleDraft => ({
   ...newScheduleDraft(zone),
   name,
-  ...('cron' in timing ? { way: 'cron', cron: timing.cron, zone: timing.zone } : { way: 'every', every: msText(timing.everyMs) }),
+  ...('cron' in timing ? { way: 'cron', cron: timing.cron, zone: timing.zone } : { way: 'every', every: formatDuration(timing.everyMs) }),
   missed,
   overlap,
   isPaused,
@@ -70,61 +74,42 @@ export const previewTicks = (draft: ScheduleDraft, nowMs: number): { readonly at
   }
 };
 
-export type ScheduleProblems = { readonly name?: string; readonly timing?: string; readonly job: DraftProblems };
-
-/** What to ask for, or what is wrong with each field. `edited` is the schedule that is changed: what the form does not show of it stays. */
-export const readScheduleDraft = (
-  draft: ScheduleDraft,
-  { nowMs, edited }: { readonly nowMs: number; readonly edited: Schedule | null },
-): { readonly ok: true; readonly wish: ScheduleWish } | { readonly ok: false; readonly problems: ScheduleProblems } => {
-  const name = draft.name.trim();
-  const job = readJobDraft({ ...draft.job, delay: '' });
-  const { problem } = previewTicks(draft, nowMs);
-  const isNamed = NAME.test(name);
-  if (!job.ok || problem !== null || !isNamed)
-    return {
-      ok: false,
-      problems: {
-        ...(isNamed ? {} : { name: 'Use lowercase letters, digits, ".", "_" or "-", and start with a letter or digit.' }),
-        ...(problem === null ? {} : { timing: problem }),
-        job: job.ok ? {} : job.problems,
-      },
-    };
-  const timing = draft.way === 'cron' ? { cron: draft.cron.trim(), zone: draft.zone.trim() } : { every: draft.every.trim() };
-  const { missed, overlap, isPaused } = draft;
-  return {
-    ok: true,
-    wish: { name, timing, job: { ...job.wish, ...keptOf(edited) }, missed, overlap, isPaused, ...(edited ? { ifMatch: edited.etag } : {}) },
-  };
-};
+/**
+ * Validates a schedule and builds its request.
+ *
+ * @param edited - The schedule that is being changed, or null. Its settings that the form does not show are kept.
+ */
+export const scheduleFormRules = (nowMs: number, edited: Schedule | null): FormRules<ScheduleDraft, ScheduleWish, typeof PutScheduleInputSchema> => ({
+  schema: PutScheduleInputSchema,
+  toInput: ({ name, way, cron, zone, every, job, missed, overlap, isPaused }) => ({
+    name: name.trim(),
+    timing: way === 'cron' ? { cron: cron.trim(), zone: zone.trim() } : { every: every.trim() },
+    job: { ...toJobInput({ ...job, delay: '' }), ...keptOf(edited) },
+    missed,
+    overlap,
+    isPaused,
+    ...(edited ? { ifMatch: edited.etag } : {}),
+  }),
+  fields: { 'job.kind': 'job.otherKind', 'timing.cron': 'cron', 'timing.zone': 'zone', 'timing.every': 'every' },
+  messages: { ...JOB_FORM.messages, name: 'Use lowercase letters, digits, ".", "_" or "-", and start with a letter or digit.' },
+  check: (draft) => ({ ...JOB_FORM.check(draft), [draft.way]: previewTicks(draft, nowMs).problem }),
+});
 
 const SHOWN = 5;
-const NAME = /^[a-z0-9][a-z0-9._-]{0,62}$/;
 
 const readTiming = ({ way, cron, zone, every }: ScheduleDraft): Timing | null => {
   if (way === 'cron') return { cron: cron.trim(), zone: zone.trim() };
-  const everyMs = msOf(every.trim());
+  const everyMs = parseDurationMs(every.trim());
   return everyMs === null || everyMs < 1_000 ? null : { everyMs };
-};
-
-const UNITS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
-
-/** The duration of the core, which the page cannot load without its schemas; a test compares the two. */
-export const msOf = (text: string): number | null => {
-  const match = /^(\d{1,9})(ms|s|m|h|d)$/.exec(text);
-  return match ? Number(match[1]) * UNITS[match[2] as keyof typeof UNITS] : null;
-};
-
-export const msText = (ms: number): string => {
-  const unit = (['d', 'h', 'm', 's'] as const).find((one) => ms !== 0 && ms % UNITS[one] === 0);
-  return unit ? `${ms / UNITS[unit]}${unit}` : `${ms}ms`;
 };
 
 const keptOf = (edited: Schedule | null): Pick<ScheduleWish['job'], 'timeout' | 'retry'> => {
   if (edited === null) return {};
   const { timeoutMs, retry } = edited.job;
   return {
-    ...(timeoutMs === null ? {} : { timeout: msText(timeoutMs) }),
-    ...(retry === null ? {} : { retry: { attempts: retry.attempts, first: msText(retry.first), factor: retry.factor, cap: msText(retry.cap) } }),
+    ...(timeoutMs === null ? {} : { timeout: formatDuration(timeoutMs) }),
+    ...(retry === null
+      ? {}
+      : { retry: { attempts: retry.attempts, first: formatDuration(retry.first), factor: retry.factor, cap: formatDuration(retry.cap) } }),
   };
 };

@@ -1,11 +1,11 @@
 'use client';
 
 import { CalendarClock } from 'lucide-react';
+import { useFormContext } from 'react-hook-form';
 import { useNow } from '../../components/clock';
+import { FormSegmented, FormText } from '../../components/form/fields';
 import { formatRelative } from '../../lib/format';
 import { Button } from '../../ui/button';
-import { Segmented } from '../../ui/segmented';
-import { TextField } from '../../ui/text-field';
 import { BothZones } from './both-zones';
 import { describeCron } from './describe-timing';
 import { previewTicks, type ScheduleDraft } from './schedule-draft';
@@ -16,52 +16,46 @@ const WAYS = [
 ] as const;
 const EXAMPLES = ['0 3 * * *', '*/5 * * * *', '0 * * * *', '0 9 * * 1-5', '0 6 1 * *'] as const;
 
-type TimingFieldsProps = { readonly draft: ScheduleDraft; readonly onChange: (part: Partial<ScheduleDraft>) => void };
-
 /** When: an expression in a time zone or an interval, with what it comes to. */
-export const TimingFields = ({ draft, onChange }: TimingFieldsProps) => {
+export const TimingFields = () => {
+  const { control, setValue, watch } = useFormContext<ScheduleDraft>();
+  const draft = watch();
   const preview = previewTicks(draft, useNow());
   const field = { mono: true, autoCapitalize: 'none', autoComplete: 'off', spellCheck: false } as const;
   return (
     <div role="group" aria-label="Timing" className="flex flex-col gap-3">
       <div>
-        <Segmented label="Timing" segments={WAYS} value={draft.way} onChange={(way) => onChange({ way })} />
+        <FormSegmented control={control} name="way" label="Timing" segments={WAYS} />
       </div>
       {draft.way === 'cron' ? (
         <>
           <div className="grid grid-cols-1 items-start gap-3 sm:grid-cols-2">
-            <TextField
+            <FormText
+              control={control}
+              name="cron"
               {...field}
               label="Cron expression"
               hint={describeCron(draft.cron) ?? 'Five fields (minute, hour, day, month, weekday), or six fields with seconds first.'}
-              error={preview.problem}
-              value={draft.cron}
-              onValue={(cron) => onChange({ cron })}
+              externalError={preview.problem}
             />
-            <TextField
-              {...field}
-              label="Time zone"
-              hint="For example, Europe/Berlin, America/New_York or UTC."
-              value={draft.zone}
-              onValue={(zone) => onChange({ zone })}
-            />
+            <FormText control={control} name="zone" {...field} label="Time zone" hint="For example, Europe/Berlin, America/New_York or UTC." />
           </div>
           <div role="group" aria-label="Examples" className="flex flex-wrap gap-1">
             {EXAMPLES.map((cron) => (
-              <Button key={cron} size="small" look="quiet" onClick={() => onChange({ cron })}>
+              <Button key={cron} size="small" look="quiet" onClick={() => setValue('cron', cron)}>
                 {describeCron(cron)}
               </Button>
             ))}
           </div>
         </>
       ) : (
-        <TextField
+        <FormText
+          control={control}
+          name="every"
           {...field}
           label="Interval"
           hint="For example, 30s, 15m, 6h or 7d. The interval starts when the schedule is created."
-          error={preview.problem}
-          value={draft.every}
-          onValue={(every) => onChange({ every })}
+          externalError={preview.problem}
         />
       )}
       <Preview at={preview.at} />

@@ -19,18 +19,3 @@ export const GateScreen = ({ title, description, footnote, children }: GateScree
     </div>
   </main>
 );
-
-type GateFormProps = { readonly onSubmit: () => void; readonly children: ReactNode };
-
-/** The form of such a card. */
-export const GateForm = ({ onSubmit, children }: GateFormProps) => (
-  <form
-    onSubmit={(event) => {
-      event.preventDefault();
-      onSubmit();
-    }}
-    className="flex flex-col gap-4 rounded-xl border border-line bg-surface p-5 shadow-panel"
-  >
-    {children}
-  </form>
-);

@@ -1,13 +1,16 @@
 'use client';
 
-import { useId, useState } from 'react';
+import { IdentityLinkInputSchema } from '@quorate/core/api/access';
+import { useId } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
+import { FormText } from '../../components/form/fields';
+import { Form } from '../../components/form/form';
+import { useApiForm } from '../../components/form/use-api-form';
 import type { SessionUser } from '../../lib/session/session';
 import { useSession } from '../../lib/session/session-context';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
-import { TextField } from '../../ui/text-field';
 import { keepTicket } from './oidc-address';
 
 export type IdentityAim = 'link' | 'unlink';
@@ -18,7 +21,7 @@ export const IdentityDialog = ({ aim, user, provider, onClose }: IdentityDialogP
   const session = useSession();
   const { account } = session.api;
   const formId = useId();
-  const [password, setPassword] = useState('');
+  const { form, control } = useApiForm({ schema: IdentityLinkInputSchema, defaultValues: { password: '' }, toInput: (values) => values });
   const begin = useChange({
     run: (input: { password: string }, once) => account.beginIdentityLink.mutate(input, once),
     onSuccess: ({ url, ticket }) => {
@@ -58,23 +61,16 @@ export const IdentityDialog = ({ aim, user, provider, onClose }: IdentityDialogP
       }
     >
       {change.failure && <FailureNotice failure={change.failure} what={aim === 'link' ? 'Failed to link the account' : 'Failed to unlink the account'} />}
-      <form
-        id={formId}
-        className="flex flex-col gap-4"
-        onSubmit={(event) => {
-          event.preventDefault();
-          if (!isBusy) change.mutate({ password });
-        }}
-      >
+      <Form form={form} id={formId} className="flex flex-col gap-4" isBlocked={isBusy} onSubmit={(input) => change.mutate(input)}>
         <input type="text" name="username" autoComplete="username" value={user.userName} readOnly hidden />
-        <TextField label="Password" type="password" name="password" autoComplete="current-password" required autoFocus value={password} onValue={setPassword} />
+        <FormText control={control} name="password" label="Password" type="password" inputName="password" autoComplete="current-password" required autoFocus />
         {aim === 'link' && user.hasTwoFactor && (
           <p className="text-soft">
             Quorate's two-factor authentication applies only to password sign-in. Signing in through {provider} does not require the code.
           </p>
         )}
         <p className="text-xs text-faint">All of your other sessions will be revoked.</p>
-      </form>
+      </Form>
     </Dialog>
   );
 };

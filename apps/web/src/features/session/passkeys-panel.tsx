@@ -2,12 +2,16 @@
 
 import { isBelow } from '@quorate/core/access/passkey-site';
 import type { Passkey } from '@quorate/core/api/passkeys';
+import { AddPasskeyInputSchema, RemovePasskeyInputSchema } from '@quorate/core/api/passkeys';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Trash2 } from 'lucide-react';
 import { useId, useRef, useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { DocumentLink } from '../../components/document-link';
 import { FailureNotice } from '../../components/failure-notice';
+import { FormText } from '../../components/form/fields';
+import { Form } from '../../components/form/form';
+import { useApiForm } from '../../components/form/use-api-form';
 import { ListState } from '../../components/list-state';
 import { TimeText } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
@@ -16,7 +20,6 @@ import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { Panel } from '../../ui/panel';
-import { TextField } from '../../ui/text-field';
 import { makePasskey, whyNotHere } from './authenticator';
 
 type Aim = { readonly kind: 'name'; readonly passkey: Passkey | null } | { readonly kind: 'remove'; readonly passkey: Passkey };
@@ -101,8 +104,13 @@ const useRefresh = () => {
 const NameDialog = ({ passkey, user, onClose }: { readonly passkey: Passkey | null; readonly user: SessionUser; readonly onClose: () => void }) => {
   const { passkeys } = useApi().account;
   const formId = useId();
-  const [name, setName] = useState(passkey?.name ?? '');
-  const [password, setPassword] = useState('');
+  const { form, control, values } = useApiForm({
+    schema: AddPasskeyInputSchema.pick({ name: true }),
+    defaultValues: { name: passkey?.name ?? '', password: '' },
+    toInput: ({ name }) => ({ name: name.trim() }),
+    check: (draft) => ({ password: passkey === null && draft.password === '' ? 'Enter your password.' : null }),
+  });
+  const { password } = values;
   const asking = useRef(new AbortController());
   const change = useChange({
     run: async (input: { name: string }, once) => {
@@ -133,45 +141,41 @@ const NameDialog = ({ passkey, user, onClose }: { readonly passkey: Passkey | nu
       }
     >
       {change.failure && <FailureNotice failure={change.failure} what={passkey === null ? 'Failed to add the passkey' : 'Failed to rename the passkey'} />}
-      <form
-        id={formId}
-        className="flex flex-col gap-4"
-        onSubmit={(event) => {
-          event.preventDefault();
-          if (!change.isPending) change.mutate({ name: name.trim() });
-        }}
-      >
-        <TextField
+      <Form form={form} id={formId} className="flex flex-col gap-4" isBlocked={change.isPending} onSubmit={(input) => change.mutate(input)}>
+        <FormText
+          control={control}
+          name="name"
           label="Name"
           hint="A name that identifies the device, such as “laptop” or “security key”."
           autoComplete="off"
           required
           autoFocus
-          value={name}
-          onValue={setName}
         />
         {passkey === null && (
           <>
             <input type="text" name="username" autoComplete="username" value={user.userName} readOnly hidden />
-            <TextField label="Password" type="password" name="password" autoComplete="current-password" required value={password} onValue={setPassword} />
+            <FormText control={control} name="password" label="Password" type="password" inputName="password" autoComplete="current-password" required />
             <p className="text-xs text-faint">Next, your browser will ask where to save the passkey.</p>
           </>
         )}
-      </form>
+      </Form>
     </Dialog>
   );
 };
 
 const RemoveDialog = ({ passkey, refusal, onClose }: { readonly passkey: Passkey; readonly refusal: string | null; readonly onClose: () => void }) => {
   const { passkeys } = useApi().account;
-  const [password, setPassword] = useState('');
+  const { form, control, values } = useApiForm({
+    schema: RemovePasskeyInputSchema,
+    defaultValues: { password: '' },
+    toInput: ({ password }) => ({ id: passkey.id, password }),
+  });
   const remove = useChange({
     run: (input: { id: string; password: string }, once) => passkeys.remove.mutate(input, once),
     onSuccess: onClose,
     onSettled: useRefresh(),
   });
-  const reason = refusal ?? (password === '' ? 'Enter your password.' : null);
-  const confirm = () => remove.mutate({ id: passkey.id, password });
+  const reason = refusal ?? (values.password === '' ? 'Enter your password.' : null);
   return (
     <ConfirmDialog
       title={`Delete the passkey ${passkey.name}?`}
@@ -182,20 +186,15 @@ const RemoveDialog = ({ passkey, refusal, onClose }: { readonly passkey: Passkey
       busy={remove.isPending}
       failure={remove.failure}
       what="Failed to delete the passkey"
-      onConfirm={confirm}
+      onConfirm={form.handleSubmit((input) => remove.mutate(input))}
       onClose={onClose}
     >
       <p>
         You will no longer be able to sign in with this passkey. Existing sessions stay active. If the device was lost, also revoke its sessions on this page.
       </p>
-      <form
-        onSubmit={(event) => {
-          event.preventDefault();
-          if (reason === null && !remove.isPending) confirm();
-        }}
-      >
-        <TextField label="Password" type="password" name="password" autoComplete="current-password" required value={password} onValue={setPassword} />
-      </form>
+      <Form form={form} isBlocked={reason !== null || remove.isPending} onSubmit={(input) => remove.mutate(input)}>
+        <FormText control={control} name="password" label="Password" type="password" inputName="password" autoComplete="current-password" required />
+      </Form>
     </ConfirmDialog>
   );
 };

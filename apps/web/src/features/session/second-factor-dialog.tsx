@@ -1,14 +1,17 @@
 'use client';
 
-import { useId, useState } from 'react';
+import { BeginSecondFactorInputSchema, ConfirmSecondFactorInputSchema } from '@quorate/core/api/access';
+import { useId } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
+import { FormText } from '../../components/form/fields';
+import { Form } from '../../components/form/form';
+import { useApiForm } from '../../components/form/use-api-form';
 import { QrCode } from '../../components/qr-code';
 import { useSession } from '../../lib/session/session-context';
 import { useChange } from '../../lib/use-change';
 import { Button } from '../../ui/button';
 import { CopyBlock } from '../../ui/copy-block';
 import { Dialog } from '../../ui/dialog';
-import { TextField } from '../../ui/text-field';
 import { toSignInCode } from './sign-in-code';
 
 export type SecondFactorAim = 'begin' | 'codes' | 'remove';
@@ -26,8 +29,6 @@ export const SecondFactorDialog = ({ aim, userName, onClose }: SecondFactorDialo
   const { account, session: sessions } = useSession().api;
   const session = useSession();
   const formId = useId();
-  const [password, setPassword] = useState('');
-  const [code, setCode] = useState('');
   /** What the session says about the user is as old as the last renewal. */
   const refresh = async (): Promise<void> => session.accept(await sessions.refresh.mutate());
   const begin = useChange({ run: (input: { password: string }, once) => account.enableTwoFactor.mutate(input, once) });
@@ -42,8 +43,13 @@ export const SecondFactorDialog = ({ aim, userName, onClose }: SecondFactorDialo
     if (confirm.isSuccess || remove.isSuccess) void refresh().catch(() => undefined);
   };
 
-  const submit = (): void => {
-    if (begin.data) confirm.mutate({ code: toSignInCode(code) });
+  const { form, control } = useApiForm({
+    schema: begin.data ? ConfirmSecondFactorInputSchema : BeginSecondFactorInputSchema,
+    defaultValues: { password: '', code: '' },
+    toInput: ({ password, code }) => ({ password, code: toSignInCode(code) }),
+  });
+  const submit = ({ password, code }: { password: string; code: string }): void => {
+    if (begin.data) confirm.mutate({ code });
     else if (aim === 'remove') remove.mutate({ password }, { onSuccess: () => void refresh().then(onClose, onClose) });
     else changes[aim].mutate({ password });
   };
@@ -85,25 +91,18 @@ export const SecondFactorDialog = ({ aim, userName, onClose }: SecondFactorDialo
       }
     >
       {failure && <FailureNotice failure={failure} what={words[aim].what} />}
-      <form
-        id={formId}
-        className="flex flex-col gap-4"
-        onSubmit={(event) => {
-          event.preventDefault();
-          if (!isBusy) submit();
-        }}
-      >
+      <Form form={form} id={formId} className="flex flex-col gap-4" isBlocked={isBusy} onSubmit={submit}>
         {begin.data ? (
           <>
             <p>Scan the QR code with an authenticator app, then enter the six-digit code that the app shows.</p>
             <QrCode text={begin.data.uri} label={`TOTP secret for ${userName}`} />
             <CopyBlock label="Secret" text={begin.data.secret} hint="enter it manually if you cannot scan the QR code" />
-            <TextField label="Code" name="code" inputMode="numeric" autoComplete="one-time-code" required mono value={code} onValue={setCode} />
+            <FormText control={control} name="code" label="Code" inputName="code" inputMode="numeric" autoComplete="one-time-code" required mono />
           </>
         ) : (
-          <TextField label="Password" type="password" name="password" autoComplete="current-password" required value={password} onValue={setPassword} />
+          <FormText control={control} name="password" label="Password" type="password" inputName="password" autoComplete="current-password" required />
         )}
-      </form>
+      </Form>
     </Dialog>
   );
 };

@@ -1,39 +1,41 @@
 'use client';
 
 import { parseSetupSecret } from '@quorate/core/access/secret';
-import { UserNameSchema } from '@quorate/core/access/user-name';
-import { useEffect, useState } from 'react';
+import { SetupInputSchema } from '@quorate/core/api/session';
+import { useEffect } from 'react';
 import { DocumentLink } from '../../components/document-link';
 import { FailureNotice } from '../../components/failure-notice';
+import { FormText } from '../../components/form/fields';
+import { useApiForm } from '../../components/form/use-api-form';
 import { takeFragment } from '../../lib/session/address-fragment';
 import { useSession } from '../../lib/session/session-context';
 import { useSubmit } from '../../lib/use-submit';
 import { Button } from '../../ui/button';
-import { TextField } from '../../ui/text-field';
-import { GateForm, GateScreen } from './gate-screen';
-import { NewPasswordFields, passwordProblem } from './new-password-fields';
+import { GateForm } from './gate-form';
+import { GateScreen } from './gate-screen';
+import { checkNewPassword, NewPasswordFields } from './new-password-fields';
 
 /** A new cluster: whoever holds the set-up secret makes the first administrator and is signed in. */
 export const SetupForm = () => {
   const session = useSession();
-  const [secret, setSecret] = useState('');
-  const [userName, setUserName] = useState('admin');
-  const [password, setPassword] = useState({ next: '', again: '' });
-  const [isChecked, setIsChecked] = useState(false);
-  const form = useSubmit();
+  const { form, control } = useApiForm({
+    schema: SetupInputSchema,
+    defaultValues: { secret: '', userName: 'admin', next: '', again: '' },
+    toInput: ({ secret, userName, next }) => ({ secret: secret.trim(), userName, password: next }),
+    fields: { password: 'next' },
+    messages: { userName: 'Use lowercase letters, digits, ".", "_", "-" or "@", and start with a letter or digit.' },
+    check: (values) => ({
+      secret: parseSetupSecret(values.secret) === null ? 'The setup secret is invalid. Copy the complete secret, which starts with qrt_setup_.' : null,
+      ...checkNewPassword(values, values.userName),
+    }),
+  });
+  const { setValue } = form;
+  const request = useSubmit();
   // The printed link carries the secret behind the #, which never leaves the browser.
-  useEffect(() => setSecret((typed) => takeFragment('setup') ?? typed), []);
-
-  const secretProblem = parseSetupSecret(secret) === null ? 'The setup secret is invalid. Copy the complete secret, which starts with qrt_setup_.' : null;
-  const nameProblem = UserNameSchema.safeParse(userName).success
-    ? null
-    : 'Use lowercase letters, digits, ".", "_", "-" or "@", and start with a letter or digit.';
-  const problem = secretProblem ?? nameProblem ?? passwordProblem(password, userName);
-  const setUp = (): void => {
-    setIsChecked(true);
-    if (problem !== null) return;
-    form.submit(async () => session.accept(await session.api.session.setup.mutate({ secret: secret.trim(), userName, password: password.next })));
-  };
+  useEffect(() => {
+    const secret = takeFragment('setup');
+    if (secret) setValue('secret', secret);
+  }, [setValue]);
 
   return (
     <GateScreen
@@ -48,35 +50,33 @@ export const SetupForm = () => {
         </p>
       }
     >
-      {form.failure && <FailureNotice failure={form.failure} what="Failed to create the administrator" />}
-      <GateForm onSubmit={setUp}>
-        <TextField
+      {request.failure && <FailureNotice failure={request.failure} what="Failed to create the administrator" />}
+      <GateForm form={form} onSubmit={(input) => request.submit(async () => session.accept(await session.api.session.setup.mutate(input)))}>
+        <FormText
+          control={control}
+          name="secret"
           label="Setup secret"
           hint="The secret confirms that you have root access to the first replica."
-          error={isChecked ? secretProblem : null}
           mono
           type="password"
-          name="setup-secret"
+          inputName="setup-secret"
           autoComplete="off"
           spellCheck={false}
           required
           placeholder="qrt_setup_…"
-          value={secret}
-          onValue={setSecret}
         />
-        <TextField
+        <FormText
+          control={control}
+          name="userName"
           label="Username"
-          error={isChecked ? nameProblem : null}
-          name="username"
+          inputName="username"
           autoComplete="username"
           autoCapitalize="none"
           spellCheck={false}
           required
-          value={userName}
-          onValue={setUserName}
         />
-        <NewPasswordFields userName={userName} value={password} onValue={setPassword} isChecked={isChecked} />
-        <Button type="submit" look="primary" busy={form.isBusy}>
+        <NewPasswordFields />
+        <Button type="submit" look="primary" busy={request.isBusy}>
           Create administrator
         </Button>
       </GateForm>

@@ -1,11 +1,15 @@
 'use client';
 
 import type { EndSessionOutput, SignInOptions } from '@quorate/core/api/session';
+import { SignInInputSchema } from '@quorate/core/api/session';
 import { toClientError } from '@quorate/core/client/client-error';
 import { ExternalLink } from 'lucide-react';
 import { useEffect, useState } from 'react';
+import type { z } from 'zod';
 import { DocumentLink } from '../../components/document-link';
 import { FailureNotice } from '../../components/failure-notice';
+import { FormText } from '../../components/form/fields';
+import { useApiForm } from '../../components/form/use-api-form';
 import { type ApiFailure, isOutcomeUnknown, readFailure } from '../../lib/api-failure';
 import { pagePath } from '../../lib/navigate';
 import { restoreMemory } from '../../lib/restore-memory';
@@ -14,9 +18,9 @@ import { useSession, useSessionState } from '../../lib/session/session-context';
 import { useSubmit } from '../../lib/use-submit';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
-import { TextField } from '../../ui/text-field';
 import { provePasskey, whyNotHere } from './authenticator';
-import { GateForm, GateScreen } from './gate-screen';
+import { GateForm } from './gate-form';
+import { GateScreen } from './gate-screen';
 import { keepTicket } from './oidc-address';
 import { RestoreNotice } from './restore-notice';
 import { toSignInCode } from './sign-in-code';
@@ -48,20 +52,22 @@ type SignInFormProps = {
 /** Name and password, then the second factor where there is one. */
 export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) => {
   const session = useSession();
-  const [userName, setUserName] = useState('');
-  const [password, setPassword] = useState('');
-  const [code, setCode] = useState('');
   const [step, setStep] = useState<'password' | 'code'>('password');
   const [passkeys, setPasskeys] = useState<readonly string[]>([]);
   const [mark] = useState(restoreMemory.read);
-  const form = useSubmit();
+  const { form, control, values } = useApiForm({
+    schema: SignInInputSchema,
+    defaultValues: { userName: '', password: '', code: '' },
+    toInput: (draft) => ({ userName: draft.userName.trim(), password: draft.password, ...(step === 'code' ? { code: toSignInCode(draft.code) } : {}) }),
+  });
+  const { userName, password } = values;
+  const request = useSubmit();
   const oidc = useSubmit();
 
-  const signIn = (): void =>
-    form.submit(async () => {
+  const signIn = (input: z.input<typeof SignInInputSchema>): void =>
+    request.submit(async () => {
       try {
-        const given = step === 'code' ? { code: toSignInCode(code) } : {};
-        const ask = () => session.api.session.signIn.mutate({ userName: userName.trim(), password, ...given });
+        const ask = () => session.api.session.signIn.mutate(input);
         session.accept(await (mark === null ? ask() : throughRestore(ask)));
       } catch (error) {
         if (step === 'code' || readFailure(error).code !== 'TWO_FACTOR_REQUIRED') throw error;
@@ -69,7 +75,7 @@ export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) =>
         setStep('code');
       }
     });
-  const byPasskey = (): void => form.submit(() => signInByPasskey(session, step === 'code' ? { userName: userName.trim(), password, passkeys } : null));
+  const byPasskey = (): void => request.submit(() => signInByPasskey(session, step === 'code' ? { userName: userName.trim(), password, passkeys } : null));
   const goToProvider = (): void =>
     oidc.submit(async () => {
       const { url, ticket } = await session.api.session.oidcStart.mutate({ returnTo: pagePath(location.pathname) + location.search });
@@ -83,43 +89,43 @@ export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) =>
       description={step === 'code' ? `Two-factor authentication is required for ${userName.trim()}.` : 'Enter your credentials to manage this cluster.'}
       footnote={<OtherWays onUseToken={onUseToken} />}
     >
-      {form.failure && <SignInFailure failure={form.failure} />}
-      {!form.failure && <ProviderSignOut />}
-      {!form.failure && mark && <RestoreNotice mark={mark} />}
-      {!form.failure && !mark && refusal && <FailureNotice tone="warning" failure={refusal} what="You have been signed out" />}
+      {request.failure && <SignInFailure failure={request.failure} />}
+      {!request.failure && <ProviderSignOut />}
+      {!request.failure && mark && <RestoreNotice mark={mark} />}
+      {!request.failure && !mark && refusal && <FailureNotice tone="warning" failure={refusal} what="You have been signed out" />}
       {oidc.failure && <FailureNotice failure={oidc.failure} what="Single sign-on failed" />}
-      <GateForm onSubmit={signIn}>
+      <GateForm form={form} onSubmit={signIn}>
         {step === 'password' ? (
           <>
-            <TextField
+            <FormText
+              control={control}
+              name="userName"
               label="Username"
-              name="username"
+              inputName="username"
               autoComplete="username"
               autoCapitalize="none"
               spellCheck={false}
               required
               autoFocus
-              value={userName}
-              onValue={setUserName}
             />
-            <TextField label="Password" type="password" name="password" autoComplete="current-password" required value={password} onValue={setPassword} />
+            <FormText control={control} name="password" label="Password" type="password" inputName="password" autoComplete="current-password" required />
           </>
         ) : (
-          <TextField
+          <FormText
+            control={control}
+            name="code"
             key="code"
             label="Code"
             hint="Enter the six-digit code from your authenticator app, or a recovery code."
-            name="code"
+            inputName="code"
             autoComplete="one-time-code"
             spellCheck={false}
             required
             autoFocus
             mono
-            value={code}
-            onValue={setCode}
           />
         )}
-        <Button type="submit" look="primary" busy={form.isBusy}>
+        <Button type="submit" look="primary" busy={request.isBusy}>
           {step === 'code' ? 'Confirm' : 'Sign in'}
         </Button>
         {(step === 'password' || passkeys.length > 0) && (

@@ -2,14 +2,17 @@
 
 import type { SignInOptions } from '@quorate/core/api/session';
 import { useEffect, useRef, useState } from 'react';
+import { z } from 'zod';
 import { FailureNotice } from '../../components/failure-notice';
+import { FormText } from '../../components/form/fields';
+import { useApiForm } from '../../components/form/use-api-form';
 import { type ApiFailure, readFailure } from '../../lib/api-failure';
 import { navigate } from '../../lib/navigate';
 import { useSession } from '../../lib/session/session-context';
 import { useSubmit } from '../../lib/use-submit';
 import { Button } from '../../ui/button';
-import { TextField } from '../../ui/text-field';
-import { GateForm, GateScreen } from './gate-screen';
+import { GateForm } from './gate-form';
+import { GateScreen } from './gate-screen';
 import { NoReplica } from './no-replica';
 import { readOidcReturn, takeTicket } from './oidc-address';
 import { SetupForm } from './setup-form';
@@ -92,44 +95,42 @@ const OidcReturn = ({ callbackUrl, onGivenUp }: OidcReturnProps) => {
   );
 };
 
-const TOKEN = /^qrt_[a-z]+_\S{40,}$/;
+const TokenFormSchema = z.object({ token: z.string().regex(/^qrt_[a-z]+_\S{40,}$/) });
 
 /** Looks at the cluster with the rights of an API token: it stays in this tab, and is tried before it is kept. */
 const TokenForm = ({ onBack }: { readonly onBack: () => void }) => {
   const session = useSession();
-  const [token, setToken] = useState('');
-  const [isChecked, setIsChecked] = useState(false);
-  const form = useSubmit();
-  const problem = TOKEN.test(token.trim()) ? null : 'The API token is invalid. Copy the complete token, which starts with qrt_.';
-  const tryToken = (): void => {
-    setIsChecked(true);
-    if (problem === null) form.submit(() => session.acceptToken(token.trim()));
-  };
+  const { form, control } = useApiForm({
+    schema: TokenFormSchema,
+    defaultValues: { token: '' },
+    toInput: ({ token }) => ({ token: token.trim() }),
+    messages: { token: 'The API token is invalid. Copy the complete token, which starts with qrt_.' },
+  });
+  const request = useSubmit();
   return (
     <GateScreen title="Sign in with an API token" description="The dashboard will have the same permissions as the token.">
-      {form.failure && (
+      {request.failure && (
         <FailureNotice
-          failure={form.failure}
-          what={form.failure.code === 'UNAUTHENTICATED' ? 'The API token was rejected' : 'Failed to verify the API token'}
+          failure={request.failure}
+          what={request.failure.code === 'UNAUTHENTICATED' ? 'The API token was rejected' : 'Failed to verify the API token'}
         />
       )}
-      <GateForm onSubmit={tryToken}>
-        <TextField
+      <GateForm form={form} onSubmit={({ token }) => request.submit(() => session.acceptToken(token))}>
+        <FormText
+          control={control}
+          name="token"
           label="API token"
           hint="The token is stored only in this browser tab and is cleared when you close the tab."
-          error={isChecked ? problem : null}
           mono
           type="password"
-          name="token"
+          inputName="token"
           autoComplete="off"
           spellCheck={false}
           required
           autoFocus
           placeholder="qrt_api_…"
-          value={token}
-          onValue={setToken}
         />
-        <Button type="submit" look="primary" busy={form.isBusy}>
+        <Button type="submit" look="primary" busy={request.isBusy}>
           Sign in
         </Button>
         <Button look="quiet" onClick={onBack}>

@@ -1,12 +1,12 @@
 'use client';
 
-import type { FormEvent } from 'react';
-import { useState } from 'react';
-import { Checkbox } from '../../ui/checkbox';
-import { type Segment, Segmented } from '../../ui/segmented';
-import { TextField } from '../../ui/text-field';
+import { CreateJoinTokenInputSchema, JOIN_TOKEN_MAX_USES } from '@quorate/core/api/join-tokens';
+import { FormCheckbox, FormSegmented, FormText } from '../../components/form/fields';
+import { Form } from '../../components/form/form';
+import { toNumber, toOptional } from '../../components/form/form-rules';
+import { useApiForm } from '../../components/form/use-api-form';
+import type { Segment } from '../../ui/segmented';
 import type { NewJoinToken } from './token-queries';
-import { MAX_USES, parseUses } from './token-uses';
 
 const lifetimes = [
   { value: '15m', label: '15 minutes' },
@@ -24,50 +24,47 @@ type TokenFormProps = {
 
 /** What a new join token is for, how long it lives and how often it admits. */
 export const TokenForm = ({ id, defaultUses, onSubmit }: TokenFormProps) => {
-  const [note, setNote] = useState('');
-  const [ttl, setTtl] = useState<(typeof lifetimes)[number]['value']>('1h');
-  const [usesText, setUsesText] = useState(String(defaultUses));
-  const [standby, setStandby] = useState(false);
-  const maxUses = parseUses(usesText);
-  const submit = (event: FormEvent): void => {
-    event.preventDefault();
-    if (maxUses !== null) onSubmit({ name: note.trim() === '' ? undefined : note.trim(), ttl, maxUses, ...(standby ? { standby } : {}) });
-  };
+  const { form, control } = useApiForm({
+    schema: CreateJoinTokenInputSchema.omit({ kind: true }),
+    defaultValues: { name: '', ttl: '1h', maxUses: String(defaultUses), standby: false },
+    toInput: ({ name, ttl, maxUses, standby }) => ({ name: toOptional(name), ttl, maxUses: toNumber(maxUses), ...(standby ? { standby } : {}) }),
+    messages: { maxUses: `Enter a whole number from 1 to ${JOIN_TOKEN_MAX_USES}.` },
+    mode: 'onChange',
+  });
   return (
-    <form id={id} onSubmit={submit} className="flex flex-col gap-4">
-      <TextField
+    <Form form={form} id={id} className="flex flex-col gap-4" onSubmit={onSubmit}>
+      <FormText
+        control={control}
+        name="name"
         label="Description"
         hint="Optional. Describe what the token is used for."
         maxLength={63}
         autoComplete="off"
         placeholder="hosts in rack 4"
-        value={note}
-        onValue={setNote}
       />
       <div className="flex flex-col items-start gap-1">
         <span aria-hidden className="text-sm font-medium">
           Expires after
         </span>
-        <Segmented label="Expires after" segments={lifetimes} value={ttl} onChange={setTtl} />
+        <FormSegmented control={control} name="ttl" label="Expires after" segments={lifetimes} />
       </div>
       <div className="max-w-44">
-        <TextField
+        <FormText
+          control={control}
+          name="maxUses"
           label="Maximum uses"
           hint="Each replica that joins counts as one use of the token."
-          error={maxUses === null ? `Enter a whole number from 1 to ${MAX_USES}.` : null}
           type="number"
           inputMode="numeric"
           min={1}
-          max={MAX_USES}
+          max={JOIN_TOKEN_MAX_USES}
           required
-          value={usesText}
-          onValue={setUsesText}
         />
       </div>
-      <Checkbox checked={standby} onChange={setStandby}>
+      <FormCheckbox control={control} name="standby">
         <span className="font-medium">Join as a standby.</span>{' '}
         <span className="text-soft">A standby replicates all data but does not vote. Requires etcd 3.6 or later.</span>
-      </Checkbox>
-    </form>
+      </FormCheckbox>
+    </Form>
   );
 };

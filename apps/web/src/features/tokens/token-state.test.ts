@@ -1,8 +1,6 @@
 import type { JoinToken } from '@quorate/core/api/join-tokens';
-import { JOIN_TOKEN_MAX_USES } from '@quorate/core/api/join-tokens';
 import { describe, expect, it } from 'vitest';
 import { sortTokens, tokenStateAt } from './token-state';
-import { MAX_USES, parseUses } from './token-uses';
 
 const NOW = Date.parse('2026-01-02T03:00:00Z');
 const token = (id: string, part: Partial<JoinToken> = {}): JoinToken => ({
@@ -37,18 +35,4 @@ describe('sortTokens', () => {
     ];
     expect(sortTokens(tokens, NOW).map(({ id }) => id)).toEqual(['new-active', 'old-active', 'new-used', 'old-revoked']);
   });
-});
-
-describe('uses', () => {
-  it('has the limit of the daemon', () => expect(MAX_USES).toBe(JOIN_TOKEN_MAX_USES));
-  it.each([
-    ['1', 1],
-    [' 32 ', 32],
-    ['33', null],
-    ['0', null],
-    ['1.5', null],
-    ['-1', null],
-    ['', null],
-    ['1e1', null],
-  ])('reads %j as %j', (text, uses) => expect(parseUses(text)).toBe(uses));
 });

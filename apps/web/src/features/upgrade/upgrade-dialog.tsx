@@ -3,16 +3,16 @@
 import type { UpgradePlan } from '@quorate/core/api/upgrade';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { ArrowUpCircle } from 'lucide-react';
-import { useDeferredValue, useState } from 'react';
+import { useDeferredValue } from 'react';
+import { useForm } from 'react-hook-form';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FailureNotice } from '../../components/failure-notice';
+import { FormCheckbox, FormTextArea } from '../../components/form/fields';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { useChange } from '../../lib/use-change';
-import { Checkbox } from '../../ui/checkbox';
 import { FileField } from '../../ui/file-field';
 import { Skeleton } from '../../ui/skeleton';
-import { TextArea } from '../../ui/text-area';
 import { toneLooks } from '../../ui/tone';
 import { gateLooks, readBase64, readPaths, roundWords } from './describe-upgrade';
 import { upgradePlanQuery } from './upgrade-queries';
@@ -24,9 +24,9 @@ export const UpgradeDialog = ({ refusal, onClose }: UpgradeDialogProps) => {
   const api = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  const [paths, setPaths] = useState('');
-  const [downgrade, setDowngrade] = useState(false);
-  const [snapshot, setSnapshot] = useState(true);
+  // The server validates these values when it computes the plan.
+  const { control, watch } = useForm({ defaultValues: { paths: '', downgrade: false, snapshot: true } });
+  const { paths, downgrade, snapshot } = watch();
   // Each wish asks every host: not for every letter that is typed.
   const wish = { etcd: readPaths(useDeferredValue(paths)), downgrade, snapshot };
   const plan = useQuery(upgradePlanQuery(trpc, wish));
@@ -80,20 +80,20 @@ export const UpgradeDialog = ({ refusal, onClose }: UpgradeDialogProps) => {
         onFile={(file) => file !== null && given.mutate({ file, mark: `${file.name} ${file.size} ${file.lastModified}` })}
       />
       {given.failure && <FailureNotice failure={given.failure} what="Failed to upload the package" />}
-      <TextArea
+      <FormTextArea
+        control={control}
+        name="paths"
         label="etcd binary paths"
         hint="Optional. Enter one path per line. Each path must exist on every host. By default, the configured etcd binary is used."
         placeholder="/opt/etcd-3.6/etcd"
         rows={2}
-        value={paths}
-        onValue={setPaths}
       />
-      <Checkbox checked={snapshot} onChange={setSnapshot}>
+      <FormCheckbox control={control} name="snapshot">
         Create and verify a cluster backup first
-      </Checkbox>
-      <Checkbox checked={downgrade} onChange={setDowngrade}>
+      </FormCheckbox>
+      <FormCheckbox control={control} name="downgrade">
         Allow downgrade to an older version
-      </Checkbox>
+      </FormCheckbox>
     </ConfirmDialog>
   );
 };
