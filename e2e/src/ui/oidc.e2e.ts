@@ -71,7 +71,7 @@ describe.runIf(executablePath !== null)(`signing in at an identity provider, loo
     await signInAtProvider(page, 'grace');
     await consent(page);
     await expectPage(page.getByRole('button', { name: 'Account: Grace Hopper' })).toBeVisible({ timeout: WITHIN_MS });
-    expect(new URL(page.url()).pathname).toMatch(/^\/members/);
+    expect(new URL(page.url()).pathname).toMatch(/^\/replicas/);
     expect(page.url()).not.toContain('code=');
     const { entries } = jsonOf(await first.call({ path: '/v1/audit?limit=50', token: cluster.adminToken() })) as {
       entries: { action: string; actor: { name: string }; target: string; input: string }[];

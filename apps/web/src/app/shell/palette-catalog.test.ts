@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { findRoute } from '../routes';
-import { listCatalog } from './palette-catalog';
+import { listCatalog, withoutCatalogGuides } from './palette-catalog';
 import { searchItems } from './palette-search';
 
 const catalog = listCatalog('admin');
@@ -36,6 +36,10 @@ describe('the command palette', () => {
     ['members', '/replicas'],
     ['machines', '/vms'],
   ])('leads from %j to %s', (term, address) => expect(searchItems(catalog, term)[0]?.address).toBe(address));
+
+  it('does not list a guide a second time as a document', () => {
+    expect(withoutCatalogGuides([{ title: 'Continuous backup' }, { title: 'Exit reasons' }], catalog)).toEqual([{ title: 'Exit reasons' }]);
+  });
 
   it('links only to pages and guides that exist', () => {
     const guideExists = (address: string): boolean => {

@@ -22,3 +22,9 @@ export const listCatalog = (role: Role): readonly CatalogEntry[] => {
     ...entriesOf(GUIDES, 'Help', BookOpen),
   ];
 };
+
+/** Leaves out the documents that the catalog already lists as a guide with the same title. */
+export const withoutCatalogGuides = <Document extends { readonly title: string }>(
+  documents: readonly Document[],
+  catalog: readonly CatalogEntry[],
+): Document[] => documents.filter(({ title }) => !catalog.some(({ isGuide, label }) => isGuide && label === title));

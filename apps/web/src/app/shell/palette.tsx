@@ -14,7 +14,7 @@ import { useReader, useSession } from '../../lib/session/session-context';
 import { themePreference } from '../../lib/theme';
 import { timeZonePreference } from '../../lib/time-zone';
 import { CommandPalette, type PaletteCommand } from './command-palette';
-import { listCatalog } from './palette-catalog';
+import { listCatalog, withoutCatalogGuides } from './palette-catalog';
 import { useThings } from './use-things';
 
 type PaletteProps = { readonly members: readonly Member[]; readonly onHelp: () => void; readonly onClose: () => void };
@@ -28,8 +28,9 @@ export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
   const [text, setText] = useState('');
   const documents = useQuery(documentsQuery);
   const settings = useQuery(settingsQuery(useTRPC(), useApi(), members.find(({ isSelf }) => isSelf)?.id ?? ''));
+  const catalog = listCatalog(role);
   const commands: readonly PaletteCommand[] = [
-    ...listCatalog(role).map(({ address, isGuide, ...entry }) => ({ ...entry, run: isGuide ? read(address) : () => navigate(address) })),
+    ...catalog.map(({ address, isGuide, ...entry }) => ({ ...entry, run: isGuide ? read(address) : () => navigate(address) })),
     ...members.map((member) => ({
       id: member.id,
       group: 'Replicas',
@@ -45,7 +46,7 @@ export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
     { id: 'keys', group: 'Actions', label: 'Keyboard shortcuts', icon: Keyboard, run: onHelp },
     { id: 'out', group: 'Actions', label: 'Sign out', icon: LogOut, run: () => void session.end(false).catch(() => undefined) },
     ...(roleAllows(role, 'operator') ? memberActions(members) : []),
-    ...(documents.data ?? []).map(({ path, title, words }) => ({
+    ...withoutCatalogGuides(documents.data ?? [], catalog).map(({ path, title, words }) => ({
       id: path,
       group: 'Help',
       label: title,

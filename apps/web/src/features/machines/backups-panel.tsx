@@ -137,7 +137,9 @@ const BackupRow = ({ backup, isNamed, onDeed }: RowProps) => {
       </RowHead>
       {isNamed && (
         <Cell>
-          <MachineLink name={vm} />
+          <span className="whitespace-nowrap">
+            <MachineLink name={vm} />
+          </span>
         </Cell>
       )}
       <Cell>
