@@ -25,7 +25,7 @@ describe('readForm', () => {
 
   it('reports an error on the form if no field holds the invalid value', () => {
     const result = readForm({ ...rules, fields: {} }, { ...valid, first: 'y' });
-    expect(result).toEqual({ ok: false, errors: { form: 'Range.first must be an IPv4 address.' } });
+    expect(result).toEqual({ ok: false, errors: { form: 'The request is not valid: range.first must be an IPv4 address.' } });
   });
 
   it("prefers the form's own checks and messages to the schema's messages", () => {

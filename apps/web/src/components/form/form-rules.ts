@@ -40,7 +40,7 @@ export const readForm = <Values extends FieldValues, Input>(rules: FormRules<Val
   for (const issue of rules.schema.safeParse(input).error?.issues ?? []) {
     const path = issue.path.map(String);
     const field = findField(path, values, rules.fields ?? {});
-    if (field === null) errors[FORM_ERROR] ??= toSentence(describeIssue(path.join('.'), issue.message));
+    if (field === null) errors[FORM_ERROR] ??= toSentence(`The request is not valid: ${describeIssue(path.join('.'), issue.message)}`);
     else errors[field] ??= rules.messages?.[field] ?? describeFieldIssue(issue.message, get(values, field));
   }
   return Object.keys(errors).length === 0 ? { ok: true, input } : { ok: false, errors };

@@ -75,7 +75,8 @@ export const toJobInput = (draft: JobDraft): JobWish => {
     payload: typeof payload === 'string' ? {} : payload,
     queue: draft.queue.trim(),
     priority: Number(draft.priority),
-    delay: toOptional(draft.delay),
+    // A schedule's job rejects the key itself, even if its value is undefined.
+    ...(draft.delay.trim() === '' ? {} : { delay: draft.delay.trim() }),
     replica: toOptional(draft.replica),
   };
 };

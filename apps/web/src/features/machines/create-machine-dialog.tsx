@@ -12,7 +12,7 @@ import { useApiForm } from '../../components/form/use-api-form';
 import { PageLink } from '../../components/page-link';
 import { useApi } from '../../lib/api-context';
 import { useComputeChange, useNodes, usePools } from '../../lib/compute-queries';
-import { DISK_MESSAGE, firstDraft, type MachineDraft, MEMORY_MESSAGE, nicsLack, overcommitWords, takesUser, type toCreateInput } from './machine-draft';
+import { DISK_MESSAGE, firstDraft, type MachineDraft, MEMORY_MESSAGE, nicsLack, overcommitWords, sizesFor, takesUser, toCreateInput } from './machine-draft';
 import { HaField, NicFields, PlaceFields, SizeFields } from './machine-fields';
 
 /** What was just made, with what its user signs in with: nobody can tell that again. */

@@ -76,7 +76,7 @@ describe('the schedule form', () => {
 
   it('hands on what is wrong with the job', () => {
     const wish = read({ job: { ...draft.job, payload: '[' } });
-    expect(wish.ok ? {} : Object.keys(wish.problems.job)).toEqual(['payload']);
+    expect(wish.ok ? {} : Object.keys(wish.errors)).toEqual(['job.payload']);
   });
 });
 
