@@ -37,12 +37,15 @@ export const readForm = <Values extends FieldValues, Input>(rules: FormRules<Val
     if (typeof message === 'string') errors[field] = message;
   }
   const input = rules.toInput(values);
+  let formError: string | undefined;
   for (const issue of rules.schema.safeParse(input).error?.issues ?? []) {
     const path = issue.path.map(String);
     const field = findField(path, values, rules.fields ?? {});
-    if (field === null) errors[FORM_ERROR] ??= toSentence(`The request is not valid: ${describeIssue(path.join('.'), issue.message)}`);
+    if (field === null) formError ??= toSentence(`The request is not valid: ${describeIssue(path.join('.'), issue.message)}`);
     else errors[field] ??= rules.messages?.[field] ?? describeFieldIssue(issue.message, get(values, field));
   }
+  // An error without a field is usually a consequence of a field's error, so it is reported only on its own.
+  if (formError !== undefined && Object.keys(errors).length === 0) errors[FORM_ERROR] = formError;
   return Object.keys(errors).length === 0 ? { ok: true, input } : { ok: false, errors };
 };
 
