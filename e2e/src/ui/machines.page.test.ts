@@ -160,6 +160,21 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
     await expectLooks(page, 'machine-broken');
   });
 
+  it('shows invalid values under their fields, also in a collapsed section', async () => {
+    await show('/vms?new=1');
+    const section = page.getByText('Node, storage, network, SSH keys and HA');
+    await section.click();
+    await page.getByLabel('SSH keys').fill('not a key');
+    await section.click();
+    await page.getByLabel('vCPUs').fill('0');
+    await machines.press('Create and start');
+    await expectPage(page.getByLabel('vCPUs')).toHaveAccessibleDescription('The value must be at least 1.');
+    await expectPage(page.getByLabel('SSH keys')).toBeVisible();
+    await expectPage(page.getByLabel('SSH keys')).toHaveAccessibleDescription(/must be a single SSH public key/);
+    await page.getByLabel('vCPUs').fill('2');
+    await expectPage(page.getByLabel('vCPUs')).not.toHaveAttribute('aria-invalid');
+  });
+
   it('tells why a machine was not made, of which nothing is left', async () => {
     await show('/vms?new=1', { isUnmade: true });
     await page.getByLabel('Name', { exact: true }).fill('unlucky');
