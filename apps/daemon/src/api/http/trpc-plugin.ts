@@ -1,13 +1,14 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { errorRow } from '@quorate/core/errors/codes';
 import { type FastifyTRPCPluginOptions, fastifyRequestHandler, fastifyTRPCPlugin } from '@trpc/server/adapters/fastify';
-import type { FastifyInstance, FastifyPluginAsync, FastifyRequest } from 'fastify';
+import type { FastifyInstance, FastifyPluginAsync, FastifyRequest, preParsingAsyncHookHandler } from 'fastify';
 import type { Logger } from '../../kit/logger';
 import { declaredProcedures } from '../rest/operations';
 import type { ApiContext } from '../trpc/init';
 import { type AppRouter, appRouter, pulseRouter } from '../trpc/router';
 import { appErrorOf } from '../trpc/trpc-error';
 import { BODY_LIMIT_BYTES } from './app';
+import { restrictLargeBodies } from './large-bodies';
 import { headersOf, logFailure } from './problem-reply';
 
 /** Most calls in one batch. */
@@ -40,17 +41,18 @@ export const registerTrpc = async (fastify: FastifyInstance, deps: TrpcDeps): Pr
       onError: ({ error, path, req }) => logFailure(deps.logger, appErrorOf(error), { requestId: req.id, procedure: path ?? null }),
     },
   };
-  await fastify.register(withHooks(options));
+  await fastify.register(withHooks(options, restrictLargeBodies(deps.context)));
 };
 
 const withHooks =
-  (options: FastifyTRPCPluginOptions<AppRouter>): FastifyPluginAsync =>
+  (options: FastifyTRPCPluginOptions<AppRouter>, limitBody: preParsingAsyncHookHandler): FastifyPluginAsync =>
   async (scope) => {
     scope.addHook('onRoute', (route) => {
       route.bodyLimit = LARGEST_BODY_BYTES;
     });
     // What is declared too long is not read at all; what does not say how long it is, is measured.
     scope.addHook('onRequest', async (request) => checkBody(request, Number(request.headers['content-length'] ?? 0)));
+    scope.addHook('preParsing', limitBody);
     scope.addHook('preValidation', async (request) => checkBody(request, typeof request.body === 'string' ? Buffer.byteLength(request.body) : 0));
     scope.get<{ Querystring: { pulse?: string } }>('/trpc/cluster.watch', async (req, res) => {
       const router = req.query.pulse === undefined ? appRouter : pulseRouter;

@@ -5,6 +5,7 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import type { FastifyInstance, FastifyPluginAsync, FastifyRequest } from 'fastify';
 import { lazy } from '../../kit/lazy';
+import { restrictLargeBodies } from '../http/large-bodies';
 import { callProcedure } from '../trpc/call';
 import type { ApiContext } from '../trpc/init';
 import { registerAuditExport } from './audit-export';
@@ -35,7 +36,7 @@ const addRoute = (fastify: FastifyInstance, operation: RestOperation, deps: Rest
   fastify.route({
     method: rest.method === 'GET' && type !== 'subscription' ? ['GET', 'HEAD'] : rest.method,
     ...(rest.endsWithPath ? { url: url.replace(/:\w+$/, '*'), config: { declaredAs: url } } : { url }),
-    ...(rest.bodyLimitBytes === undefined ? {} : { bodyLimit: rest.bodyLimitBytes }),
+    ...(rest.bodyLimitBytes === undefined ? {} : { bodyLimit: rest.bodyLimitBytes, preParsing: restrictLargeBodies(deps.context) }),
     handler: async (request, reply) => {
       const ctx = await deps.context(request);
       const getRawInput = lazy(async () => (type === 'subscription' ? streamInputOf : inputOf)(operation, request, decoders()));
