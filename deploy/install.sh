@@ -46,6 +46,7 @@ fetch_runtime() {
 }
 
 PATH=$runtime/bin:$PATH
+if "$here/runtime/node" --version > /dev/null 2>&1; then PATH=$here/runtime:$PATH; fi
 problem='they were not found'
 # etcd 3.5 cannot join a cluster that runs 3.6, so the replica's etcd is preferred. Files of the runtime package are left to dpkg.
 if [ -n "$from" ] && ! has_runtime 3.6 && ! dpkg -s quorate-runtime > /dev/null 2>&1; then fetch_runtime; fi
@@ -53,6 +54,8 @@ has_runtime 3.5.26 || fail "Quorate requires Node.js 20.19 or newer and etcd 3.5
 
 rm -rf "$lib.new"
 cp -r "$here" "$lib.new"
+# A bundled Node.js that does not run here, for example on another architecture, must not hide the one that does.
+"$lib.new/runtime/node" --version > /dev/null 2>&1 || rm -rf "$lib.new/runtime"
 rm -rf "$lib"
 mv "$lib.new" "$lib"
 # Use this release instead of one installed by an earlier cluster upgrade.

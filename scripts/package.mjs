@@ -12,7 +12,7 @@ import { root, stateDir } from './lib/paths.mjs';
 import { SetupProblem } from './lib/problem.mjs';
 import { chooseEtcdToPack, nodeVersionWarning, requireSelfContainedNode } from './lib/runtime.mjs';
 import { printProblem, setup } from './lib/setup.mjs';
-import { stageInstallation, stageProgram, stageRuntime } from './lib/stage.mjs';
+import { stageBundledNode, stageInstallation, stageProgram, stageRuntime } from './lib/stage.mjs';
 
 /** Exit status of sysexits(3) for a wrong command line. */
 const exitUsage = 64;
@@ -77,6 +77,8 @@ async function makePackages(etcd) {
   stageRuntime(runtime, { node: process.execPath, etcdBin: etcd.bin });
   const architecture = (await run('dpkg', ['--print-architecture'])).trim();
   await makeDeb(runtime, { name: 'quorate-runtime', version, architecture, etcdVersion: etcd.version });
+  stageBundledNode(program, process.execPath);
+  await makeArchive(program, `quorate_${version}_linux_${architecture}.tar.gz`);
   copyFileSync(join(program, 'quorate.mjs'), join(out, 'quorate'));
   await makeClient(join(work, 'client/package'), version);
   writeFileSync(join(out, `quorate-${version}.cdx.json`), await billOfMaterials());
@@ -106,7 +108,7 @@ async function makeArchive(dir, name) {
   const plain = join(out, `${name}.part`);
   await tar(['--owner=0', '--group=0', '--mode=u+rwX,go+rX,go-w', '-C', join(dir, '..'), '-cf', plain, basename(dir)]);
   // gzip itself would enter its own time.
-  writeFileSync(join(out, name), gzipSync(readFileSync(plain), { level: 9 }));
+  writeFileSync(join(out, name), gzipSync(readFileSync(plain)));
   rmSync(plain);
 }
 

@@ -53,11 +53,22 @@ export function stageRuntime(dir, { node, etcdBin }) {
   for (const name of etcdPrograms) copyExecutable(join(etcdBin, name), join(bin, name));
   copyFileSync(join(root, 'deploy/debian/quorate-runtime.copyright'), join(doc, 'copyright'));
   if (node === undefined) return;
-  copyExecutable(node, join(bin, 'node'));
+  copyNode(node, { binDir: bin, licenseDir: doc });
+}
+
+/** Adds the Node.js executable `node` to a directory filled by `stageProgram`. deploy/launch.sh prefers this copy. */
+export function stageBundledNode(program, node) {
+  const dir = join(program, 'runtime');
+  mkdirSync(dir);
+  copyNode(node, { binDir: dir, licenseDir: dir });
+}
+
+function copyNode(node, { binDir, licenseDir }) {
+  copyExecutable(node, join(binDir, 'node'));
   // The first path is that of the official archives, and the others are those of NodeSource's packages.
   const licenses = ['LICENSE', 'share/doc/nodejs/LICENSE', 'share/doc/nodejs/copyright'].map((path) => join(realpathSync(node), '../..', path));
   const license = licenses.find((file) => existsSync(file) && readFileSync(file, 'utf8').startsWith('Node.js is licensed'));
-  if (license !== undefined) copyFileSync(license, join(doc, 'LICENSE.node'));
+  if (license !== undefined) copyFileSync(license, join(licenseDir, 'LICENSE.node'));
 }
 
 function copyExecutable(from, to) {

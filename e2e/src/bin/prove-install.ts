@@ -42,8 +42,8 @@ const main = async (): Promise<number> => {
   }
   const packages = path.resolve(values.packages ?? (await makePackages(say)));
   const archive = (name: string) => path.join(packages, `quorate-${name}.tar.gz`);
-  await makeOtherVersion(packages, { version: NEXT, to: archive(NEXT) });
-  await makeOtherVersion(packages, { version: BROKEN, to: archive(BROKEN), more: FAILS });
+  await makeOtherVersion(packages, { version: NEXT, to: archive(NEXT), hasNode: true });
+  await makeOtherVersion(packages, { version: BROKEN, to: archive(BROKEN), more: FAILS, hasNode: true });
   await makeOtherVersion(packages, { version: QUORATE_VERSION, to: archive('broken'), more: FAILS });
   if (values.from !== undefined) cpSync(values.from, path.join(packages, 'former'), { recursive: true });
   const hasFormer = values.from !== undefined;
@@ -177,7 +177,8 @@ const play = async (hosts: Hosts, hasFormer: boolean): Promise<void> => {
   });
   if (hasFormer)
     await step('from the earlier release to this checkout: by packages on the first host, by one file on the others', async () => {
-      await first.must(`dpkg -i /packages/quorate*.deb && quorate upgrade upload /packages/quorate-${QUORATE_VERSION}.tar.gz`, { timeoutMs: WAIT_MS });
+      // The upload uses the CLI of 0.3.2, in which the command is named "give".
+      await first.must(`quorate upgrade give /packages/quorate-${QUORATE_VERSION}.tar.gz && dpkg -i /packages/quorate*.deb`, { timeoutMs: WAIT_MS });
       const seen = await upgradeTo(first, '');
       for (const host of hosts) await expectVersion(host, QUORATE_VERSION);
       // As docs/guides/upgrade.md says.
@@ -185,6 +186,7 @@ const play = async (hosts: Hosts, hasFormer: boolean): Promise<void> => {
         await host.must('install -m 0644 /usr/lib/quorate-upgrades/current/quorated.service /etc/systemd/system/ && systemctl daemon-reload');
       return seen;
     });
+  if (hasFormer) await step('the command of RUNTIME_END_OF_LIFE replaces Node.js on the other hosts', () => installBundledNode([second, third]));
   if (hasFormer) await step('the runtime package on the other hosts, and the upgrade of etcd under writes', () => upgradeRuntime(hosts));
   await step('"node enable" without a package mirror', async () => {
     const { code, stderr } = await first.run('quorated node enable', { timeoutMs: WAIT_MS });
@@ -192,13 +194,16 @@ const play = async (hosts: Hosts, hasFormer: boolean): Promise<void> => {
     return headOf(stderr);
   });
   await step('one address for the cluster, and its holder is killed', () => moveAddress(hosts));
-  await step('a program that does not start', async () => {
+  await step('a release that does not start is rolled back together with its Node.js', async () => {
+    const before = await Promise.all(hosts.map(findRunningNode));
     await first.must(`quorate upgrade upload /packages/quorate-${BROKEN}.tar.gz`, { timeoutMs: WAIT_MS });
     await first.must('quorate upgrade start --yes --no-wait --no-snapshot');
     const said = await untilUpgrade(first, 'stopped');
     await untilVoters(first, 3);
     for (const host of hosts) await expectVersion(host, QUORATE_VERSION);
-    return `${said}; all run ${QUORATE_VERSION}`;
+    const after = await Promise.all(hosts.map(findRunningNode));
+    if (after.join() !== before.join()) throw new Error(`the hosts ran ${before.join(', ')}, and now run ${after.join(', ')}`);
+    return `${said}; all run ${QUORATE_VERSION}, with ${after.join(', ')} as before`;
   });
   await step('another build of the version that runs, by hand, which does not start either', async () => {
     const { code, stderr } = await first.run('quorated install /packages/quorate-broken.tar.gz', { timeoutMs: 2 * WAIT_MS });
@@ -206,11 +211,16 @@ const play = async (hosts: Hosts, hasFormer: boolean): Promise<void> => {
     await untilVoters(first, 3);
     return headOf(stderr);
   });
-  await step('another version, given once', async () => {
+  await step('a release with a bundled Node.js, uploaded once', async () => {
     await first.must(`quorate upgrade upload /packages/quorate-${NEXT}.tar.gz`, { timeoutMs: WAIT_MS });
     const seen = await upgradeTo(first, '');
     for (const host of hosts) await expectVersion(host, NEXT);
-    return seen;
+    const nodes = await Promise.all(hosts.map((host) => expectBundledNode(host, NEXT)));
+    return `${seen}; ${nodes.join(', ')}`;
+  });
+  await step('a release without Node.js keeps the bundled one', async () => {
+    await third.must(`quorated install /packages/quorate-${QUORATE_VERSION}.tar.gz`, { timeoutMs: 2 * WAIT_MS });
+    return expectBundledNode(third, QUORATE_VERSION);
   });
   await step('removed', async () => {
     await third.must(`quorated uninstall --purge --yes${hasFormer ? ' && dpkg --purge quorate-runtime' : ''}`, { timeoutMs: WAIT_MS });
@@ -297,6 +307,30 @@ const upgradeRuntime = async ([first, ...others]: Hosts): Promise<string> => {
     if (running !== packaged) throw new Error(`${host.name} runs ${running}, not ${packaged}`);
   }
   return `${packaged} on all hosts; all ${acknowledged.length} acknowledged writes are there`;
+};
+
+/** Returns the version and the path of the Node.js that runs a host's daemon, such as "v24.1.0 /usr/bin/node". */
+const findRunningNode = async (host: SystemdHost): Promise<string> => {
+  const executable = '/proc/$(systemctl show --property MainPID --value quorated)/exe';
+  return (await host.must(`echo $(${executable} --version) $(readlink ${executable})`)).trim();
+};
+
+const expectBundledNode = async (host: SystemdHost, release: string): Promise<string> => {
+  const node = await findRunningNode(host);
+  if (!node.includes(` /usr/lib/quorate-upgrades/${release}-`)) throw new Error(`${host.name} runs ${node}, not the Node.js of ${release}`);
+  return node;
+};
+
+/** Follows docs/guides/upgrade.md on hosts that still have the Node.js and the start scripts of the earlier release. */
+const installBundledNode = async (hosts: readonly SystemdHost[]): Promise<string> => {
+  const changes: string[] = [];
+  for (const host of hosts) {
+    const before = await findRunningNode(host);
+    await host.must(`quorated install /packages/quorate_${QUORATE_VERSION}_linux_*.tar.gz`, { timeoutMs: 2 * WAIT_MS });
+    await untilVoters(host, 3);
+    changes.push(`from ${before} to ${await expectBundledNode(host, QUORATE_VERSION)}`);
+  }
+  return changes.join('; ');
 };
 
 const untilVoters = (host: SystemdHost, count: number) =>

@@ -234,8 +234,13 @@ const upgraded = `soon 'quorate upgrade status --json | jq -e ".upgrade.state ==
 
 const upgrades: readonly Step[] = [
   ...threeReplicas,
+  type(0, 'quorated install', {
+    before: '[ -e quorate_0.4.0_linux_amd64.tar.gz ] || cp /packages/quorate_*_linux_*.tar.gz quorate_0.4.0_linux_amd64.tar.gz',
+    sees: /installed Quorate/,
+    after: 'voters 3',
+  }),
   type(0, ['quorate upgrade upload', 'quorate upgrade start'], {
-    before: 'cp next/quorate-90.0.0.tar.gz quorate-0.5.0.tar.gz',
+    before: 'cp next/quorate-90.0.0.tar.gz quorate_0.5.0_linux_amd64.tar.gz',
     after: 'quorated --version | grep 90.0.0',
   }),
   type(0, ['quorate upgrade start --yes', 'quorate upgrade pause', 'quorate upgrade status', 'quorate upgrade resume'], {

@@ -1,5 +1,5 @@
 /** What hosts install: the packages of this checkout, and its archive under other versions. */
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { childEnv, repoRoot, testDir } from './paths';
@@ -16,18 +16,32 @@ export const makePackages = async (say: (line: string) => void): Promise<string>
   return packages;
 };
 
-type Other = { readonly version: string; readonly to: string /** Code that runs before anything else in it. */; readonly more?: string };
+type Other = {
+  readonly version: string;
+  readonly to: string;
+  /** Code that runs before anything else in the daemon. */
+  readonly more?: string;
+  /** Whether the archive bundles Node.js. */
+  readonly hasNode?: boolean;
+};
 
-export const makeOtherVersion = async (packages: string, { version, to, more = '' }: Other): Promise<void> => {
+/** Returns the file name of the release archive in `packages` that bundles Node.js. */
+const findArchiveWithNode = (packages: string): string => {
+  const name = readdirSync(packages).find((file) => file.startsWith(`quorate_${QUORATE_VERSION}_linux_`));
+  if (name === undefined) throw new Error(`${packages} has no release archive that bundles Node.js`);
+  return name;
+};
+
+export const makeOtherVersion = async (packages: string, { version, to, more = '', hasNode = false }: Other): Promise<void> => {
   const dir = `${to}.unpacked`;
   mkdirSync(dir, { recursive: true });
-  await run('tar', '-xzf', path.join(packages, `quorate-${QUORATE_VERSION}.tar.gz`), '-C', dir);
+  await run('tar', '-xzf', path.join(packages, hasNode ? findArchiveWithNode(packages) : `quorate-${QUORATE_VERSION}.tar.gz`), '-C', dir);
   for (const name of ['quorated-program.js', 'quorate.mjs']) {
     const file = path.join(dir, 'quorate', name);
     const text = readFileSync(file, 'latin1').replaceAll(`"${QUORATE_VERSION}"`, `"${version}"`);
     // The extra code goes after the first line, which is the shebang.
     writeFileSync(file, name === 'quorate.mjs' ? text : text.replace('\n', `\n${more}\n`), 'latin1');
   }
-  await run('tar', '-czf', to, '-C', dir, 'quorate');
+  await run('tar', '--use-compress-program=gzip -1', '-cf', to, '-C', dir, 'quorate');
   rmSync(dir, { recursive: true });
 };

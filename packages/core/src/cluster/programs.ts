@@ -68,8 +68,8 @@ export const ProgramsSchema = z.object({
 });
 export type Programs = z.infer<typeof ProgramsSchema>;
 
-/** The archive has some five. */
-export const PROGRAM_MAX_BYTES = 8 * 1024 * 1024;
+/** A release archive has about 5 MiB, or about 50 MiB if it bundles Node.js. */
+export const PROGRAM_MAX_BYTES = 64 * 1024 * 1024;
 
 /** Another Quorate that the cluster was given: the archive that every replica keeps until it runs. */
 export const GivenProgramSchema = z.object({

@@ -63,7 +63,7 @@ export const aboutVersions: { readonly [Code in keyof VersionFacts]: (facts: Ver
     title: `${name} runs Node.js ${version}, which has reached its end of life.`,
     why: 'This Node.js version no longer receives security fixes, and the replica uses it for TLS connections.',
     evidence: `support ended on ${endOfLife}`,
-    remedy: `Install the latest quorate-runtime package or a supported Node.js version on ${name}. Then restart the quorated service, one replica at a time.`,
+    remedy: `Run "sudo quorated install quorate_VERSION_linux_ARCHITECTURE.tar.gz" on ${name}, one replica at a time. This release archive includes Node.js. In a container, use the latest image.`,
     subject: name,
   }),
 };

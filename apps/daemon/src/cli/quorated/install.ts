@@ -15,7 +15,9 @@ import { resolvePaths } from '../../config/paths';
 import { isLaunched, UPGRADES_DIR } from '../../host/own-program';
 import { restartUnit, unitState } from '../../host/systemd';
 import { syncDirectory } from '../../kit/atomic-file';
+import { exec } from '../../kit/exec';
 import { randomHex } from '../../kit/ids';
+import { findBundledNode, inheritRuntime, updateStartScripts } from '../../services/upgrade/bundled-runtime';
 import { readEtcdChoice, writeEtcdChoice } from '../../services/upgrade/etcd-choice';
 import { unpackProgram } from '../../services/upgrade/given-program';
 import { readOrder, removeOrder } from '../../services/upgrade/install-order';
@@ -29,6 +31,7 @@ const TRIAL_MS = 180_000;
 const LOOK_EVERY_MS = 500;
 /** So often systemd starts it again before nobody believes in it any more. */
 const DEATHS = 3;
+const RUNNING_RELEASE_DIR = dirname(fileURLToPath(import.meta.url));
 const TAKEN_BACK = 'The previous release was restored. Run "journalctl -u quorated" to see the log of the failed release.';
 
 export const installCommand = (): Command =>
@@ -37,19 +40,20 @@ export const installCommand = (): Command =>
       'Install a different Quorate release on this host and restart the replica. Rolls back if the new release fails to start.',
     ),
   )
-    .argument('[file]', 'quorate-VERSION.tar.gz or quorate_VERSION_all.deb (default: the package requested by a cluster upgrade)')
+    .argument('[file]', 'release archive (.tar.gz) or Debian package (.deb) (default: the package requested by a cluster upgrade)')
     .addHelpText(
       'after',
       `
 Example:
-  sudo quorated install quorate-0.3.0.tar.gz
+  sudo quorated install quorate_0.4.0_linux_amd64.tar.gz
 
+If the archive bundles Node.js, the host switches to that Node.js, and a rollback restores the previous one.
 This command upgrades only this host. For a rolling upgrade of all replicas, use "quorate upgrade".`,
     )
     .action((file: string | undefined, options: ConfigOptions) => runCommand(() => install(file, options)));
 
 const install = async (file: string | undefined, options: ConfigOptions): Promise<void> => {
-  if (!isLaunched(dirname(fileURLToPath(import.meta.url))))
+  if (!isLaunched(RUNNING_RELEASE_DIR))
     throw new AppError('UNSUPPORTED', {
       message: 'Quorate was not installed on this host from a Debian package or with install.sh',
       hint: 'Replace the installed files manually.',
@@ -81,6 +85,7 @@ const replace = async (archive: string, { dataDir, adminSocket }: Paths, note: N
   const former = await readlink(LINK).catch(() => null);
   let version = 'another';
   let directory: string | null = null;
+  let restoreStartScripts = async (): Promise<void> => undefined;
   const isRunning = (await unitState()) === 'active';
   try {
     const unpacked = await unpack(archive);
@@ -88,6 +93,8 @@ const replace = async (archive: string, { dataDir, adminSocket }: Paths, note: N
     const before = (await readLocalState(adminSocket))?.pid ?? null;
     await clearLastError(dataDir);
     directory = unpacked.directory;
+    restoreStartScripts = await prepareRuntime(join(UPGRADES_DIR, directory), archive);
+    await flushToDisk(join(UPGRADES_DIR, directory));
     await pointTo(directory);
     if (isRunning) await restartAndWatch({ dataDir, adminSocket }, before);
   } catch (error) {
@@ -95,6 +102,7 @@ const replace = async (archive: string, { dataDir, adminSocket }: Paths, note: N
     await note?.write(version, message);
     if (directory !== null) {
       await pointTo(former);
+      await restoreStartScripts();
       await rm(join(UPGRADES_DIR, directory), { recursive: true, force: true });
     }
     if (isRunning && (directory !== null || note !== null)) await restartUnit().catch(() => undefined);
@@ -103,6 +111,30 @@ const replace = async (archive: string, { dataDir, adminSocket }: Paths, note: N
   for (const left of await readdir(UPGRADES_DIR))
     if (left !== directory && left !== 'current') await rm(join(UPGRADES_DIR, left), { recursive: true, force: true });
   return version;
+};
+
+/**
+ * Ensures that the release in `releaseDir` starts with its bundled Node.js, or with the current one if it has none.
+ *
+ * @returns A function that undoes the changes outside `releaseDir`.
+ * @throws AppError `UNSUPPORTED` if the host's start scripts are outdated and cannot be replaced.
+ */
+const prepareRuntime = async (releaseDir: string, archive: string): Promise<() => Promise<void>> => {
+  if (findBundledNode(releaseDir) === null) {
+    await inheritRuntime(RUNNING_RELEASE_DIR, releaseDir);
+    return async () => undefined;
+  }
+  return updateStartScripts(releaseDir, '/usr/bin').catch((cause: unknown) => {
+    // The status of a cluster upgrade shows only the message, so the message includes the command.
+    const problem = 'the start scripts in /usr/bin cannot be updated to use the bundled Node.js';
+    throw new AppError('UNSUPPORTED', { message: `${problem}; run "sudo quorated install ${archive}" on this host`, cause });
+  });
+};
+
+/** Writes a new release to disk, so that a power failure after the switch cannot leave the host with a truncated Node.js. */
+const flushToDisk = async (releaseDir: string): Promise<void> => {
+  const { code, stderr } = await exec('sync', ['--file-system', releaseDir], { timeoutMs: TRIAL_MS });
+  if (code !== 0) throw new AppError('UNSUPPORTED', { message: `cannot write the new release to disk: ${stderr.trim()}` });
 };
 
 const LINK = join(UPGRADES_DIR, 'current');

@@ -17,13 +17,17 @@ const { signal } = new AbortController();
 const by = 'ada';
 
 /** An archive as `npm run package` makes it, with a program that says `version`; as a Debian package: with its control file. */
-const archive = (version: string, { isPackage = false, without = '' } = {}): Buffer => {
+const archive = (version: string, { isPackage = false, without = '', node = '' } = {}): Buffer => {
   const root = path.join(directory, `made-${version}`);
   const program = path.join(root, isPackage ? 'usr/lib/quorate' : 'quorate');
   mkdirSync(path.join(program, 'web'), { recursive: true });
   for (const name of ['build.json', 'quorated-program.js', 'quorate.mjs', 'launch.sh', 'web/index.html'])
     if (name !== without) writeFileSync(path.join(program, name), name);
   writeFileSync(path.join(program, 'quorated.mjs'), `console.log(${JSON.stringify(version)})`);
+  if (node !== '') {
+    mkdirSync(path.join(program, 'runtime'));
+    writeFileSync(path.join(program, 'runtime/node'), node, { mode: 0o755 });
+  }
   const file = path.join(directory, 'made');
   if (!isPackage) execFileSync('tar', ['-czf', file, '-C', root, 'quorate']);
   else {
@@ -90,7 +94,13 @@ it('may come as a Debian package, and is an archive from then on', async () => {
   expect(execFileSync('tar', ['-tzf', path.join(directory, 'kept')], { encoding: 'utf8' })).toContain('quorate/quorated.mjs\n');
 });
 
+it('verifies a release with the Node.js that it bundles', async () => {
+  const bundled = archive('only the bundled Node.js prints a version', { node: '#!/bin/sh\necho 3.0.0\n' });
+  expect(await openReplicas().one.add({ archive: bundled, sha256: undefined, by }, signal)).toMatchObject({ version: '3.0.0' });
+});
+
 it.each([
+  ['whose Node.js cannot be started', () => archive('1.0.0', { node: '#!/missing/loader\n' }), undefined, /bundled Node\.js does not run/],
   ['that is no archive', () => Buffer.from('x'), undefined, /tar failed to extract the archive/],
   ['that lacks a part', () => archive('1.0.0', { without: 'launch.sh' }), undefined, /launch\.sh is missing/],
   ['that does not run', () => archive('not a version'), undefined, /does not run on this host/],

@@ -8,11 +8,12 @@ import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type GivenProgram, PROGRAM_MAX_BYTES } from '@quorate/core/cluster/programs';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { readBytesIfExists, writeFileAtomic } from '../../kit/atomic-file';
 import type { Clock } from '../../kit/clock';
 import { exec } from '../../kit/exec';
 import type { GivenProgramStore } from '../../store/upgrade-store';
+import { findBundledNode } from './bundled-runtime';
 
 export type GivenProgramDeps = {
   readonly store: GivenProgramStore;
@@ -118,7 +119,13 @@ export const unpackProgram = async (file: string, into: string, signal: AbortSig
   const parent = isPackage ? join(into, 'usr/lib') : into;
   const missing = PARTS.find((part) => !existsSync(join(parent, 'quorate', part)));
   if (missing !== undefined) throw notQuorate(`${missing} is missing`);
-  const { stdout, stderr } = await exec(process.execPath, [join(parent, 'quorate/quorated.mjs'), '--version'], { env: {}, signal, timeoutMs: UNPACK_MS });
+  // The release is verified with the Node.js that will run it.
+  const node = findBundledNode(join(parent, 'quorate')) ?? process.execPath;
+  const args = [join(parent, 'quorate/quorated.mjs'), '--version'];
+  const { stdout, stderr } = await exec(node, args, { env: {}, signal, timeoutMs: UNPACK_MS }).catch((error: unknown) => {
+    if (toAppError(error).code !== 'UNSUPPORTED') throw error;
+    throw notQuorate('the bundled Node.js does not run on this host');
+  });
   const version = /^\d+\.\d+\.\d+\S*$/m.exec(stdout)?.[0];
   if (version === undefined) throw notQuorate(`the packaged quorated does not run on this host: ${stderr.trim().split('\n')[0]}`);
   return { parent, version };
@@ -132,5 +139,5 @@ const run = async (file: string, args: readonly string[], signal: AbortSignal): 
 const notQuorate = (why: string): AppError =>
   new AppError('INVALID_INPUT', {
     message: `the file is not a valid Quorate package: ${why}`,
-    hint: 'Upload quorate-VERSION.tar.gz or quorate_VERSION_all.deb, as built by "npm run package".',
+    hint: 'Upload quorate_VERSION_linux_ARCHITECTURE.tar.gz, quorate-VERSION.tar.gz or quorate_VERSION_all.deb, as built by "npm run package".',
   });

@@ -75,7 +75,7 @@ export const UpgradeDialog = ({ refusal, onClose }: UpgradeDialogProps) => {
             ? 'Uploading and verifying the package…'
             : given.data
               ? givenWords(given.data.version, plan.data)
-              : 'Optional. Upload quorate-….tar.gz or quorate_…_all.deb. By default, the release installed on the hosts is used.'
+              : 'Optional. Upload a release archive (.tar.gz) or quorate_…_all.deb. By default, the release installed on the hosts is used.'
         }
         onFile={(file) => file !== null && given.mutate({ file, mark: `${file.name} ${file.size} ${file.lastModified}` })}
       />

@@ -75,8 +75,8 @@ Examples:
 
 const giveCommand: AddCommand = (run) =>
   verb('upload', 'Upload a Quorate release to the cluster. The package is verified and stored on every replica until you run "quorate upgrade start".', [
-    'quorate upgrade upload quorate-0.3.0.tar.gz',
-    'quorate upgrade upload quorate_0.3.0_all.deb --json',
+    'quorate upgrade upload quorate_0.5.0_linux_amd64.tar.gz',
+    'quorate upgrade upload quorate_0.5.0_all.deb --json',
   ])
     .argument('<file>', 'release archive (.tar.gz) or Debian package (.deb)')
     .action(
@@ -87,7 +87,7 @@ const giveCommand: AddCommand = (run) =>
         if (content.length > PROGRAM_MAX_BYTES)
           throw new AppError('PAYLOAD_TOO_LARGE', {
             message: `${file} is too large to be a Quorate release`,
-            hint: 'Upload the quorate package or archive, not quorate-runtime.',
+            hint: 'Upload a release archive or the quorate package, as built by "npm run package".',
           });
         const input = { archive: content.toString('base64'), sha256: createHash('sha256').update(content).digest('hex') };
         const answer = await (await session.connect()).ask(GiveProgramOutputSchema, (api, at) => api.upgrade.uploadPackage.mutate(input, at));
