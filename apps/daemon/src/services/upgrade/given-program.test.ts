@@ -68,6 +68,8 @@ it('is taken by one replica, fetched by the others from whoever has the very fil
   const { one, two } = openReplicas();
   const given = await one.add({ archive: archive('1.2.3'), sha256: undefined, by }, signal);
   expect(given).toMatchObject({ version: '1.2.3', addedBy: by });
+  expect(await two.find(signal)).toEqual(given);
+  await expect(two.open(given.sha256)).rejects.toMatchObject({ code: 'NOT_FOUND' });
   expect(await two.keep(signal)).toEqual(given);
   expect(
     createHash('sha256')

@@ -55,6 +55,9 @@ export const createGivenPrograms = ({ store, dir, others, stream, clock }: Given
     }
   },
 
+  /** Returns the uploaded release, or null if there is none. This replica may not have downloaded it yet. */
+  find: (signal: AbortSignal): Promise<GivenProgram | null> => store.get({ signal }),
+
   /** Every replica runs it. */
   drop: (version: string, signal: AbortSignal): Promise<void> => store.remove(version, { signal }),
 

@@ -35,7 +35,8 @@ export const newestHere = async (
 ): Promise<Pick<Programs['quorate'], 'onDisk' | 'isNew'>> => {
   const onDisk = await program.look(signal);
   if (onDisk.isNew || !program.isReplaceable) return onDisk;
-  const given = await programs.keep(signal);
+  // A plan cannot wait for a large download. The upgrade loop downloads the archive before this replica's turn.
+  const given = await programs.find(signal);
   if (given === null || given.version === QUORATE_VERSION || (await unitState({ unit: INSTALL_UNIT, signal })) === 'absent') return onDisk;
   return { onDisk: given.version, isNew: true };
 };
