@@ -22,7 +22,7 @@ export const Panel = ({ id, title, note, actions, flush = false, children }: Pan
           {title}
         </h2>
         {note && <div className="text-xs text-faint">{note}</div>}
-        {actions && <div className="ml-auto flex flex-wrap items-center justify-end gap-2">{actions}</div>}
+        {actions && <div className="ml-auto flex items-center gap-2">{actions}</div>}
       </div>
       <div className={`flex min-w-0 grow flex-col ${flush ? '' : 'p-4'}`}>{children}</div>
     </section>

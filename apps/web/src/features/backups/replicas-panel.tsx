@@ -104,7 +104,12 @@ const Following = ({ going, never, last }: FollowingProps) => (
 );
 
 const StateMark = ({ replica }: { readonly replica: Replica }) => {
-  if (!replica.enabled) return <ToneMark tone="neutral">Disabled (only stores copies from other replicas)</ToneMark>;
+  if (!replica.enabled)
+    return (
+      <ToneMark tone="neutral">
+        <span className="whitespace-normal">Disabled (only stores copies from other replicas)</span>
+      </ToneMark>
+    );
   return replica.lastFailure ? <ToneMark tone="critical">Last backup failed</ToneMark> : <ToneMark tone="ok">Enabled</ToneMark>;
 };
 
