@@ -12,9 +12,17 @@ ENV NODE_USE_ENV_PROXY=1
 WORKDIR /src
 # The dependencies have their own layer, so a change to the source does not install them again.
 COPY package.json package-lock.json ./
+COPY apps/agent/package.json apps/agent/
+COPY apps/cli/package.json apps/cli/
 COPY apps/daemon/package.json apps/daemon/
 COPY apps/web/package.json apps/web/
+COPY packages/client/package.json packages/client/
 COPY packages/core/package.json packages/core/
+COPY packages/etcd/package.json packages/etcd/
+COPY packages/host/package.json packages/host/
+COPY packages/kit/package.json packages/kit/
+COPY packages/pki/package.json packages/pki/
+COPY packages/qemu/package.json packages/qemu/
 COPY e2e/package.json e2e/
 RUN npm install --no-save --ignore-scripts --include=dev --no-audit --no-fund
 COPY . .

@@ -108,7 +108,7 @@ export default defineConfig({
           ...wholeClusters,
           ...threeAtOnce,
           name: 'versions',
-          include: [...STORY, 'apps/daemon/src/etcd/**/*.int.test.ts'],
+          include: [...STORY, 'packages/etcd/src/**/*.int.test.ts'],
           exclude: never,
           isolate: false,
         },

@@ -1,15 +1,22 @@
 // `npm run bench:jobs`: prepares the checkout and the part of the daemon that is measured, then runs the comparison of job queues.
+import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { switchToPinnedNode } from './lib/node.mjs';
 import { root, stateDir } from './lib/paths.mjs';
 import { runProgram } from './lib/program.mjs';
 import { printProblem, setup } from './lib/setup.mjs';
 
+/** The file in this version and in a checkout of 0.3.2, which `--beside` may name. */
+const ENTRY_POINTS = [
+  'apps/daemon/src/modules/jobs/testing/bench-parts.ts',
+  'apps/daemon/src/services/jobs/testing/bench-parts.ts',
+];
+
 const bundleDaemonParts = async (name, checkout) => {
   // Set-up has installed it by now.
   const { build } = await import('esbuild');
   await build({
-    entryPoints: [resolve(checkout, 'apps/daemon/src/services/jobs/testing/bench-parts.ts')],
+    entryPoints: ENTRY_POINTS.map((path) => resolve(checkout, path)).filter((path) => existsSync(path)),
     outfile: join(stateDir, 'bench-jobs', `${name}-parts.mjs`),
     bundle: true,
     platform: 'node',

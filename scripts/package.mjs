@@ -131,7 +131,7 @@ async function makeClient(dir, version) {
   // A fresh clone has them only after set-up.
   const [{ build }, { bundleOptions }] = await Promise.all([import('esbuild'), import('../apps/daemon/bundle-options.mjs')]);
   mkdirSync(dir, { recursive: true });
-  const source = join(root, 'packages/core/src/client');
+  const source = join(root, 'packages/client/src');
   await build({
     entryPoints: [join(source, 'package-entry.ts')],
     outfile: join(dir, 'index.js'),

@@ -19,8 +19,8 @@ export async function bundleDaemon(directory, more = {}) {
   const executable = resolve(directory, 'quorated.mjs');
   const program = resolve(directory, 'quorated-program.js');
   const [{ metafile }] = await Promise.all([
-    build({ ...options, entryPoints: [source('quorated/program.ts')], outfile: program, metafile: true }),
-    build({ ...options, entryPoints: [source('quorated.ts')], outfile: executable }),
+    build({ ...options, entryPoints: [source('program.ts')], outfile: program, metafile: true }),
+    build({ ...options, entryPoints: [source('main.ts')], outfile: executable }),
   ]);
   // This file makes Node.js load the program as an ES module wherever it is installed.
   await writeFile(resolve(directory, 'package.json'), '{ "type": "module" }\n');

@@ -8,7 +8,7 @@ import type { NextConfig } from 'next';
 const config: NextConfig = {
   output: 'export',
   reactStrictMode: true,
-  transpilePackages: ['@quorate/core'],
+  transpilePackages: ['@quorate/client', '@quorate/core'],
   // The Content-Security-Policy forbids zod's just-in-time compiler.
   turbopack: { resolveAlias: { zod: './src/lib/zod-jitless.ts' } },
   typescript: { ignoreBuildErrors: true },

@@ -6,8 +6,8 @@
  *
  * If the replicas use certificates from the cluster CA, set NODE_EXTRA_CA_CERTS=/path/to/ca.crt.
  */
-import { toClientError } from '@quorate/core/client/client-error';
-import { createQuorateClient } from '@quorate/core/client/quorate-client';
+import { toClientError } from '@quorate/client/client-error';
+import { createQuorateClient } from '@quorate/client/quorate-client';
 import type { AppRouter } from '@quorate/daemon/router';
 
 const { env } = process;

@@ -8,9 +8,9 @@
  * If the replicas use certificates from the cluster CA, set NODE_EXTRA_CA_CERTS=/path/to/ca.crt.
  */
 import { hostname } from 'node:os';
-import { toClientError } from '@quorate/core/client/client-error';
-import { createQuorateClient } from '@quorate/core/client/quorate-client';
-import { runWorker } from '@quorate/core/client/worker';
+import { toClientError } from '@quorate/client/client-error';
+import { createQuorateClient } from '@quorate/client/quorate-client';
+import { runWorker } from '@quorate/client/worker';
 import type { AppRouter } from '@quorate/daemon/router';
 
 const { env } = process;

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { testPath } from '../../apps/daemon/src/etcd/testing/etcd-binary';
+import { testPath } from '../../packages/etcd/src/testing/etcd-binary';
 import { childEnv } from '../../e2e/src/harness/paths';
 import { chooseEtcd } from './etcd.mjs';
 import { etcdBin } from './paths.mjs';

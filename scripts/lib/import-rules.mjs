@@ -1,90 +1,100 @@
-// The arrows of ARCHITECTURE.md as code: who may import whom, and who may touch the machine.
+// Enforces the dependency rules of ARCHITECTURE.md: which files may import which, and which may start processes.
 import { isBuiltin } from 'node:module';
 import { findCycles } from './cycles.mjs';
 import { parseSource, resolveImport } from './imports.mjs';
-import { isGenerated, isStaircase, placeOf } from './rooms.mjs';
+import { isGenerated, locate } from './layers.mjs';
+
+const KEYS_FILE = 'apps/daemon/src/platform/store/keys.ts';
+const ENVIRONMENT_FILE = 'packages/kit/src/environment.ts';
+const MAY_START_PROCESSES = /^packages\/(?:etcd\/src\/process|kit\/src\/exec)[-./]/;
 
 /**
- * Checks every source of the repository.
+ * Checks the imports of every source file.
  *
- * @param {Map<string, string>} sources text by path relative to the repository
- * @returns {string[]} one line per violation; empty when all is well
+ * @param {Map<string, string>} sources The text of each file, by its path relative to the repository.
+ * @returns {string[]} One message for each violation.
  */
 export function checkImports(sources) {
   const problems = [];
   const edges = new Map();
   for (const [path, text] of sources) {
-    const source = { path, text, place: placeOf(path), ...parseSource(path, text) };
+    const source = { path, text, location: locate(path), ...parseSource(path, text) };
     problems.push(...source.syntaxErrors.map((message) => `${path}: syntax error: ${message}`));
-    const imports = source.imports.map((one) => ({
-      ...one,
-      to: resolveImport({ from: path, target: one.target, has: (file) => sources.has(file) }),
+    const imports = source.imports.map((imported) => ({
+      ...imported,
+      file: resolveImport({ from: path, target: imported.target, has: (file) => sources.has(file) }),
     }));
-    edges.set(path, [...new Set(imports.flatMap((one) => one.to ?? []))]);
+    edges.set(path, [...new Set(imports.flatMap(({ file }) => file ?? []))]);
     if (isGenerated(path)) continue;
-    if (source.place.step === -1) {
-      problems.push(`${path}: ${source.place.room} is not a known module of ${source.place.package}`);
+    if (source.location.rank === -1) {
+      problems.push(`${path}: the file is in no layer of ${source.location.workspace}; see scripts/lib/layers.mjs`);
       continue;
     }
-    for (const one of imports) {
-      const broken = brokenArrow(source, one) ?? forbiddenPackage(source, one);
-      if (broken !== undefined) problems.push(`${path}:${lineAt(text, one.offset)} imports ${one.target}: ${broken}`);
+    for (const imported of imports) {
+      const problem = checkProjectImport(source, imported) ?? checkExternalImport(source, imported);
+      if (problem === undefined) continue;
+      problems.push(`${path}:${lineAt(text, imported.offset)} imports ${imported.target}: ${problem}`);
     }
-    problems.push(...spelledKeys(source));
+    problems.push(...findKeyLiterals(source));
   }
   for (const cycle of findCycles(edges)) problems.push(`import cycle: ${cycle.join(' -> ')}`);
   return problems;
 }
 
-/** The first arrow rule that an import breaks. */
-function brokenArrow({ place }, { target, to, typeOnly }) {
-  const toDaemon = target.startsWith('@quorate/daemon') || (to?.startsWith('apps/daemon/') ?? false);
-  if (toDaemon && place.package !== 'daemon') {
-    if (place.package === 'core') return 'core must not import other workspace packages';
-    if (target === '@quorate/daemon/played-replica' && place.package === 'e2e' && place.inside.startsWith('ui/testing/')) return undefined;
-    return target === '@quorate/daemon/router' && typeOnly
-      ? undefined
-      : "the only allowed import from the daemon is `import type … from '@quorate/daemon/router'`";
-  }
-  if (to === undefined) return undefined;
-  const there = placeOf(to);
-  if (there === undefined) return 'the imported file is outside the source directories';
-  if (there.package === 'core')
-    return place.package === 'core' || target.startsWith('@quorate/core/') ? undefined : 'core must be imported by its package name, @quorate/core/…';
-  if (there.package !== place.package) return `${place.package} must not import ${there.package}`;
-  return brokenStep(place, there);
+/** Returns the rule that an import of one of the project's own files breaks, if any. */
+function checkProjectImport({ location: from }, imported) {
+  if (imported.file === undefined) return undefined;
+  const to = locate(imported.file);
+  return to.workspace === from.workspace ? checkLayers(from, to) : checkWorkspaces(from, to, imported);
 }
 
-/** Inside one package: downwards only, and never into a neighbour. Tests may use a neighbour on their own step. */
-function brokenStep(from, to) {
-  if (!isStaircase(from.package)) return undefined;
-  if (to.step > from.step) return `${from.room} must not import ${to.room}, which is in a higher layer`;
-  if (to.step === from.step && to.part !== from.part && !from.test) return `${from.part} and ${to.part} must not import each other`;
+function checkWorkspaces(from, to, { target, typeOnly }) {
+  if (!target.startsWith('@quorate/')) return `import ${to.workspace} by its package name, @quorate/${to.workspace}`;
+  if (from.allowedWorkspaces.includes(to.workspace)) return undefined;
+  const isApiClient = ['web', 'cli', 'e2e'].includes(from.workspace);
+  if (isApiClient && target === '@quorate/daemon/router' && typeOnly) return undefined;
+  if (from.workspace === 'e2e') {
+    // End-to-end tests use the built programs. Only the page tests run the daemon's API in their own process.
+    if (target === '@quorate/daemon/played-replica' && from.inside.startsWith('ui/testing/')) return undefined;
+  } else if (from.isTest && from.workspace !== 'core') {
+    // Tests may use development dependencies. knip verifies that package.json lists them.
+    return undefined;
+  }
+  const exception = isApiClient && to.workspace === 'daemon' ? ', except for types from @quorate/daemon/router' : '';
+  return `${from.workspace} must not import ${to.workspace}${exception}`;
+}
+
+function checkLayers(from, to) {
+  if (from.isTest) return undefined;
+  if (to.rank > from.rank) return `${from.layer} must not import ${to.layer}, which is in a higher layer`;
+  if (from.layer !== 'features' || to.layer !== 'features') return undefined;
+  const [fromFeature, toFeature] = [from, to].map(({ inside }) => inside.split('/')[1]);
+  return fromFeature === toFeature ? undefined : `features ${fromFeature} and ${toFeature} must not import each other`;
+}
+
+/** Returns the rule that an import of Node.js or of a third-party package breaks, if any. */
+function checkExternalImport({ path, location }, { target, names }) {
+  if (location.isTest || ['web', 'e2e'].includes(location.workspace)) return undefined;
+  // These two packages also run in the browser.
+  if (['core', 'client'].includes(location.workspace)) {
+    if (isBuiltin(target)) return `${location.workspace} must not import Node.js built-in modules`;
+    if (/^react(?:$|[-/])/.test(target)) return `${location.workspace} must not import React`;
+  }
+  if (/^(?:node:)?child_process$/.test(target) && !MAY_START_PROCESSES.test(path)) {
+    return 'only etcd/process and kit/exec may start processes';
+  }
+  // The linter rejects `process.env` (see biome.json), but not this import.
+  if (/^(?:node:)?process$/.test(target) && names.includes('env') && path !== ENVIRONMENT_FILE) {
+    return `only ${ENVIRONMENT_FILE} may read environment variables`;
+  }
   return undefined;
 }
 
-function forbiddenPackage({ place }, { target, names }) {
-  if (place.test) return undefined;
-  if (place.package === 'core') {
-    if (isBuiltin(target)) return 'core must not import Node.js built-in modules';
-    if (/^react(?:$|[-/])/.test(target)) return 'core must not import React';
-  }
-  if (place.package !== 'daemon') return undefined;
-  if (/^(?:node:)?child_process$/.test(target) && !maySpawn(place)) return 'only etcd/process and kit/exec may start processes';
-  if (/^(?:node:)?process$/.test(target) && names.includes('env') && place.room !== 'config') return 'only config may read environment variables';
-  return undefined;
-}
-
-function maySpawn({ inside }) {
-  return /^(?:etcd\/process|kit\/exec)(?:[-./]|$)/.test(inside);
-}
-
-/** The words `process.env` and `process.exit` are the linter's affair (`biome.json`). */
-function spelledKeys({ path, text, place, literals }) {
-  if (place.test || place.inside === 'store/keys.ts') return [];
+function findKeyLiterals({ path, text, location, literals }) {
+  if (location.isTest || path === KEYS_FILE) return [];
   return literals
     .filter(({ value }) => value.startsWith('/quorate/'))
-    .map(({ offset }) => `${path}:${lineAt(text, offset)} contains an etcd key literal; define keys in store/keys.ts`);
+    .map(({ offset }) => `${path}:${lineAt(text, offset)} contains an etcd key literal; define keys in ${KEYS_FILE}`);
 }
 
 function lineAt(text, offset) {

@@ -1,128 +1,88 @@
 import { describe, expect, it } from 'vitest';
 import { checkImports } from './import-rules.mjs';
 
-/** A repository of the given files plus the ones the cases import. */
-const check = (files) => checkImports(new Map(Object.entries({ ...neighbours, ...files })));
+const DAEMON = 'apps/daemon/src';
 
-const neighbours = {
+/** The files that the test cases import. */
+const FIXTURES = {
   'packages/core/src/version.ts': 'export const version = 1;',
-  'apps/daemon/src/kit/clock.ts': 'export const clock = 1;',
-  'apps/daemon/src/pki/leaf.ts': 'export const leaf = 1;',
-  'apps/daemon/src/store/keys.ts': "export const nodes = '/quorate/nodes/';",
-  'apps/daemon/src/services/join/saga.ts': 'export const saga = 1;',
-  'apps/daemon/src/api/trpc/router.ts': 'export type AppRouter = 1;',
-  'apps/daemon/src/main.ts': 'export const run = 1;',
+  'packages/kit/src/clock.ts': 'export const clock = 1;',
+  'packages/pki/src/leaf.ts': 'export const leaf = 1;',
+  [`${DAEMON}/platform/store/keys.ts`]: "export const nodes = '/quorate/nodes/';",
+  [`${DAEMON}/modules/cluster/join/saga.ts`]: 'export const saga = 1;',
+  [`${DAEMON}/api/router.ts`]: 'export type AppRouter = 1;',
+  [`${DAEMON}/api/testing/played/played-replica.ts`]: 'export const start = 1;',
+  [`${DAEMON}/main/run.ts`]: 'export const run = 1;',
   'apps/web/src/ui/button.tsx': 'export const Button = 1;',
   'apps/web/src/features/members/table.tsx': 'export const Table = 1;',
 };
 
+const check = (files) => checkImports(new Map(Object.entries({ ...FIXTURES, ...files })));
+
 describe('the import check', () => {
-  it('accepts imports down the staircase, of core by name, and of the router as a type', () => {
-    expect(
-      check({
-        'apps/daemon/src/services/health/view.ts': "import { leaf } from '../../pki/leaf';\nimport type { version } from '@quorate/core/version';",
-        'apps/daemon/src/cli/serve.ts': "import { run } from '../main';",
-        'apps/web/src/lib/client.ts': "import type { AppRouter } from '@quorate/daemon/router';",
-        'apps/web/src/app/page.tsx': "import { Table } from '@/features/members/table';",
-        'e2e/src/ui/testing/page.ts': "import { start } from '@quorate/daemon/played-replica';",
-      }),
-    ).toEqual([]);
+  it.each([
+    [`${DAEMON}/modules/compute/vms/x.ts`, "import { saga } from '../../cluster/join/saga';"],
+    [`${DAEMON}/modules/cluster/health/x.ts`, "import { saga } from '../join/saga';"],
+    [`${DAEMON}/modules/cluster/health/x.ts`, "import { leaf } from '@quorate/pki/leaf';"],
+    [`${DAEMON}/modules/jobs/x.test.ts`, "import { run } from '../../main/run';"],
+    ['packages/etcd/src/x.int.test.ts', "import { leaf } from '@quorate/pki/leaf';"],
+    ['apps/web/src/lib/x.ts', "import type { AppRouter } from '@quorate/daemon/router';"],
+    ['apps/web/src/app/x.tsx', "import { Table } from '@/features/members/table';"],
+    ['e2e/src/ui/testing/x.ts', "import { start } from '@quorate/daemon/played-replica';"],
+  ])('accepts %s with %s', (path, text) => {
+    expect(check({ [path]: text })).toEqual([]);
   });
 
-  const violations = [
-    ['an import up the staircase', 'apps/daemon/src/kit/up.ts', "import { leaf } from '../pki/leaf';", 'kit must not import pki, which is in a higher layer'],
-    [
-      'an import of a neighbour on the same step',
-      'apps/daemon/src/etcd/side.ts',
-      "import { leaf } from '../pki/leaf';",
-      'etcd and pki must not import each other',
-    ],
-    ['a service that imports another', 'apps/daemon/src/services/health/x.ts', "import { saga } from '../join/saga';", 'must not import each other'],
-    [
-      'a room below that imports main',
-      'apps/daemon/src/api/x.ts',
-      "import type { run } from '../main';",
-      'api must not import main, which is in a higher layer',
-    ],
-    ['a room the plan does not have', 'apps/daemon/src/util/x.ts', "import { clock } from '../kit/clock';", 'util is not a known module'],
-    ['core that imports Node', 'packages/core/src/x.ts', "import { readFileSync } from 'fs';", 'core must not import Node.js built-in modules'],
-    ['core that imports React', 'packages/core/src/x.ts', "import { jsx } from 'react/jsx-runtime';", 'core must not import React'],
-    [
-      'core that imports the daemon',
-      'packages/core/src/x.ts',
-      "import { clock } from '../../../apps/daemon/src/kit/clock';",
-      'core must not import other workspace packages',
-    ],
-    [
-      'core imported by path',
-      'apps/daemon/src/kit/x.ts',
-      "import { version } from '../../../../packages/core/src/version';",
-      'core must be imported by its package name',
-    ],
-    ['a value import of the router', 'apps/web/src/lib/x.ts', "import { AppRouter } from '@quorate/daemon/router';", 'the only allowed import from the daemon'],
-    [
-      'an import into the daemon by path',
-      'e2e/src/x.ts',
-      "import type { clock } from '../../apps/daemon/src/kit/clock';",
-      'the only allowed import from the daemon',
-    ],
-    [
-      'a drill that plays a replica',
-      'e2e/src/drills/x.e2e.ts',
-      "import { start } from '@quorate/daemon/played-replica';",
-      'the only allowed import from the daemon',
-    ],
-    ['a feature that imports another', 'apps/web/src/features/tokens/x.tsx', "import { Table } from '../members/table';", 'must not import each other'],
-    [
-      'ui that imports a feature',
-      'apps/web/src/ui/x.tsx',
-      "import { Table } from '@/features/members/table';",
-      'ui must not import features, which is in a higher layer',
-    ],
-    ['the dashboard imported by e2e', 'e2e/src/y.ts', "import { Button } from '../../apps/web/src/ui/button';", 'e2e must not import web'],
-    ['a key spelled outside store/keys', 'apps/daemon/src/store/x.ts', 'const key = `/quorate/jobs/' + '${id}`;', 'contains an etcd key literal'],
-    [
-      'the environment imported outside config',
-      'apps/daemon/src/kit/x.ts',
-      "import { env } from 'node:process';",
-      'only config may read environment variables',
-    ],
-    ['a process started outside etcd/process and kit/exec', 'apps/daemon/src/host/x.ts', "import { spawn } from 'node:child_process';", 'start processes'],
-  ];
-  it.each(violations)('refuses %s', (_name, path, text, words) => {
+  it.each([
+    ['kit must not import pki', 'packages/kit/src/x.ts', "import { leaf } from '@quorate/pki/leaf';"],
+    ['etcd must not import pki', 'packages/etcd/src/x.ts', "import { leaf } from '@quorate/pki/leaf';"],
+    ['agent must not import daemon', 'apps/agent/src/x.ts', "import type { AppRouter } from '@quorate/daemon/router';"],
+    ['core must not import kit', 'packages/core/src/x.test.ts', "import { clock } from '@quorate/kit/clock';"],
+    ['must not import modules/cluster', `${DAEMON}/modules/jobs/x.ts`, "import { saga } from '../cluster/join/saga';"],
+    ['api must not import main', `${DAEMON}/api/x.ts`, "import type { run } from '../main/run';"],
+    ['is in no layer of daemon', `${DAEMON}/util/x.ts`, 'export const x = 1;'],
+    ['must not import Node.js built-in modules', 'packages/core/src/x.ts', "import { readFileSync } from 'fs';"],
+    ['core must not import React', 'packages/core/src/x.ts', "import { jsx } from 'react/jsx-runtime';"],
+    ['import core by its package name', 'packages/kit/src/x.ts', "import { version } from '../../core/src/version';"],
+    ['web must not import daemon', 'apps/web/src/lib/x.ts', "import { AppRouter } from '@quorate/daemon/router';"],
+    ['e2e must not import daemon', 'e2e/src/x.e2e.ts', "import { start } from '@quorate/daemon/played-replica';"],
+    ['must not import each other', 'apps/web/src/features/tokens/x.tsx', "import { Table } from '../members/table';"],
+    ['ui must not import features', 'apps/web/src/ui/x.tsx', "import { Table } from '@/features/members/table';"],
+    ['contains an etcd key literal', `${DAEMON}/platform/store/x.ts`, 'const key = `/quorate/jobs/${id}`;'],
+    ['may read environment variables', 'packages/kit/src/x.ts', "import { env } from 'node:process';"],
+    ['may start processes', 'packages/host/src/x.ts', "import { spawn } from 'node:child_process';"],
+  ])('reports "%s"', (message, path, text) => {
     const problems = check({ [path]: text });
-    expect(problems.join('\n')).toContain(words);
+    expect(problems).toEqual([expect.stringContaining(message)]);
     expect(problems[0]).toContain(path);
   });
 
-  it('finds a cycle that goes through type imports only', () => {
+  it('finds a cycle that consists of type imports and re-exports', () => {
+    const [a, b, c] = ['a', 'b', 'c'].map((name) => `packages/kit/src/${name}.ts`);
     const problems = check({
-      'apps/daemon/src/kit/a.ts': "import type { B } from './b';",
-      'apps/daemon/src/kit/b.ts': "export { c } from './c';",
-      'apps/daemon/src/kit/c.ts': "export type A = import('./a').A;",
+      [a]: "import type { B } from './b';",
+      [b]: "export { c } from './c';",
+      [c]: "export type A = import('./a').A;",
     });
-    expect(problems).toEqual(['import cycle: apps/daemon/src/kit/a.ts -> apps/daemon/src/kit/b.ts -> apps/daemon/src/kit/c.ts -> apps/daemon/src/kit/a.ts']);
+    expect(problems).toEqual([`import cycle: ${a} -> ${b} -> ${c} -> ${a}`]);
   });
 
-  it('does not read imports out of comments and strings', () => {
-    expect(check({ 'apps/daemon/src/kit/x.ts': "// import { leaf } from '../pki/leaf';\nconst hint = \"import { leaf } from '../pki/leaf'\";" })).toEqual([]);
+  it('ignores imports in comments and strings', () => {
+    const statement = "import { leaf } from '@quorate/pki/leaf'";
+    expect(check({ 'packages/kit/src/x.ts': `// ${statement};\nconst hint = "${statement}";` })).toEqual([]);
   });
 
-  it.each(["import '../pki/leaf';", "export * from '../pki/leaf';", "const leaf = await import('../pki/leaf');", "const leaf = require('../pki/leaf');"])(
-    'reports the line of %s',
-    (statement) => {
-      const problems = check({ 'apps/daemon/src/kit/x.ts': `// ${'…'.repeat(40)}\n\n${statement}\n\n` });
-      expect(problems).toEqual([expect.stringContaining('kit/x.ts:3 imports ../pki/leaf')]);
-    },
-  );
+  it.each([
+    "import '@quorate/pki/leaf';",
+    "export * from '@quorate/pki/leaf';",
+    "const leaf = await import('@quorate/pki/leaf');",
+    "const leaf = require('@quorate/pki/leaf');",
+  ])('reports the line of %s', (statement) => {
+    const problems = check({ 'packages/kit/src/x.ts': `// ${'…'.repeat(40)}\n\n${statement}\n\n` });
+    expect(problems).toEqual([expect.stringContaining('x.ts:3 imports @quorate/pki/leaf')]);
+  });
 
   it('reports a file that cannot be parsed', () => {
-    expect(check({ 'apps/daemon/src/kit/x.ts': 'import {' })).toEqual([expect.stringContaining('syntax error')]);
-  });
-
-  it('lets tests use a neighbour, and not a higher step', () => {
-    const imports = { 'apps/daemon/src/etcd/x.int.test.ts': "import { leaf } from '../pki/leaf';" };
-    expect(check(imports)).toEqual([]);
-    expect(check({ 'apps/daemon/src/kit/x.test.ts': "import { leaf } from '../pki/leaf';" })).toHaveLength(1);
+    expect(check({ 'packages/kit/src/x.ts': 'import {' })).toEqual([expect.stringContaining('syntax error')]);
   });
 });

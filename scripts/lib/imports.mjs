@@ -1,6 +1,7 @@
 // Finds what a source file imports and which file of the repository that is.
 import { posix } from 'node:path';
 import { parseSync, Visitor } from 'oxc-parser';
+import { sourceDirOf } from './layers.mjs';
 
 /**
  * @typedef {object} Import
@@ -64,10 +65,16 @@ export function resolveImport({ from, target, has }) {
   return [base, `${base}.ts`, `${base}.tsx`, `${base}/index.ts`, `${base}/index.tsx`].find(has);
 }
 
+/** The entries of the daemon's package.json that do not follow the pattern `./*`. */
+const NAMED_EXPORTS = {
+  '@quorate/daemon/router': 'apps/daemon/src/api/router',
+  '@quorate/daemon/played-replica': 'apps/daemon/src/api/testing/played/played-replica',
+};
+
 function basePath(from, target) {
   if (target.startsWith('.')) return posix.normalize(posix.join(posix.dirname(from), target));
-  if (target.startsWith('@quorate/core/')) return target.replace('@quorate/core/', 'packages/core/src/');
-  if (target === '@quorate/daemon/router') return 'apps/daemon/src/api/trpc/router';
   if (target.startsWith('@/') && from.startsWith('apps/web/')) return target.replace('@/', 'apps/web/src/');
-  return undefined;
+  const [scope, workspace, ...path] = target.split('/');
+  if (scope !== '@quorate') return undefined;
+  return NAMED_EXPORTS[target] ?? `${sourceDirOf(workspace)}/${path.join('/')}`;
 }

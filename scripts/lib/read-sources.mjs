@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from './paths.mjs';
-import { sourceDirs } from './rooms.mjs';
+import { sourceDirs } from './layers.mjs';
 
 /** @returns {Map<string, string>} text by path relative to the repository, with slashes */
 export function readSources() {

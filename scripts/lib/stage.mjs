@@ -16,6 +16,7 @@ export function stageProgram(dir, build) {
   mkdirSync(dir, { recursive: true });
   const built = join(root, 'apps/daemon/dist');
   for (const file of readdirSync(built).filter((one) => !one.endsWith('.map'))) copyFileSync(join(built, file), join(dir, file));
+  copyFileSync(join(root, 'apps/cli/dist/quorate.mjs'), join(dir, 'quorate.mjs'));
   cpSync(join(root, 'apps/web/out'), join(dir, 'web'), { recursive: true });
   for (const file of [...units, 'launch.sh', 'install.sh']) copyFileSync(join(root, 'deploy', file), join(dir, file));
   copyFileSync(join(root, 'LICENSE'), join(dir, 'LICENSE'));

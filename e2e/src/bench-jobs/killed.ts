@@ -6,7 +6,7 @@ import { type How, withEtcd } from './matches';
 import { startTeam, type Team } from './team';
 
 const JOBS = 20;
-/** Of the engine that is measured, seconds (services/jobs/testing/bench-parts.ts). */
+/** Of the engine that is measured, seconds (modules/jobs/testing/bench-parts.ts). */
 const LEASE_SECONDS = 5;
 const LIMIT_MS = (LEASE_SECONDS + 1) * 1_000;
 /** Longer than the whole measurement: whoever has such a job has it until it is killed. */

@@ -2,7 +2,7 @@
 import { setMaxListeners } from 'node:events';
 import { get } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { PROBE_EVERY_MS } from '@quorate/core/client/watchdog';
+import { PROBE_EVERY_MS } from '@quorate/client/watchdog';
 import { readApiToken } from '../harness/administrator';
 import { residentBytes } from '../harness/process-tree';
 import { processorMs } from '../harness/processor-time';

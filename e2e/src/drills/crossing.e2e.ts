@@ -9,7 +9,7 @@ import path from 'node:path';
 import { ListKvOutputSchema, PutKvOutputSchema } from '@quorate/core/api/kv';
 import { UpgradeOutputSchema } from '@quorate/core/api/upgrade';
 import { ClaimJobsOutputSchema, WorkerSchema } from '@quorate/core/api/workers';
-import { createQuorateClient } from '@quorate/core/client/quorate-client';
+import { createQuorateClient } from '@quorate/client/quorate-client';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { withCurrentResponseNames } from '@quorate/core/versions/legacy-names';
 import type { AppRouter } from '@quorate/daemon/router';

@@ -3,7 +3,7 @@ import { readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { DebugBundleSchema, HostsOutputSchema, TrendsOutputSchema } from '@quorate/core/api/diagnostics';
 import { GetKvOutputSchema, type KvMessage, PutKvOutputSchema } from '@quorate/core/api/kv';
-import { createQuorateClient } from '@quorate/core/client/quorate-client';
+import { createQuorateClient } from '@quorate/client/quorate-client';
 import type { AppRouter } from '@quorate/daemon/router';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { readPassword } from '../harness/administrator';

@@ -13,8 +13,8 @@ export const repoRoot = (): string => {
 
 /** A built executable of the daemon, of this checkout unless told otherwise. Throws with the command that builds it when it is missing. */
 export const executable = (name: 'quorated' | 'quorate', root = repoRoot()): string => {
-  const file = path.join(root, 'apps/daemon/dist', `${name}.mjs`);
-  if (!existsSync(file)) throw new Error(`${file} is not built yet: run "npm run build --workspace @quorate/daemon"`);
+  const file = path.join(root, name === 'quorate' ? 'apps/cli' : 'apps/daemon', 'dist', `${name}.mjs`);
+  if (!existsSync(file)) throw new Error(`${file} is not built yet: run "npm run build"`);
   return file;
 };
 

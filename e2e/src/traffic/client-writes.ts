@@ -1,6 +1,6 @@
 /** Writers that use the cluster as programs do: through the product's own client, which goes on at another replica when one stops. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createQuorateClient } from '@quorate/core/client/quorate-client';
+import { createQuorateClient } from '@quorate/client/quorate-client';
 import type { AppRouter } from '@quorate/daemon/router';
 import type { Cluster } from '../harness/cluster';
 import { waitFor } from '../harness/wait-for';

@@ -1,7 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { readEnvironment } from '../config/environment';
+import { readEnvironment } from '@quorate/kit/environment';
 import { publicRows, renderAccessMatrix, replicaRows } from './access-matrix';
 import type { TcpServer } from './http/tcp-server';
 import { idleReplicaServer } from './testing/idle-replica-server';

@@ -12,7 +12,7 @@ import { METRICS_PATH } from './rest/metrics-exposition';
 import { OPENAPI_PATH } from './rest/openapi';
 import { declaredProcedures, type RestOperation, restOperations } from './rest/operations';
 import { SNAPSHOT_FILE_PATH, SNAPSHOT_MANIFEST_PATH } from './rest/snapshot-files';
-import { CONSOLE_SOCKET_PATH } from './trpc/vm-console';
+import { CONSOLE_SOCKET_PATH } from '../modules/compute/consoles/router';
 
 /** What answers in another form than a procedure's, and the procedure that says who may have it. */
 const ASKS_FIRST: Readonly<Record<string, string>> = {

@@ -12,8 +12,8 @@ import path from 'node:path';
 import { FindReplicasInputSchema } from '@quorate/core/cluster/whereabouts';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import type { Logger } from '../kit/logger';
-import { LOCAL_ADMINISTRATOR } from '../services/access/actor';
+import type { Logger } from '@quorate/kit/logger';
+import { LOCAL_ADMINISTRATOR } from '../platform/rpc/actor';
 import { createApp } from './http/app';
 import { requestSignal } from './http/request-signal';
 import { idempotencyKeyOf, registerTrpc } from './http/trpc-plugin';
@@ -21,7 +21,7 @@ import { registerAuditExport } from './rest/audit-export';
 import { registerConsoleSocket } from './rest/console-socket';
 import { registerSnapshotFiles } from './rest/snapshot-files';
 import type { ApiServices, LocalPort } from './services';
-import type { ApiContext, SessionCookie } from './trpc/init';
+import type { ApiContext, SessionCookie } from '../platform/rpc/init';
 
 /** Whoever may write to this file is known by that. */
 const NO_COOKIE: SessionCookie = { actor: () => null, set: () => undefined, clear: () => undefined };

@@ -6,8 +6,8 @@
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { raceAbort, withTimeout } from '../kit/abort';
-import type { Health } from '../services/health/check-health';
+import { raceAbort, withTimeout } from '@quorate/kit/abort';
+import type { Health } from '../modules/cluster/health/check-health';
 import type { ApiServices } from './services';
 
 /** Body of every health route. */

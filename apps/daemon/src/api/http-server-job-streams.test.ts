@@ -1,6 +1,6 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { afterEach, describe, expect, it } from 'vitest';
-import type { JobsService } from '../services/jobs/jobs-service';
+import type { JobsService } from '../modules/jobs/queue/jobs-service';
 import { job } from './testing/fake-jobs';
 import { fakeServices } from './testing/fake-services';
 import { asAdmin, type ServedPublic, servePublic } from './testing/serve-public';

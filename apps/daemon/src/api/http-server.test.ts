@@ -135,7 +135,7 @@ describe('the public listener', () => {
     const { url } = await serve();
     const port = Number(new URL(url).port);
     const { createPublicServer } = await import('./http-server');
-    const { silentLogger } = await import('../kit/logger');
+    const { silentLogger } = await import('@quorate/kit/logger');
     const second = await createPublicServer({ services: () => null, logger: silentLogger, certificate: null, dashboardDir: null, behindProxy: false });
     await expect(second.listen({ host: '127.0.23.1', port })).rejects.toMatchObject({ code: 'LISTEN_FAILED', message: expect.stringContaining(String(port)) });
     await second.close();

@@ -7,8 +7,8 @@
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { systemClock } from '../kit/clock';
-import type { Logger } from '../kit/logger';
+import { systemClock } from '@quorate/kit/clock';
+import type { Logger } from '@quorate/kit/logger';
 import { registerHealthRoutes } from './health-routes';
 import { type App, createApp, type ServerCertificate } from './http/app';
 import { authenticate, type Caller, hasCredentials, lookUp, originOf } from './http/authenticate';
@@ -23,7 +23,7 @@ import { registerConsoleSocket } from './rest/console-socket';
 import { OPENAPI_PATH, openApiDocument } from './rest/openapi';
 import { restRoutes } from './rest/routes';
 import type { ApiServices } from './services';
-import type { ApiContext } from './trpc/init';
+import type { ApiContext } from '../platform/rpc/init';
 
 /** Two hundred a second from one address without credentials: any page, any probe; with them there is no limit. */
 const DEFAULT_LIMITS: RateLimits = { requestsPerMinute: 12_000, failuresPerMinute: 20 };

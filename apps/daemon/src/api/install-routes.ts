@@ -8,9 +8,9 @@ import type { Readable } from 'node:stream';
 import { AppError } from '@quorate/core/errors/app-error';
 import { INSTALL_PATHS } from '@quorate/core/join/invitation';
 import type { FastifyInstance, FastifyReply } from 'fastify';
-import { UPGRADES_DIR } from '../host/own-program';
-import { clientNetworkOf } from '../kit/client-network';
-import { execStream } from '../kit/exec-stream';
+import { UPGRADES_DIR } from '@quorate/host/own-program';
+import { clientNetworkOf } from '@quorate/kit/client-network';
+import { execStream } from '@quorate/kit/exec-stream';
 
 /** At once: each reads up to 170 MB, as fast as this process can send. */
 const DOWNLOADS_MAX = 8;

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { startTestEtcd, type TestEtcd } from '../etcd/testing/start-test-etcd';
-import { silentLogger } from '../kit/logger';
+import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { silentLogger } from '@quorate/kit/logger';
 import type { TcpServer } from './http/tcp-server';
 import { createPublicServer } from './http-server';
 import { VIEWER_TOKEN } from './testing/fake-access';

@@ -7,9 +7,9 @@ import type { TLSSocket } from 'node:tls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { shownChain } from '../kit/shown-chain';
-import type { PeerIdentity } from '../pki/api';
-import { subjectOf, unitIn } from '../pki/names';
+import { shownChain } from '@quorate/kit/shown-chain';
+import type { PeerIdentity } from '@quorate/pki/api';
+import { subjectOf, unitIn } from '@quorate/pki/names';
 
 /** Which certificate a rule asks for; null: none, and what else proves the caller is the route's own business. */
 type Rule = {

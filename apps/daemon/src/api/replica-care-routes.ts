@@ -15,7 +15,7 @@ import { OperationIdSchema } from '@quorate/core/restore/operation';
 import { AskedRestoreSchema, RestoreOrderSchema, RestoreProgressSchema, RestoreReadinessSchema } from '@quorate/core/restore/wire';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { PeerIdentity } from '../pki/api';
+import type { PeerIdentity } from '@quorate/pki/api';
 import { requestSignal } from './http/request-signal';
 import type { Peer } from './replica-access';
 import type { RecoveryReplicaPort, ReplicaPort, RestoreReplicaPort } from './services';

@@ -46,7 +46,7 @@ import {
 import { withLegacyErrorCodes } from '@quorate/core/versions/legacy-names';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { Logger } from '../kit/logger';
+import type { Logger } from '@quorate/kit/logger';
 import { createApp, type ServerCertificate } from './http/app';
 import { type FailureCount, type RateLimits, registerRateLimits } from './http/rate-limits';
 import { requestSignal } from './http/request-signal';

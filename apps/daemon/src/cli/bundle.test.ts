@@ -4,13 +4,12 @@ import { copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promi
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text as readText } from 'node:stream/consumers';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { bundleDaemon } from '../../bundle-daemon.mjs';
 import { bundleOptions } from '../../bundle-options.mjs';
-import { startTestStore } from '../host/testing/test-store';
+import { startTestStore } from '@quorate/host/testing/test-store';
 
 const TIMEOUT_MS = 60_000;
 
@@ -52,14 +51,14 @@ describe('the bundle of the daemon', () => {
       const program = join(bundled.directory, 'object-store.mjs');
       const at = { endpoint: store.endpoint, bucket: 'packed', region: 'r', accessKeyId: store.accessKeyId, secretAccessKey: store.secretAccessKey };
       const contents = `
-        import { DIRECT } from '../kit/proxy-settings';
-        import { openObjectStore } from './object-store';
+        import { DIRECT } from '@quorate/kit/proxy-settings';
+        import { openObjectStore } from '@quorate/host/object-store';
         const { signal } = new AbortController();
         const objects = await openObjectStore({ ...${JSON.stringify(at)}, pathStyle: true, caPem: null, proxySettings: DIRECT });
         await objects.putText('a/b', 'as it was', signal);
         console.log(await objects.getText('a/b', signal), (await objects.list('a/', signal)).length, await objects.getText('a/c', signal));
         objects.close();`;
-      await build({ ...bundleOptions, stdin: { contents, resolveDir: fileURLToPath(new URL('../host', import.meta.url)) }, outfile: program });
+      await build({ ...bundleOptions, stdin: { contents, resolveDir: import.meta.dirname }, outfile: program });
       expect((await run('--no-warnings', program)).stdout).toBe('as it was 1 null\n');
     } finally {
       await store.stop();

@@ -15,11 +15,11 @@ import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { bundleOptions } from '../../bundle-options.mjs';
-import { startTestStore } from '../host/testing/test-store';
-import { startTestProxy, type TestProxy } from '../kit/testing/test-proxy';
-import { createClusterCa } from '../pki/ca';
-import { createLeaf } from '../pki/leaf';
-import type { Targets } from './quorated/testing/outbound-clients';
+import { startTestStore } from '@quorate/host/testing/test-store';
+import { startTestProxy, type TestProxy } from '@quorate/kit/testing/test-proxy';
+import { createClusterCa } from '@quorate/pki/ca';
+import { createLeaf } from '@quorate/pki/leaf';
+import type { Targets } from './testing/outbound-clients';
 
 const TIMEOUT_MS = 120_000;
 const PASSWORD = 'hunter2';
@@ -72,7 +72,7 @@ beforeAll(async () => {
     tlsProxy: await listen(createTlsServer(tls, forwardToProxy)),
     internal: await listen(createHttpServer((_request, response) => response.end())),
   };
-  const contents = "import { runClients } from './quorated/testing/outbound-clients'; await runClients(JSON.parse(process.argv[2]));";
+  const contents = "import { runClients } from './testing/outbound-clients'; await runClients(JSON.parse(process.argv[2]));";
   await build({ ...bundleOptions, stdin: { contents, resolveDir: import.meta.dirname }, outfile: join(directory, 'clients.mjs') });
 }, TIMEOUT_MS);
 afterAll(async () => {

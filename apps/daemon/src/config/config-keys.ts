@@ -1,7 +1,7 @@
 /** The keys of the configuration, read off the schema: for environment and flags, redaction, suggestions and the generated reference. */
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { z } from 'zod';
-import { lazy } from '../kit/lazy';
+import { lazy } from '@quorate/kit/lazy';
 
 export type ConfigKeyType = 'text' | 'duration' | 'number' | 'boolean' | 'choice' | 'map';
 

@@ -11,7 +11,7 @@ import { type Config, ConfigSchema } from '@quorate/core/config/schema';
 import { plainErrorMap } from '@quorate/core/text/validation';
 import { type ConfigGroup, type ConfigKey, listConfigKeys } from './config-keys';
 import { type ConfigOrigin, type ConfigProblem, configInvalid, describeProblem } from './config-problem';
-import type { Environment } from './environment';
+import type { Environment } from '@quorate/kit/environment';
 import { type Override, overlayEnvironment, overlayFlags } from './overlay';
 import { checkPaths } from './paths';
 import { applyRenamedKeys } from './renamed-keys';

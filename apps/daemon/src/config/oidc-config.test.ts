@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Environment } from './environment';
+import type { Environment } from '@quorate/kit/environment';
 import { loadConfig } from './load-config';
 import { redactConfig } from './redact-config';
 

@@ -2,8 +2,8 @@
 import { isTooDeep } from '@quorate/core/api/depth';
 import { type ConfigKey, variableOf } from './config-keys';
 import { type ConfigOrigin, type ConfigProblem, describeProblem } from './config-problem';
-import type { Environment } from './environment';
-import { nearest } from './nearest';
+import type { Environment } from '@quorate/kit/environment';
+import { nearest } from '@quorate/kit/nearest';
 
 export type Override = { readonly key: string; readonly value: unknown; readonly origin: ConfigOrigin };
 export type Overlay = { readonly overrides: readonly Override[]; readonly problems: readonly ConfigProblem[] };

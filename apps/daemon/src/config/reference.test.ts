@@ -4,7 +4,7 @@ import { ConfigSchema } from '@quorate/core/config/schema';
 import { describe, expect, it } from 'vitest';
 import { describeConfig, renderConfigReference } from './config-reference';
 import { renderEndingsReference } from './endings-reference';
-import { readEnvironment } from './environment';
+import { readEnvironment } from '@quorate/kit/environment';
 import { renderErrorReference } from './error-reference';
 import { getAt } from './tree';
 

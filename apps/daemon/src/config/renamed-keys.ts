@@ -1,6 +1,6 @@
 /** Configuration keys that were renamed in 0.4.0. The old names still load, with a warning. */
 import { variableOf } from './config-keys';
-import type { Environment } from './environment';
+import type { Environment } from '@quorate/kit/environment';
 import { getAt, without, withValue } from './tree';
 import type { YamlSource } from './yaml-source';
 

@@ -1,7 +1,7 @@
 /** What the schema complains about, in the words of the configuration file: key, value, rule. */
 import type { z } from 'zod';
 import type { ConfigGroup, ConfigKey } from './config-keys';
-import { nearest } from './nearest';
+import { nearest } from '@quorate/kit/nearest';
 import { getAt, isTree, type Tree } from './tree';
 
 export type SchemaProblem = {

@@ -5,17 +5,17 @@
 import { join } from 'node:path';
 import type { AppError } from '@quorate/core/errors/app-error';
 import { type RejoinAnswer, RejoinAnswerSchema, type RejoinReason, type RejoinTicket } from '@quorate/core/join/rejoin';
-import type { ReplicaClient } from '../host/replica-client';
-import { systemClock } from '../kit/clock';
-import { acquireLock } from '../kit/file-lock';
-import { nameSetAside, setAside } from '../kit/set-aside';
-import { readClusterCa } from '../pki/ca-files';
-import { readTrust } from '../pki/ca-trust';
-import { openReplicaClient } from '../services/certs/keyring';
-import { readMemberCache } from '../services/health/member-cache';
-import { readJoinerState } from '../services/join/joiner-state';
-import { takeTicket } from '../services/join/ticket';
-import { type Identity, readIdentity } from '../services/supervisor/identity';
+import type { ReplicaClient } from '@quorate/host/replica-client';
+import { systemClock } from '@quorate/kit/clock';
+import { acquireLock } from '@quorate/kit/file-lock';
+import { nameSetAside, setAside } from '@quorate/kit/set-aside';
+import { readClusterCa } from '@quorate/pki/ca-files';
+import { readTrust } from '@quorate/pki/ca-trust';
+import { openReplicaClient } from '../modules/cluster/certificates/keyring';
+import { readMemberCache } from '../modules/cluster/health/member-cache';
+import { readJoinerState } from '../modules/cluster/join/joiner-state';
+import { takeTicket } from '../modules/cluster/join/ticket';
+import { type Identity, readIdentity } from '../modules/cluster/supervisor/identity';
 import { toInstallPaths } from './host';
 import type { RunOptions } from './run-options';
 

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { ListAuditOutputSchema, VerifyAuditOutputSchema } from '@quorate/core/api/audit';
 import { CreateJoinTokenOutputSchema, ListJoinTokensOutputSchema } from '@quorate/core/api/join-tokens';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { requestJson } from '../kit/http-json';
+import { requestJson } from '@quorate/kit/http-json';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 let replica: LocalReplica;

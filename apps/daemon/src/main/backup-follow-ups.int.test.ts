@@ -9,7 +9,7 @@ import type { BackupStatus, Snapshot } from '@quorate/core/api/backups';
 import { placeOfBucket } from '@quorate/core/backup/off-site-place';
 import { snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { startTestStore, type TestStore } from '../host/testing/test-store';
+import { startTestStore, type TestStore } from '@quorate/host/testing/test-store';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 /** Bounds of waiting, on machines that are not quiet. */

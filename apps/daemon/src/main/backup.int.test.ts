@@ -10,7 +10,7 @@ import { JobSchema } from '@quorate/core/api/jobs';
 import { snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { METRICS_PATH } from '../api/rest/metrics-exposition';
-import { prepareSnapshotDir } from '../services/backup/snapshot-dir';
+import { prepareSnapshotDir } from '../modules/backup/snapshots/snapshot-dir';
 import { createLocalReplica, type LocalReplica, type Run } from './testing/local-replica';
 
 let replica: LocalReplica;

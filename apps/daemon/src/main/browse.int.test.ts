@@ -13,7 +13,7 @@ import {
 } from '@quorate/core/api/browse';
 import { ListSchedulesOutputSchema } from '@quorate/core/api/schedules';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { findEtcdTool } from '../etcd/testing/etcd-binary';
+import { findEtcdTool } from '@quorate/etcd/testing/etcd-binary';
 import { createLocalReplica, type LocalReplica, type Run } from './testing/local-replica';
 
 const BEFORE = 'quorate-20260101T000000Z.db';

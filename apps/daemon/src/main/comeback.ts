@@ -6,9 +6,9 @@ import { type EndingName, endingOf, endings } from '@quorate/core/endings/ending
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import type { RejoinReason } from '@quorate/core/join/rejoin';
 import { createAdminSocket } from '../api/admin-socket';
-import { createBackoff } from '../kit/backoff';
-import { systemClock } from '../kit/clock';
-import { readJoinerState } from '../services/join/joiner-state';
+import { createBackoff } from '@quorate/kit/backoff';
+import { systemClock } from '@quorate/kit/clock';
+import { readJoinerState } from '../modules/cluster/join/joiner-state';
 import { joinWithTicket, knownIdentity, openRejoinAsker, type Seeker } from './ask-rejoin';
 import { dataMark } from './data-mark';
 import type { RunOptions } from './run-options';

@@ -2,17 +2,17 @@
 import { backupsOnlyOn, type VmBackup } from '@quorate/core/api/vm-backups';
 import type { VmTask } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { Fencing } from '../here';
-import type { DeclaredJobKind } from '../kit/job-kind';
-import { openConsolesRoom } from '../services/consoles/open';
-import type { FilesRoom } from '../services/files/open';
-import type { openJobsRoom } from '../services/jobs/open';
-import { openNetworksRoom } from '../services/networks/open';
-import { openNodesRoom } from '../services/nodes/open';
-import { openPoolsRoom } from '../services/pools/open';
-import { undoneGeneration } from '../services/recovery/undone';
-import { openVmBackupsRoom } from '../services/vm-backups/open';
-import { openVmsRoom } from '../services/vms/open';
+import type { Fencing } from '../platform/context';
+import type { DeclaredJobKind } from '../modules/jobs/job-kind';
+import { openConsolesRoom } from '../modules/compute/consoles/service';
+import type { FilesRoom } from '../modules/data/files/service';
+import type { openJobsRoom } from '../modules/jobs/queue/service';
+import { openNetworksRoom } from '../modules/compute/networks/service';
+import { openNodesRoom } from '../modules/compute/nodes/service';
+import { openPoolsRoom } from '../modules/compute/pools/service';
+import { undoneGeneration } from '../modules/backup/recovery/undone';
+import { openVmBackupsRoom } from '../modules/compute/backups/service';
+import { openVmsRoom } from '../modules/compute/vms/service';
 import type { ReplicaContext } from './replica-context';
 
 type Queue = ReturnType<typeof openJobsRoom>;

@@ -3,9 +3,9 @@ import { mkdir, open, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type ClusterStatus, ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { createClusterCa } from '../pki/ca';
-import { writeClusterCa } from '../pki/ca-files';
-import { createClusterKey, saveClusterKey } from '../pki/cluster-key';
+import { createClusterCa } from '@quorate/pki/ca';
+import { writeClusterCa } from '@quorate/pki/ca-files';
+import { createClusterKey, saveClusterKey } from '@quorate/pki/cluster-key';
 import { createLocalReplica, type LocalReplica, type Run } from './testing/local-replica';
 
 const ADDRESSES = ['127.0.88.21', '127.0.88.22', '127.0.88.23'];

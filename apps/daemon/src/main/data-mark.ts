@@ -3,8 +3,8 @@ import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import type { ReplicaPaths } from '../config/paths';
-import type { EtcdExit } from '../etcd/api';
-import { readFileIfExists, writeFileAtomic } from '../kit/atomic-file';
+import type { EtcdExit } from '@quorate/etcd/api';
+import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 
 const ClosedSchema = z.object({ v: z.literal(1), mark: z.string(), atMs: z.number() });
 type Paths = Pick<ReplicaPaths, 'dataDir' | 'etcdDataDir'>;

@@ -5,9 +5,9 @@ import { ListAuditOutputSchema } from '@quorate/core/api/audit';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { DatabaseUsageSchema, type DefragmentStatus, DefragmentStatusSchema } from '@quorate/core/api/database';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { EtcdClient } from '../etcd/api';
-import { createEtcdClient } from '../etcd/client';
-import { bytes } from '../etcd/testing/bytes';
+import type { EtcdClient } from '@quorate/etcd/api';
+import { createEtcdClient } from '@quorate/etcd/client';
+import { bytes } from '@quorate/etcd/testing/bytes';
 import { createLocalReplica, type LocalReplica, type Run } from './testing/local-replica';
 
 const QUOTA = 16_777_216;

@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { MemberListSchema } from '@quorate/core/api/cluster';
 import { CreateJoinTokenOutputSchema, ListJoinTokensOutputSchema } from '@quorate/core/api/join-tokens';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { startTcpProxy, type TcpProxy } from '../etcd/testing/tcp-proxy';
-import type { Failpoint } from '../kit/failpoint';
-import { newJoinerState, writeJoinerState } from '../services/join/joiner-state';
+import { startTcpProxy, type TcpProxy } from '@quorate/etcd/testing/tcp-proxy';
+import type { Failpoint } from '@quorate/kit/failpoint';
+import { newJoinerState, writeJoinerState } from '../modules/cluster/join/joiner-state';
 import { createLocalReplica, type LocalReplica, type Run } from './testing/local-replica';
 
 type Minted = ReturnType<typeof CreateJoinTokenOutputSchema.parse>;

@@ -5,7 +5,7 @@ import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import { ListAuditOutputSchema } from '@quorate/core/api/audit';
 import { FileUploadSchema, ListFilesOutputSchema } from '@quorate/core/api/files';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { keysIn } from '../store/keys';
+import { keysIn } from '../platform/store/keys';
 import { createLocalReplica, etcdctlAt, type LocalReplica } from './testing/local-replica';
 
 const ADDRESS = '127.0.141.1';

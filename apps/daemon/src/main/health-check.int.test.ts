@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { requestJson } from '../kit/http-json';
+import { requestJson } from '@quorate/kit/http-json';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 let replica: LocalReplica;

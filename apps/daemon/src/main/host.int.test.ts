@@ -7,9 +7,9 @@ import { type Config, ConfigSchema } from '@quorate/core/config/schema';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type ReplicaPaths, resolvePaths } from '../config/paths';
-import { testPath } from '../etcd/testing/etcd-binary';
-import type { CachedMember } from '../services/health/member-cache';
-import { writeIdentity } from '../services/supervisor/identity';
+import { testPath } from '@quorate/etcd/testing/etcd-binary';
+import type { CachedMember } from '../modules/cluster/health/member-cache';
+import { writeIdentity } from '../modules/cluster/supervisor/identity';
 import { resolveHost, toInstallPaths, toJoinHost, toJoinRequest } from './host';
 
 const NEVER = new AbortController().signal;

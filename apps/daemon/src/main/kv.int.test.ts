@@ -3,7 +3,7 @@ import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import { ListAuditOutputSchema } from '@quorate/core/api/audit';
 import { ListKvOutputSchema, PutKvOutputSchema } from '@quorate/core/api/kv';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { keys, keysIn } from '../store/keys';
+import { keys, keysIn } from '../platform/store/keys';
 import { createLocalReplica, etcdctlAt, type LocalReplica } from './testing/local-replica';
 
 const ADDRESS = '127.0.132.1';

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { ClusterStatusSchema, LeadershipPreviewSchema, TransferLeadershipOutputSchema } from '@quorate/core/api/cluster';
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { createClusterCa } from '../pki/ca';
-import { writeClusterCa } from '../pki/ca-files';
-import { createClusterKey, saveClusterKey } from '../pki/cluster-key';
+import { createClusterCa } from '@quorate/pki/ca';
+import { writeClusterCa } from '@quorate/pki/ca-files';
+import { createClusterKey, saveClusterKey } from '@quorate/pki/cluster-key';
 import { createLocalReplica, type LocalReplica, type Run } from './testing/local-replica';
 
 const ADDRESSES = ['127.0.26.31', '127.0.26.32', '127.0.26.33'];

@@ -1,8 +1,8 @@
 /** What this host holds and would set aside for a join: the same question for `quorated join` and for a join that is pushed. */
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ReplicaPaths } from '../config/paths';
-import { readMemberCache } from '../services/health/member-cache';
-import { readIdentity } from '../services/supervisor/identity';
+import { readMemberCache } from '../modules/cluster/health/member-cache';
+import { readIdentity } from '../modules/cluster/supervisor/identity';
 
 /** A host that belongs to a cluster of several members is not taken from it by accident. Throws JOIN_LOCAL_DATA. */
 export const refuseLocalData = async (paths: ReplicaPaths, options: { readonly force?: boolean }): Promise<void> => {

@@ -1,8 +1,8 @@
 /** What commands on this host may ask of a run, from its first moment. */
 import type { LocalPort } from '../api/services';
-import type { Here } from '../here';
-import { systemClock } from '../kit/clock';
-import type { RunLog } from '../services/supervisor/run-log';
+import type { Here } from '../platform/context';
+import { systemClock } from '@quorate/kit/clock';
+import type { RunLog } from '../modules/cluster/supervisor/run-log';
 import { flagsOfInstalled } from './installed-etcd';
 import { requireComeback } from './may-restart';
 import type { RunOptions } from './run-options';

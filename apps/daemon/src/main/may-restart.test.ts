@@ -2,10 +2,10 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { createClusterCa } from '../pki/ca';
-import { writeClusterCa } from '../pki/ca-files';
-import { ensureLeaves } from '../pki/leaf-files';
-import { newJoinerState, writeJoinerState } from '../services/join/joiner-state';
+import { createClusterCa } from '@quorate/pki/ca';
+import { writeClusterCa } from '@quorate/pki/ca-files';
+import { ensureLeaves } from '@quorate/pki/leaf-files';
+import { newJoinerState, writeJoinerState } from '../modules/cluster/join/joiner-state';
 import { requireComeback } from './may-restart';
 
 const DAY = 86_400_000;

@@ -7,9 +7,9 @@ import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
 import type { ReplicaPaths } from '../config/paths';
-import { readClusterCa } from '../pki/ca-files';
-import { leafExpiry, leafFiles } from '../pki/leaf-files';
-import { readJoinerState } from '../services/join/joiner-state';
+import { readClusterCa } from '@quorate/pki/ca-files';
+import { leafExpiry, leafFiles } from '@quorate/pki/leaf-files';
+import { readJoinerState } from '../modules/cluster/join/joiner-state';
 
 /** A start may take this long before anybody looks at a certificate. */
 const START_MS = 10 * 60_000;

@@ -1,19 +1,19 @@
 /** What this replica measures of itself: what time it is, its series for the page, its metrics for monitoring, and the window of writes it lets in. */
 import type { ClusterStatus } from '@quorate/core/api/cluster';
-import { clientOver } from '../etcd/client';
-import { createGrpcTransport } from '../etcd/grpc-transport';
-import { createMetricsReader } from '../etcd/metrics';
-import { throughLeader } from '../etcd/through-leader';
-import { systemClock } from '../kit/clock';
-import type { Closer } from '../kit/closer';
-import { createClusterClock } from '../kit/cluster-clock';
-import { createExposition } from '../services/metrics/exposition';
-import { createRecorder, timeWrites } from '../services/metrics/recorder';
-import { createWriteWindow } from '../services/pressure/write-window';
-import type { PreparedMember } from '../services/supervisor/prepare-member';
-import { createCaStore } from '../store/ca-store';
-import { createQueuesReader, sumClasses } from '../store/jobs-read-store';
-import { noteConfirmed } from '../store/local-reads';
+import { clientOver } from '@quorate/etcd/client';
+import { createGrpcTransport } from '@quorate/etcd/grpc-transport';
+import { createMetricsReader } from '@quorate/etcd/metrics';
+import { throughLeader } from '@quorate/etcd/through-leader';
+import { systemClock } from '@quorate/kit/clock';
+import type { Closer } from '@quorate/kit/closer';
+import { createClusterClock } from '@quorate/kit/cluster-clock';
+import { createExposition } from '../modules/cluster/metrics/exposition';
+import { createRecorder, timeWrites } from '../modules/cluster/metrics/recorder';
+import { createWriteWindow } from '../platform/backpressure/write-window';
+import type { PreparedMember } from '../modules/cluster/supervisor/prepare-member';
+import { createCaStore } from '../modules/cluster/certificates/ca-store';
+import { createQueuesReader, sumClasses } from '../modules/jobs/store/read-store';
+import { noteConfirmed } from '../platform/store/local-reads';
 
 type Looks = {
   readonly status: () => ClusterStatus;

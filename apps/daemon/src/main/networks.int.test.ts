@@ -1,6 +1,6 @@
 import { ListNetworksOutputSchema } from '@quorate/core/api/networks';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { keysIn } from '../store/keys';
+import { keysIn } from '../platform/store/keys';
 import { createLocalReplica, etcdctlAt, type LocalReplica } from './testing/local-replica';
 
 let replica: LocalReplica;

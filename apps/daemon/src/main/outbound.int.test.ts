@@ -7,8 +7,8 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import type { Job } from '@quorate/core/api/jobs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { parseProxySettings } from '../kit/proxy-settings';
-import { startTestProxy, type TestProxy } from '../kit/testing/test-proxy';
+import { parseProxySettings } from '@quorate/kit/proxy-settings';
+import { startTestProxy, type TestProxy } from '@quorate/kit/testing/test-proxy';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 const PATIENCE = { timeout: 60_000, interval: 100 };

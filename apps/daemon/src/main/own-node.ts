@@ -2,15 +2,15 @@
 import { setMaxListeners } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
-import type { Membership } from '../agent/dial';
-import { agentDirOf, lockAgentDir, startAgent } from '../agent/run-agent';
-import { createLatch, untilAborted } from '../kit/abort';
-import { systemClock as clock } from '../kit/clock';
-import { type Closer, createCloser } from '../kit/closer';
-import { runLoop } from '../kit/loop';
-import { parseClusterCa } from '../pki/ca';
-import { readTrust } from '../pki/ca-trust';
-import { leafFiles } from '../pki/leaf-files';
+import type { Membership } from '@quorate/agent/dial';
+import { agentDirOf, lockAgentDir, startAgent } from '@quorate/agent/run-agent';
+import { createLatch, untilAborted } from '@quorate/kit/abort';
+import { systemClock as clock } from '@quorate/kit/clock';
+import { type Closer, createCloser } from '@quorate/kit/closer';
+import { runLoop } from '@quorate/kit/loop';
+import { parseClusterCa } from '@quorate/pki/ca';
+import { readTrust } from '@quorate/pki/ca-trust';
+import { leafFiles } from '@quorate/pki/leaf-files';
 import type { RunOptions } from './run-options';
 
 /** Where the certificates of this replica lie, and whom to dial first. */

@@ -5,11 +5,11 @@ import { networkInterfaces } from 'node:os';
 import { canonicalAddress, isLoopbackHost } from '@quorate/core/config/address';
 import { parseInitialCluster } from '@quorate/core/config/initial-cluster';
 import type { Config } from '@quorate/core/config/schema';
-import { type HostAddress, pickAddress, type SeenAddresses, seeAddresses } from '../host/addresses';
-import { bindableHost, isOwnAddress } from '../host/bindable';
-import { systemClock } from '../kit/clock';
-import { decideAddress, describeAddress, type OwnAddress } from '../services/addresses/own-address';
-import { listensOnIpv6, type ReplicaUrls, resolveUrls } from '../services/supervisor/urls';
+import { type HostAddress, pickAddress, type SeenAddresses, seeAddresses } from '@quorate/host/addresses';
+import { bindableHost, isOwnAddress } from '@quorate/host/bindable';
+import { systemClock } from '@quorate/kit/clock';
+import { decideAddress, describeAddress, type OwnAddress } from '../modules/cluster/addresses/own-address';
+import { listensOnIpv6, type ReplicaUrls, resolveUrls } from '../modules/cluster/supervisor/urls';
 
 export type OwnPlace = {
   readonly urls: () => ReplicaUrls;

@@ -1,7 +1,7 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import { afterAll, afterEach, describe, expect, it, vi } from 'vitest';
-import { silentLogger } from '../kit/logger';
+import { silentLogger } from '@quorate/kit/logger';
 import { createPatience } from './patience';
 
 const failing = (codes: readonly ErrorCode[]) => {

@@ -2,11 +2,11 @@
 
 import { waitingStep } from '@quorate/core/cluster/startup-steps';
 import { errorChain, isAppError } from '@quorate/core/errors/app-error';
-import { isTransient } from '../etcd/errors';
-import { createBackoff } from '../kit/backoff';
-import { systemClock } from '../kit/clock';
-import type { Logger } from '../kit/logger';
-import { runLoop } from '../kit/loop';
+import { isTransient } from '@quorate/etcd/errors';
+import { createBackoff } from '@quorate/kit/backoff';
+import { systemClock } from '@quorate/kit/clock';
+import type { Logger } from '@quorate/kit/logger';
+import { runLoop } from '@quorate/kit/loop';
 
 type PatienceDeps = {
   /** Ends the start. */

@@ -6,10 +6,10 @@ import type { TLSSocket } from 'node:tls';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { createPublicServer } from '../api/http-server';
-import { silentLogger } from '../kit/logger';
-import { createClusterCa } from '../pki/ca';
-import { createLeaf } from '../pki/leaf';
-import { openPublicTls } from '../services/certs/public-tls';
+import { silentLogger } from '@quorate/kit/logger';
+import { createClusterCa } from '@quorate/pki/ca';
+import { createLeaf } from '@quorate/pki/leaf';
+import { openPublicTls } from '../modules/cluster/certificates/public-tls';
 
 let directory: string;
 const undo: (() => unknown)[] = [];

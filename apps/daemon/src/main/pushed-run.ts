@@ -1,10 +1,10 @@
 /** What a join that was pushed to this host means for one run: the configuration it runs with, and what is kept of how it ended. */
 import { type AppError, errorChain } from '@quorate/core/errors/app-error';
-import { systemClock } from '../kit/clock';
-import { readClusterCa } from '../pki/ca-files';
-import { readPendingJoin } from '../services/join/join-host';
-import { endPushedJoin, readPushedJoin, withPushedJoin } from '../services/join/pushed-join';
-import type { RunLog } from '../services/supervisor/run-log';
+import { systemClock } from '@quorate/kit/clock';
+import { readClusterCa } from '@quorate/pki/ca-files';
+import { readPendingJoin } from '../modules/cluster/join/join-host';
+import { endPushedJoin, readPushedJoin, withPushedJoin } from '../modules/cluster/join/pushed-join';
+import type { RunLog } from '../modules/cluster/supervisor/run-log';
 import { toInstallPaths } from './host';
 import type { RunOptions } from './run-options';
 

@@ -9,8 +9,8 @@ import { ListEventsOutputSchema } from '@quorate/core/api/events';
 import { ApplyRecordRestoreOutputSchema, ListRecordRestoresOutputSchema, RecordRestorePlanSchema } from '@quorate/core/api/record-restore';
 import { ListSchedulesOutputSchema } from '@quorate/core/api/schedules';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { findEtcdTool } from '../etcd/testing/etcd-binary';
-import { requestJson } from '../kit/http-json';
+import { findEtcdTool } from '@quorate/etcd/testing/etcd-binary';
+import { requestJson } from '@quorate/kit/http-json';
 import { createLocalReplica, type LocalReplica, type Run } from './testing/local-replica';
 
 const NAME = 'quorate-20260101T000000Z.db';

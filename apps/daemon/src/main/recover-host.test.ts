@@ -2,9 +2,9 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { systemClock } from '../kit/clock';
-import { openJournal } from '../services/restore/journal';
-import { restoreOperation } from '../services/restore/testing/records';
+import { systemClock } from '@quorate/kit/clock';
+import { openJournal } from '../modules/backup/restore/journal';
+import { restoreOperation } from '../modules/backup/restore/testing/records';
 import { reachedHere } from './recover-host';
 
 it('knows where the revisions of a restore began after it was taken back', async () => {

@@ -5,9 +5,9 @@ import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { ListJoinTokensOutputSchema } from '@quorate/core/api/join-tokens';
 import { RecoveryPlanSchema, RecoveryReportSchema, RecoveryStatusSchema } from '@quorate/core/api/recovery';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { createClusterCa } from '../pki/ca';
-import { writeClusterCa } from '../pki/ca-files';
-import { createClusterKey, saveClusterKey } from '../pki/cluster-key';
+import { createClusterCa } from '@quorate/pki/ca';
+import { writeClusterCa } from '@quorate/pki/ca-files';
+import { createClusterKey, saveClusterKey } from '@quorate/pki/cluster-key';
 import { createLocalReplica, type LocalReplica, type Run } from './testing/local-replica';
 
 /** Three of four are a quorum: with two gone, two survivors still run, and neither can write. */

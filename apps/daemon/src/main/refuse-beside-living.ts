@@ -1,5 +1,5 @@
 import { AppError } from '@quorate/core/errors/app-error';
-import { askGeneration } from '../services/recovery/fence';
+import { askGeneration } from '../modules/backup/recovery/fence';
 import { openFormerPeers, type Seeker } from './ask-rejoin';
 
 /** A snapshot is for a cluster that is gone. Throws RESTORE_REFUSED while the others that this host remembers are a quorum. */

@@ -1,8 +1,8 @@
 /** What the host does for a daemon that has died while it may have held the address of the cluster: another replica takes it at once instead of after six seconds. */
 import { join } from 'node:path';
 import { z } from 'zod';
-import { acquireLock } from '../kit/file-lock';
-import { handsFor } from '../services/active/hands';
+import { acquireLock } from '@quorate/kit/file-lock';
+import { handsFor } from '../modules/cluster/virtual-ip/hands';
 import { knownIdentity, openFormerPeers } from './ask-rejoin';
 import type { RunOptions } from './run-options';
 

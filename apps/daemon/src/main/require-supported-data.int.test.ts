@@ -2,8 +2,8 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { readIdentity, writeIdentity } from '../services/supervisor/identity';
-import { keys } from '../store/keys';
+import { readIdentity, writeIdentity } from '../modules/cluster/supervisor/identity';
+import { keys } from '../platform/store/keys';
 import { dataMark } from './data-mark';
 import { createLocalReplica, etcdctlAt, type LocalReplica } from './testing/local-replica';
 

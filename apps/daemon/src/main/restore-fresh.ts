@@ -7,14 +7,14 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { RecoveryKitContent } from '@quorate/core/recovery/kit';
 import { highest } from '@quorate/core/restore/revision-bump';
 import { formatTime } from '@quorate/core/text/format';
-import { readForm } from '../etcd/snapshot-codec';
-import { findEtcdutl } from '../host/executable';
-import { systemClock } from '../kit/clock';
-import { idsOf, parseClusterKey, readClusterKey, type StoredClusterKey } from '../pki/cluster-key';
-import { checkKit } from '../pki/recovery-kit';
-import { snapshotsHere } from '../services/backup/here';
-import { readManifestBeside } from '../services/backup/snapshot-dir';
-import { type CheckResult, verifySnapshot } from '../services/backup/verify-snapshot';
+import { readForm } from '@quorate/etcd/snapshot-codec';
+import { findEtcdutl } from '@quorate/host/executable';
+import { systemClock } from '@quorate/kit/clock';
+import { idsOf, parseClusterKey, readClusterKey, type StoredClusterKey } from '@quorate/pki/cluster-key';
+import { checkKit } from '@quorate/pki/recovery-kit';
+import { snapshotsHere } from '../modules/backup/snapshots/here';
+import { readManifestBeside } from '../modules/backup/snapshots/snapshot-dir';
+import { type CheckResult, verifySnapshot } from '../modules/backup/snapshots/verify-snapshot';
 import {
   type FreshRestore,
   type FreshRestoreDeps,
@@ -24,9 +24,9 @@ import {
   type RestorePlaces,
   requireRoom,
   restoreFresh,
-} from '../services/supervisor/fresh-restore';
-import { readIdentity, writeIdentity } from '../services/supervisor/identity';
-import { otherKit } from '../services/supervisor/kit-keys';
+} from '../modules/cluster/supervisor/fresh-restore';
+import { readIdentity, writeIdentity } from '../modules/cluster/supervisor/identity';
+import { otherKit } from '../modules/cluster/supervisor/kit-keys';
 import { type Host, toInstallPaths } from './host';
 import { reachedHere } from './recover-host';
 import type { RunOptions } from './run-options';

@@ -8,11 +8,11 @@ import { folderIn } from '@quorate/core/backup/off-site-place';
 import { manifestNameOf } from '@quorate/core/backup/snapshot-name';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { highest } from '@quorate/core/restore/revision-bump';
-import type { ObjectStore } from '../host/object-store';
-import { parseClusterKey } from '../pki/cluster-key';
-import { openStore } from '../services/backup/follow-ups';
-import { listLyingSnapshots, type Replayed, replaySegments } from '../services/backup/segments';
-import { type FreshRestore, type Restored, requireRoom } from '../services/supervisor/fresh-restore';
+import type { ObjectStore } from '@quorate/host/object-store';
+import { parseClusterKey } from '@quorate/pki/cluster-key';
+import { openStore } from '../modules/backup/snapshots/follow-ups';
+import { listLyingSnapshots, type Replayed, replaySegments } from '../modules/backup/snapshots/segments';
+import { type FreshRestore, type Restored, requireRoom } from '../modules/cluster/supervisor/fresh-restore';
 import { type RestoreOptions, restoreHere, restorePlaces } from './restore-fresh';
 import type { RunOptions } from './run-options';
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { CreateJoinTokenOutputSchema, ListJoinTokensOutputSchema } from '@quorate/core/api/join-tokens';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { findEtcdTool } from '../etcd/testing/etcd-binary';
+import { findEtcdTool } from '@quorate/etcd/testing/etcd-binary';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 let directory: string;

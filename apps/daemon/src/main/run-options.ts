@@ -2,13 +2,13 @@ import type { Config } from '@quorate/core/config/schema';
 import type { AppError } from '@quorate/core/errors/app-error';
 import type { ConfigOrigin } from '../config/config-problem';
 import type { ReplicaPaths } from '../config/paths';
-import type { OwnProgram } from '../host/own-program';
-import type { Failpoint } from '../kit/failpoint';
-import type { LogTail } from '../kit/log-tail';
-import type { Logger } from '../kit/logger';
-import type { ProxySettings } from '../kit/proxy-settings';
-import type { PasswordHasher } from '../services/access/password-hash';
-import type { Stage } from '../services/supervisor/run-log';
+import type { OwnProgram } from '@quorate/host/own-program';
+import type { Failpoint } from '@quorate/kit/failpoint';
+import type { LogTail } from '@quorate/kit/log-tail';
+import type { Logger } from '@quorate/kit/logger';
+import type { ProxySettings } from '@quorate/kit/proxy-settings';
+import type { PasswordHasher } from '../modules/access/users/password-hash';
+import type { Stage } from '../modules/cluster/supervisor/run-log';
 
 /** `publicUrl`: where this replica's page is; null when that cannot be told. */
 export type SetupNotice = { readonly secret: string; readonly file: string; readonly publicUrl: string | null };

@@ -2,12 +2,12 @@
 // @module-tag extended
 import { ListAuditOutputSchema } from '@quorate/core/api/audit';
 import type { SessionAnswer } from '@quorate/core/api/session';
-import { type AccessTokenKeeper, createAccessTokenKeeper } from '@quorate/core/client/access-token';
-import { platformPorts } from '@quorate/core/client/ports';
-import { createQuorateClient, type QuorateClient } from '@quorate/core/client/quorate-client';
+import { type AccessTokenKeeper, createAccessTokenKeeper } from '@quorate/client/access-token';
+import { platformPorts } from '@quorate/client/ports';
+import { createQuorateClient, type QuorateClient } from '@quorate/client/quorate-client';
 import { Secret, TOTP } from 'otpauth';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import type { AppRouter } from '../api/trpc/router';
+import type { AppRouter } from '../api/router';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 const ADDRESS = '127.0.43.20';

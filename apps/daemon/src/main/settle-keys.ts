@@ -1,10 +1,10 @@
 /** What a start finds out about CA and cluster key once etcd serves: those on disk are compared with their rows. */
 import { isAppError } from '@quorate/core/errors/app-error';
-import { runLoop } from '../kit/loop';
-import { addFormerCas, readFormerCas } from '../pki/ca-trust';
-import { parseClusterKey, readClusterKey, saveClusterKey } from '../pki/cluster-key';
-import { reconcileCa } from '../services/supervisor/ca-row';
-import { type SettleClusterKeyDeps, settleClusterKey } from '../services/supervisor/cluster-key-row';
+import { runLoop } from '@quorate/kit/loop';
+import { addFormerCas, readFormerCas } from '@quorate/pki/ca-trust';
+import { parseClusterKey, readClusterKey, saveClusterKey } from '@quorate/pki/cluster-key';
+import { reconcileCa } from '../modules/cluster/supervisor/ca-row';
+import { type SettleClusterKeyDeps, settleClusterKey } from '../modules/cluster/supervisor/cluster-key-row';
 import type { ReplicaContext } from './replica-context';
 
 /** How often a voter without the key asks the others for it. */

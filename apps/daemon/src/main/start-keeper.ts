@@ -1,9 +1,9 @@
-import type { EtcdFlags } from '../etcd/api';
-import { startEtcdProcess } from '../etcd/process';
-import { waitReady } from '../etcd/ready';
-import { systemClock } from '../kit/clock';
-import { type EtcdKeeper, startEtcdKeeper } from '../services/supervisor/etcd-keeper';
-import type { PreparedMember } from '../services/supervisor/prepare-member';
+import type { EtcdFlags } from '@quorate/etcd/api';
+import { startEtcdProcess } from '@quorate/etcd/process';
+import { waitReady } from '@quorate/etcd/ready';
+import { systemClock } from '@quorate/kit/clock';
+import { type EtcdKeeper, startEtcdKeeper } from '../modules/cluster/supervisor/etcd-keeper';
+import type { PreparedMember } from '../modules/cluster/supervisor/prepare-member';
 import type { Host } from './host';
 import { flagsOfInstalled, quotaHere } from './installed-etcd';
 import type { RunOptions } from './run-options';

@@ -11,7 +11,7 @@ import { ListImagesOutputSchema } from '@quorate/core/api/images';
 import { GetPoolOutputSchema } from '@quorate/core/api/pools';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { qemuHere } from '../qemu/testing/installed';
+import { qemuHere } from '@quorate/qemu/testing/installed';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 import { askingOf, PATIENT } from './testing/node-replica';
 

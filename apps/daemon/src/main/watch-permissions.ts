@@ -1,7 +1,7 @@
 /** Checks the permissions of keys and data when a replica starts, and keeps the health check up to date afterwards. */
-import { checkFilePermissions, type PermissionProblem } from '../host/file-permissions';
-import { runLoop } from '../kit/loop';
-import { readBackupMemory } from '../services/backup/policy-here';
+import { checkFilePermissions, type PermissionProblem } from './file-permissions';
+import { runLoop } from '@quorate/kit/loop';
+import { readBackupMemory } from '../modules/backup/snapshots/policy-here';
 import type { RunOptions } from './run-options';
 
 const RECHECK_MS = 15_000;

@@ -7,7 +7,7 @@ import { ProblemSchema } from '@quorate/core/errors/problem';
 import { WINDOW_START } from '@quorate/core/pressure/adaptive-window';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { METRICS_PATH } from '../api/rest/metrics-exposition';
-import { freeze, thaw } from '../etcd/testing/freeze';
+import { freeze, thaw } from '@quorate/etcd/testing/freeze';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 const URL = 'http://127.0.49.31:8080';

@@ -1,5 +1,5 @@
-import { addressOf } from '@quorate/core/client/endpoints';
-import { ASKED_FOR } from '@quorate/core/client/serving';
+import { addressOf } from '@quorate/client/endpoints';
+import { ASKED_FOR } from '@quorate/client/serving';
 import type { Member } from '@quorate/core/cluster/member';
 import { isUp } from '@quorate/core/cluster/member';
 

@@ -1,4 +1,4 @@
-import type { ServingState } from '@quorate/core/client/serving';
+import type { ServingState } from '@quorate/client/serving';
 import { ToneMark } from '../ui/tone-mark';
 import { describeFailure } from './describe-serving';
 

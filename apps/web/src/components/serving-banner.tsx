@@ -1,6 +1,6 @@
 'use client';
 
-import type { ServingState } from '@quorate/core/client/serving';
+import type { ServingState } from '@quorate/client/serving';
 import { ArrowLeftRight, Undo2, X } from 'lucide-react';
 import { Button } from '../ui/button';
 import { IconButton } from '../ui/icon-button';

@@ -2,7 +2,7 @@
 
 import { sha256 as hashing } from '@noble/hashes/sha2.js';
 import { bytesToHex } from '@noble/hashes/utils.js';
-import { putFile } from '@quorate/core/client/put-file';
+import { putFile } from '@quorate/client/put-file';
 import { useEffect, useRef, useState } from 'react';
 import { useApi, useServing } from '../lib/api-context';
 import { sendFile } from '../lib/send-file';

@@ -1,4 +1,4 @@
-import { toClientError } from '@quorate/core/client/client-error';
+import { toClientError } from '@quorate/client/client-error';
 import type { AppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import { beginSentence } from './format';

@@ -1,6 +1,6 @@
 'use client';
 
-import { platformPorts } from '@quorate/core/client/ports';
+import { platformPorts } from '@quorate/client/ports';
 import { type ComponentType, type LazyExoticComponent, lazy, startTransition, useEffect, useState } from 'react';
 import { askedScripts, runFromAnywhere } from './code-elsewhere';
 

@@ -1,6 +1,6 @@
 /** Sends a file to an address of a replica that gave leave for it. By XMLHttpRequest, because fetch cannot tell how far an upload is. */
-import { refusalOf, unreachable } from '@quorate/core/client/exchange';
-import { readJson } from '@quorate/core/client/read-answer';
+import { refusalOf, unreachable } from '@quorate/client/exchange';
+import { readJson } from '@quorate/client/read-answer';
 import { AppError } from '@quorate/core/errors/app-error';
 
 type SendFile = {

@@ -1,7 +1,7 @@
 'use client';
 
-import { createIdempotencyKey } from '@quorate/core/client/idempotency-key';
-import type { OutcomeCheck } from '@quorate/core/client/unknown-outcome';
+import { createIdempotencyKey } from '@quorate/client/idempotency-key';
+import type { OutcomeCheck } from '@quorate/client/unknown-outcome';
 import { type UseMutationOptions, type UseMutationResult, useMutation, useQueryClient } from '@tanstack/react-query';
 import { useEffect, useState } from 'react';
 import { type ApiFailure, isOutcomeUnknown, readFailure } from './api-failure';

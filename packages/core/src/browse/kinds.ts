@@ -1,6 +1,6 @@
 /**
  * Every kind of record that is stored, and what is true of it: a new one is entered here. What is shown, compared, put back by itself, kept over a restore, and
- * worth another backup follows from its row; keys are made for no other kind (`store/keys.ts` of the daemon).
+ * worth another backup follows from its row; keys are made for no other kind (`platform/store/keys.ts` of the daemon).
  *
  * A record is named by its path, what its key says below the root ("access/users/01H…"); keys that are not Quorate's are named "other:<key>".
  */

@@ -1,7 +1,7 @@
 /**
  * Decides the next change of membership: promote a learner, evict one, or undo a join that lost its learner. At most one change a round.
  *
- * Pure: `services/membership` observes, asks here, applies. Every change that was considered and not chosen is returned with the reason,
+ * Pure: `modules/cluster/membership` observes, asks here, applies. Every change that was considered and not chosen is returned with the reason,
  * so that an operator can read why a learner is not a voter yet.
  *
  * Promotion has two gates. etcd's own is a ratio: `isLearnerReady` in etcd's server/etcdserver/server.go refuses until the learner's match

@@ -1,7 +1,7 @@
 /**
  * A fencing token is the etcd revision of a job's claim plus an offset that is stored in etcd. Revisions alone are not
  * enough, because they go back when a restore or a recovery is undone, and they repeat when the same snapshot is
- * restored twice. See `services/fencing/DESIGN.md` in the daemon.
+ * restored twice. See `modules/jobs/fencing/DESIGN.md` in the daemon.
  */
 import { highest, REVISIONS_SKIPPED } from '../restore/revision-bump';
 

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { currentErrorCode } from '../versions/legacy-names';
 
 /**
- * The phases of a join, in order. `undone` is the only other end. See apps/daemon/src/services/join/DESIGN.md.
+ * The phases of a join, in order. `undone` is the only other end. See apps/daemon/src/modules/cluster/join/DESIGN.md.
  *
  * - `reserved`: the token holds a place for this joiner; nothing is spent (the record dies with its lease)
  * - `checked`: the checks of both sides passed; once `admittedAt` is set the token is spent and the learner is being added

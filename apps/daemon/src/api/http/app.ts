@@ -9,8 +9,8 @@ import type { SecureVersion, TlsOptions } from 'node:tls';
 import { isTooDeep, tooDeep } from '@quorate/core/api/depth';
 import { AppError } from '@quorate/core/errors/app-error';
 import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
-import { randomHex } from '../../kit/ids';
-import type { Logger } from '../../kit/logger';
+import { randomHex } from '@quorate/kit/ids';
+import type { Logger } from '@quorate/kit/logger';
 import { amongProxies, type Connections, trackConnections } from './connections';
 import { refuseConnection, sendProblem } from './problem-reply';
 

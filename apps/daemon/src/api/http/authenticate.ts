@@ -1,6 +1,6 @@
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { FastifyRequest } from 'fastify';
-import type { Actor, Origin } from '../../services/access/actor';
+import type { Actor, Origin } from '../../platform/rpc/actor';
 import type { ApiServices } from '../services';
 
 const BEARER = /^Bearer +(\S+)$/i;

@@ -1,7 +1,7 @@
 import type http from 'node:http';
 import https from 'node:https';
 import { BlockList, isIPv6, type Socket } from 'node:net';
-import { clientNetworkOf } from '../../kit/client-network';
+import { clientNetworkOf } from '@quorate/kit/client-network';
 
 /** The open connections of a server: shared out fairly, and closed without cutting an answer or waiting for browsers that opened one in advance. */
 export type Connections = {

@@ -3,7 +3,7 @@
  * request lasts longer than balancers wait. So other requests begin for some milliseconds of each turn, in the order in which they came, and the rest in the next.
  */
 import type { FastifyInstance } from 'fastify';
-import type { Clock } from '../../kit/clock';
+import type { Clock } from '@quorate/kit/clock';
 
 /** A host with processor time to spare begins dozens of requests in less. */
 const SLICE_MS = 12;

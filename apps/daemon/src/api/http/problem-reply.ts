@@ -4,9 +4,9 @@ import type { Socket } from 'node:net';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import { toProblem } from '@quorate/core/errors/problem';
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import type { Logger } from '../../kit/logger';
-import { inputError, isZodError } from '../input-error';
-import { appErrorOf } from '../trpc/trpc-error';
+import type { Logger } from '@quorate/kit/logger';
+import { inputError, isZodError } from '../../platform/rpc/input-error';
+import { appErrorOf } from '../../platform/rpc/trpc-error';
 
 export const PROBLEM_TYPE = 'application/problem+json';
 

@@ -1,7 +1,7 @@
 import rateLimit from '@fastify/rate-limit';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { FastifyInstance, FastifyRequest, onRequestHookHandler } from 'fastify';
-import { clientNetworkOf } from '../../kit/client-network';
+import { clientNetworkOf } from '@quorate/kit/client-network';
 import type { CountFailure } from './authenticate';
 
 const WINDOW_MS = 60_000;

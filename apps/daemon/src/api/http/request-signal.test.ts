@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect } from 'node:net';
 import Fastify from 'fastify';
 import { expect, it, onTestFinished } from 'vitest';
-import { untilAborted } from '../../kit/abort';
+import { untilAborted } from '@quorate/kit/abort';
 import { requestSignal } from './request-signal';
 
 it('aborts only the signal of the unanswered request when the client disconnects', async () => {

@@ -5,8 +5,8 @@
  */
 import cookies from '@fastify/cookie';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import type { Actor } from '../../services/access/actor';
-import type { SessionCookie } from '../trpc/init';
+import type { Actor } from '../../platform/rpc/actor';
+import type { SessionCookie } from '../../platform/rpc/init';
 
 const PLAIN_NAME = 'quorate-session';
 /** Browsers take this name only with Secure and Path=/, and without Domain: no neighbour can plant it. */

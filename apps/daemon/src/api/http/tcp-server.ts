@@ -1,7 +1,7 @@
 import { formatAddress } from '@quorate/core/config/address';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { FastifyInstance } from 'fastify';
-import { bindableHost } from '../../host/bindable';
+import { bindableHost } from '@quorate/host/bindable';
 import type { ReplicaRule } from '../replica-access';
 import type { App } from './app';
 

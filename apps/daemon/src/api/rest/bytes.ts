@@ -4,9 +4,9 @@ import type { IncomingMessage } from 'node:http';
 import type { Readable } from 'node:stream';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import type { ByteRange } from '../../kit/transfer-tickets';
-import { callProcedure } from '../trpc/call';
-import type { ApiContext } from '../trpc/init';
+import type { ByteRange } from '@quorate/kit/transfer-tickets';
+import { callProcedure } from '../call';
+import type { ApiContext } from '../../platform/rpc/init';
 
 export const MEDIA_TYPE = 'application/octet-stream';
 const DRAIN_MS = 10_000;

@@ -6,16 +6,16 @@ import { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type VmConsole, VmConsoleInputSchema } from '@quorate/core/api/vm-console';
-import { CONSOLE_MESSAGE_BYTES, CONSOLE_PING_MS, CONSOLE_PROTOCOL, CONSOLE_REFUSED } from '@quorate/core/client/console-socket';
+import { CONSOLE_MESSAGE_BYTES, CONSOLE_PING_MS, CONSOLE_PROTOCOL, CONSOLE_REFUSED } from '@quorate/client/console-socket';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { WebSocket } from 'ws';
-import { systemClock } from '../../kit/clock';
-import type { Actor } from '../../services/access/actor';
+import { systemClock } from '@quorate/kit/clock';
+import type { Actor } from '../../platform/rpc/actor';
 import type { App } from '../http/app';
 import { originOf } from '../http/authenticate';
-import { refusalOf } from '../trpc/procedures';
-import { CONSOLE_SOCKET_PATH, consolePurpose } from '../trpc/vm-console';
+import { refusalOf } from '../../platform/rpc/procedures';
+import { CONSOLE_SOCKET_PATH, consolePurpose } from '../../modules/compute/consoles/router';
 import { askProcedure, type BytesDeps, routeOf } from './bytes';
 
 /** A viewer that has answered none of so many pings is gone. */

@@ -2,10 +2,10 @@ import { Readable } from 'node:stream';
 import { toProblem } from '@quorate/core/errors/problem';
 import { isTrackedEnvelope } from '@trpc/server';
 import type { FastifyReply } from 'fastify';
-import { untilBeat } from '../../kit/beat';
-import { lazyFor } from '../../kit/lazy';
-import { SSE_PING_MS } from '../trpc/init';
-import { appErrorOf } from '../trpc/trpc-error';
+import { untilBeat } from '@quorate/kit/beat';
+import { lazyFor } from '@quorate/kit/lazy';
+import { SSE_PING_MS } from '../../platform/rpc/init';
+import { appErrorOf } from '../../platform/rpc/trpc-error';
 
 type StreamOptions = {
   /** Identifies the request in the `problem` event that reports a failure. */

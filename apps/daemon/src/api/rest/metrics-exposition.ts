@@ -2,8 +2,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { callTRPCProcedure } from '@trpc/server';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { requestSignal } from '../http/request-signal';
-import type { ApiContext } from '../trpc/init';
-import { appRouter } from '../trpc/router';
+import type { ApiContext } from '../../platform/rpc/init';
+import { appRouter } from '../router';
 
 /** Where Prometheus looks by itself. */
 export const METRICS_PATH = '/metrics';

@@ -5,7 +5,7 @@ import { QUORATE_VERSION } from '@quorate/core/version';
 import { z } from 'zod';
 import { HEALTH_BODY, HEALTH_ROUTES } from '../health-routes';
 import { PROBLEM_TYPE } from '../http/problem-reply';
-import { restTags } from '../trpc/init';
+import { restTags } from '../../platform/rpc/init';
 import { AUDIT_EXPORT_PATH } from './audit-export';
 import { METRICS_PATH } from './metrics-exposition';
 import { accessWords, type RestOperation, restOperations } from './operations';

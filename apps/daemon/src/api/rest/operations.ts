@@ -2,9 +2,9 @@ import type { AccessRule, Scope } from '@quorate/core/access/role';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { TRPCProcedureType } from '@trpc/server';
 import { z } from 'zod';
-import { type RestMeta, restTags } from '../trpc/init';
-import { listProcedures, type ProcedureDeclaration } from '../trpc/introspect';
-import { appRouter } from '../trpc/router';
+import { type RestMeta, restTags } from '../../platform/rpc/init';
+import { listProcedures, type ProcedureDeclaration } from '../../platform/rpc/introspect';
+import { appRouter } from '../router';
 
 /** One procedure as REST shows it. */
 export type RestOperation = {

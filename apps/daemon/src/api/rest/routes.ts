@@ -4,10 +4,10 @@
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import type { FastifyInstance, FastifyPluginAsync, FastifyRequest } from 'fastify';
-import { lazy } from '../../kit/lazy';
+import { lazy } from '@quorate/kit/lazy';
 import { restrictLargeBodies } from '../http/large-bodies';
-import { callProcedure } from '../trpc/call';
-import type { ApiContext } from '../trpc/init';
+import { callProcedure } from '../call';
+import type { ApiContext } from '../../platform/rpc/init';
 import { registerAuditExport } from './audit-export';
 import { routeOf } from './bytes';
 import { type Decoders, decodeParams, decodersOf, mergeInputs } from './decode';

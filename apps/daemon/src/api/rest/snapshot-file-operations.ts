@@ -3,7 +3,7 @@ import { ImportedSnapshotSchema } from '@quorate/core/api/backups';
 import { StoredFileSchema } from '@quorate/core/api/files';
 import { ManifestSchema } from '@quorate/core/backup/manifest';
 import { z } from 'zod';
-import { CONSOLE_SOCKET_PATH } from '../trpc/vm-console';
+import { CONSOLE_SOCKET_PATH } from '../../modules/compute/consoles/router';
 import { FILE_CONTENT_PATH } from './file-contents';
 import { accessWords } from './operations';
 import { SNAPSHOT_FILE_PATH, SNAPSHOT_MANIFEST_PATH } from './snapshot-files';

@@ -1,6 +1,6 @@
-import type { ClusterCa, KeyAndCert, LeafSubject } from '../../pki/api';
-import { createClusterCa } from '../../pki/ca';
-import { createLeaf, type LeafRequest } from '../../pki/leaf';
+import type { ClusterCa, KeyAndCert, LeafSubject } from '@quorate/pki/api';
+import { createClusterCa } from '@quorate/pki/ca';
+import { createLeaf, type LeafRequest } from '@quorate/pki/leaf';
 
 export type TestPki = {
   readonly ca: ClusterCa;

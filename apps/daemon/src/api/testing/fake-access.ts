@@ -2,9 +2,9 @@
 import type { ApiToken, Session, User } from '@quorate/core/api/access';
 import type { SessionAnswer } from '@quorate/core/api/session';
 import { AppError } from '@quorate/core/errors/app-error';
-import { createFeed } from '../../kit/feed';
-import type { Actor } from '../../services/access/actor';
-import type { SignedIn } from '../../services/access/session-maker';
+import { createFeed } from '@quorate/kit/feed';
+import type { Actor } from '../../platform/rpc/actor';
+import type { SignedIn } from '../../modules/access/sessions/session-maker';
 import type { AccessPorts } from '../services';
 
 const CHALLENGE = { ticket: 'qs1.ticket', challenge: 'AQID', rpId: 'quorate.example.net' };

@@ -1,7 +1,7 @@
 /** Consoles without machines: the serial one greets, and repeats what is typed; the screen is one colour. */
 import { Duplex } from 'node:stream';
 import { AppError } from '@quorate/core/errors/app-error';
-import { type Consoles, createConsoles } from '../../services/consoles/open';
+import { type Consoles, createConsoles } from '../../modules/compute/consoles/service';
 
 export type FakeConsoles = Consoles & { /** The guests' ends, oldest first. */ readonly opened: readonly Duplex[] };
 

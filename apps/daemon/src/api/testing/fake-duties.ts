@@ -2,7 +2,7 @@ import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { type Duties, dutiesOf, NO_DUTIES, withLeadership, withMaintenance } from '@quorate/core/cluster/duties';
 import { judgeSafety } from '@quorate/core/cluster/safety';
 import { withStandby } from '@quorate/core/cluster/standby';
-import { findMember } from '../../services/duties/safety';
+import { findMember } from '../../modules/cluster/duties/safety';
 import type { ApiServices } from '../services';
 
 /** Duties in memory, judged by core's rules from the picture of a cluster; whoever is ready there is fit. */

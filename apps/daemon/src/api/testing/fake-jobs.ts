@@ -4,7 +4,7 @@ import type { Job, Queue } from '@quorate/core/api/jobs';
 import { searched } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isJobOver, type JobPhase, jobCan } from '@quorate/core/jobs/phase';
-import type { JobsService } from '../../services/jobs/jobs-service';
+import type { JobsService } from '../../modules/jobs/queue/jobs-service';
 
 export const job = (part: Partial<Job> = {}): Job => ({
   id: 'jobone01',

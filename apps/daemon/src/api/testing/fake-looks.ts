@@ -3,9 +3,9 @@ import type { Vitals } from '@quorate/core/api/diagnostics';
 import type { KvEntry } from '@quorate/core/api/kv';
 import { searched } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
-import { createLogTail } from '../../kit/log-tail';
-import { readLog } from '../../services/diagnostics/read-log';
-import { planGrid } from '../../services/diagnostics/trends';
+import { createLogTail } from '@quorate/kit/log-tail';
+import { readLog } from '../../modules/cluster/diagnostics/read-log';
+import { planGrid } from '../../modules/cluster/diagnostics/trends';
 import type { ApiServices } from '../services';
 
 const PAST = { 'app/settings': '{\n  "theme": "plain",\n  "retries": 3\n}', 'db/main/master': '10.0.0.5', 'db/reports/master': '10.0.0.7' };

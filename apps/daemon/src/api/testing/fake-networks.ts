@@ -2,7 +2,7 @@ import type { Network } from '@quorate/core/api/networks';
 import { DEFAULT_NETWORK, type NetworkPlan, natAddressesOf } from '@quorate/core/compute/network';
 import { NO_RULES } from '@quorate/core/compute/network-rules';
 import { AppError } from '@quorate/core/errors/app-error';
-import { planNetwork } from '../../services/networks/plan-network';
+import { planNetwork } from '../../modules/compute/networks/plan-network';
 import type { ApiServices } from '../services';
 
 const shown = (plan: NetworkPlan, vms: Network['vms'] = []): Network => ({

@@ -1,6 +1,6 @@
 /** A recovery kit as a hand-made port answers it. */
 import type { RecoveryKit } from '@quorate/core/recovery/kit';
-import type { RecoveryKits } from '../../services/certs/recovery-kit';
+import type { RecoveryKits } from '../../modules/cluster/certificates/recovery-kit';
 
 export const recoveryKit = (part: Partial<RecoveryKit> = {}): RecoveryKit => ({
   format: 'quorate-recovery-kit',

@@ -1,6 +1,6 @@
 /** Replicas that ask to come back, as a hand-made port tells of them. */
 import type { Rejoin } from '@quorate/core/api/rejoins';
-import type { Rejoins } from '../../services/membership/rejoins';
+import type { Rejoins } from '../../modules/cluster/membership/rejoins';
 
 export const rejoin = (part: Partial<Rejoin> = {}): Rejoin => ({
   name: 'n3',

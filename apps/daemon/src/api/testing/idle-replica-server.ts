@@ -1,4 +1,4 @@
-import { silentLogger } from '../../kit/logger';
+import { silentLogger } from '@quorate/kit/logger';
 import type { TcpServer } from '../http/tcp-server';
 import { createReplicaServer } from '../replica-server';
 import { createTestPki } from './certificates';

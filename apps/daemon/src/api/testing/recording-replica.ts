@@ -1,23 +1,23 @@
 /** A replica's edge on a real etcd, with the rooms that run changes once and record them: several on one etcd stand for several replicas. */
 
-import type { EtcdClient } from '../../etcd/api';
-import { type Clock, systemClock } from '../../kit/clock';
-import { silentLogger } from '../../kit/logger';
-import { openClusterKey } from '../../pki/seal';
-import { type AuditLog, createAuditLog } from '../../services/audit/audit-log';
-import { auditText } from '../../services/audit/redact-input';
-import { createRefusals } from '../../services/audit/refusals';
-import { createJoinTokens } from '../../services/join/tokens';
-import type { OnceDeps } from '../../services/once/mutation';
-import { createOnce } from '../../services/once/open';
-import { createSweep } from '../../services/once/sweep';
-import { type AuditStore, createAuditStore } from '../../store/audit-store';
-import { createJoinTokensStore } from '../../store/join-tokens-store';
-import { createOnceStore } from '../../store/once-store';
-import { createEventToPut } from '../../store/testing/event-to-put';
+import type { EtcdClient } from '@quorate/etcd/api';
+import { type Clock, systemClock } from '@quorate/kit/clock';
+import { silentLogger } from '@quorate/kit/logger';
+import { openClusterKey } from '@quorate/pki/seal';
+import { type AuditLog, createAuditLog } from '../../platform/audit/audit-log';
+import { auditText } from '../../platform/audit/redact-input';
+import { createRefusals } from '../../platform/audit/refusals';
+import { createJoinTokens } from '../../modules/cluster/join/tokens';
+import type { OnceDeps } from '../../platform/idempotency/mutation';
+import { createOnce } from '../../platform/idempotency/service';
+import { createSweep } from '../../platform/idempotency/sweep';
+import { type AuditStore, createAuditStore } from '../../platform/audit/store';
+import { createJoinTokensStore } from '../../modules/cluster/join/tokens-store';
+import { createOnceStore } from '../../platform/idempotency/store';
+import { createEventToPut } from '../../platform/store/testing/event-to-put';
 import type { ApiServices } from '../services';
-import { type ApiContext, t } from '../trpc/init';
-import { appRouter } from '../trpc/router';
+import { type ApiContext, t } from '../../platform/rpc/init';
+import { appRouter } from '../router';
 import { actor } from './fake-access';
 import { fakeServices } from './fake-services';
 

@@ -1,4 +1,4 @@
-import { silentLogger } from '../../kit/logger';
+import { silentLogger } from '@quorate/kit/logger';
 import type { TcpServer } from '../http/tcp-server';
 import { createPublicServer, type PublicServerDeps } from '../http-server';
 import { ADMIN_TOKEN } from './fake-access';

@@ -7,12 +7,12 @@ import { promisify } from 'node:util';
 import { type Config, ConfigSchema } from '@quorate/core/config/schema';
 import { type AppError, toAppError } from '@quorate/core/errors/app-error';
 import { resolvePaths } from '../../config/paths';
-import { findEtcdTool, testPath } from '../../etcd/testing/etcd-binary';
-import { unchangedProgram } from '../../host/testing/unchanged-program';
-import { requestJson } from '../../kit/http-json';
-import { silentLogger } from '../../kit/logger';
-import { DIRECT } from '../../kit/proxy-settings';
-import { createPasswordHasher } from '../../services/access/password-hash';
+import { findEtcdTool, testPath } from '@quorate/etcd/testing/etcd-binary';
+import { unchangedProgram } from '@quorate/host/testing/unchanged-program';
+import { requestJson } from '@quorate/kit/http-json';
+import { silentLogger } from '@quorate/kit/logger';
+import { DIRECT } from '@quorate/kit/proxy-settings';
+import { createPasswordHasher } from '../../modules/access/users/password-hash';
 import type { RunOptions } from '../run-options';
 import { type RunEnd, runReplica } from '../run-replica';
 

@@ -1,6 +1,6 @@
 'use client';
 
-import { createIdempotencyKey } from '@quorate/core/client/idempotency-key';
+import { createIdempotencyKey } from '@quorate/client/idempotency-key';
 import { useEffect, useRef, useState } from 'react';
 import { type ApiFailure, isOutcomeUnknown, readFailure } from '../../lib/api-failure';
 import { formatCount, formatPlural } from '../../lib/format';

@@ -1,6 +1,6 @@
 'use client';
 
-import { createIdempotencyKey } from '@quorate/core/client/idempotency-key';
+import { createIdempotencyKey } from '@quorate/client/idempotency-key';
 import { useApi } from '../../lib/api-context';
 import { readFailure } from '../../lib/api-failure';
 import { type Change, useChange } from '../../lib/use-change';

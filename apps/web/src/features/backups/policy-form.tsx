@@ -3,7 +3,7 @@
 import { roleAllows } from '@quorate/core/access/role-allows';
 import type { BackupPolicy } from '@quorate/core/api/backup-policy';
 import { SetBackupPolicyInputSchema } from '@quorate/core/api/backup-policy';
-import { toClientError } from '@quorate/core/client/client-error';
+import { toClientError } from '@quorate/client/client-error';
 import { useQuery } from '@tanstack/react-query';
 import { Save } from 'lucide-react';
 import { useEffect, useEffectEvent, useId, useState } from 'react';

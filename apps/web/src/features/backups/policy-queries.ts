@@ -1,4 +1,4 @@
-import { platformPorts } from '@quorate/core/client/ports';
+import { platformPorts } from '@quorate/client/ports';
 import { keepPreviousData, type QueryClient, queryOptions } from '@tanstack/react-query';
 import type { ApiClient, Trpc } from '../../lib/api-context';
 import { readBackupsAgain } from './backup-queries';

@@ -1,4 +1,4 @@
-import { toClientError } from '@quorate/core/client/client-error';
+import { toClientError } from '@quorate/client/client-error';
 import type { JoinCheck } from '@quorate/core/join/saga';
 
 export type RefusalFacts = {

@@ -1,6 +1,6 @@
 'use client';
 
-import { inMessages, REPLAY_MS, withoutAnswers } from '@quorate/core/client/console-socket';
+import { inMessages, REPLAY_MS, withoutAnswers } from '@quorate/client/console-socket';
 import { FitAddon } from '@xterm/addon-fit';
 import { Terminal } from '@xterm/xterm';
 import '@xterm/xterm/css/xterm.css';

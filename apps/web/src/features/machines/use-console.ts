@@ -2,8 +2,8 @@
 
 import type { VmConsoleInput } from '@quorate/core/api/vm-console';
 import type { Vm } from '@quorate/core/api/vms';
-import { readClose } from '@quorate/core/client/console-socket';
-import { platformPorts } from '@quorate/core/client/ports';
+import { readClose } from '@quorate/client/console-socket';
+import { platformPorts } from '@quorate/client/ports';
 import { useEffect, useEffectEvent, useState } from 'react';
 import { useApi, useServing } from '../../lib/api-context';
 import { type ApiFailure, readFailure } from '../../lib/api-failure';

@@ -1,7 +1,7 @@
 'use client';
 
 import type { RecordRestore } from '@quorate/core/api/record-restore';
-import { toClientError } from '@quorate/core/client/client-error';
+import { toClientError } from '@quorate/client/client-error';
 import { matchQuery, useQuery, useQueryClient } from '@tanstack/react-query';
 import { ArchiveRestore } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';

@@ -1,6 +1,6 @@
 'use client';
 
-import type { ServingView } from '@quorate/core/client/quorate-client';
+import type { ServingView } from '@quorate/client/quorate-client';
 import { RotateCw } from 'lucide-react';
 import { useSyncExternalStore } from 'react';
 import { EndpointList } from '../../components/endpoint-list';

@@ -2,7 +2,7 @@
 
 import type { EndSessionOutput, SignInOptions } from '@quorate/core/api/session';
 import { SignInInputSchema } from '@quorate/core/api/session';
-import { toClientError } from '@quorate/core/client/client-error';
+import { toClientError } from '@quorate/client/client-error';
 import { ExternalLink } from 'lucide-react';
 import { useEffect, useState } from 'react';
 import type { z } from 'zod';

@@ -11,10 +11,10 @@
 import type { Role } from '@quorate/core/access/role';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { EndSessionOutput, SessionAnswer } from '@quorate/core/api/session';
-import { type AccessTokenKeeper, createAccessTokenKeeper } from '@quorate/core/client/access-token';
-import { addressOf } from '@quorate/core/client/endpoints';
-import { platformPorts } from '@quorate/core/client/ports';
-import { createQuorateClient } from '@quorate/core/client/quorate-client';
+import { type AccessTokenKeeper, createAccessTokenKeeper } from '@quorate/client/access-token';
+import { addressOf } from '@quorate/client/endpoints';
+import { platformPorts } from '@quorate/client/ports';
+import { createQuorateClient } from '@quorate/client/quorate-client';
 import type { AppRouter } from '@quorate/daemon/router';
 import type { Api, ApiClient } from '../api-context';
 import { type ApiFailure, endsSession, readFailure } from '../api-failure';

@@ -6,13 +6,13 @@ import { reportQuorum, toQuorumMember } from '@quorate/core/cluster/quorum';
 import { simulateCluster } from '@quorate/core/cluster/simulate-cluster';
 import { AppError } from '@quorate/core/errors/app-error';
 import { ACTS } from '@quorate/core/health/outward-words';
-import { createFeed } from '../../../kit/feed';
-import { drawCluster } from '../../../services/health/cluster-view';
-import type { ClusterFacts } from '../../../services/health/facts';
-import type { CachedMember } from '../../../services/health/member-cache';
-import { makeEtcdStatus, makeFacts, makeHeard, makeLiveJoin } from '../../../services/health/testing/made-up-facts';
-import { previewMemberRemoval } from '../../../services/membership/removal';
-import { makeJoiner } from '../../../store/testing/join-fixtures';
+import { createFeed } from '@quorate/kit/feed';
+import { drawCluster } from '../../../modules/cluster/health/cluster-view';
+import type { ClusterFacts } from '../../../modules/cluster/health/facts';
+import type { CachedMember } from '../../../modules/cluster/health/member-cache';
+import { makeEtcdStatus, makeFacts, makeHeard, makeLiveJoin } from '../../../modules/cluster/health/testing/made-up-facts';
+import { previewMemberRemoval } from '../../../modules/cluster/membership/removal';
+import { makeJoiner } from '../../../modules/cluster/join/testing/join-fixtures';
 import type { ClusterPort } from '../../services';
 
 /** The replica that is played. */

@@ -1,17 +1,17 @@
 /** What happened and who asked for it: the rooms `events`, `audit` and the join tokens, over stores in memory. */
 import { randomBytes } from 'node:crypto';
 import type { QuorateEvent, RecordEvent } from '@quorate/core/events/event';
-import { systemClock } from '../../../kit/clock';
-import { createEventId } from '../../../kit/ids';
-import { silentLogger } from '../../../kit/logger';
-import { createAuditLog } from '../../../services/audit/audit-log';
-import { auditText } from '../../../services/audit/redact-input';
-import { createRefusals } from '../../../services/audit/refusals';
-import { createEventLog } from '../../../services/events/event-log';
-import { followEvents } from '../../../services/events/follow-events';
-import { createJoinTokens } from '../../../services/join/tokens';
-import { entryOf } from '../../../services/once/mutation';
-import { createMemoryAuditStore, createMemoryEventsStore, createMemoryJoinTokensStore } from '../../../store/testing/memory-log-stores';
+import { systemClock } from '@quorate/kit/clock';
+import { createEventId } from '@quorate/kit/ids';
+import { silentLogger } from '@quorate/kit/logger';
+import { createAuditLog } from '../../../platform/audit/audit-log';
+import { auditText } from '../../../platform/audit/redact-input';
+import { createRefusals } from '../../../platform/audit/refusals';
+import { createEventLog } from '../../../platform/events/event-log';
+import { followEvents } from '../../../platform/events/follow-events';
+import { createJoinTokens } from '../../../modules/cluster/join/tokens';
+import { entryOf } from '../../../platform/idempotency/mutation';
+import { createMemoryAuditStore, createMemoryEventsStore, createMemoryJoinTokensStore } from '../../../platform/store/testing/memory-log-stores';
 import type { ApiServices } from '../../services';
 import { SELF } from './played-cluster';
 

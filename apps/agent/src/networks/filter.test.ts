@@ -1,0 +1,92 @@
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { numberOf } from '@quorate/core/compute/network';
+import type { FilterUpdate } from '@quorate/core/compute/network-calls';
+import type { GuestFilter } from '@quorate/core/compute/network-rules';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { systemClock } from '@quorate/kit/clock';
+import { silentLogger } from '@quorate/kit/logger';
+import { openFilter } from './filter';
+
+const { signal } = new AbortController();
+
+const arrange = () => {
+  const dir = mkdtempSync(join(tmpdir(), 'quorate-filter-'));
+  onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
+  const read = (): GuestFilter => JSON.parse(readFileSync(join(dir, 'filter.json'), 'utf8'));
+  return {
+    dir,
+    open: () => openFilter({ clock: systemClock, logger: silentLogger }, dir),
+    blocks: (address: string, port = 8_443) =>
+      read().blocked.some(
+        ({ ports, ranges }) => ports.includes(port) && ranges.some(({ first, last }) => first <= numberOf(address) && numberOf(address) <= last),
+      ),
+    networksWithRules: () => read().networks.map(({ network }) => network),
+  };
+};
+
+type Report = { readonly host: string; readonly members?: string[]; readonly generation?: number; readonly revision?: number; readonly network?: string };
+const report = (replica: string, { host, members = ['a', 'b'], generation = 1, revision = 10, network = 'default' }: Report): FilterUpdate => ({
+  replica,
+  members,
+  protection: { ports: [8_443], endpoints: [{ service: 'cluster', hosts: [host], ports: [8_443] }] },
+  rules: { clusterId: 'c1', generation, revision: String(revision), networks: [{ network, allow: ['api'], deny: [] }] },
+});
+
+describe("a node's filter", () => {
+  it('blocks the default management ports everywhere until a replica has reported', async () => {
+    const { open, blocks } = arrange();
+    const filter = await open();
+    expect([2_379, 2_380, 8_080, 8_443, 443].map((port) => blocks('203.0.113.9', port))).toEqual([true, true, true, true, false]);
+    await filter.update(report('a', { host: '198.51.100.201' }), signal);
+    expect([blocks('203.0.113.9'), blocks('198.51.100.201')]).toEqual([false, true]);
+  });
+
+  it('follows replicas that join, change their address and leave, across a restart', async () => {
+    const { open, blocks } = arrange();
+    const blocked = () => ['198.51.100.201', '198.51.100.202', '198.51.100.203'].filter((address) => blocks(address));
+    await (await open()).update(report('a', { host: '198.51.100.201' }), signal);
+    const filter = await open();
+    await filter.update(report('b', { host: '198.51.100.202' }), signal);
+    expect(blocked()).toEqual(['198.51.100.201', '198.51.100.202']);
+    await filter.update(report('b', { host: '198.51.100.203' }), signal);
+    expect(blocked()).toEqual(['198.51.100.201', '198.51.100.203']);
+    await filter.update(report('a', { host: '198.51.100.201', members: ['a'] }), signal);
+    expect(blocked()).toEqual(['198.51.100.201']);
+  });
+
+  it('ignores the rules and the member list of a replica that lags behind, but accepts those of a restore', async () => {
+    const { open, blocks, networksWithRules } = arrange();
+    const filter = await open();
+    await filter.update(report('a', { host: '198.51.100.201', network: 'new' }), signal);
+    await filter.update(report('b', { host: '198.51.100.202', network: 'old', members: ['b'], revision: 9 }), signal);
+    expect([networksWithRules(), blocks('198.51.100.201'), blocks('198.51.100.202')]).toEqual([['new'], true, true]);
+    await filter.update(report('b', { host: '198.51.100.202', network: 'restored', generation: 2, revision: 3 }), signal);
+    expect(networksWithRules()).toEqual(['restored']);
+  });
+
+  it('accepts the rules of an earlier generation after a recovery is undone', async () => {
+    const { open, networksWithRules } = arrange();
+    await (await open()).update(report('a', { host: '198.51.100.201', network: 'recovered', generation: 2, revision: 1_000_000_010 }), signal);
+    await (await open()).update(report('a', { host: '198.51.100.201', network: 'original', generation: 1, revision: 10 }), signal);
+    expect(networksWithRules()).toEqual(['original']);
+  });
+
+  it('resolves host names', async () => {
+    const { open, blocks } = arrange();
+    await (await open()).update(report('a', { host: 'localhost' }), signal);
+    expect(blocks('127.0.0.1')).toBe(true);
+  });
+
+  it('is not replaced by a weaker one when the stored reports are damaged', async () => {
+    const { dir, open, networksWithRules } = arrange();
+    await (await open()).update(report('a', { host: '198.51.100.201' }), signal);
+    writeFileSync(join(dir, 'reports.json'), '{');
+    await (await open()).refresh(signal);
+    expect(networksWithRules()).toEqual(['default']);
+    rmSync(join(dir, 'filter.json'));
+    await (await open()).refresh(signal);
+    expect(existsSync(join(dir, 'filter.json'))).toBe(false);
+  });
+});

@@ -1,0 +1,293 @@
+import { createHash } from 'node:crypto';
+import { mkdtemp, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { Readable } from 'node:stream';
+import type { BackupStatus, Snapshot } from '@quorate/core/api/backups';
+import { AppError } from '@quorate/core/errors/app-error';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
+import type { ApiServices } from '@quorate/daemon/api/services';
+import { fakeJobs } from '@quorate/daemon/api/testing/fake-jobs';
+import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
+import { silentLogger } from '@quorate/kit/logger';
+import { type CommandOptions, runCommand } from './testing/run-command';
+import { backupStatusView, deletedView } from './view/backups';
+
+const NAME = 'quorate-20260102T030400Z.db';
+const CONTENT = 'the whole content of a snapshot';
+const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
+const snapshot = (part: Partial<Snapshot> = {}): Snapshot => ({
+  name: NAME,
+  origin: 'scheduled',
+  takenAt: '2026-01-02T03:04:00.000Z',
+  currentAt: '2026-01-02T03:04:10.000Z',
+  sizeBytes: CONTENT.length,
+  sha256: sha256(CONTENT),
+  revision: '7',
+  keys: { jobs: 3, access: 2 },
+  isOfThisCluster: true,
+  generation: 1,
+  durationMs: 12,
+  copies: [
+    { replica: 'n1', copiedFrom: null, isReachable: true, verification: { state: 'verified', at: '2026-01-02T03:04:05.000Z', checks: [], restoreMs: 800 } },
+    {
+      replica: 'n2',
+      copiedFrom: 'n1',
+      isReachable: false,
+      verification: {
+        state: 'failed',
+        at: '2026-01-02T03:04:06.000Z',
+        checks: [{ check: 'footer', outcome: 'failed', detail: 'a byte has changed' }],
+        restoreMs: null,
+      },
+    },
+  ],
+  state: 'verified',
+  ...part,
+});
+const status: BackupStatus = {
+  replicas: [
+    {
+      replica: 'n1',
+      enabled: true,
+      intervalMs: 21_600_000,
+      dir: '/backups',
+      retention: { newest: 7, hourly: 0, daily: 14, weekly: 0, monthly: 0 },
+      freeBytes: 5_368_709_120,
+      lastSuccessAt: '2026-01-02T03:04:00.000Z',
+      lastFailure: { at: '2026-01-02T03:04:10.000Z', code: 'DISK_FULL', message: 'the disk of /backups is full' },
+      nextAt: '2026-01-02T09:04:00.000Z',
+    },
+  ],
+  newestVerifiedAgeMs: 50_000_000,
+  newestOffHostAgeMs: null,
+  targetAgeMs: 43_200_000,
+  restoreMs: 800,
+};
+
+let directory: string;
+let socket: AdminSocket;
+let port: ApiServices['backups'];
+let asked: unknown[];
+beforeEach(async () => {
+  directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
+  asked = [];
+  port = portOf(snapshot());
+  const fake = fakeServices({ jobs: fakeJobs() });
+  const local = { restart: () => undefined, state: () => ({}) as never };
+  socket = await createAdminSocket({ services: () => ({ ...fake, backups: port }), local, logger: silentLogger });
+  await socket.listen(path.join(directory, 's'));
+});
+afterEach(async () => {
+  await socket.close({ graceMs: 100 });
+  await rm(directory, { recursive: true, force: true });
+});
+const quorate = (args: readonly string[], options?: CommandOptions) => runCommand(['--socket', path.join(directory, 's'), 'backup', ...args], options);
+
+const portOf = (found: Snapshot): ApiServices['backups'] => ({
+  list: async (input) => {
+    asked.push(input);
+    return { snapshots: [found], nextCursor: null };
+  },
+  show: async (name) => {
+    if (name === found.name) return found;
+    throw new AppError('NOT_FOUND', { message: `no replica has a snapshot ${name}` });
+  },
+  status: async () => status,
+  create: async (input) => {
+    asked.push(input);
+    return { jobId: 'jobone01' };
+  },
+  verify: async (input) => {
+    asked.push(input);
+    return { jobId: 'jobone01' };
+  },
+  fetch: async (input) => {
+    asked.push(input);
+    return { jobId: 'jobone02' };
+  },
+  remove: async (input) => {
+    asked.push(input);
+    return { deleted: ['n1'], waiting: ['n2'] };
+  },
+  download: async (name) => ({
+    file: `/v1/backups/${name}/file?ticket=good`,
+    manifest: `/v1/backups/${name}/manifest?ticket=good`,
+    sizeBytes: CONTENT.length,
+    sha256: found.sha256,
+    expiresAt: found.takenAt,
+  }),
+  upload: async (name) => ({ file: `/v1/backups/${name}/file?ticket=good`, expiresAt: found.takenAt }),
+  openFile: async () => ({ stream: Readable.from([Buffer.from(CONTENT)]), sizeBytes: CONTENT.length, sha256: '' }),
+  openManifest: async () => {
+    throw new AppError('NOT_FOUND', { message: 'none' });
+  },
+  receive: async ({ name, sizeBytes }, content) => {
+    let text = '';
+    for await (const chunk of content) text += Buffer.from(chunk).toString();
+    asked.push({ name, sizeBytes, text });
+    return { name, sizeBytes: text.length, sha256: sha256(text), replica: 'n1' };
+  },
+});
+
+describe('quorate backup', () => {
+  it('lists snapshots with their copies, one line each', async () => {
+    expect((await quorate(['list'])).out).toBe(
+      [
+        'NAME                         CREATED   SIZE  STATE     COPIES                         ORIGIN',
+        `${NAME}  15 s ago  31 B  verified  n1, n2 (unreachable) (failed)  scheduled`,
+        '',
+      ].join('\n'),
+    );
+    expect(JSON.parse((await quorate(['list', '--limit', '3', '--json'])).out)).toMatchObject({ snapshots: [{ name: NAME }], nextCursor: null });
+    expect(asked.at(-1)).toEqual({ limit: 3 });
+  });
+
+  it('shows one with why a copy failed', async () => {
+    const { out } = await quorate(['show', NAME]);
+    for (const part of [
+      '3 jobs, 2 access',
+      'no data changed between the backup and this time',
+      'n2 (unreachable)',
+      'footer: a byte has changed',
+      '800ms',
+      sha256(CONTENT),
+    ])
+      expect(out).toContain(part);
+    expect(out).not.toContain('stored');
+    const encoding = {
+      compression: 'gzip',
+      encryption: 'cluster-key',
+      keyId: '0123456789abcdef',
+      plainSizeBytes: 4_194_304,
+      plainSha256: 'ab'.repeat(32),
+    } as const;
+    port = portOf(snapshot({ encoding }));
+    expect((await quorate(['show', NAME])).out).toMatch(/encoding +gzip, AES-256-GCM with cluster key 0123456789abcdef; 4\.0 MiB when decoded/);
+    expect(await quorate(['show', 'quorate-20260102T030401Z.db'])).toMatchObject({ status: 65, err: expect.stringContaining('no replica has a snapshot') });
+    expect((await quorate(['show', 'other.db'])).status).toBe(64);
+  });
+
+  it('tells how backups stand, and that they are late', async () => {
+    const { out } = await quorate(['status']);
+    for (const part of ['(OVERDUE)', 'latest off-host copy  none', 'every 6h', '7 latest, 14 daily', '5.0 GiB', 'DISK_FULL: the disk of /backups is full'])
+      expect(out).toContain(part);
+  });
+
+  it('takes and verifies, and waits for the job when it is asked to', async () => {
+    expect((await quorate(['create', '--replica', 'n2'])).out).toContain('quorate job wait jobone01');
+    expect(JSON.parse((await quorate(['verify', NAME, '--json'])).out)).toEqual({ jobId: 'jobone01', links: { self: '/v1/jobs/jobone01' } });
+    expect(asked).toEqual([{ replica: 'n2' }, { name: NAME, replica: null }]);
+  });
+
+  it('brings one back from the object store', async () => {
+    expect((await quorate(['fetch', NAME, '--replica', 'n2'])).out).toBe('Started download job jobone02. To wait for it, run: quorate job wait jobone02\n');
+    expect(JSON.parse((await quorate(['fetch', NAME, '--json'])).out)).toEqual({ jobId: 'jobone02', links: { self: '/v1/jobs/jobone02' } });
+    expect(asked).toEqual([
+      { name: NAME, replica: 'n2' },
+      { name: NAME, replica: null },
+    ]);
+  });
+
+  it('tells how it goes with the object store and the signs of life, where there are any', async () => {
+    expect((await quorate(['status'])).out).not.toContain('→');
+    const failure = { at: '2026-01-02T03:04:10.000Z', code: 'OBJECT_STORE_DENIED', message: 'the key is not known' };
+    const [first] = status.replicas;
+    if (first === undefined) throw new Error('a status without replicas');
+    const told = backupStatusView(
+      {
+        ...status,
+        replicas: [
+          {
+            ...first,
+            offSite: { place: 's3:backups', lastSuccessAt: '2026-01-02T03:04:00.000Z', lastFailure: failure },
+            ping: { lastSuccessAt: null, lastFailure: null },
+          },
+        ],
+      },
+      Date.parse('2026-01-02T03:04:15.000Z'),
+    );
+    expect(told).toContain('n1 → s3:backups: last upload 15 s ago; FAILED 5 s ago: OBJECT_STORE_DENIED: the key is not known\n');
+    expect(told).toContain('n1 → ping_url: last ping never\n');
+  });
+
+  it('says of a copy in an object store when it goes', () => {
+    expect(deletedView(NAME, { deleted: ['n1'], waiting: ['s3:backups'] })).toBe(
+      `deleted ${NAME} from n1\nthe copy in s3:backups will be deleted within a minute if a replica can reach the object store\n`,
+    );
+  });
+
+  it('deletes only what was confirmed, and says who is away', async () => {
+    expect(await quorate(['delete', NAME], { answer: 'yes' })).toMatchObject({ status: 64 });
+    expect(asked).toEqual([]);
+    const { out } = await quorate(['delete', NAME, '--replica', 'n1', '--force'], { answer: NAME });
+    expect(out).toBe(`deleted ${NAME} from n1\nn2 is unreachable and will delete its copy when it reconnects\n`);
+    expect(asked).toEqual([{ name: NAME, replica: 'n1', force: true }]);
+  });
+});
+
+describe('quorate backup download', () => {
+  it('writes the file, private, when it is the one that was recorded', async () => {
+    const to = path.join(directory, 'copy.db');
+    expect(await quorate(['download', NAME, '--to', to])).toMatchObject({ status: 0, out: expect.stringContaining('checksum verified') });
+    expect([await readFile(to, 'utf8'), (await stat(to)).mode & 0o777]).toEqual([CONTENT, 0o600]);
+  });
+
+  it('leaves nothing behind when it is another one', async () => {
+    port = portOf(snapshot({ sha256: 'ab'.repeat(32) }));
+    expect(await quorate(['download', NAME, '--to', path.join(directory, 'copy.db')])).toMatchObject({ status: 65 });
+    expect((await readdir(directory)).filter((name) => name.startsWith('copy'))).toEqual([]);
+  });
+
+  it('names the replicas that have it when this one has not', async () => {
+    const elsewhere = new AppError('SNAPSHOT_NOT_LOCAL', {
+      message: 'these replicas have: n2',
+      data: { name: NAME, replicas: [{ name: 'n2', publicUrl: 'https://n2:8080' }] },
+    });
+    port = { ...port, download: async () => Promise.reject(elsewhere) };
+    expect(await quorate(['download', NAME, '--to', path.join(directory, 'copy.db')])).toMatchObject({ status: 65, err: expect.stringContaining('n2') });
+  });
+});
+
+describe('quorate backup import', () => {
+  it('sends a file under its own name, or after the time when it was written', async () => {
+    const own = path.join(directory, NAME);
+    const foreign = path.join(directory, 'etcd.snapshot');
+    for (const file of [own, foreign]) await writeFile(file, CONTENT);
+    await utimes(foreign, 0, 1_767_323_040);
+    expect(await quorate(['import', own])).toMatchObject({ status: 0, out: expect.stringContaining(`Imported ${NAME} (31 B) to n1`) });
+    await quorate(['import', foreign]);
+    await quorate(['import', foreign, '--name', 'quorate-20200101T000000Z.db']);
+    expect(asked).toEqual(
+      [NAME, 'quorate-20260102T030400Z.db', 'quorate-20200101T000000Z.db'].map((name) => ({ name, sizeBytes: CONTENT.length, text: CONTENT })),
+    );
+    expect((await quorate(['import', path.join(directory, 'none')])).status).toBe(64);
+  });
+
+  it('reports an unknown result if the replica cannot confirm a file that was sent completely', async () => {
+    const { receive } = port;
+    port = {
+      ...port,
+      receive: async (...args) => {
+        await receive(...args);
+        throw new AppError('TIMEOUT', { message: 'etcd did not respond' });
+      },
+    };
+    const file = path.join(directory, NAME);
+    await writeFile(file, CONTENT);
+    expect(await quorate(['import', file])).toMatchObject({ status: 13, err: expect.stringContaining(`quorate backup show ${NAME}`) });
+  });
+
+  it('tells why a file was refused, although it was not read to its end', async () => {
+    port = {
+      ...port,
+      receive: async () => {
+        throw new AppError('SNAPSHOT_CORRUPT', { message: 'not a complete etcd snapshot' });
+      },
+    };
+    const large = path.join(directory, 'large.db');
+    await writeFile(large, Buffer.alloc(8 * 1024 * 1024));
+    expect(await quorate(['import', large])).toMatchObject({ status: 65, err: expect.stringContaining('not a complete etcd snapshot') });
+  });
+});

@@ -1,0 +1,103 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import type { BackupPolicy, BackupPolicyPreview } from '@quorate/core/api/backup-policy';
+import { rulesTextOf } from '@quorate/core/backup/rules-text';
+import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
+import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
+import { silentLogger } from '@quorate/kit/logger';
+import { type CommandOptions, runCommand } from './testing/run-command';
+
+const policy: BackupPolicy = {
+  source: 'files',
+  rules: rulesTextOf(BackupRulesSchema.parse({ enabled: true, keep_daily: 14 })),
+  place: { dir: null, s3: null, pingHost: null },
+  differing: ['retention'],
+  setAt: null,
+  setBy: null,
+  replicas: [
+    { replica: 'n1', dir: '/backups', overrides: [{ key: 'dir', source: '/etc/quorate/quorate.yaml:7' }], isFollowing: true },
+    { replica: 'n2', dir: null, overrides: [], isFollowing: true },
+  ],
+  isUnconfirmed: false,
+  etag: '0',
+};
+const nothing: BackupPolicyPreview = { removed: [], next: [{ replica: 'n1', at: '2026-01-02T09:04:15.000Z' }] };
+
+let directory: string;
+let socket: AdminSocket;
+let preview: BackupPolicyPreview;
+let asked: unknown[];
+beforeEach(async () => {
+  directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
+  asked = [];
+  preview = nothing;
+  const changed = async (input: object) => {
+    asked.push(input);
+    const after: BackupPolicy = { ...policy, source: 'cluster', differing: [], setBy: 'ada', setAt: '2026-01-02T03:04:00.000Z', etag: '7' };
+    return { before: null, after };
+  };
+  const backupPolicy = { get: async () => policy, preview: async () => preview, set: changed, reset: changed };
+  const local = { restart: () => undefined, state: () => ({}) as never };
+  socket = await createAdminSocket({ services: () => fakeServices({ backupPolicy }), local, logger: silentLogger });
+  await socket.listen(path.join(directory, 's'));
+});
+afterEach(async () => {
+  await socket.close({ graceMs: 100 });
+  await rm(directory, { recursive: true, force: true });
+});
+const quorate = (args: readonly string[], options?: CommandOptions) =>
+  runCommand(['--socket', path.join(directory, 's'), 'backup', 'policy', ...args], options);
+
+it('shows what holds, where the files differ, and what the configuration of a replica says itself', async () => {
+  const { out } = await quorate(['show']);
+  for (const part of ['configuration file of each replica', 'keep_daily    14', 'configuration files: retention', 'n1: dir (/etc/quorate/quorate.yaml:7)'])
+    expect(out).toContain(part);
+  expect(JSON.parse((await quorate(['show', '--json'])).out)).toEqual({ policy });
+});
+
+it('changes what is given, keeps the rest, and only what was shown', async () => {
+  const { out } = await quorate(['set', '--retention', '3', '--copies', 'no', '--interval', '90m']);
+  expect(out).toContain('cluster-wide policy, set by ada');
+  expect(asked).toMatchObject([{ retention: 3, copies: false, interval: 5_400_000, keep_daily: 14, enabled: true, ifMatch: '0' }]);
+});
+
+it('sets the place, with secrets from standard input alone', async () => {
+  expect((await quorate(['set', '--dir', '/mnt/backups', '--ping-url', 'none'])).status).toBe(0);
+  const s3 = ['--s3-endpoint', 'https://s3.example.com', '--s3-bucket', 'acme', '--s3-access-key-id', 'AK'];
+  expect(await quorate(['set', ...s3, '--s3-secret-stdin'], { input: 'geheim\n' })).toMatchObject({ status: 0 });
+  expect(await quorate(['set', '--no-s3'])).toMatchObject({ status: 0 });
+  expect(asked).toMatchObject([
+    { dir: '/mnt/backups', ping_url: null },
+    { s3: { endpoint: 'https://s3.example.com', bucket: 'acme', access_key_id: 'AK', secret_access_key: 'geheim', region: 'us-east-1' } },
+    { s3: null },
+  ]);
+  expect(asked[1]).not.toHaveProperty('dir');
+});
+
+it.each([
+  [['set'], 'no changes were specified'],
+  [['set', '--retention', '0'], '--retention must be at least 1'],
+  [['set', '--enabled', 'maybe'], 'invalid --enabled "maybe": must be yes or no'],
+  [['set', '--keep-daily', '10001'], '--keep-daily'],
+  [['set', '--dir', 'backups'], '--dir must be an absolute directory path'],
+  [['set', '--s3-bucket', 'acme', '--s3-secret-stdin'], 's3.endpoint'],
+])('refuses %j', async (args, words) => {
+  expect(await quorate(args, { input: 'geheim\n' })).toMatchObject({ status: 64, err: expect.stringContaining(words) });
+  expect(asked).toEqual([]);
+});
+
+it('deletes snapshots only when that was confirmed', async () => {
+  preview = { removed: [{ name: 'quorate-20260102T030400Z.db', from: ['n1'], isLast: true }], next: [] };
+  expect((await quorate(['set', '--retention', '1', '--dry-run'])).out).toMatch(
+    /No backups would be scheduled(.|\n)*quorate-20260102T030400Z\.db +n1 +no copies/,
+  );
+  expect(await quorate(['set', '--retention', '1'], { answer: 'yes' })).toMatchObject({ status: 64 });
+  expect(await quorate(['reset'], { answer: 'no' })).toMatchObject({ status: 64 });
+  expect(asked).toEqual([]);
+  expect((await quorate(['reset'], { answer: 'delete' })).status).toBe(0);
+  expect((await quorate(['set', '--retention', '1', '--yes'])).status).toBe(0);
+  expect(asked).toMatchObject([{}, { retention: 1 }]);
+});

@@ -1,0 +1,526 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { previewLeadership } from '@quorate/core/cluster/leadership';
+import { AppError } from '@quorate/core/errors/app-error';
+import { QUORATE_VERSION } from '@quorate/core/version';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
+import { clusterStatus, type FakeServices, fakeServices, joinToken, member, quorum } from '@quorate/daemon/api/testing/fake-services';
+import { silentLogger } from '@quorate/kit/logger';
+import { type CommandOptions, runCommand } from './testing/run-command';
+
+let directory: string;
+let socketPath: string;
+let fake: FakeServices;
+const open: AdminSocket[] = [];
+beforeEach(async () => {
+  directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
+  socketPath = path.join(directory, 'admin.sock');
+  fake = fakeServices();
+});
+afterEach(async () => {
+  await Promise.all(open.splice(0).map((one) => one.close({ graceMs: 100 })));
+  await rm(directory, { recursive: true, force: true });
+});
+
+const serve = async (services: FakeServices = fake): Promise<AdminSocket> => {
+  const local = { restart: () => undefined, state: () => Promise.reject(new Error('unused')) as never };
+  const socket = await createAdminSocket({ services: () => services, local, logger: silentLogger });
+  open.push(socket);
+  await socket.listen(socketPath);
+  return socket;
+};
+const quorate = (args: readonly string[], options?: CommandOptions) => runCommand(['--socket', socketPath, ...args], options);
+const withCluster = (part: Partial<FakeServices['cluster']>): FakeServices => ({ ...fake, cluster: { ...fake.cluster, ...part } });
+const n2 = member('n2').id;
+const joining = {
+  joinId: 'b'.repeat(32),
+  name: 'n4',
+  peerUrl: 'https://n4.example:2380',
+  phase: 'catching-up' as const,
+  memberId: '4d',
+  queuePosition: null,
+  percent: 62.5,
+  etaSeconds: 75,
+  stallReason: null,
+  startedAt: '2026-01-02T03:04:00.000Z',
+  updatedAt: '2026-01-02T03:04:05.000Z',
+};
+
+describe('quorate cluster status', () => {
+  it('says who leads and what the cluster survives, joins and conditions with what to do', async () => {
+    const status = clusterStatus({
+      members: [...clusterStatus().members, member('n4', { id: '4d', role: 'learner', phase: 'catching-up', lagEntries: 37, join: joining })],
+      joins: [joining, { ...joining, name: 'n5', phase: 'reserved', queuePosition: 1, percent: null, etaSeconds: null }],
+      healthChecks: [
+        {
+          code: 'EVEN_VOTERS',
+          severity: 'warning',
+          title: 'An even number of voters',
+          why: 'No gain.',
+          evidence: '4 voters',
+          remedy: 'Add one.',
+          subject: null,
+        },
+      ],
+    });
+    await serve(withCluster({ status: () => status }));
+    const { status: exit, out, err } = await quorate(['cluster', 'status']);
+    expect([exit, err]).toEqual([0, '']);
+    expect(out).toBe(`quorum: 3 of 3 voters reachable, 2 required; survives 1 more failure
+
+cluster      c0ffee00c0ffee00, generation 1
+leader       n1 (6e31), term 4
+reported by  n1 (voter) at 2026-01-02 03:04:05 UTC
+cluster CA   sha256:${'ab'.repeat(32)}
+
+ID    NAME            ROLE           PHASE                               LAG  INDEX   DB SIZE  ETCD    QUORATE  LAST CONTACT  PEER URL
+6e31  n1 (connected)  voter, leader  ready                                 0   1200  20.0 KiB  3.5.16  0.1.0    now           https://n1.example:2380
+6e32  n2              voter          ready                                 0   1200  20.0 KiB  3.5.16  0.1.0    now           https://n2.example:2380
+6e33  n3              voter          ready                                 0   1200  20.0 KiB  3.5.16  0.1.0    now           https://n3.example:2380
+4d    n4              learner        catching-up 62.5%, 1 min 15 s left   37   1200  20.0 KiB  3.5.16  0.1.0    now           https://n4.example:2380
+
+joins in progress
+  n4  catching-up 62.5%, 1 min 15 s left
+  n5  waiting at position 1 in the join queue
+
+health checks
+  warning EVEN_VOTERS: An even number of voters
+    impact: No gain.
+    details: 4 voters
+    to fix: Add one.
+`);
+  });
+
+  it('works without quorum, summary  that say so', async () => {
+    const words = 'cannot write: 2 of 3 voters are down';
+    await serve(
+      withCluster({ status: () => clusterStatus({ leaderId: null, quorum: { ...quorum, reachable: 1, hasQuorum: false, toleranceNow: 0, summary: words } }) }),
+    );
+    const { status, out } = await quorate(['cluster', 'status']);
+    expect(status).toBe(0);
+    expect(out).toContain(words);
+    expect(out).toMatch(/leader +none/);
+  });
+
+  it('says so when no member is known yet', async () => {
+    await serve(withCluster({ status: () => clusterStatus({ members: [], leaderId: null }), members: () => ({ members: [], quorum }) }));
+    expect((await quorate(['cluster', 'status'])).out).not.toContain('NAME');
+    expect((await quorate(['cluster', 'member', 'list'])).out).toMatch(/^No members have been reported yet\.\n\nquorum: /);
+  });
+
+  it('says the same with and without colours', async () => {
+    await serve();
+    const plain = await quorate(['cluster', 'status']);
+    const colored = await quorate(['cluster', 'status'], { hasColor: true });
+    expect(colored.out).toContain('\u001b[');
+    // biome-ignore lint/suspicious/noControlCharactersInRegex: the escape is what is looked for.
+    expect(colored.out.replaceAll(/\u001b\[\d+m/g, '')).toBe(plain.out);
+  });
+
+  it('lets no control character of another host reach the terminal', async () => {
+    await serve(withCluster({ status: () => clusterStatus({ members: [member('evil\u001b]0;title\u0007\n')] }) }));
+    // biome-ignore lint/suspicious/noControlCharactersInRegex: the escape is what is looked for.
+    expect((await quorate(['cluster', 'status'])).out).not.toMatch(/[\u001b\u0007]/);
+  });
+
+  it('watches: one picture after the other, as JSON one line each, until it is interrupted', async () => {
+    await serve();
+    const stop = new AbortController();
+    const onOut = (all: string) => {
+      if (all.split('\n').length === 2) fake.publish(clusterStatus({ raftTerm: '5' }));
+      if (all.split('\n').length === 3) stop.abort();
+    };
+    const { status, out } = await quorate(['cluster', 'status', '--watch', '--json'], { signal: stop.signal, onOut });
+    expect(status).toBe(130);
+    expect(
+      out
+        .trim()
+        .split('\n')
+        .map((line) => (JSON.parse(line) as { raftTerm: string }).raftTerm),
+    ).toEqual(['4', '5']);
+  });
+});
+
+describe('quorate cluster member list', () => {
+  it('prints the members, and with --json the very answer of the API', async () => {
+    await serve();
+    expect((await quorate(['cluster', 'member', 'list'])).out).toMatch(/6e31 {2}n1 \(connected\) {2}voter, leader {2}ready[\s\S]*quorum: 3 of 3/);
+    const json = await quorate(['cluster', 'member', 'list', '--json']);
+    expect(JSON.parse(json.out)).toEqual({ members: clusterStatus().members, quorum });
+  });
+
+  it('watches without repeating what did not change in its view', async () => {
+    await serve();
+    const stop = new AbortController();
+    let pictures = 0;
+    const onOut = (all: string) => {
+      pictures = all.split('ID    NAME').length - 1;
+      if (pictures === 1) {
+        fake.publish(clusterStatus({ healthChecks: [] }));
+        fake.publish(clusterStatus({ members: [member('n1')] }));
+      }
+      if (pictures === 2) stop.abort();
+    };
+    const { status } = await quorate(['cluster', 'member', 'list', '--watch'], { signal: stop.signal, onOut });
+    expect([status, pictures]).toEqual([130, 2]);
+  });
+});
+
+describe('quorate cluster member remove', () => {
+  const preview = (verdict: 'safe' | 'unsafe' | 'refused') => ({
+    member: member('n2'),
+    before: quorum,
+    after: { ...quorum, voters: 2, toleranceNow: 0, summary: 'does not survive another failure' },
+    verdict,
+    consequences: ['One more failure stops all writes.'],
+  });
+  const removed = () => fake.calls.filter((one) => one.name === 'removeMember').map((one) => one.args[0]);
+
+  it('shows tolerance before and after, asks for the name, and removes', async () => {
+    await serve(withCluster({ previewRemoval: () => preview('safe') }));
+    const { status, out, questions } = await quorate(['cluster', 'member', 'remove', 'n2'], { answer: 'n2' });
+    expect(status).toBe(0);
+    expect(out).toBe(`remove n2 (6e32): voter, ready
+
+                   NOW                      AFTER
+voters             3                        2
+reachable          3                        3
+required           2                        2
+failure tolerance  1                        0
+summary            survives 1 more failure  does not survive another failure
+
+- One more failure stops all writes.
+
+removed n2 (6e32): survives 1 more failure
+Revoked 3 certificates.
+`);
+    expect(questions).toEqual(['\nType "n2" to remove this member: ']);
+    expect(removed()).toEqual([{ id: n2, force: false }]);
+  });
+
+  it.each([
+    ['the wrong word', { answer: 'n1' }],
+    ['nothing', { answer: '' }],
+    ['nobody to ask', {}],
+  ])('removes nothing on %s', async (_name, options) => {
+    await serve(withCluster({ previewRemoval: () => preview('safe') }));
+    const { status, err } = await quorate(['cluster', 'member', 'remove', n2], options);
+    expect(status).toBe(64);
+    expect(err).toContain('error CONFIRMATION_REQUIRED');
+    expect(removed()).toEqual([]);
+  });
+
+  it('asks nobody with --yes', async () => {
+    await serve(withCluster({ previewRemoval: () => preview('safe') }));
+    const { status, questions } = await quorate(['cluster', 'member', 'remove', n2, '--yes']);
+    expect([status, questions, removed()]).toEqual([0, [], [{ id: n2, force: false }]]);
+  });
+
+  it('refuses what is not safe before it asks, unless forced', async () => {
+    await serve(withCluster({ previewRemoval: () => preview('unsafe') }));
+    const refused = await quorate(['cluster', 'member', 'remove', 'n2', '--yes']);
+    expect([refused.status, removed()]).toEqual([75, []]);
+    expect(refused.err).toContain('error MEMBER_REMOVE_UNSAFE: removing n2 is not safe: One more failure stops all writes.');
+    expect(refused.err).toContain('--force');
+    const forced = await quorate(['cluster', 'member', 'remove', 'n2', '--yes', '--force', '--json']);
+    expect([forced.status, removed(), JSON.parse(forced.out)]).toMatchObject([0, [{ id: n2, force: true }], { removedId: n2 }]);
+  });
+
+  it('never does what is refused, forced or not', async () => {
+    await serve(withCluster({ previewRemoval: () => preview('refused') }));
+    const { status, err } = await quorate(['cluster', 'member', 'remove', 'n2', '--yes', '--force']);
+    expect([status, removed()]).toEqual([75, []]);
+    expect(err).toContain('MEMBER_REMOVE_REFUSED');
+  });
+
+  it('knows members by id and by name, and refuses what fits none or several', async () => {
+    await serve(withCluster({ members: () => ({ quorum, members: [member('n1'), member('6e31', { id: 'ff' })] }) }));
+    const nobody = await quorate(['cluster', 'member', 'remove', 'n9', '--yes']);
+    expect([nobody.status, nobody.err]).toEqual([65, expect.stringContaining('no member has the ID or name "n9"')]);
+    const several = await quorate(['cluster', 'member', 'remove', '6e31', '--yes']);
+    expect([several.status, several.err]).toEqual([64, expect.stringContaining('matches more than one member: n1 (6e31), 6e31 (ff)')]);
+    expect((await quorate(['cluster', 'member', 'remove', '', '--yes'])).status).toBe(65);
+  });
+});
+
+describe('quorate cluster leader', () => {
+  const moved = () => fake.calls.filter((one) => one.name === 'transferLeadership').map((one) => one.args[0]);
+
+  it('shows who leads and who could, alone as with "show", and gives programs the answer of the API', async () => {
+    await serve();
+    const { status, out } = await quorate(['cluster', 'leader']);
+    expect(status).toBe(0);
+    expect(out).toBe(`leader: n1 (6e31)
+
+ID    NAME  LAG  CAN LEAD
+6e32  n2      0  yes
+6e33  n3      0  yes
+
+quorum: 3 of 3 voters reachable, 2 required; survives 1 more failure
+`);
+    const json = await quorate(['cluster', 'leader', '--json']);
+    expect(JSON.parse(json.out)).toMatchObject({ leader: { name: 'n1' }, successor: { name: 'n2' }, candidates: [{ name: 'n2' }, { name: 'n3' }] });
+    expect((await quorate(['cluster', 'leader', 'show'])).out).toBe(out);
+  });
+
+  it('hands leadership to the best successor when its name is typed', async () => {
+    await serve();
+    const { status, out, questions } = await quorate(['cluster', 'leader', 'transfer'], { answer: 'n2' });
+    expect(status).toBe(0);
+    expect(out).toMatch(
+      /^transfer leadership from n1 to n2\n\n- Leadership is transferred from n1 to n2\. [\s\S]*transferred leadership to n2 \(6e32\) in 12 ms\n$/,
+    );
+    expect(questions).toEqual(['\nType "n2" to transfer leadership to this member: ']);
+    expect(moved()).toEqual([{ to: n2 }]);
+  });
+
+  it('asks nobody with --yes, and takes a name or an id', async () => {
+    await serve();
+    const { status, out, err } = await quorate(['cluster', 'leader', 'transfer', 'n2', '--yes', '--json']);
+    expect([status, err, JSON.parse(out)]).toEqual([0, '', { leaderId: n2, name: 'n2', tookMs: 12 }]);
+  });
+
+  it.each([
+    ['the wrong word', { answer: 'n1' }],
+    ['nobody to ask', {}],
+  ])('moves nothing on %s', async (_name, options) => {
+    await serve();
+    const { status, err } = await quorate(['cluster', 'leader', 'transfer'], options);
+    expect([status, moved()]).toEqual([64, []]);
+    expect(err).toContain('error CONFIRMATION_REQUIRED');
+  });
+
+  it('has nothing to do where the wanted one leads, and says why where it cannot lead', async () => {
+    await serve();
+    expect(await quorate(['cluster', 'leader', 'transfer', 'n1', '--yes'])).toMatchObject({ status: 0, out: 'n1 (6e31) is already the leader\n' });
+    expect((await quorate(['cluster', 'leader', 'transfer', 'n9', '--yes'])).status).toBe(65);
+    const alone = [member('n1', { isLeader: true })];
+    await open.pop()?.close({ graceMs: 100 });
+    await serve(withCluster({ previewLeadership: (to) => previewLeadership(alone, to) }));
+    const refused = await quorate(['cluster', 'leader', 'transfer', '--yes']);
+    expect([refused.status, refused.err]).toEqual([75, expect.stringContaining('There is no other voter that could become the leader.')]);
+    expect(moved()).toEqual([]);
+  });
+});
+
+describe('a command whose result is unknown', () => {
+  /** A cluster that cannot confirm the first `count` requests to remove a member. */
+  const unconfirmed = (count: number, outcome = 'unknown'): FakeServices => {
+    let calls = 0;
+    return withCluster({
+      removeMember: (...args) => {
+        calls += 1;
+        if (calls > count) return fake.cluster.removeMember(...args);
+        throw new AppError('NO_QUORUM', { message: 'too few voters are reachable', data: { outcome } });
+      },
+    });
+  };
+  const remove = ['cluster', 'member', 'remove', 'n2', '--yes', '--force'];
+
+  it('says so, finds out, and succeeds', async () => {
+    await serve(unconfirmed(2));
+    const { status, err } = await quorate(remove, { checkOutcomeForMs: 60_000 });
+    expect(err).toContain('Result unknown: too few voters are reachable. Checking whether the change was applied');
+    expect(err).not.toContain('error');
+    expect(status).toBe(0);
+  });
+
+  it('exits with its own status if the result stays unknown', async () => {
+    await serve(unconfirmed(Number.POSITIVE_INFINITY));
+    const { status, err } = await quorate([...remove, '--json']);
+    expect(JSON.parse(err.trim().split('\n').at(-1) ?? '')).toMatchObject({ code: 'OUTCOME_UNKNOWN', data: { lastCode: 'NO_QUORUM' } });
+    expect(status).toBe(13);
+  });
+
+  it('keeps the uploaded file of an image that may have been added', async () => {
+    const add = () => Promise.reject(new AppError('NO_QUORUM', { message: 'too few voters are reachable', data: { outcome: 'unknown' } }));
+    await serve({ ...fake, images: { ...fake.images, add } });
+    const file = path.join(directory, 'disk.qcow2');
+    await writeFile(file, 'disk');
+    expect((await quorate(['image', 'create', 'mine', '--file', file])).status).toBe(13);
+    expect((await quorate(['file', 'list'])).out).toContain('mine.image');
+  });
+
+  it('fails immediately if the replica knows that nothing was changed', async () => {
+    await serve(unconfirmed(Number.POSITIVE_INFINITY, 'not-applied'));
+    const { err } = await quorate(remove, { checkOutcomeForMs: 60_000 });
+    expect(err).toContain('error NO_QUORUM');
+    expect(err).not.toContain('unknown');
+  });
+});
+
+describe('quorate cluster member promote', () => {
+  const learner = (part: object = {}) => member('n4', { id: '4d', role: 'learner', phase: 'catching-up', ...part });
+  const withMember = (one: ReturnType<typeof member>) => withCluster({ members: () => ({ quorum, members: [...clusterStatus().members, one] }) });
+  const promoted = () => fake.calls.filter((one) => one.name === 'promoteMember').map((one) => one.args[0]);
+
+  it('shows what the vote changes, asks for the name, and promotes', async () => {
+    await serve(withMember(learner()));
+    const { status, out, questions } = await quorate(['cluster', 'member', 'promote', 'n4'], { answer: 'n4' });
+    expect(status).toBe(0);
+    expect(out).toMatch(/^promote n4 \(4d\): learner, catching-up\n[\s\S]*voters +3 +4\n[\s\S]*n4 \(4d\) is now a voter: survives 1 more failure\n$/);
+    expect([questions, promoted()]).toEqual([['\nType "n4" to promote this member: '], [{ id: '4d' }]]);
+  });
+
+  it('refuses a learner that is not in contact before it asks', async () => {
+    await serve(withMember(learner({ phase: 'stalled' })));
+    const { status, err, questions } = await quorate(['cluster', 'member', 'promote', 'n4', '--yes']);
+    expect([status, questions, promoted()]).toEqual([75, [], []]);
+    expect(err).toContain('error MEMBER_NOT_READY: cannot promote n4 yet: This replica is unreachable');
+  });
+
+  it('promotes nothing without a confirmation', async () => {
+    await serve(withMember(learner()));
+    expect((await quorate(['cluster', 'member', 'promote', 'n4'])).status).toBe(64);
+    expect(promoted()).toEqual([]);
+  });
+});
+
+describe('quorate cluster member actions', () => {
+  it('shows what may be done now, why not the rest, and what to do instead', async () => {
+    await serve();
+    const { status, out } = await quorate(['cluster', 'member', 'actions', 'n1']);
+    expect(status).toBe(0);
+    expect(out).toMatch(/^n1 \(6e31\): voter, leader, ready\n/);
+    expect(out).toMatch(/transfer +no +This member is already the leader\. Choose another voter\./);
+    expect(out).toMatch(/remove +with --force +The cluster currently tolerates 1 failure, and would tolerate none afterward\./);
+    expect(out).toMatch(/demote +no +Standby replicas require etcd 3.6 or newer/);
+    const json = await quorate(['cluster', 'member', 'actions', 'n2', '--json']);
+    expect(JSON.parse(json.out)).toMatchObject({ id: n2, actions: { transfer: { allowed: true }, promote: { allowed: false } } });
+  });
+});
+
+describe('quorate cluster join-token', () => {
+  it('creates one and shows its plaintext with the command for the new host', async () => {
+    await serve();
+    const { status, out } = await quorate(['cluster', 'join-token', 'create', '--ttl', '15m', '--max-uses', '2', '--name', 'rack 4']);
+    expect(status).toBe(0);
+    expect(out).toMatch(/token +qrt_join_secret\ninvitation +qrt_invite_secret\n/);
+    expect(out).toContain('quorated join --invite qrt_invite_secret');
+    expect(out).toContain('in 59 min 50 s');
+    expect(fake.calls[0]?.args[0]).toEqual({ kind: 'cluster', ttl: 900_000, maxUses: 2, name: 'rack 4' });
+  });
+
+  it('gives programs the whole answer with --output json', async () => {
+    await serve();
+    const { out } = await quorate(['cluster', 'join-token', 'create', '--output', 'json']);
+    expect(JSON.parse(out)).toMatchObject({ plaintext: 'qrt_join_secret', token: { id: 'tok-1' }, replicaUrls: ['https://n1.example:8443'] });
+  });
+
+  it.each([
+    [['--ttl', '25h'], 'must be between 1m and 24h'],
+    [['--ttl', 'soon'], 'must be a duration such as'],
+    [['--max-uses', '1.5'], '--max-uses "1.5": must be a positive integer'],
+    [['--max-uses', '99'], 'maxUses'],
+    [['--output', 'xml'], 'yaml'],
+  ])('refuses %s and says why', async (args, why) => {
+    await serve();
+    const { status, err } = await quorate(['cluster', 'join-token', 'create', ...args]);
+    expect([status, err]).toEqual([64, expect.stringContaining(why)]);
+    expect(fake.calls).toEqual([]);
+  });
+
+  it('lists tokens with who used them, and revokes one', async () => {
+    const use = { joinId: 'c'.repeat(32), memberName: 'n2', at: '2026-01-02T03:04:06.000Z', from: '10.0.0.11' };
+    await serve({ ...fake, tokens: { ...fake.tokens, list: async () => [joinToken({ state: 'exhausted', uses: [use] })] } });
+    const { out } = await quorate(['cluster', 'join-token', 'list']);
+    expect(out).toMatch(/tok-1 {2}replica {2}exhausted {2}1 of 1 {2}in 59 min 50 s/);
+    expect(out).toMatch(/tok-1 {2}n2 {7}10\.0\.0\.11/);
+    expect((await quorate(['cluster', 'join-token', 'revoke', 'tok-1'])).out).toBe('revoked join token tok-1\n');
+    expect(fake.calls).toMatchObject([{ name: 'revoke', args: ['tok-1', { kind: 'admin-socket' }] }]);
+  });
+});
+
+describe('quorate', () => {
+  it('simulates the loss of members and lists events', async () => {
+    await serve({
+      ...fake,
+      events: {
+        ...fake.events,
+        list: async () => ({
+          events: [{ v: 1, id: 'e1', type: 'member.promoted', event_src_id: 'n1', at: '2026-01-02T03:04:05.000Z', subject: 'n2', detail: 'after 0.4 s' }],
+          nextCursor: 'e1',
+        }),
+      },
+    });
+    expect((await quorate(['cluster', 'simulate', '--down', 'n1, n2'])).out).toContain('- Nothing changes.');
+    expect(fake.calls).toMatchObject([{ name: 'simulate', args: [{ down: ['n1', 'n2'], links: [] }] }]);
+    expect((await quorate(['cluster', 'simulate', '--links', 'n1-n2,n1-n3'])).out).toContain('members down: none');
+    expect(fake.calls[1]).toMatchObject({ name: 'simulate', args: [{ down: [], links: ['n1-n2', 'n1-n3'] }] });
+    const events = await quorate(['cluster', 'events', '--limit', '1']);
+    expect(events.out).toMatch(/member\.promoted {2}n2 {7}after 0\.4 s {2}n1/);
+    expect(events.out).toContain('quorate cluster events --cursor e1');
+  });
+
+  it('prints its version', async () => {
+    expect(await runCommand(['version'])).toMatchObject({ status: 0, out: `quorate ${QUORATE_VERSION}\n` });
+    expect(JSON.parse((await runCommand(['version', '--json'])).out)).toEqual({ version: QUORATE_VERSION });
+    expect(await runCommand(['--version'])).toMatchObject({ status: 0, out: `${QUORATE_VERSION}\n` });
+  });
+
+  it('prints an error as what, why and how to fix, and for programs as a problem', async () => {
+    await serve(
+      withCluster({
+        members: () => {
+          throw new AppError('NO_QUORUM', { message: '1 of 3 voters answers' });
+        },
+      }),
+    );
+    const text = await quorate(['cluster', 'member', 'list']);
+    expect([text.status, text.out]).toEqual([75, '']);
+    expect(text.err).toBe(
+      'error NO_QUORUM: 1 of 3 voters answers\n  to fix: Start the replicas that are down. The cluster cannot accept writes until a majority of voters is available.\n',
+    );
+    const json = await quorate(['cluster', 'member', 'list', '--json']);
+    expect(JSON.parse(json.err)).toMatchObject({ code: 'NO_QUORUM', status: 503, requestId: expect.stringMatching(/^[0-9a-f]{16}$/), data: {} });
+  });
+
+  it('names the request of a defect', async () => {
+    await serve(
+      withCluster({
+        members: () => {
+          throw new TypeError('a secret detail');
+        },
+      }),
+    );
+    const { status, err } = await quorate(['cluster', 'member', 'list']);
+    expect([status, err]).toEqual([70, expect.stringMatching(/error INTERNAL: .*\n {2}request: [0-9a-f]{16}\n/)]);
+    expect(err).not.toContain('secret');
+  });
+
+  it('fits its tables to a narrow terminal, and underlines what is wrong', async () => {
+    await serve();
+    const wide = (await quorate(['cluster', 'member', 'list'])).out.split('\n')[0] ?? '';
+    const narrow = (await quorate(['cluster', 'member', 'list'], { columns: 80 })).out;
+    expect(wide).toContain('PEER URL');
+    expect(narrow).not.toContain('PEER URL');
+    expect(narrow).toMatch(/^.*NAME +ROLE +PHASE/);
+    for (const line of narrow.split('\n').slice(0, 4)) expect(line.length).toBeLessThanOrEqual(80);
+  });
+
+  it('shows what there is when nothing was asked for, and below a noun beside the error', async () => {
+    const { status, out, err } = await quorate([]);
+    expect([status, err, out]).toEqual([0, '', expect.stringMatching(/Usage: quorate [\s\S]*cluster +Manage the cluster/)]);
+    expect((await quorate(['cluster'])).err).toMatch(/Usage: quorate cluster[\s\S]*error INVALID_INPUT/);
+  });
+
+  it.each([
+    [['cluster', 'stat'], 'unknown command'],
+    [['cluster', 'status', '--wacth'], 'unknown option'],
+    [['cluster', 'member', 'remove'], 'missing required argument'],
+    [['cluster', 'simulate'], 'at least one failure with --down or --links'],
+    [['cluster', 'status', 'now'], 'too many arguments'],
+    [['cluster'], 'requires a subcommand'],
+    [['cluster', 'member', 'list', '--watch', 'x'], 'too many arguments'],
+    [['backup', 'list', '--limit', '1', '--limit', '2'], 'can be specified only once'],
+    [['cluster', 'events', '--limit', 'all'], 'must be a whole number'],
+  ])('calls %s wrong usage', async (args, why) => {
+    const { status, err, out } = await quorate(args);
+    expect([status, out]).toEqual([64, '']);
+    expect(err).toContain('error INVALID_INPUT: ');
+    expect(err).toContain(why);
+    expect(JSON.parse((await quorate([...args, '--json'])).err)).toMatchObject({ code: 'INVALID_INPUT' });
+  });
+});

@@ -1,0 +1,221 @@
+import { chmod, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { hostname, tmpdir } from 'node:os';
+import path from 'node:path';
+import { AppError } from '@quorate/core/errors/app-error';
+import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import type { TcpServer } from '@quorate/daemon/api/http/tcp-server';
+import { createPublicServer } from '@quorate/daemon/api/http-server';
+import { createTestPki, type TestPki } from '@quorate/daemon/api/testing/certificates';
+import { ADMIN_TOKEN } from '@quorate/daemon/api/testing/fake-access';
+import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
+import { silentLogger } from '@quorate/kit/logger';
+import { type CommandOptions, runCommand } from '../testing/run-command';
+import type { Contexts } from './contexts';
+
+const HOST = '127.0.36.4';
+const PASSWORD = 'correct horse battery';
+let directory: string;
+let pki: TestPki;
+let fake: FakeServices;
+let servers: TcpServer[] = [];
+let url: string;
+
+const serve = async (services: () => FakeServices = () => fake): Promise<string> => {
+  const certificate = await pki.server();
+  const server = await createPublicServer({ services, logger: silentLogger, certificate: () => certificate, dashboardDir: null, behindProxy: false });
+  servers.push(server);
+  return (await server.listen({ host: HOST, port: 0 })).url;
+};
+beforeAll(async () => {
+  pki = await createTestPki();
+});
+beforeEach(async () => {
+  directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
+  fake = fakeServices();
+  const { create } = fake.apiTokens;
+  const mint: typeof create = async (input, change) => {
+    fake.calls.push({ name: 'mint', args: [input] });
+    // What the sign-in makes is known from then on.
+    return { ...(await create(input, change)), plaintext: ADMIN_TOKEN };
+  };
+  fake = { ...fake, apiTokens: { ...fake.apiTokens, create: mint } };
+  url = await serve();
+});
+afterEach(async () => {
+  await Promise.all(servers.map((server) => server.close({ graceMs: 100 })));
+  servers = [];
+  await rm(directory, { recursive: true, force: true });
+});
+
+const file = () => path.join(directory, 'quorate', 'config.json');
+const quorate = (args: readonly string[], options: CommandOptions = {}) =>
+  runCommand(args, { ...options, env: { XDG_CONFIG_HOME: directory, ...options.env } });
+const stored = async () => JSON.parse(await readFile(file(), 'utf8')) as Contexts;
+const pin = () => ['--endpoint', url, '--ca-fingerprint', pki.ca.fingerprint];
+const login = (...more: readonly string[]) =>
+  quorate(['login', ...pin(), '--user', 'ada', '--password-stdin', '--context', 'prod', ...more], { input: `${PASSWORD}\n` });
+const called = (name: string) => fake.calls.filter((one) => one.name === name);
+const codeOf = ({ err }: { err: string }) => (JSON.parse(err) as { code: string }).code;
+
+describe('quorate login', () => {
+  it('creates no token if the configuration file cannot be written', async () => {
+    const args = ['login', ...pin(), '--user', 'ada', '--password-stdin'];
+    const { status, err } = await quorate(args, { input: `${PASSWORD}\n`, env: { XDG_CONFIG_HOME: undefined } });
+    expect([status, called('mint')]).toEqual([64, []]);
+    expect(err).toContain('cannot determine the directory for the CLI configuration file');
+  });
+
+  it('makes a token of limited life, keeps it where only its owner reads, and ends the session', async () => {
+    const { status, out, err } = await login();
+    expect([status, err]).toEqual([0, '']);
+    expect(out).toMatch(/^signed in as ada \(operator\), context prod/);
+    expect(called('mint')[0]?.args[0]).toMatchObject({ name: `quorate login on ${hostname()}`, role: 'admin', ttl: 12 * 3_600_000 });
+    expect(called('end')).toHaveLength(1);
+    expect([(await stat(file())).mode & 0o777, (await stat(path.dirname(file()))).mode & 0o777]).toEqual([0o600, 0o700]);
+    expect(await stored()).toMatchObject({
+      current: 'prod',
+      contexts: {
+        prod: { endpoints: [url], known: [], caFingerprint: pki.ca.fingerprint, credential: { token: ADMIN_TOKEN, tokenId: 'k3v9x2m4qd', name: 'ada' } },
+      },
+    });
+    expect(out).not.toContain(ADMIN_TOKEN);
+  });
+
+  it('lets the commands that follow come without an option', async () => {
+    await login();
+    expect((await quorate(['cluster', 'status'])).out).toContain('quorum: 3 of 3');
+    expect((await quorate(['whoami', '--json'])).out).toContain('"role":"admin"');
+  });
+
+  it('keeps a token that is given, once it was tried', async () => {
+    await writeFile(path.join(directory, 'token'), `${ADMIN_TOKEN}\n`);
+    const given = await quorate(['login', ...pin(), '--token-file', path.join(directory, 'token')]);
+    expect([given.status, given.out]).toEqual([0, `signed in as ci (admin), context ${HOST}\n`]);
+    expect((await stored()).contexts[HOST]?.credential).toMatchObject({ tokenId: null });
+    const wrong = await quorate(['login', ...pin(), '--token', 'qrt_api_wrong', '--context', 'other', '--json']);
+    expect([wrong.status, codeOf(wrong), Object.keys((await stored()).contexts)]).toEqual([77, 'UNAUTHENTICATED', [HOST]]);
+  });
+
+  it('keeps nothing when the password is wrong, and sends none to another CA', async () => {
+    const wrong = await quorate(['login', ...pin(), '--user', 'ada', '--password-stdin', '--json'], { input: 'guess\n' });
+    expect([wrong.status, codeOf(wrong)]).toEqual([77, 'SIGN_IN_REFUSED']);
+    const foreign = ['login', '--endpoint', url, '--ca-fingerprint', `sha256:${'0'.repeat(64)}`, '--user', 'ada', '--password-stdin', '--json'];
+    const refused = await quorate(foreign, { input: `${PASSWORD}\n` });
+    expect([refused.status, codeOf(refused)]).toEqual([77, 'JOIN_FINGERPRINT_MISMATCH']);
+    await expect(stat(file())).rejects.toThrow();
+    expect(fake.calls).toEqual([]);
+  });
+
+  it('asks for name and password at a terminal, and for the second factor where one is needed', async () => {
+    const { signIn } = fake.session;
+    const withCode: typeof signIn = (input, origin, signal) => {
+      if (input.code === undefined) throw new AppError('TWO_FACTOR_REQUIRED', { message: 'a code is needed' });
+      return signIn({ ...input, password: PASSWORD }, origin, signal);
+    };
+    fake = { ...fake, session: { ...fake.session, signIn: withCode } };
+    const asked = await quorate(['login', ...pin()], { answer: '123456' });
+    expect(asked.questions).toEqual(['User: ', 'Password for 123456: ', 'Authenticator code or recovery code: ']);
+    expect([asked.status, called('signIn')[0]?.args[0]]).toMatchObject([0, { code: '123456' }]);
+    const silent = await login('--json');
+    expect([silent.status, silent.err]).toEqual([77, expect.stringContaining('--code')]);
+  });
+
+  it.each([
+    [['--user', 'ada'], '', 'Use --user NAME and --password-stdin'],
+    [['--password-stdin'], 'x\n', 'Specify the user with --user NAME'],
+    [['--user', 'ada', '--password-stdin'], '\n', 'the password is missing from standard input'],
+    [['--user', 'ada', '--password-stdin', '--context', 'a/b'], 'x\n', 'is not a valid context name'],
+  ])('needs to know who comes: %j', async (args, input, why) => {
+    const { status, err } = await quorate(['login', ...pin(), ...args], { input });
+    expect([status, err]).toEqual([64, expect.stringContaining(why)]);
+  });
+
+  it('revokes the token of the sign-in that it replaces', async () => {
+    await login();
+    expect((await quorate(['login', '--user', 'ada', '--password-stdin'], { input: PASSWORD })).status).toBe(0);
+    expect(called('revokeApiToken').map(({ args }) => args[0])).toEqual(['k3v9x2m4qd']);
+    expect(Object.keys((await stored()).contexts)).toEqual(['prod']);
+  });
+});
+
+describe('quorate logout', () => {
+  it('revokes the token, forgets it, and leaves the context', async () => {
+    await login();
+    expect(await quorate(['logout'])).toMatchObject({ status: 0, out: 'signed out of prod and revoked the token\n' });
+    expect(called('revokeApiToken')[0]?.args[0]).toBe('k3v9x2m4qd');
+    expect((await stored()).contexts.prod).toMatchObject({ endpoints: [url], credential: null });
+    const after = await quorate(['cluster', 'status', '--json']);
+    expect([after.status, after.err]).toEqual([77, expect.stringContaining('quorate login')]);
+  });
+
+  it('keeps the token when nobody can revoke it, unless it is only to be forgotten', async () => {
+    await login();
+    await Promise.all(servers.splice(0).map((server) => server.close({ graceMs: 0 })));
+    expect((await quorate(['logout'])).status).toBe(69);
+    expect((await stored()).contexts.prod?.credential).not.toBeNull();
+    expect((await quorate(['logout', '--local'])).status).toBe(0);
+    expect((await stored()).contexts.prod?.credential).toBeNull();
+  });
+});
+
+describe('contexts', () => {
+  it('are listed, chosen, shown without their token, and removed after asking', async () => {
+    await login();
+    await login('--context', 'lab');
+    expect((await quorate(['config', 'list'])).out).toMatch(/lab \(current\) +ada \(operator\)[\s\S]*prod +ada/);
+    expect((await quorate(['config', 'use', 'prod'])).out).toBe('switched to context prod\n');
+    const shown = await quorate(['config', 'show', '--json']);
+    expect(JSON.parse(shown.out)).toMatchObject({ name: 'prod', isCurrent: true, endpoints: [url] });
+    expect(shown.out).not.toContain(ADMIN_TOKEN);
+    expect((await quorate(['config', 'delete', 'prod'])).status).toBe(64);
+    expect((await quorate(['config', 'delete', 'prod'], { answer: 'prod' })).status).toBe(0);
+    expect(await stored()).toMatchObject({ current: null, contexts: { lab: {} } });
+    expect((await quorate(['config', 'use', 'prod'])).status).toBe(65);
+    expect((await quorate(['--context', 'prod', 'cluster', 'status'])).status).toBe(65);
+  });
+
+  it('give way to the environment, and the environment to flags', async () => {
+    await login();
+    const token = (value: string) => ({ env: { QUORATE_TOKEN: value } });
+    expect((await quorate(['cluster', 'status'], token('qrt_api_wrong'))).status).toBe(77);
+    expect((await quorate(['--token', ADMIN_TOKEN, 'cluster', 'status'], token('qrt_api_wrong'))).status).toBe(0);
+    const elsewhere = { QUORATE_ENDPOINTS: 'https://127.0.36.4:1' };
+    expect((await quorate(['cluster', 'status', '--ca-fingerprint', pki.ca.fingerprint], { env: { ...elsewhere, QUORATE_TOKEN: 'x' } })).status).toBe(69);
+    const pinned = { env: { QUORATE_CA_FINGERPRINT: `sha256:${'0'.repeat(64)}` } };
+    expect((await quorate(['cluster', 'status'], pinned)).status).toBe(77);
+    expect((await quorate(['cluster', 'status', '--ca-fingerprint', pki.ca.fingerprint], pinned)).status).toBe(0);
+    expect((await quorate(['cluster', 'status'], { env: { QUORATE_CONTEXT: 'nothing' } })).status).toBe(65);
+  });
+
+  it('never send their token to endpoints that they were not made for', async () => {
+    await login();
+    const other = await serve();
+    const refused = await quorate(['--endpoint', other, '--ca-fingerprint', pki.ca.fingerprint, 'cluster', 'status', '--json']);
+    expect([refused.status, codeOf(refused)]).toEqual([77, 'UNAUTHENTICATED']);
+    expect((await quorate(['--endpoint', `${url},${other}`, '--ca-fingerprint', pki.ca.fingerprint, 'cluster', 'status'])).status).toBe(77);
+    expect((await quorate(['--endpoint', `${url}/`, 'cluster', 'status'])).status).toBe(0);
+    expect((await quorate(['--endpoint', other, '--context', 'prod', 'cluster', 'status'])).status).toBe(0);
+  });
+
+  it('learn the other replicas of the cluster, and go to them when those that were named are gone', async () => {
+    await login();
+    const second = await serve();
+    const status = fake.cluster.status();
+    const members = status.members.map((member) => ({ ...member, publicUrl: member.name === 'n2' ? second : null }));
+    fake = { ...fake, cluster: { ...fake.cluster, status: () => ({ ...status, members }) } };
+    expect((await quorate(['cluster', 'status'])).status).toBe(0);
+    expect((await stored()).contexts.prod?.known).toEqual([second]);
+    await servers[0]?.close({ graceMs: 0 });
+    expect((await quorate(['cluster', 'status'])).status).toBe(0);
+  });
+
+  it('are refused when others can read them, or when they are none', async () => {
+    await login();
+    await chmod(file(), 0o644);
+    const open = await quorate(['cluster', 'status']);
+    expect([open.status, open.err]).toEqual([78, expect.stringContaining('chmod 600')]);
+    await writeFile(file(), '{"v":2}');
+    await chmod(file(), 0o600);
+    expect(await quorate(['config', 'list'])).toMatchObject({ status: 78, err: expect.stringContaining('is not a valid CLI configuration file') });
+  });
+});

@@ -1,0 +1,389 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import type { Job } from '@quorate/core/api/jobs';
+import { AppError } from '@quorate/core/errors/app-error';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
+import { fakeJobs, job, queue } from '@quorate/daemon/api/testing/fake-jobs';
+import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
+import { silentLogger } from '@quorate/kit/logger';
+import { type CommandOptions, runCommand } from './testing/run-command';
+
+let directory: string;
+let fake: FakeServices;
+let socket: AdminSocket;
+let calls: [string, ...unknown[]][];
+const record = (name: string, args: readonly unknown[]) => void calls.push([name, ...args]);
+beforeEach(async () => {
+  directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
+  calls = [];
+  have([job()]);
+  const local = { restart: () => undefined, state: () => ({}) as never };
+  socket = await createAdminSocket({ services: () => fake, local, logger: silentLogger });
+  await socket.listen(path.join(directory, 's'));
+});
+afterEach(async () => {
+  await socket.close({ graceMs: 100 });
+  await rm(directory, { recursive: true, force: true });
+});
+const have = (jobs: readonly Job[], part: Partial<FakeServices['jobs']> = {}) => {
+  const services = fakeServices();
+  fake = { ...services, jobs: { ...services.jobs, ...fakeJobs({ jobs, queues: [queue(), queue({ name: 'mail', isPaused: true })], record }), ...part } };
+};
+const quorate = (args: readonly string[], options?: CommandOptions) => runCommand(['--socket', path.join(directory, 's'), ...args], options);
+const enqueued = () => calls.filter(([name]) => name === 'enqueue').map(([, jobs]) => jobs as object[]);
+const defaults = { payload: {}, queue: 'default', priority: 5, after: [] };
+const file = async (name: string, text: string) => {
+  await writeFile(path.join(directory, name), text);
+  return path.join(directory, name);
+};
+
+describe('quorate job enqueue', () => {
+  it('sends what the options say, and no more', async () => {
+    expect(await quorate(['job', 'enqueue', 'http.request'])).toMatchObject({ status: 0, out: 'jobnew00  queued\n', err: '' });
+    const all = ['--queue', 'mail', '--priority', '0', '--delay', '10m', '--unique-key', 'daily', '--replica', 'n1', '--attempts', '3', '--timeout', '30s'];
+    await quorate(['job', 'enqueue', 'report.make', '--payload', '{"of": "today"}', ...all, '--after', 'jobone01,jobtwo02', 'jobthr03']);
+    await quorate(['job', 'enqueue', 'report.make', '--run-at', '2026-01-02T04:04:05+01:00']);
+    expect(enqueued()).toEqual([
+      [{ kind: 'http.request', ...defaults }],
+      [
+        {
+          kind: 'report.make',
+          payload: { of: 'today' },
+          queue: 'mail',
+          priority: 0,
+          delay: 600_000,
+          uniqueKey: 'daily',
+          replica: 'n1',
+          retry: { attempts: 3, first: 1_000, factor: 2, cap: 300_000 },
+          timeout: 30_000,
+          after: ['jobone01', 'jobtwo02', 'jobthr03'],
+        },
+      ],
+      [{ kind: 'report.make', ...defaults, runAt: '2026-01-02T03:04:05.000Z' }],
+    ]);
+  });
+
+  it('takes the payload from a file or from standard input, and refuses what is no object', async () => {
+    const good = await file('p.json', '{"n": 1}');
+    const list = await file('list.json', '[1]');
+    await quorate(['job', 'enqueue', 'a.b', '--payload', `@${good}`]);
+    await quorate(['job', 'enqueue', 'a.b', '--payload', '-'], { input: ' {"n": 2}\n' });
+    expect(enqueued().flat()).toMatchObject([{ payload: { n: 1 } }, { payload: { n: 2 } }]);
+    for (const wrong of ['{', '[]', 'null', `@${list}`, `@${directory}/none`, `@${directory}`])
+      expect([wrong, (await quorate(['job', 'enqueue', 'a.b', '--payload', wrong])).status]).toEqual([wrong, 64]);
+    const huge = await file('huge.json', `{"x": "${'x'.repeat(1024 * 1024)}"}`);
+    expect((await quorate(['job', 'enqueue', 'a.b', '--payload', `@${huge}`])).err).toContain('PAYLOAD_TOO_LARGE');
+    expect(enqueued()).toHaveLength(2);
+  });
+
+  it('names the option that is wrong before anything is sent', async () => {
+    const wrong = async (...args: string[]) => (await quorate(['job', 'enqueue', 'a.b', ...args])).err.split('\n')[0];
+    expect(await wrong('--priority', '11')).toMatch(/^error INVALID_INPUT: --priority must /);
+    expect(await wrong('--priority', 'high')).toBe('error INVALID_INPUT: --priority must be a whole number, but is "high"');
+    expect(await wrong('--delay', 'soon')).toMatch(/--delay must be a duration such as/);
+    expect(await wrong('--run-at', 'tomorrow')).toMatch(/--run-at must /);
+    expect(await wrong('--queue', 'Mail!')).toMatch(/--queue must be 1 to 63 lowercase letters/);
+    expect(await wrong('--attempts', '0')).toMatch(/--attempts must /);
+    expect((await quorate(['job', 'enqueue', 'Not A Kind'])).err).toMatch(/--kind must be a job kind/);
+    expect((await quorate(['job', 'enqueue'])).err).toContain('the job kind is required');
+    expect(calls).toEqual([]);
+  });
+
+  it('passes an idempotency key on, and says when the job was known', async () => {
+    const { out } = await quorate(['job', 'enqueue', 'a.b', '--unique-key', 'known', '--idempotency-key', 'k1']);
+    expect(out).toBe('jobnew00  queued  already exists; no new job was enqueued\n');
+    expect(calls[0]?.[2]).toBe('k1');
+    const json = JSON.parse((await quorate(['job', 'enqueue', 'a.b', '--json'])).out) as object;
+    expect(json).toEqual({ job: job({ id: 'jobnew00', kind: 'a.b', payload: {} }), isNew: true, links: { self: '/v1/jobs/jobnew00' } });
+  });
+
+  it('enqueues the lines of a file, a thousand a call, each call under a key of its own', { timeout: 40_000 }, async () => {
+    const lines = Array.from({ length: 1_203 }, (_, n) => JSON.stringify({ kind: 'a.b', payload: { n }, ...(n === 7 ? { uniqueKey: 'known' } : {}) }));
+    const jobs = await file('jobs.jsonl', `${lines.slice(0, 9).join('\n')}\n\n${lines.slice(9).join('\r\n')}`);
+    expect(await quorate(['job', 'enqueue', '--file', jobs, '--idempotency-key', 'import'])).toMatchObject({
+      status: 0,
+      out: 'enqueued 1202 jobs; skipped 1 duplicate\n',
+    });
+    expect(enqueued().map((call) => call.length)).toEqual([1_000, 203]);
+    expect(calls.map(([, , key]) => key)).toEqual(['import.1', 'import.2']);
+    expect(enqueued().flat()).toMatchObject(lines.map((_, n) => ({ payload: { n } })));
+    const json = (await quorate(['job', 'enqueue', '--file', jobs, '--json'])).out.trim().split('\n');
+    expect(json.map((line) => (JSON.parse(line) as { jobs: unknown[] }).jobs.length)).toEqual([1_000, 203]);
+  });
+
+  it('names the line of a file that is wrong, and what went before', { timeout: 40_000 }, async () => {
+    const good = Array.from({ length: 1_000 }, () => '{"kind": "a.b"}').join('\n');
+    const late = await quorate(['job', 'enqueue', '--file', await file('late.jsonl', `${good}\n{"kind": "a.b"}\n{"kind": "a.b", "delay": "x"}\n`)]);
+    expect(late).toMatchObject({
+      status: 64,
+      err: expect.stringMatching(/enqueued 1000 jobs before this error:\nerror INVALID_INPUT: line 1002: delay must be a duration/),
+    });
+    const wrong = async (text: string) => (await quorate(['job', 'enqueue', '--file', await file('wrong.jsonl', text)])).err;
+    expect(await wrong('nonsense')).toContain('line 1 is not valid JSON');
+    expect(await wrong('{"kind": "a.b", "colour": "red"}')).toMatch(/line 1: .*colour/);
+    expect(await wrong('\n\n')).toContain('no jobs found in');
+    expect((await quorate(['job', 'enqueue', '--file', `${directory}/none`])).err).toContain('cannot read');
+    expect((await quorate(['job', 'enqueue', 'a.b', '--file', 'x'])).err).toContain('"kind" cannot be combined with --file');
+    expect((await quorate(['job', 'enqueue', '--file', 'x', '--delay', '5s'])).err).toContain('"delay" cannot be combined with --file');
+  });
+
+  it('waits while the cluster takes in as much as it can', async () => {
+    let tries = 0;
+    const { enqueue } = fake.jobs;
+    have([], {
+      enqueue: async (...given) => {
+        tries += 1;
+        if (tries === 1) throw new AppError('TOO_MANY_UPDATES', { message: 'the window is full' });
+        return enqueue(...given);
+      },
+    });
+    expect((await quorate(['job', 'enqueue', '--file', await file('one.jsonl', '{"kind": "a.b"}')])).out).toBe('enqueued 1 job\n');
+    expect(tries).toBe(2);
+  });
+});
+
+describe('quorate job list and show', () => {
+  const running = job({
+    id: 'jobrun01',
+    phase: 'running',
+    attempts: 2,
+    startedAt: '2026-01-02T03:04:10.000Z',
+    progress: { percent: 40, message: '12 of 30 files' },
+    history: [
+      {
+        number: 1,
+        replica: 'n2',
+        worker: 'w1',
+        startedAt: '2026-01-02T03:04:06.000Z',
+        endedAt: '2026-01-02T03:04:06.250Z',
+        outcome: 'failed',
+        error: { code: 'HTTP_503', message: 'not \u001b[31mnow' },
+      },
+      { number: 2, replica: 'n1', worker: 'w2', startedAt: '2026-01-02T03:04:10.000Z', endedAt: null, outcome: 'running', error: null },
+    ],
+  });
+
+  it('prints one line per job with what matters in its phase', async () => {
+    const waiting = { history: [], attempts: 1, error: { code: 'HTTP_503', message: 'busy' } };
+    have([
+      running,
+      job({ id: 'jobsch01', phase: 'scheduled', runAt: '2026-01-02T03:05:15.000Z' }),
+      job({ id: 'jobdep01', phase: 'scheduled', after: ['jobrun01'] }),
+      job({ id: 'jobret01', phase: 'retrying', runAt: '2026-01-02T03:04:25.000Z', ...waiting }),
+      job({ id: 'jobfai01', phase: 'failed', endedAt: '2026-01-02T03:04:05.000Z', ...waiting }),
+      job({ id: 'jobpin01', replica: 'n3' }),
+    ]);
+    expect((await quorate(['job', 'list'])).out).toBe(`ID        KIND          QUEUE    PHASE      ENQUEUED  ATTEMPTS  REPLICA       STATUS
+jobrun01  http.request  default  running    10 s ago      2/25  n1            40%, 12 of 30 files
+jobsch01  http.request  default  scheduled  10 s ago      0/25                in 1 min
+jobdep01  http.request  default  scheduled  10 s ago      0/25                after jobrun01
+jobret01  http.request  default  retrying   10 s ago      1/25                HTTP_503: busy; next attempt in 10 s
+jobfai01  http.request  default  failed     10 s ago      1/25                HTTP_503: busy, 10 s ago
+jobpin01  http.request  default  queued     10 s ago      0/25  pinned to n3
+`);
+  });
+
+  it('filters, pages, and tells how to go on with the same filter', async () => {
+    have([job()], { list: async () => ({ jobs: [job()], nextCursor: 'c1' }) });
+    const { out } = await quorate(['job', 'list', '--phase', 'queued', '--queue', 'mail', '--kind', 'a.b']);
+    expect(out).toContain('Next page: quorate job list --phase queued --queue mail --kind a.b --cursor c1');
+    have([job()]);
+    await quorate(['job', 'list', '--phase', 'failed', '--queue', 'mail', '--kind', 'a.b', '--limit', '3', '--cursor', 'c1']);
+    expect(calls).toMatchObject([['list', { phase: 'failed', queue: 'mail', kind: 'a.b', limit: 3, cursor: 'c1' }]]);
+    expect((await quorate(['job', 'list', '--phase', 'sleeping'])).status).toBe(64);
+    expect((await quorate(['job', 'list', '--phase', 'failed'])).out).toBe('No jobs found.\n');
+  });
+
+  it('goes on while a page holds none that fits', async () => {
+    const cursors: (string | undefined)[] = [];
+    have([], {
+      list: async ({ cursor }) => {
+        cursors.push(cursor);
+        return cursors.length < 3 ? { jobs: [], nextCursor: `c${cursors.length}` } : { jobs: [job()], nextCursor: null };
+      },
+    });
+    expect((await quorate(['job', 'list', '--queue', 'default'])).out).toContain('jobone01');
+    expect(cursors).toEqual([undefined, 'c1', 'c2']);
+  });
+
+  it('shows all of one job, its attempts below, and lets no control character through', async () => {
+    have([running]);
+    const { out } = await quorate(['job', 'show', 'jobrun01']);
+    expect(out).toMatch(/phase +running\nprogress +40%, 12 of 30 files\nattempts +2 of 25\nenqueued +2026-01-0\d \d\d:\d\d:05 \S+ \(10 s ago\) by ada/);
+    expect(out).toMatch(/ATTEMPT +REPLICA[\s\S]*1 +n2 .* 250 ms +failed +HTTP_503: not {2}\[31mnow\n +2 +n1 .* 5 s +running/);
+    expect(JSON.parse((await quorate(['job', 'show', 'jobrun01', '--json'])).out)).toEqual(running);
+    expect((await quorate(['job', 'show', 'nojob001'])).status).toBe(65);
+  });
+
+  it('watches a job until it is over', async () => {
+    const end = { ...running, phase: 'succeeded' as const, endedAt: '2026-01-02T03:04:14.000Z', result: { ok: true } };
+    have([running, running, end]);
+    const { status, out } = await quorate(['job', 'show', 'jobrun01', '--watch', '--json']);
+    const lines = out.trim().split('\n');
+    expect([status, lines.map((line) => (JSON.parse(line) as Job).phase)]).toEqual([0, ['running', 'succeeded']]);
+    expect((await quorate(['job', 'show', 'jobrun01', '--watch'])).out).toMatch(/phase +running[\s\S]*phase +succeeded[\s\S]*result +\{"ok":true\}/);
+  });
+});
+
+describe('quorate job wait', () => {
+  it.each([
+    ['succeeded', 0],
+    ['failed', 10],
+    ['cancelled', 11],
+    ['quarantined', 12],
+  ] as const)('for a job that is %s ends with %i', async (phase, status) => {
+    have([job({ phase, error: phase === 'succeeded' ? null : { code: 'BROKEN', message: 'as it is' } })]);
+    const ended = await quorate(['job', 'wait', 'jobone01', '--json']);
+    expect(ended.status).toBe(status);
+    expect((JSON.parse(ended.out) as Job).phase).toBe(phase);
+    if (status !== 0) expect(JSON.parse(ended.err)).toMatchObject({ code: `JOB_${phase.toUpperCase()}`, data: { id: 'jobone01', phase } });
+  });
+
+  it('waits for several, tells people what happens, and gives up when it takes too long', async () => {
+    have([job({ phase: 'succeeded' }), job({ id: 'jobtwo02', phase: 'failed', error: { code: 'E', message: 'no' } })]);
+    const both = await quorate(['job', 'wait', 'jobone01', 'jobtwo02']);
+    expect(both).toMatchObject({ status: 10, out: expect.stringMatching(/^jobone01 {2}succeeded[\s\S]*jobtwo02 {2}failed {2}E: no/) });
+    have([job({ phase: 'running' })]);
+    const late = await quorate(['job', 'wait', 'jobone01', '--timeout', '150ms']);
+    expect([late.status, late.out]).toEqual([75, '']);
+    expect(late.err).toMatch(/^jobone01 {2}running\nerror TIMEOUT: timed out waiting for job jobone01/);
+    expect((await quorate(['job', 'wait', 'jobone01', '--timeout', 'long'])).status).toBe(64);
+    expect((await quorate(['job', 'wait', 'nojob001'])).status).toBe(65);
+  });
+
+  it('is what --wait of enqueue does', async () => {
+    have([job({ id: 'jobnew00', phase: 'cancelled' })]);
+    const ended = await quorate(['job', 'enqueue', 'a.b', '--wait']);
+    expect([ended.status, ended.out]).toEqual([11, 'jobnew00  cancelled\n']);
+    expect(ended.err).toMatch(/^jobnew00 {2}queued\njobnew00 {2}cancelled\nerror JOB_CANCELLED/);
+  });
+
+  it('ends when it is interrupted', async () => {
+    const stop = new AbortController();
+    have([], {
+      watch: async function* () {
+        yield job({ phase: 'running' });
+        stop.abort();
+      },
+    });
+    expect((await quorate(['job', 'wait', 'jobone01'], { signal: stop.signal })).status).toBe(130);
+  });
+});
+
+describe('quorate job logs', () => {
+  const lines = (
+    [
+      ['out', 'begins'],
+      ['err', 'hm \u001b[31mred'],
+      ['out', ''],
+      ['note', 'the worker of n1 was lost'],
+      ['out', 'again'],
+    ] as const
+  ).map(([stream, text], at) => ({ seq: at + 1, at: '2026-01-02T03:04:05.000Z', attempt: at < 4 ? 1 : 2, stream, text }));
+  const said = 'begins\nhm  [31mred\n\n-- the worker of n1 was lost\nagain\n';
+  const havingSaid = () => {
+    const services = fakeServices();
+    fake = { ...services, jobs: { ...services.jobs, ...fakeJobs({ jobs: [job({ phase: 'running' })], lines, record }) } };
+  };
+
+  it('prints every line, page by page, as it was said', async () => {
+    havingSaid();
+    expect(await quorate(['job', 'logs', 'jobone01'])).toMatchObject({ status: 0, out: said, err: '' });
+    expect((await quorate(['job', 'logs', 'jobone01', '--after', '3', '--timestamps'])).out).toBe(
+      `   4  2026-01-02T03:04:05.000Z  1  -- the worker of n1 was lost\n   5  2026-01-02T03:04:05.000Z  2  again\n`,
+    );
+    const json = (await quorate(['job', 'logs', 'jobone01', '--json'])).out.trim().split('\n');
+    expect(json.map((line) => JSON.parse(line) as object)).toEqual(lines);
+    expect((await quorate(['job', 'logs', 'nojob001'])).status).toBe(65);
+    expect((await quorate(['job', 'logs', 'jobone01', '--after', 'x'])).status).toBe(64);
+  });
+
+  it('follows until the job is over, from where it is told to, and says what is not kept', async () => {
+    havingSaid();
+    expect(await quorate(['job', 'logs', 'jobone01', '--follow'])).toMatchObject({ status: 0, out: said, err: '(3 older lines discarded)\n' });
+    expect((await quorate(['job', 'logs', 'jobone01', '--follow', '--after', '4'])).out).toBe('again\n');
+    expect(calls).toEqual([
+      ['watchLog', 'jobone01', 0],
+      ['watchLog', 'jobone01', 4],
+    ]);
+  });
+});
+
+describe('quorate job cancel, retry, delete', () => {
+  it('go through all that are named, and end with the first refusal', async () => {
+    have([job(), job({ id: 'jobtwo02', phase: 'succeeded' }), job({ id: 'jobthr03', phase: 'failed' })]);
+    const cancelled = await quorate(['job', 'cancel', 'jobone01', 'nojob001', 'jobtwo02', 'jobone01']);
+    expect(cancelled.out).toBe('jobone01 is cancelled\n');
+    expect(cancelled.status).toBe(65);
+    expect(cancelled.err).toMatch(/^error JOB_NOT_ALLOWED[\s\S]*error NOT_FOUND/);
+    expect((await quorate(['job', 'retry', 'jobthr03'])).out).toBe('jobthr03 is queued\n');
+    const json = (await quorate(['job', 'retry', 'jobthr03', '--json'])).out;
+    expect(JSON.parse(json)).toMatchObject({ id: 'jobthr03', phase: 'queued' });
+    expect(calls.map(([name, id]) => `${name} ${id}`)).toEqual(['cancel jobone01', 'cancel jobtwo02', 'retry jobthr03', 'retry jobthr03']);
+  });
+
+  it('delete after the word was typed, and not without', async () => {
+    have([job({ phase: 'failed' }), job({ id: 'jobtwo02', phase: 'cancelled' })]);
+    expect((await quorate(['job', 'delete', 'jobone01'])).err).toContain('CONFIRMATION_REQUIRED');
+    expect((await quorate(['job', 'delete', 'jobone01'], { answer: 'yes' })).status).toBe(64);
+    expect(calls).toEqual([]);
+    const { out, questions } = await quorate(['job', 'delete', 'jobone01', 'jobtwo02'], { answer: 'delete' });
+    expect(questions).toEqual(['\nType "delete" to permanently delete 2 jobs, including history, logs and results: ']);
+    expect(out).toBe('deleted jobone01 (failed)\ndeleted jobtwo02 (cancelled)\n');
+    expect((await quorate(['job', 'delete', 'jobone01', '--yes'])).status).toBe(0);
+  });
+});
+
+describe('quorate queue', () => {
+  it('lists and shows counts and limits', async () => {
+    have([], { queues: async () => [queue(), queue({ name: 'mail', isPaused: true, concurrency: { cluster: 10, replica: 2 } })] });
+    const { out } = await quorate(['queue', 'list']);
+    expect(out).toMatch(/NAME +STATE +SCHEDULED +QUEUED +RUNNING.*LIMITS\ndefault +active +0 +2 +1 .*\nmail +paused .* 10 per cluster, 2 per replica\n/);
+    expect((await quorate(['queue', 'show', 'mail'])).out).toMatch(/state +paused\ncluster concurrency +10\nreplica concurrency +2[\s\S]*queued +2/);
+    expect(JSON.parse((await quorate(['queue', 'show', 'default', '--json'])).out)).toEqual(queue());
+    expect((await quorate(['queue', 'show', 'none'])).err).toContain('queue "none" does not exist');
+    have([], { queues: async () => [] });
+    expect((await quorate(['queue', 'list'])).out).toBe('No queues found. A queue is created when its first job is enqueued.\n');
+  });
+
+  it('changes limits, pauses, resumes and drains', async () => {
+    const asked: unknown[] = [];
+    const waits = [false, true];
+    const changed = { before: null, after: queue({ name: 'mail', isPaused: true }) };
+    const queues: FakeServices['queues'] = {
+      change: async (input) => {
+        asked.push(input);
+        return changed;
+      },
+      pause: async () => changed,
+      resume: async () => changed,
+      drain: async (input) => {
+        asked.push(input);
+        return { ...changed, drained: { queue: changed.after, isDrained: waits.shift() ?? false, running: 2 } };
+      },
+    };
+    fake = { ...fake, queues };
+    expect((await quorate(['queue', 'set', 'mail', '--cluster-limit', '10', '--replica-limit', 'none'])).out).toMatch(/name +mail\nstate +paused/);
+    expect((await quorate(['queue', 'set', 'mail'])).err).toContain('no changes were specified');
+    expect((await quorate(['queue', 'set', 'mail', '--cluster-limit', '0'])).status).toBe(64);
+    expect((await quorate(['queue', 'set', 'mail', '--cluster-limit', 'few'])).status).toBe(64);
+    expect((await quorate(['queue', 'pause', 'mail'])).out).toBe('paused queue mail (1 job still running)\n');
+    expect((await quorate(['queue', 'resume', 'mail'])).out).toBe('resumed queue mail (2 jobs queued)\n');
+    expect(await quorate(['queue', 'drain', 'mail'])).toMatchObject({
+      out: 'queue mail is paused and has no running jobs\n',
+      err: 'queue mail is paused; 2 jobs are still running\n',
+    });
+    expect(await quorate(['queue', 'drain', 'mail', '--timeout', '0ms'])).toMatchObject({
+      status: 75,
+      err: expect.stringContaining('but 2 jobs are still running'),
+    });
+    expect(asked).toEqual([
+      { name: 'mail', cluster: 10, replica: null },
+      { name: 'mail', wait: 5_000 },
+      { name: 'mail', wait: 5_000 },
+      { name: 'mail', wait: 0 },
+    ]);
+  });
+});

@@ -1,0 +1,144 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import type { RecoveryStatus } from '@quorate/core/api/recovery';
+import { AppError } from '@quorate/core/errors/app-error';
+import { errorRow } from '@quorate/core/errors/codes';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
+import type { ApiServices } from '@quorate/daemon/api/services';
+import { recovered, recoveryPlan, recoveryReport, recoveryStatus } from '@quorate/daemon/api/testing/fake-recovery';
+import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
+import { silentLogger } from '@quorate/kit/logger';
+import { type CommandOptions, runCommand } from './testing/run-command';
+
+let directory: string;
+let socket: AdminSocket;
+let asked: unknown[];
+let plan: ReturnType<typeof recoveryPlan>;
+/** What the replica tells, one after the other; the last one stays. An error: it does not answer. */
+let statuses: (RecoveryStatus | AppError)[];
+
+beforeEach(async () => {
+  directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
+  asked = [];
+  plan = recoveryPlan();
+  statuses = [recoveryStatus()];
+  const recovery: ApiServices['recovery'] = {
+    status: async () => {
+      const next = statuses.length > 1 ? statuses.shift() : statuses[0];
+      if (next === undefined || next instanceof AppError) throw next ?? new AppError('STARTING', { message: 'it starts' });
+      return next;
+    },
+    report: async () => recoveryReport(),
+    plan: async () => plan,
+    apply: async (input, by) => {
+      asked.push(['apply', input, by.kind, by.role]);
+      return recoveryStatus();
+    },
+    undo: async (input) => {
+      asked.push(['undo', input]);
+      return recoveryStatus();
+    },
+  };
+  const local = { restart: () => undefined, state: () => ({}) as never };
+  socket = await createAdminSocket({ services: () => ({ ...fakeServices(), recovery }), local, logger: silentLogger });
+  await socket.listen(path.join(directory, 's'));
+});
+afterEach(async () => {
+  await socket.close({ graceMs: 100 });
+  await rm(directory, { recursive: true, force: true });
+});
+const recover = (args: readonly string[], options?: CommandOptions) => runCommand(['--socket', path.join(directory, 's'), 'recover', ...args], options);
+
+const done = recoveryStatus({
+  generation: 2,
+  lostForMs: null,
+  refusal: 'there is a quorum',
+  recovery: recovered(),
+  undoRefusal: null,
+  undoConfirmation: 'n1-g2',
+});
+
+describe('quorate recover report and plan', () => {
+  it('show who is left, how far each log goes, and what may be lost', async () => {
+    const report = await recover(['report']);
+    expect(report.out).toMatch(/n1 +this replica +4 +1211 +2026-/);
+    expect(report.out).toMatch(/n2 +unreachable +- +- +-/);
+    const { out, status } = await recover(['plan']);
+    expect(status).toBe(0);
+    expect(out).toContain('n1 will become the only replica of cluster c0ffee00c0ffee00 (generation 1 → 2)');
+    expect(out).toContain('- writes acknowledged only by n2 and n3');
+    expect(out).not.toContain('In the way');
+  });
+
+  it('name who is stopped, and what is in the way with its remedy', async () => {
+    plan = recoveryPlan({
+      losses: [],
+      replicasToStop: ['n2'],
+      blockers: [{ text: 'n3 answers at https://n3:2380', fix: 'Stop quorated on n3.', canAccept: false }],
+    });
+    const { out } = await recover(['plan']);
+    expect(out).toContain('No acknowledged writes will be lost.');
+    expect(out).toContain('Replicas that will be stopped: n2');
+    expect(out).toContain('- n3 answers at https://n3:2380\n  to fix: Stop quorated on n3.');
+    expect(JSON.parse((await recover(['plan', '--json'])).out)).toMatchObject({ replicasToStop: ['n2'] });
+  });
+});
+
+describe('quorate recover status', () => {
+  it('says whether it may go on alone, and how far the newest recovery is', async () => {
+    expect((await recover(['status'])).out).toMatch(/lost for 45 s[\s\S]+yes: quorate recover plan[\s\S]+No recovery has been run/);
+    statuses = [done];
+    const { out } = await recover(['status']);
+    expect(out).toMatch(/no: there is a quorum/);
+    expect(out).toMatch(/412 keys, replayed to revision 843/);
+    expect(out).toMatch(/can be undone +yes/);
+  });
+});
+
+describe('quorate recover apply', () => {
+  it('shows the plan, takes the word, and follows it through the restart', async () => {
+    const open = recoveryStatus({ recovery: recovered({ outcome: 'open', phase: 'begun' }) });
+    statuses = [open, new AppError('STARTING', { message: 'it starts' }), done];
+    const { out, status } = await recover(['apply', '--confirm', 'n1-g2']);
+    expect(status).toBe(0);
+    expect(asked).toEqual([['apply', { confirm: 'n1-g2', acceptLoss: false }, 'admin-socket', 'admin']]);
+    expect(out).toMatch(/only replica of cluster \w+ \(generation 1 → 2\)[\s\S]+requested by ada[\s\S]+recovery +done\n/);
+  });
+
+  it('asks at a terminal, and changes nothing for another word', async () => {
+    const { status, questions } = await recover(['apply'], { answer: 'n1' });
+    expect(status).toBe(errorRow('CONFIRMATION_REQUIRED').exit);
+    expect(questions.join('')).toContain('Type "n1-g2"');
+    expect(asked).toEqual([]);
+  });
+
+  it('stops at what is in the way; what can be accepted is accepted by --accept-loss', async () => {
+    plan = recoveryPlan({ blockers: [{ text: 'n2 has a more recent Raft log', fix: 'Run the recovery on n2 instead.', canAccept: true }] });
+    const refused = await recover(['apply', '--confirm', 'n1-g2']);
+    expect([refused.status, refused.err]).toEqual([errorRow('RECOVERY_REFUSED').exit, expect.stringContaining('Run the recovery on n2 instead.')]);
+    statuses = [done];
+    expect((await recover(['apply', '--confirm', 'n1-g2', '--accept-loss', '--json'])).status).toBe(0);
+    expect(asked).toEqual([['apply', { confirm: 'n1-g2', acceptLoss: true }, 'admin-socket', 'admin']]);
+  });
+
+  it('says why it was given up', async () => {
+    statuses = [recoveryStatus({ recovery: recovered({ outcome: 'failed', problem: 'no room' }) })];
+    const { status, err } = await recover(['apply', '--confirm', 'n1-g2']);
+    expect([status, err]).toEqual([errorRow('RECOVERY_REFUSED').exit, expect.stringContaining('the recovery was aborted: no room')]);
+  });
+});
+
+describe('quorate recover undo', () => {
+  it('puts the old data back after the word', async () => {
+    statuses = [done, recoveryStatus({ recovery: recovered({ kind: 'undo' }) })];
+    const { status } = await recover(['undo'], { answer: 'n1-g2' });
+    expect([status, asked]).toEqual([0, [['undo', { confirm: 'n1-g2' }]]]);
+  });
+
+  it('is refused where there is nothing to take back', async () => {
+    const { status, err } = await recover(['undo', '--confirm', 'n1-g2']);
+    expect([status, err, asked]).toEqual([errorRow('RECOVERY_REFUSED').exit, expect.stringContaining('there is no recovery to undo'), []]);
+  });
+});

@@ -1,0 +1,55 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import type { Rejoin } from '@quorate/core/api/rejoins';
+import { AppError } from '@quorate/core/errors/app-error';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
+import { rejoin } from '@quorate/daemon/api/testing/fake-rejoins';
+import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
+import { silentLogger } from '@quorate/kit/logger';
+import { runCommand } from './testing/run-command';
+
+let directory: string;
+let fake: FakeServices;
+let asking: Rejoin[];
+let socket: AdminSocket;
+beforeEach(async () => {
+  directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
+  asking = [rejoin(), rejoin({ name: 'n4', reason: 'fenced', state: 'refused', by: 'ada' })];
+  const all = fakeServices();
+  const decide: FakeServices['rejoins']['decide'] = async (name, wish, signal) => {
+    if (!asking.some((one) => one.name === name)) throw new AppError('NOT_FOUND', { message: `no replica ${name} asks to come back` });
+    return all.rejoins.decide(name, wish, signal);
+  };
+  fake = { ...all, rejoins: { list: async () => asking, decide } };
+  const local = { restart: () => undefined, state: () => Promise.reject(new Error('unused')) as never };
+  socket = await createAdminSocket({ services: () => fake, local, logger: silentLogger });
+  await socket.listen(path.join(directory, 's'));
+});
+afterEach(async () => {
+  await socket.close({ graceMs: 100 });
+  await rm(directory, { recursive: true, force: true });
+});
+const quorate = (...args: readonly string[]) => runCommand(['--socket', path.join(directory, 's'), 'cluster', 'rejoin', ...args]);
+
+describe('quorate cluster rejoin', () => {
+  it('lists who asks to come back, why, and what was decided', async () => {
+    const { out } = await quorate('list');
+    expect(out).toMatch(/n3 +removed +1 +waiting +2026[^\n]*\nn4 +outdated generation +1 +denied by ada/);
+    expect(JSON.parse((await quorate('list', '--json')).out)).toEqual({ rejoins: asking });
+    asking = [];
+    expect((await quorate('list')).out).toBe('No rejoin requests found.\n');
+  });
+
+  it('approves and refuses by name, in the name of whoever asks', async () => {
+    expect((await quorate('approve', 'n3')).out).toContain('Approved the rejoin request from n3');
+    expect((await quorate('deny', 'n4')).out).toBe('Denied the rejoin request from n4.\n');
+    const by = 'local administrator';
+    expect(fake.calls).toEqual([
+      { name: 'decideRejoin', args: ['n3', { state: 'approved', by }] },
+      { name: 'decideRejoin', args: ['n4', { state: 'refused', by }] },
+    ]);
+    expect(await quorate('approve', 'n9')).toMatchObject({ status: 65, err: expect.stringContaining('no replica n9') });
+  });
+});

@@ -1,0 +1,37 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
+import { RESTORE_ID, restoreStatus } from '@quorate/daemon/api/testing/fake-restore';
+import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
+import { silentLogger } from '@quorate/kit/logger';
+import { type CommandOptions, runCommand } from './testing/run-command';
+
+let directory: string;
+let fake: FakeServices;
+let socket: AdminSocket;
+beforeEach(async () => {
+  directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
+  fake = fakeServices();
+  const local = { restart: () => undefined, state: () => Promise.reject(new Error('unused')) as never };
+  socket = await createAdminSocket({ services: () => fake, local, logger: silentLogger });
+  await socket.listen(path.join(directory, 's'));
+});
+afterEach(async () => {
+  await socket.close({ graceMs: 100 });
+  await rm(directory, { recursive: true, force: true });
+});
+
+it('"quorate restore undo" asks for the id, and follows what begins to its end', async () => {
+  const id = 'ffeeddccbbaa0011';
+  const replicas = [{ name: 'n1', isReachable: true, phase: 'done' as const }];
+  fake = { ...fake, restore: { ...fake.restore, status: async () => ({ restore: restoreStatus({ kind: 'undo', replicas }), refused: null }) } };
+  const undo = (options?: CommandOptions) => runCommand(['--socket', path.join(directory, 's'), 'restore', 'undo', id], options);
+  const asked = () => fake.calls.filter(({ name }) => name === 'restoreUndo').map(({ args }) => args[0]);
+  expect((await undo()).err).toContain('CONFIRMATION_REQUIRED');
+  expect(asked()).toEqual([]);
+  const { status, out } = await undo({ answer: id });
+  expect([status, asked()]).toEqual([0, [{ id, confirm: id }]]);
+  expect(out).toContain(RESTORE_ID);
+});

@@ -1,0 +1,216 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import type { Schedule } from '@quorate/core/api/schedules';
+import { AppError } from '@quorate/core/errors/app-error';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
+import { fakeJobs, job } from '@quorate/daemon/api/testing/fake-jobs';
+import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
+import { silentLogger } from '@quorate/kit/logger';
+import { type CommandOptions, runCommand } from './testing/run-command';
+
+let directory: string;
+let fake: FakeServices;
+let socket: AdminSocket;
+let puts: unknown[];
+let asked: [string, unknown][];
+beforeEach(async () => {
+  directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
+  have([schedule()]);
+  const local = { restart: () => undefined, state: () => ({}) as never };
+  socket = await createAdminSocket({ services: () => fake, local, logger: silentLogger });
+  await socket.listen(path.join(directory, 's'));
+});
+afterEach(async () => {
+  await socket.close({ graceMs: 100 });
+  await rm(directory, { recursive: true, force: true });
+});
+const quorate = (args: readonly string[], options?: CommandOptions) => runCommand(['--socket', path.join(directory, 's'), ...args], options);
+
+const schedule = (part: Partial<Schedule> = {}): Schedule => ({
+  name: 'nightly',
+  timing: { cron: '0 3 * * *', zone: 'Europe/Berlin' },
+  job: {
+    kind: 'a.b',
+    queue: 'mail',
+    priority: 2,
+    replica: 'n1',
+    payload: { n: 1 },
+    timeoutMs: 60_000,
+    retry: { attempts: 3, first: 1_000, factor: 2, cap: 300_000 },
+  },
+  missed: 'all',
+  overlap: 'skip',
+  isPaused: false,
+  createdAt: '2026-01-02T03:04:05.000Z',
+  createdBy: 'ada',
+  next: ['2026-01-02T03:05:15.000Z', '2026-01-03T03:05:15.000Z'],
+  last: { at: '2026-01-02T03:04:05.000Z', jobId: 'jobone01' },
+  missedTicks: 2,
+  problem: null,
+  etag: '7',
+  ...part,
+});
+
+const have = (schedules: readonly Schedule[], unreadable: readonly string[] = []) => {
+  puts = [];
+  asked = [];
+  const find = (name: string): Schedule => {
+    const found = schedules.find((one) => one.name === name);
+    if (found === undefined) throw new AppError('NOT_FOUND', { message: `there is no schedule ${name}` });
+    return found;
+  };
+  const note = <T>(verb: string, input: unknown, answer: T): T => {
+    asked.push([verb, input]);
+    return answer;
+  };
+  const services = fakeServices();
+  fake = {
+    ...services,
+    jobs: { ...services.jobs, ...fakeJobs({ jobs: [job({ phase: 'failed', error: { code: 'E', message: 'no' } })] }) },
+    schedules: {
+      put: async (input) => {
+        puts.push(input);
+        return { before: null, after: schedule({ name: input.name }) };
+      },
+      get: async (name) => find(name),
+      list: async (input) => note('list', input, { schedules: [...schedules], unreadable: [...unreadable], nextCursor: null }),
+      pause: async (input) => note('pause', input, { before: find(input.name), after: schedule({ isPaused: true }) }),
+      resume: async (input) => note('resume', input, { before: find(input.name), after: schedule() }),
+      remove: async (input) => note('remove', input, find(input.name)),
+      run: async (name) => note('run', find(name).name, { job: job(), isNew: true }),
+    },
+  };
+};
+
+describe('quorate schedule list and show', () => {
+  it('tell when each ticks next, what the last tick made, and what is wrong', async () => {
+    const problem = { code: 'INVALID_INPUT', message: 'no such kind', at: '2026-01-02T03:04:10.000Z' };
+    have([schedule(), schedule({ name: 'often', timing: { everyMs: 90_000 }, isPaused: true, next: [], last: null, problem })], ['broken']);
+    expect((await quorate(['schedule', 'list'])).out).toBe(`NAME     SCHEDULE                   KIND  NEXT RUN  LAST RUN            PROBLEM
+nightly  0 3 * * * (Europe/Berlin)  a.b   in 1 min  10 s ago: jobone01
+often    every 90s                  a.b   paused    never               INVALID_INPUT
+
+These schedules cannot be read and are not running: broken. Recreate or delete them.
+`);
+    have([]);
+    expect((await quorate(['schedule', 'list'])).out).toMatch(/^No schedules found\. Create one with "quorate schedule set/);
+  });
+
+  it('show all of one, the next ticks below', async () => {
+    const { out } = await quorate(['schedule', 'show', 'nightly']);
+    expect(out).toMatch(
+      /schedule +0 3 \* \* \* \(Europe\/Berlin\)\nstate +active[\s\S]*attempts +3\ntimeout +1m\nmissed runs +run all \(2 skipped so far\)\noverlap +skip a run while/,
+    );
+    expect(out).toMatch(/next runs\n {2}2026-01-0\d \d\d:\d\d:15 \S+ \(in 1 min\)\n {2}2026-01-0\d \d\d:\d\d:15 \S+ \(in 1 d\)\n$/);
+    expect(JSON.parse((await quorate(['schedule', 'show', 'nightly', '--json'])).out)).toEqual({ schedule: schedule() });
+    expect((await quorate(['schedule', 'show', 'none'])).status).toBe(65);
+  });
+});
+
+describe('quorate schedule set', () => {
+  it('makes one of what the options say', async () => {
+    have([]);
+    await quorate(['schedule', 'set', 'ping', '--every', '5m', '--kind', 'http.request', '--payload', '{"url": "u"}', '--missed', 'skip', '--overlap', 'skip']);
+    await quorate([
+      'schedule',
+      'set',
+      'night',
+      '--cron',
+      '0 3 * * *',
+      '--zone',
+      'Europe/Berlin',
+      '--kind',
+      'a.b',
+      '--queue',
+      'mail',
+      '--attempts',
+      '2',
+      '--paused',
+    ]);
+    expect(puts).toMatchObject([
+      {
+        name: 'ping',
+        timing: { every: 300_000 },
+        job: { kind: 'http.request', payload: { url: 'u' }, queue: 'default' },
+        missed: 'skip',
+        overlap: 'skip',
+        isPaused: false,
+      },
+      {
+        name: 'night',
+        timing: { cron: '0 3 * * *', zone: 'Europe/Berlin' },
+        job: { kind: 'a.b', queue: 'mail', retry: { attempts: 2 } },
+        missed: 'once',
+        isPaused: true,
+      },
+    ]);
+    expect(puts[0]).not.toHaveProperty('ifMatch');
+  });
+
+  it('keeps what is not said of one that is there, and changes only what was seen', async () => {
+    await quorate(['schedule', 'set', 'nightly', '--cron', '30 4 * * *']);
+    await quorate(['schedule', 'set', 'nightly', '--zone', 'UTC', '--timeout', '5m']);
+    const kept = { ...schedule().job, timeout: 60_000 };
+    const { timeoutMs: _, ...kind } = kept;
+    const same = { name: 'nightly', missed: 'all', overlap: 'skip', isPaused: false, ifMatch: '7' };
+    expect(puts).toEqual([
+      { ...same, timing: { cron: '30 4 * * *', zone: 'Europe/Berlin' }, job: kind },
+      { ...same, timing: { cron: '0 3 * * *', zone: 'UTC' }, job: { ...kind, timeout: 300_000 } },
+    ]);
+    await quorate(['schedule', 'set', 'nightly', '--replace', '--every', '1h', '--kind', 'c.d']);
+    expect(puts[2]).toEqual({
+      name: 'nightly',
+      timing: { every: 3_600_000 },
+      job: { kind: 'c.d', payload: {}, queue: 'default', priority: 5 },
+      missed: 'once',
+      overlap: 'allow',
+      isPaused: false,
+    });
+  });
+
+  it('keeps an interval, too', async () => {
+    have([schedule({ name: 'often', timing: { everyMs: 90_000 } })]);
+    await quorate(['schedule', 'set', 'often', '--kind', 'c.d']);
+    expect(puts).toMatchObject([{ timing: { every: 90_000 }, job: { kind: 'c.d', queue: 'mail' } }]);
+    expect((await quorate(['schedule', 'set', 'often', '--zone', 'UTC'])).err).toContain('uses a fixed interval');
+  });
+
+  it('says what is missing or contradicts itself', async () => {
+    have([]);
+    expect((await quorate(['schedule', 'set', 'new', '--kind', 'a.b'])).err).toContain('it requires --kind and either --cron or --every');
+    expect((await quorate(['schedule', 'set', 'new', '--every', '1m'])).err).toContain('it requires --kind');
+    expect((await quorate(['schedule', 'set', 'new', '--every', '1m', '--cron', '* * * * *', '--kind', 'a.b'])).status).toBe(64);
+    expect((await quorate(['schedule', 'set', 'New!', '--every', '1m', '--kind', 'a.b'])).err).toContain('must be 1 to 63 lowercase letters');
+    expect((await quorate(['schedule', 'set', 'new', '--every', 'often', '--kind', 'a.b'])).status).toBe(64);
+    expect(puts).toEqual([]);
+  });
+});
+
+describe('quorate schedule pause, resume, run, remove', () => {
+  it('do so, and say what is now', async () => {
+    expect((await quorate(['schedule', 'pause', 'nightly'])).out).toBe('nightly  0 3 * * * (Europe/Berlin)  paused\n');
+    expect((await quorate(['schedule', 'resume', 'nightly'])).out).toBe('nightly  0 3 * * * (Europe/Berlin)  in 1 min\n');
+    expect((await quorate(['schedule', 'run', 'nightly'])).out).toBe('jobone01  queued\n');
+    expect(await quorate(['schedule', 'run', 'nightly', '--wait'])).toMatchObject({ status: 10, out: 'jobone01  failed  E: no\n' });
+    expect((await quorate(['schedule', 'run', 'none'])).status).toBe(65);
+    expect(asked).toEqual([
+      ['pause', { name: 'nightly' }],
+      ['resume', { name: 'nightly' }],
+      ['run', 'nightly'],
+      ['run', 'nightly'],
+    ]);
+  });
+
+  it('remove after the name was typed, and only what was seen', async () => {
+    expect((await quorate(['schedule', 'delete', 'nightly'])).err).toContain('CONFIRMATION_REQUIRED');
+    expect((await quorate(['schedule', 'delete', 'nightly'], { answer: 'daily' })).status).toBe(64);
+    expect((await quorate(['schedule', 'delete', 'nightly'], { answer: 'nightly' })).out).toBe('deleted schedule nightly\n');
+    expect((await quorate(['schedule', 'delete', 'nightly', '--yes', '--json'])).out).toBe('{"name":"nightly"}\n');
+    expect(asked).toEqual([
+      ['remove', { name: 'nightly', ifMatch: '7' }],
+      ['remove', { name: 'nightly' }],
+    ]);
+  });
+});

@@ -1,0 +1,30 @@
+import { describe, expect, it } from 'vitest';
+import { restorePlan, restoreStatus } from '@quorate/daemon/api/testing/fake-restore';
+import { restorePlanView, restoreStatusView } from './restore';
+
+describe('a plan on the terminal', () => {
+  it('says what to do about what failed', () => {
+    const failed = { check: 'replica', replica: 'n2', outcome: 'failed' as const, detail: 'is a learner', fix: 'Wait until it is a voter, or remove it.' };
+    const view = restorePlanView(restorePlan({ checks: [failed], isAllowed: false }));
+    expect(view).toMatch(/n2 +FAILED +is a learner/);
+    expect(view).toContain('To fix n2: Wait until it is a voter, or remove it.\n');
+    expect(view).toContain('The restore cannot start. Apply the fix shown for each failed check.');
+  });
+
+  it('shows no fix when all checks passed', () => {
+    expect(restorePlanView(restorePlan())).not.toContain('To fix');
+  });
+});
+
+describe('the state of a restore on the terminal', () => {
+  it('tells what was counted', () => {
+    expect(restoreStatusView(restoreStatus({ counts: { kinds: 2, records: 5, differences: [] } }))).toMatch(/records +5 records of 2 kinds; all counts match/);
+    const differences = [{ kind: 'jobs', inSnapshot: 3, restored: 2 }];
+    expect(restoreStatusView(restoreStatus({ counts: { kinds: 2, records: 4, differences } }))).toContain('jobs: 2 restored, 3 in the backup');
+    expect(restoreStatusView(restoreStatus())).not.toMatch(/^records/m);
+  });
+
+  it('says that there never was one', () => {
+    expect(restoreStatusView(null)).toBe('This cluster has never been restored.\n');
+  });
+});

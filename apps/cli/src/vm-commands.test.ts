@@ -1,0 +1,98 @@
+/** The commands that users of kubectl, virsh, qm and incus try first, against an API with fake VMs. */
+import type { Vm } from '@quorate/core/api/vms';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { parse } from 'yaml';
+import { OPERATOR_TOKEN } from '@quorate/daemon/api/testing/fake-access';
+import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
+import { fakeVms } from '@quorate/daemon/api/testing/fake-vms';
+import { servePublic } from '@quorate/daemon/api/testing/serve-public';
+import { runCommand } from './testing/run-command';
+
+const GIB = 2 ** 30;
+
+const connect = async () => {
+  const { url, close } = await servePublic({ fake: fakeServices({ vms: fakeVms(true) }) });
+  onTestFinished(close);
+  const quorate = (line: string) => runCommand([...line.split(' '), '--endpoint', url], { env: { QUORATE_TOKEN: OPERATOR_TOKEN }, columns: 80 });
+  const outputOf = async (line: string): Promise<string> => {
+    const { status, out, err } = await quorate(line);
+    expect([status, err]).toEqual([0, '']);
+    return out;
+  };
+  const getVm = async (name: string): Promise<Vm> => JSON.parse(await outputOf(`vm get ${name} -o json`));
+  return { quorate, outputOf, getVm };
+};
+
+describe('output formats', () => {
+  it('prints the same data as JSON and as YAML', async () => {
+    const { outputOf, getVm } = await connect();
+    const yaml = await outputOf('vm show web1 -o yaml');
+    expect(yaml).toMatch(/^---\nid: /);
+    expect(parse(yaml)).toEqual(await getVm('web1'));
+    expect(parse(yaml, { version: '1.1' })).toEqual(await getVm('web1'));
+  });
+
+  it.each([
+    ['vm', 'PENDING CHANGES'],
+    ['node', 'NETWORKS'],
+    ['pool', 'CAPACITY'],
+    ['image', 'SOURCE'],
+    ['cluster member', 'API URL'],
+  ])('adds columns to "%s ls" with -o wide', async (noun, column) => {
+    const { outputOf } = await connect();
+    expect(await outputOf(`${noun} ls`)).not.toContain(column);
+    expect(await outputOf(`${noun} ls -o wide`)).toContain(column);
+  });
+
+  it('prints errors as text with -o yaml, and as JSON with -o json', async () => {
+    const { quorate } = await connect();
+    expect((await quorate('vm show missing -o yaml')).err).toMatch(/^error NOT_FOUND/);
+    expect(JSON.parse((await quorate('vm show missing -o json')).err)).toMatchObject({ code: 'NOT_FOUND' });
+  });
+});
+
+describe('familiar commands', () => {
+  it.each(['vm get', 'vm get -o wide', 'vm get --all'])('lists VMs for "%s"', async (line) => {
+    const { outputOf } = await connect();
+    expect(await outputOf(line)).toMatch(/^NAME +STATE/);
+  });
+
+  it.each(['migrate web1 n7', 'migrate web1 --node n7', 'migrate web1 --target n7', 'move web1 --to n7'])('migrates with "vm %s"', async (line) => {
+    const { outputOf, getVm } = await connect();
+    await outputOf(`vm ${line} --no-wait`);
+    expect((await getVm('web1')).node).toBe('n7');
+  });
+
+  it('rejects two different target nodes', async () => {
+    const { quorate } = await connect();
+    expect(await quorate('vm migrate web1 n7 --to n8')).toMatchObject({ status: 64, err: expect.stringContaining('more than one target node') });
+  });
+
+  it('resizes a disk to an absolute or a relative size', async () => {
+    const { outputOf, getVm } = await connect();
+    await outputOf('vm resize web1 40Gi --no-wait');
+    await outputOf('vm resize web1 +10G --no-wait');
+    expect((await getVm('web1')).disks[0]?.sizeBytes).toBe(50 * GIB);
+  });
+
+  it('creates, snapshots and deletes a VM', async () => {
+    const { quorate, outputOf } = await connect();
+    await outputOf('vm create app --image tiny --cpus 2 --memory 1G --no-wait');
+    expect(await outputOf('vm snapshot ls app')).toContain('VM app has no snapshots');
+    await outputOf('vm snapshot create app first --no-wait');
+    await outputOf('vm snapshot create app --no-wait');
+    expect(await outputOf('vm snapshot list app')).toMatch(/first .* yes\nsnap-20260102-030415 /);
+    expect((await quorate('vm snapshot rollback app first')).err).toContain('CONFIRMATION_REQUIRED');
+    await outputOf('vm snapshot restore app first -y --no-wait');
+    await outputOf('vm stop app -f -y --timeout 30 --no-wait');
+    expect((await quorate('vm rm app')).err).toContain('CONFIRMATION_REQUIRED');
+    await outputOf('vm rm app --force --no-wait');
+    expect((await quorate('vm get app')).status).toBe(65);
+  });
+
+  it('summarizes nodes and VMs in "quorate status"', async () => {
+    const { outputOf } = await connect();
+    expect(await outputOf('status')).toMatch(/Nodes +3 \(3 ready\)\nVMs +\d+ \(.*running/);
+    expect(JSON.parse(await outputOf('status --json'))).toMatchObject({ cluster: { quorum: { hasQuorum: true } }, nodes: { total: 3, states: { ready: 3 } } });
+  });
+});

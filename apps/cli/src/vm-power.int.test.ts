@@ -1,0 +1,129 @@
+/** Reboot, shutdown and cordoning from the command line, on one real replica that runs QEMU. */
+// @module-tag extended
+import { appendFile, mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Vm } from '@quorate/core/api/vms';
+import type { QuorateEvent } from '@quorate/core/events/event';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { parse } from 'yaml';
+import { killQemusBelow, qemusBelow } from '@quorate/agent/testing/machines';
+import { qemuHere } from '@quorate/qemu/testing/installed';
+import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
+import { createHost, type Daemon, type Host, openQuorated, type Quorated } from '@quorate/daemon/cli/testing/quorated';
+import { runCommand } from './testing/run-command';
+
+const PATIENT = { timeout: 45_000 };
+const SMALL = '--image tiny --memory 16M --network none';
+
+let quorated: Quorated;
+let host: Host;
+let daemon: Daemon;
+
+const quorate = (line: string) => runCommand(['--socket', join(host.dataDir, 's'), ...line.split(' ')], { now: Date.now });
+const outputOf = async (line: string): Promise<string> => {
+  const { status, out, err } = await quorate(line);
+  if (status !== 0) throw new Error(`quorate ${line} exited with ${status}: ${err}`);
+  return out;
+};
+const getVm = async (name: string): Promise<Vm> => parse(await outputOf(`vm get ${name} -o yaml`));
+const bootCount = async (name: string): Promise<number> => (await outputOf(`vm logs ${name}`)).split(TINY_GREETING).length - 1;
+const eventTypes = async (subject: string) =>
+  ((await host.call('query', 'events.list', { subject })) as { events: QuorateEvent[] }).events.map(({ type }) => type);
+const auditResults = async (action: string) =>
+  ((await host.call('query', 'audit.list', { action })) as { entries: { target: string; result: string }[] }).entries.map(
+    ({ target, result }) => `${target} ${result}`,
+  );
+
+const startDaemon = async (env: Record<string, string> = {}): Promise<void> => {
+  daemon = quorated.serve(host.configFile, env);
+  await daemon.ready();
+};
+
+describe.skipIf(qemuHere === null)('VM power commands', () => {
+  beforeAll(async () => {
+    quorated = await openQuorated();
+    host = await createHost(quorated.directory, { name: 'n1', address: '127.0.52.38' });
+    await appendFile(host.configFile, 'node: { enabled: true, accel: tcg }\n');
+    await startDaemon();
+    await host.call('mutation', 'access.init', { userName: 'ada', password: 'a password that is long enough' });
+    await vi.waitFor(async () => expect(await outputOf('node ls')).toMatch(/n1 +ready/), PATIENT);
+    await outputOf(`vm create web ${SMALL}`);
+    await vi.waitFor(async () => expect(await bootCount('web')).toBe(1), PATIENT);
+  });
+  afterAll(async () => {
+    killQemusBelow(quorated.directory);
+    await quorated.remove();
+  });
+
+  it('reboots a VM into a new process that has the pending changes', async () => {
+    await outputOf('vm set web --memory 32M');
+    const before = await getVm('web');
+    expect(before.isRestartNeeded).toBe(true);
+    expect(await outputOf('vm reboot web')).toBe('VM web was rebooted on node n1.\n');
+    const after = await getVm('web');
+    expect(after).toMatchObject({ state: 'running', isRestartNeeded: false, task: null, failure: null });
+    expect(after.pid).not.toBe(before.pid);
+    await expect.poll(() => bootCount('web'), PATIENT).toBe(2);
+    await expect.poll(() => eventTypes('web')).toContain('vm.rebooted');
+    expect(await auditResults('vms.reboot')).toEqual(['web done']);
+  });
+
+  it('leaves a VM running if its guest ignores the shutdown, and lets poweroff interrupt a reboot', async () => {
+    await outputOf('vm create stuck --memory 16M --network none --disk 1M');
+    const { pid } = await getVm('stuck');
+    for (const verb of ['reboot', 'shutdown']) {
+      expect(await quorate(`vm ${verb} stuck --timeout 100ms`)).toMatchObject({ status: 65, err: expect.stringContaining('error VM_SHUTDOWN_TIMEOUT') });
+      expect(await getVm('stuck')).toMatchObject({ state: 'running', pid });
+    }
+    const jobId = (await outputOf('vm restart stuck --no-wait')).trim();
+    await outputOf('vm poweroff stuck');
+    await quorate(`job wait ${jobId}`);
+    expect(await getVm('stuck')).toMatchObject({ state: 'stopped', task: null });
+    expect((await quorate('vm reboot stuck')).err).toContain('error VM_STATE: VM stuck cannot be rebooted because it is not running');
+    await outputOf('vm rm stuck --force');
+  });
+
+  it('reboots a VM that has high availability', async () => {
+    const path = join(quorated.directory, 'shared');
+    await mkdir(path);
+    await outputOf(`pool create shared --node n1 --path ${path} --shared`);
+    await outputOf(`vm create db ${SMALL} --ha`);
+    await expect.poll(() => bootCount('db'), PATIENT).toBe(1);
+    await outputOf('vm reboot db');
+    await expect.poll(() => bootCount('db'), PATIENT).toBe(2);
+    expect(await getVm('db')).toMatchObject({ state: 'running', ha: true, failure: null });
+    expect(await eventTypes('db')).not.toContain('vm.restarted');
+    await outputOf('vm delete db -y');
+  });
+
+  it('places no new VM on a cordoned node, whose own VMs keep running and can start again', async () => {
+    const { pid } = await getVm('web');
+    expect(await outputOf('node cordon n1')).toContain('Node n1 is cordoned.');
+    expect(await outputOf('node get')).toMatch(/n1 +cordoned/);
+    expect(await outputOf('status')).toMatch(/Nodes +1 \(1 cordoned\)\nVMs +1 \(1 running\)/);
+    expect(await getVm('web')).toMatchObject({ state: 'running', pid });
+    expect((await quorate(`vm create other ${SMALL}`)).err).toContain('n1 is cordoned');
+    await outputOf('vm shutdown web');
+    await outputOf('vm start web');
+    await expect.poll(() => bootCount('web'), PATIENT).toBe(3);
+    expect(await outputOf('node uncordon n1')).toContain('(state: ready)');
+    expect(await eventTypes('n1')).toEqual(expect.arrayContaining(['node.cordoned', 'node.uncordoned']));
+    expect(await auditResults('nodes.cordon')).toEqual(['n1 done']);
+  });
+
+  it.each(['reboot.stopped', 'reboot.started'])('finishes a reboot exactly once if the replica is killed at %s', { timeout: 120_000 }, async (failpoint) => {
+    const boots = await bootCount('web');
+    daemon.signal('SIGKILL');
+    await daemon.ended;
+    await startDaemon({ QUORATE_FAILPOINT: failpoint });
+    await expect.poll(() => getVm('web'), PATIENT).toMatchObject({ state: 'running' });
+    const jobId = (await outputOf('vm reboot web --no-wait')).trim();
+    expect(await daemon.ended).toBe('SIGKILL');
+    const survivors = qemusBelow(host.dataDir);
+    expect(survivors).toHaveLength(failpoint === 'reboot.started' ? 1 : 0);
+    await startDaemon();
+    await outputOf(`job wait ${jobId}`);
+    expect(await getVm('web')).toMatchObject({ state: 'running', pid: survivors[0] ?? expect.any(Number), task: null, failure: null });
+    await expect.poll(() => bootCount('web'), PATIENT).toBe(boots + 1);
+  });
+});

@@ -1,0 +1,30 @@
+import { AppError } from '@quorate/core/errors/app-error';
+import { callTRPCProcedure } from '@trpc/server';
+import type { FastifyReply } from 'fastify';
+import { lazy } from '@quorate/kit/lazy';
+import { requestSignal } from './http/request-signal';
+import { declaredProcedures } from './rest/operations';
+import type { ApiContext } from '../platform/rpc/init';
+import { appRouter } from './router';
+
+type Call = { readonly path: string; readonly ctx: ApiContext; readonly getRawInput: () => Promise<unknown> };
+type Called = {
+  /** Resolves with the result, which is an async iterable for a subscription. Rejects with a `TRPCError`. */
+  readonly answer: Promise<unknown>;
+  /** Aborts if the client disconnects before the response is complete. */
+  readonly signal: AbortSignal;
+};
+
+const procedureTypes = lazy(() => new Map(declaredProcedures().map(({ procedure, type }) => [procedure, type])));
+
+/**
+ * Calls a tRPC procedure from a REST route. `call.path` is the procedure's dotted name, such as `cluster.status`.
+ *
+ * @throws AppError `INTERNAL` if the router has no such procedure.
+ */
+export const callProcedure = (call: Call, reply: FastifyReply): Called => {
+  const type = procedureTypes().get(call.path);
+  if (type === undefined) throw new AppError('INTERNAL', { message: `unknown procedure ${call.path}` });
+  const signal = requestSignal(reply);
+  return { signal, answer: callTRPCProcedure({ ...call, router: appRouter, type, signal, batchIndex: 0 }) };
+};

@@ -1,0 +1,132 @@
+// @module-tag extended
+import { execFileSync } from 'node:child_process';
+import { copyFile, cp, mkdir, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { errorRow } from '@quorate/core/errors/codes';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { findEtcdTool } from '@quorate/etcd/testing/etcd-binary';
+import { createHost, type Daemon, type Host, openQuorated, type Quorated } from './testing/quorated';
+import { runInside } from './testing/run-inside';
+
+const ADDRESS = '127.0.104.10';
+/** Bounds of waiting, on machines that are not quiet. */
+const PATIENCE = { timeout: 60_000, interval: 200 };
+let quorated: Quorated;
+let host: Host;
+let backups: string;
+let name: string;
+let running: Daemon | null = null;
+
+/** The one that was asked for: another may have been taken by schedule before there was anybody in it. */
+const asked = async () => {
+  const { snapshots } = (await host.call('query', 'backups.list')) as {
+    snapshots: { name: string; origin: string; state: string; encoding?: { compression: string; encryption: string } }[];
+  };
+  return snapshots.find(({ origin }) => origin === 'on-demand');
+};
+const totalKeys = (file: string): number =>
+  (
+    JSON.parse(
+      execFileSync(findEtcdTool('etcdutl'), ['snapshot', 'status', file, '-w', 'json'], { encoding: 'utf8', env: {}, stdio: ['ignore', 'pipe', 'pipe'] }),
+    ) as { totalKey: number }
+  ).totalKey;
+const another = async (own: string): Promise<Host> => {
+  const made = await createHost(quorated.directory, { name: own, address: ADDRESS });
+  await cp(join(host.dataDir, 'ca'), join(made.dataDir, 'ca'), { recursive: true });
+  return made;
+};
+
+beforeAll(async () => {
+  quorated = await openQuorated();
+  host = await createHost(quorated.directory, { name: 'n0', address: ADDRESS });
+  backups = join(quorated.directory, 'backups');
+  await mkdir(backups);
+  const config = await readFile(host.configFile, 'utf8');
+  const policy = `workers:\n  backup: { enabled: true, dir: ${backups}, compression: gzip, encryption: cluster-key }\n`;
+  await writeFile(host.configFile, config + policy);
+});
+afterAll(() => quorated?.remove());
+
+describe('a snapshot that a replica has compressed and encrypted', () => {
+  it('is taken, proven and looked into by that replica as any other', { timeout: 180_000 }, async () => {
+    running = quorated.serve(host.configFile);
+    await running.ready();
+    await host.call('mutation', 'access.init', { userName: 'ada', password: 'correct horse battery' });
+    await host.call('mutation', 'backups.create');
+    await expect.poll(async () => (await asked())?.state, PATIENCE).toBe('verified');
+    const snapshot = await asked();
+    expect(snapshot?.encoding).toMatchObject({ compression: 'gzip', encryption: 'cluster-key' });
+    name = snapshot?.name ?? '';
+    const kinds = (await host.call('query', 'browse.kinds', { name })) as { kinds: { kind: string }[] };
+    expect(kinds.kinds.length).toBeGreaterThan(0);
+  });
+
+  it('takes the place of the whole state in a restore, and leaves no plain file', { timeout: 180_000 }, async () => {
+    const tokens = async () => ((await host.call('query', 'joinTokens.list')) as { tokens: unknown[] }).tokens.length;
+    await host.call('mutation', 'joinTokens.create', { kind: 'cluster' });
+    expect(await tokens()).toBe(1);
+    const plan = (await host.call('query', 'restore.plan', { name })) as { checks: { outcome: string; detail: string }[] };
+    expect(plan.checks.filter(({ outcome }) => outcome === 'failed')).toEqual([]);
+    const { id } = (await host.call('mutation', 'restore.start', { name, confirm: name })) as { id: string };
+    const phase = async () => ((await host.call('query', 'restore.status')) as { restore: { id: string; phase: string } | null }).restore;
+    await expect.poll(() => phase().catch(() => null), PATIENCE).toMatchObject({ id, phase: 'done' });
+    await expect.poll(() => tokens().catch(() => null), PATIENCE).toBe(0);
+    expect((await readdir(join(host.dataDir, 'etcd'))).filter((entry) => entry.endsWith('.db'))).toEqual([]);
+    // The state before lies among the snapshots, encrypted as any.
+    const { snapshots } = (await host.call('query', 'backups.list')) as { snapshots: { origin: string; encoding?: object }[] };
+    expect(snapshots.find(({ origin }) => origin === 'safety')?.encoding).toMatchObject({ encryption: 'cluster-key' });
+    running?.signal('SIGTERM');
+    await running?.ended;
+  });
+
+  it('says what it is in its first line, without a key, and etcd does not take it for one of its own', async () => {
+    const head = (await readFile(join(backups, name))).subarray(0, 400).toString('latin1').split('\n')[0] ?? '';
+    const [, json = ''] = /^quorate-snapshot-v1 (\{.*\})$/.exec(head) ?? [];
+    const clusterKey = await readFile(join(host.dataDir, 'ca', 'cluster.key'), 'utf8');
+    expect(JSON.parse(json)).toMatchObject({ compression: 'gzip', keyId: clusterKey.trim().split('.').at(-1) });
+    expect(() => totalKeys(join(backups, name))).toThrow();
+  });
+
+  it('is verified, and decoded for etcdutl, with the key of the configuration or another file', async () => {
+    const file = join(backups, name);
+    const verified = await runInside('backup', 'verify', file, '--config', host.configFile);
+    expect([verified.code, verified.stdout]).toEqual([0, expect.stringMatching(/^decode +passed .*gzip, AES-256-GCM with cluster key [0-9a-f]{16}/)]);
+    const to = join(quorated.directory, 'plain.db');
+    const decoded = await runInside('backup', 'decode', file, '--to', to, '--config', host.configFile);
+    expect([decoded.code, decoded.stderr, decoded.stdout]).toEqual([0, '', expect.stringContaining(`Wrote ${to}`)]);
+    expect([totalKeys(to) > 0, (await stat(to)).mode & 0o777]).toEqual([true, 0o600]);
+    expect((await runInside('backup', 'decode', file, '--to', to, '--config', host.configFile)).stderr).toContain('error CONFLICT');
+    const key = join(quorated.directory, 'copied.key');
+    await copyFile(join(host.dataDir, 'ca', 'cluster.key'), key);
+    const json = await runInside('backup', 'decode', file, '--to', `${to}2`, '--key', key, '--json');
+    expect(JSON.parse(json.stdout)).toMatchObject({ file: `${to}2`, sizeBytes: (await stat(to)).size });
+  });
+
+  it('is not opened without its key, and the error says which it is', async () => {
+    const stranger = await createHost(quorated.directory, { name: 'n1', address: ADDRESS });
+    const to = join(quorated.directory, 'never.db');
+    const args = ['backup', 'decode', join(backups, name), '--to', to, '--config', stranger.configFile];
+    expect((await runInside(...args)).stderr).toContain('error CLUSTER_KEY_MISSING');
+    await runInside('ca', 'init', '--config', stranger.configFile);
+    const refused = await runInside(...args);
+    expect([refused.code, refused.stderr]).toEqual([
+      errorRow('SNAPSHOT_KEY_UNKNOWN').exit,
+      expect.stringMatching(/error SNAPSHOT_KEY_UNKNOWN: .* cluster key [0-9a-f]{16}/),
+    ]);
+    expect(await stat(to).catch(() => null)).toBeNull();
+  });
+
+  it('is what a fresh host begins with, and what it serves', { timeout: 180_000 }, async () => {
+    const fresh = await another('n2');
+    const { code, stderr, stdout } = await runInside('restore', '--from', join(backups, name), '--config', fresh.configFile);
+    expect([code, stderr, stdout]).toEqual([0, '', expect.stringMatching(/decode +passed[\s\S]*restored: generation 2/)]);
+    expect((await readdir(join(fresh.dataDir, 'etcd'))).filter((entry) => entry.includes('plain'))).toEqual([]);
+    await rm(backups, { recursive: true, force: true });
+    running = quorated.serve(fresh.configFile);
+    await running.ready();
+    const users = async () => ((await fresh.call('query', 'access.users.list')) as { users: { userName: string }[] }).users.map(({ userName }) => userName);
+    await expect.poll(users, PATIENCE).toEqual(['ada']);
+    running.signal('SIGTERM');
+    await running.ended;
+  });
+});

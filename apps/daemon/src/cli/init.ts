@@ -1,0 +1,96 @@
+import { resolve } from 'node:path';
+import { type Role, RoleSchema } from '@quorate/core/access/role';
+import { InitOutputSchema } from '@quorate/core/api/access';
+import { AppError } from '@quorate/core/errors/app-error';
+import { Command } from 'commander';
+import type { z } from 'zod';
+import { deliverSecret, SECRET_STDOUT, secretFile } from '@quorate/kit/terminal/secret-output';
+import { openLocalApi } from './local-api';
+import { type ConfigOptions, withConfigOptions } from './options';
+import { runCommand } from './print-error';
+import { askForPassword, readPasswordFromInput } from './read-password';
+
+type InitOptions = ConfigOptions & {
+  readonly user: string;
+  readonly displayName?: string;
+  readonly passwordStdin?: boolean;
+  readonly apiToken?: string;
+  readonly apiTokenRole: string;
+  readonly json?: boolean;
+};
+
+/** `quorated init`: the first administrator, from the host itself. */
+export const initCommand = (): Command =>
+  withConfigOptions(
+    new Command('init').description('Create the first administrator of a new cluster. Uses the local admin socket, so the setup secret is not required.'),
+  )
+    .requiredOption('--user <name>', 'username of the administrator (lowercase letters, digits, ".", "_", "-" and "@")')
+    .option('--display-name <name>', 'display name of the administrator')
+    .option('--password-stdin', 'read the password from standard input (default: prompt for it, or generate and print one if there is no terminal)')
+    .option('--api-token <file>', 'also create a non-expiring API token and write it to this new file (mode 0600)')
+    .option('--api-token-role <role>', 'role of the API token: viewer, operator or admin', 'admin')
+    .option('--json', 'print the result as JSON')
+    .addHelpText(
+      'after',
+      `
+Examples:
+  sudo quorated init --user ada
+  printf %s "$PASSWORD" | sudo quorated init --user ada --password-stdin --api-token /root/quorate-token`,
+    )
+    .action((options: InitOptions) => runCommand(() => init(options)));
+
+type Initialized = z.output<typeof InitOutputSchema>;
+type TokenFile = { readonly file: string; readonly role: Role };
+
+const init = async (options: InitOptions): Promise<void> => {
+  const ask = await openLocalApi(options);
+  const apiToken = planApiToken(options);
+  // The prompt comes first, because Ctrl-C at the prompt would leave the reserved token file behind.
+  const password = await readPassword(options);
+  const input = {
+    userName: options.user,
+    ...(options.displayName === undefined ? {} : { displayName: options.displayName }),
+    ...(password === null ? {} : { password }),
+    ...(apiToken === null ? {} : { apiToken: { name: `${options.user} (quorated init)`.slice(0, 80), role: apiToken.role } }),
+  };
+  const create = () => ask({ kind: 'mutation', procedure: 'access.init', input, answer: InitOutputSchema });
+  const passwordAdvice = password === null ? ` To get a new password, run "quorated user reset-password ${options.user}".` : '';
+  const advice = `The administrator was created.${passwordAdvice}`;
+  const createWithToken = ({ file, role }: TokenFile) =>
+    deliverSecret(secretFile(file, 'reject'), {
+      create,
+      format: (created) => `${created.apiToken?.plaintext}\n`,
+      recover: (created) =>
+        `${advice} Revoke the lost API token with "quorate token revoke ${created.apiToken?.token.id}", and create a new one with "quorate token create NAME --role ${role} --no-expiry --to FILE".`,
+    });
+  await deliverSecret(SECRET_STDOUT, {
+    create: () => (apiToken === null ? create() : createWithToken(apiToken)),
+    format: (created) => formatResult(created, { apiTokenFile: apiToken?.file ?? null, isJson: options.json === true }),
+    recover: () => (apiToken === null ? advice : `${advice} The API token is in ${apiToken.file}.`),
+  });
+};
+
+const formatResult = (
+  { user, password }: Initialized,
+  { apiTokenFile, isJson }: { readonly apiTokenFile: string | null; readonly isJson: boolean },
+): string => {
+  if (isJson) return `${JSON.stringify({ user, password, apiTokenFile })}\n`;
+  const passwordLines =
+    password === null ? '' : `password       ${password}\n               This password is shown only once and must be changed at first sign-in.\n`;
+  return `administrator  ${user.userName}\n${passwordLines}${apiTokenFile === null ? '' : `API token      ${apiTokenFile}\n`}`;
+};
+
+/** Throws INVALID_INPUT for an unknown role. */
+const planApiToken = ({ apiToken, apiTokenRole }: InitOptions): TokenFile | null => {
+  if (apiToken === undefined) return null;
+  const role = RoleSchema.safeParse(apiTokenRole);
+  if (!role.success) throw new AppError('INVALID_INPUT', { message: `invalid --api-token-role ${apiTokenRole}: must be viewer, operator or admin` });
+  return { file: resolve(apiToken), role: role.data };
+};
+
+/** Null: one is made. */
+const readPassword = async ({ passwordStdin, user }: InitOptions): Promise<string | null> => {
+  if (passwordStdin) return readPasswordFromInput();
+  if (process.stdin.isTTY !== true || process.stderr.isTTY !== true) return null;
+  return askForPassword(`Password for ${user} (at least 12 characters, or leave empty to generate one): `);
+};

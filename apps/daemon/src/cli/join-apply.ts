@@ -1,0 +1,159 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { JOINED_STEPS } from '@quorate/core/cluster/startup-steps';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { isErrorCode } from '@quorate/core/errors/codes';
+import { DEFAULT_CONFIG_PATH } from '../config/load-config';
+import { restartUnit, stopUnit, UNIT, unitState } from '@quorate/host/systemd';
+import { removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { systemClock } from '@quorate/kit/clock';
+import { isProcessAlive } from '@quorate/kit/process-info';
+import { writeJoinerState } from '../modules/cluster/join/joiner-state';
+import { endPushedJoin } from '../modules/cluster/join/pushed-join';
+import type { JoinPlan } from './join-plan';
+import { clearLastError, readLastError } from './last-error';
+import { readLocalState, restartLocalDaemon } from './local-daemon';
+
+type Say = (line: string) => void;
+/** How the daemon ran on this host before the join. `process` is a daemon that systemd does not manage. */
+type Daemon = 'running-service' | 'stopped-service' | 'process';
+/** `role` is null while the join has not finished. */
+type Progress = { readonly role: 'voter' | 'standby' | null; readonly lastStep: string };
+
+const POLL_MS = 300;
+/** After this long without an answer from the daemon, check whether its process still exists. */
+const SILENCE_MS = 15_000;
+
+/** What becomes of a join that was pushed to this host and is still under way. */
+const OVERTAKEN = {
+  code: 'JOIN_ROLLED_BACK',
+  message: 'the join was superseded by a "quorated join" command on this host',
+  hint: 'Check the output of "quorated join" on this host.',
+};
+
+/**
+ * Writes the token and the configuration, starts or restarts the daemon, and prints its progress until this host is a
+ * voter or a standby. If the join fails on a host that was already running, the former configuration is restored.
+ *
+ * @throws AppError The daemon's error, or `JOIN_TIMEOUT` after `waitMs`. After a timeout, the daemon continues the join.
+ */
+export const applyJoin = async (options: { readonly restart: boolean; readonly waitMs: number }, plan: JoinPlan, say: Say): Promise<void> => {
+  const { paths } = plan;
+  const { token, tokenFile } = plan.ticket;
+  if (token !== '') await writeFileAtomic(plan.tokenPath, `${token}\n`);
+  // Moved, not copied: the daemon removes its token once that is used.
+  if (tokenFile !== null && tokenFile !== plan.tokenPath)
+    await removeFile(tokenFile).catch(() => say(`failed to delete ${tokenFile}; delete it manually, because it contains a join token`));
+  // A join that goes on is the daemon's: it may have come further since the sidecar was read.
+  if (!plan.resumes) await writeJoinerState(paths.dataDir, { ...plan.state, replaceLocalData: true });
+  await endPushedJoin(paths.dataDir, { phase: 'failed', nowMs: systemClock.now(), error: OVERTAKEN, lines: [] });
+  await writeFileAtomic(plan.configPath, plan.configText);
+  await clearLastError(paths.dataDir);
+  say(`wrote ${plan.configPath}`);
+  if (!options.restart) {
+    say(`restart skipped (--no-restart); the join continues the next time quorated starts`);
+    return;
+  }
+  const daemon = await findDaemon(plan);
+  if (daemon === null) {
+    say(`quorated is not running; start it to continue the join:\n  quorated serve --config ${plan.configPath}`);
+    return;
+  }
+  const deadline = performance.now() + options.waitMs;
+  let progress: Progress;
+  try {
+    await launch(daemon, plan, say);
+    progress = await follow(plan, { daemon, deadline, say });
+  } catch (error) {
+    await cleanUp(plan, { daemon, error, say });
+    throw error;
+  }
+  if (progress.role === null)
+    throw new AppError('JOIN_TIMEOUT', {
+      message: `this host has not become a voter yet; the last step was "${progress.lastStep}"`,
+      hint: 'quorated continues the join in the background. Check "quorate cluster status" on another replica, and "journalctl -u quorated" on this host.',
+    });
+  say(`this host joined the cluster as a ${progress.role}`);
+};
+
+/** Returns null if no daemon is running and there is no service that would read the plan's configuration file. */
+const findDaemon = async (plan: JoinPlan): Promise<Daemon | null> => {
+  const unit = await unitState();
+  if (unit === 'active') return 'running-service';
+  if (plan.isDaemonRunning) return 'process';
+  return unit === 'inactive' && plan.configPath === DEFAULT_CONFIG_PATH && process.getuid?.() === 0 ? 'stopped-service' : null;
+};
+
+const launch = async (daemon: Daemon, { paths }: JoinPlan, say: Say): Promise<void> => {
+  if (daemon === 'process') return restartLocalDaemon(paths.adminSocket);
+  say(`${daemon === 'stopped-service' ? 'starting' : 'restarting'} ${UNIT}`);
+  try {
+    await restartUnit();
+  } catch (error) {
+    // The daemon's own error explains more than systemctl's.
+    await throwLastError(paths.dataDir);
+    // On a slow host, systemctl can time out while the service is still starting.
+    if ((await unitState()) !== 'active') throw error;
+  }
+};
+
+const cleanUp = async (plan: JoinPlan, { daemon, error, say }: { readonly daemon: Daemon; readonly error: unknown; readonly say: Say }): Promise<void> => {
+  if (daemon === 'stopped-service') {
+    // Unless the cluster undid the join, this host may be a member, so its service and configuration must stay.
+    if (!isAppError(error, 'JOIN_ROLLED_BACK')) {
+      if ((await unitState()) === 'active') say(`${UNIT} is still running and may retry the join; see "systemctl status quorated"`);
+      return;
+    }
+    // With the former configuration, the service would create a new cluster on its next attempt.
+    await stopUnit();
+    say(`stopped ${UNIT}`);
+  }
+  if (plan.formerText === null) return;
+  await writeFileAtomic(plan.configPath, plan.formerText);
+  say(`restored the previous ${plan.configPath}`);
+};
+
+/** Prints the daemon's steps until it serves or the deadline (`performance.now()`) passes. Throws the daemon's error. */
+const follow = async (plan: JoinPlan, given: { readonly daemon: Daemon; readonly deadline: number; readonly say: Say }): Promise<Progress> => {
+  const { daemon, deadline, say } = given;
+  // A process that restarts in place may still report the steps of its previous run.
+  let shown = daemon === 'process' ? plan.formerLogLines : 0;
+  let lastStep = 'starting';
+  let pid: number | null = null;
+  let hasJoined = false;
+  let lastHeard = performance.now();
+  while (performance.now() < deadline) {
+    const state = await readLocalState(plan.paths.adminSocket);
+    if (state !== null) {
+      lastHeard = performance.now();
+      pid = state.pid;
+      if (state.log.length < shown) shown = 0;
+      for (const line of state.log.slice(shown)) say(`  ${line}`);
+      shown = state.log.length;
+      lastStep = state.log.at(-1) ?? lastStep;
+      hasJoined ||= state.stage === 'joining';
+      if (state.stage === 'serving' && state.log.includes(JOINED_STEPS.standby)) return { role: 'standby', lastStep };
+      if (state.stage === 'serving' && state.log.includes(JOINED_STEPS.voter)) return { role: 'voter', lastStep };
+    }
+    // A host also serves after a failed join, with its old data, so check for an error before reporting success.
+    await throwLastError(plan.paths.dataDir);
+    if (state?.stage === 'serving' && hasJoined) return { role: 'voter', lastStep };
+    if (performance.now() - lastHeard > SILENCE_MS) {
+      await requireAlive(daemon, pid);
+      lastHeard = performance.now();
+    }
+    await sleep(POLL_MS);
+  }
+  return { role: null, lastStep };
+};
+
+/** A daemon that does not answer may only be slow, so the join fails only if the process has exited. */
+const requireAlive = async (daemon: Daemon, pid: number | null): Promise<void> => {
+  const isAlive = daemon === 'process' ? pid !== null && (await isProcessAlive(pid, null)) : (await unitState()) !== 'inactive';
+  if (isAlive) return;
+  throw new AppError('DAEMON_UNREACHABLE', { message: 'quorated exited before the join finished', hint: 'Check the log with "journalctl -u quorated".' });
+};
+
+const throwLastError = async (dataDir: string): Promise<void> => {
+  const failure = await readLastError(dataDir);
+  if (failure !== null) throw new AppError(isErrorCode(failure.code) ? failure.code : 'INTERNAL', { message: failure.message, hint: failure.hint });
+};

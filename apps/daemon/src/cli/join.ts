@@ -1,0 +1,137 @@
+/** `quorated join`: checks everything first, then writes the configuration and lets the daemon run the saga. */
+
+import { resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseDurationMs } from '@quorate/core/config/duration';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { parseInvitation } from '@quorate/core/join/invitation';
+import type { JoinCheck } from '@quorate/core/join/saga';
+import { Command } from 'commander';
+import { toFileDenied } from '@quorate/kit/file-denied';
+import { checksError } from '../modules/cluster/join/redeem';
+import { applyJoin } from './join-apply';
+import type { JoinOptions, Ticket } from './join-options';
+import { type JoinPlan, prepareJoin } from './join-plan';
+import { withConfigOptions } from './options';
+import { runCommand } from './print-error';
+
+export const joinCommand = (): Command =>
+  withConfigOptions(
+    new Command('join').description(
+      'Join this host to an existing cluster as a replica. All preflight checks run before the token is used or anything is changed.',
+    ),
+    'write a key to the configuration file as part of the join, for example --set etcd.peer_url=https://10.0.0.11:2380 (repeatable)',
+  )
+    .option('--invite <text>', 'invitation string, which encodes the join token, the cluster addresses and the CA fingerprint')
+    .option('--cp-url <url>', 'URL of an existing replica, such as https://host:8443 (separate multiple URLs with commas)')
+    .option('--token <text>', 'join token (visible in the process list, so prefer --token-path)')
+    .option('--token-path <file>', 'file that contains the join token (deleted after the token is used)')
+    .option('--ca-fingerprint <sha256:…>', 'fingerprint of the cluster CA')
+    .option('--name <name>', 'name of the new replica (default: the hostname)')
+    .option('--token-dest <file>', 'file in which an inline token is stored until it is used (default: <data_dir>/cluster-join-token)')
+    .option('--timeout <duration>', 'how long to wait for a response from the cluster', '30s')
+    .option('--wait <duration>', 'how long to wait for this host to become a voter; after that, the join continues in the background', '15m')
+    .option('--no-restart', 'write the configuration but do not restart quorated')
+    .option(
+      '--force',
+      'join even if this host belongs to a multi-replica cluster (its data is moved to the set-aside directory), and roll back any unfinished join',
+    )
+    .option('--check-only', 'run the preflight checks on this host and on the cluster without changing anything')
+    .option('--json', 'print the result as JSON')
+    .addHelpText(
+      'after',
+      `
+Examples:
+  quorated join --invite qri_… --name quorate-1
+  quorated join --cp-url https://10.0.0.10:8443 --token-path /etc/quorate/cluster-join-token \\
+      --ca-fingerprint sha256:… --name quorate-1
+  quorated join --check-only --invite qri_…        # run only the preflight checks
+  quorated join --invite qri_… --set etcd.data_dir=/srv/etcd
+
+Values passed with --set are saved in the configuration file, so they also apply after later restarts.`,
+    )
+    .action((options: JoinOptions) => runCommand(() => join(options)));
+
+const join = async (options: JoinOptions): Promise<void> => {
+  const say = (line: string) => {
+    if (!options.json) process.stdout.write(`${line}\n`);
+  };
+  const checks: JoinCheck[] = [];
+  try {
+    const waitMs = parseDurationMs(options.wait);
+    if (waitMs === null) throw new AppError('INVALID_INPUT', { message: `invalid --wait ${options.wait}: expected a duration such as 90s or 15m` });
+    const plan = await prepareJoin(options, readTicketOptions(options), say);
+    if (plan.resumes) say(`resuming an earlier join of this host (phase: ${plan.state.phase})`);
+    else {
+      checks.push(...(options.checkOnly ? await plan.check() : await checkSettled(plan, say)));
+      for (const check of checks) say(formatCheck(check));
+      const failure = checksError(checks);
+      if (failure) throw failure;
+    }
+    if (!options.checkOnly) await applyJoin({ restart: options.restart, waitMs }, plan, say);
+    else if (!plan.resumes) await plan.abandon();
+    if (options.json) process.stdout.write(`${JSON.stringify({ ok: true, checkOnly: options.checkOnly ?? false, checks })}\n`);
+    else if (options.checkOnly) say(plan.resumes ? 'nothing was changed' : 'all checks passed; nothing was changed and the join token was not used');
+  } catch (error) {
+    const failure = toFileDenied(error) ?? toAppError(error);
+    if (options.json)
+      process.stdout.write(`${JSON.stringify({ ok: false, checks, error: { code: failure.code, message: failure.message, hint: failure.hint } })}\n`);
+    throw failure;
+  }
+};
+
+/** What passes by itself where no host is really down: one that joined a moment ago, a voter that restarts. */
+const UNSETTLED_MS = { atMost: 30_000, every: 2_000 };
+
+/** The checks, once the cluster takes somebody in, or why it still does not. */
+const checkSettled = async ({ check }: Pick<JoinPlan, 'check'>, say: (line: string) => void): Promise<readonly JoinCheck[]> => {
+  const until = performance.now() + UNSETTLED_MS.atMost;
+  for (;;) {
+    const checks = await check();
+    const failure = checksError(checks);
+    if (!isAppError(failure, 'MEMBERSHIP_NOT_STABLE') || performance.now() > until) return checks;
+    say(`waiting: ${failure.message}`);
+    await sleep(UNSETTLED_MS.every);
+  }
+};
+
+/** What the options name; the invitation stands for three of them. Throws INVALID_INPUT. */
+const readTicketOptions = (options: JoinOptions): Omit<Ticket, 'token'> & { token: string | null } => {
+  if (options.invite !== undefined) {
+    if (options.cpUrl !== undefined || options.token !== undefined || options.tokenPath !== undefined || options.caFingerprint !== undefined)
+      throw new AppError('INVALID_INPUT', { message: '--invite cannot be combined with --cp-url, --token, --token-path or --ca-fingerprint' });
+    const invitation = parseInvitation(options.invite);
+    return {
+      urls: invitation.urls,
+      caFingerprint: invitation.caFingerprint,
+      token: invitation.token,
+      tokenFile: null,
+      ...(invitation.clusterToken === undefined ? {} : { clusterToken: invitation.clusterToken }),
+    };
+  }
+  const missing = [options.cpUrl === undefined ? '--cp-url' : null, options.caFingerprint === undefined ? '--ca-fingerprint' : null].filter(
+    (flag) => flag !== null,
+  );
+  if (missing.length > 0 || options.cpUrl === undefined || options.caFingerprint === undefined)
+    throw new AppError('INVALID_INPUT', {
+      message: `missing ${missing.join(' and ')}`,
+      hint: 'Copy the complete command printed by "quorate cluster join-token create", or use --invite.',
+    });
+  if ((options.token === undefined) === (options.tokenPath === undefined))
+    throw new AppError('INVALID_INPUT', {
+      message: 'specify exactly one of --token and --token-path',
+      hint: 'Prefer --token-path, because a token on the command line is visible to every user of this host.',
+    });
+  return {
+    urls: options.cpUrl.split(',').map((url) => url.trim()),
+    caFingerprint: options.caFingerprint,
+    token: options.token ?? null,
+    tokenFile: options.tokenPath === undefined ? null : resolve(options.tokenPath),
+  };
+};
+
+/** One line per check; the fix below it. */
+const formatCheck = (check: JoinCheck): string => {
+  const line = `${check.verdict.padEnd(4)}  ${check.id.padEnd(18)} ${check.side.padEnd(8)} ${check.detail}`;
+  return check.fix === null ? line : `${line}\n      fix: ${check.fix}`;
+};

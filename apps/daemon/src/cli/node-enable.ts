@@ -1,0 +1,179 @@
+/** `quorated node enable`: prepares this host to run VMs. Every step checks first whether it is needed, so the command can be repeated. */
+import { existsSync } from 'node:fs';
+import { access, chown, constants, mkdir, realpath, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ClusterStatusSchema } from '@quorate/core/api/cluster';
+import { SafetySchema } from '@quorate/core/api/duties';
+import { ListNodesOutputSchema, type Node } from '@quorate/core/api/nodes';
+import { restartingNow } from '@quorate/core/cluster/safety';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { clearAgentStatus, readAgentStatus, waitForAgentConnection } from '@quorate/agent/agent-status';
+import { readJoined } from '@quorate/agent/own-membership';
+import { agentDirOf } from '@quorate/agent/run-agent';
+import { enableNodeInConfig } from '../config/enable-node-in-config';
+import { readEnvironment } from '@quorate/kit/environment';
+import { resolvePaths } from '../config/paths';
+import { AGENT_UNIT, restartUnit, unitState } from '@quorate/host/systemd';
+import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { ensureQemu } from './install-qemu';
+import { type AskLocal, openLocalApi } from './local-api';
+import { readLocalState } from './local-daemon';
+import { type ConfigOptions, configPathOf, loadFrom } from './options';
+
+const POLL_MS = 500;
+/** Long enough for the other replicas to restart first when the command runs on all hosts at once. */
+const SAFE_RESTART_TIMEOUT_MS = 60_000;
+const READY_TIMEOUT_MS = 180_000;
+
+const say = (line: string): void => void process.stdout.write(`${line}\n`);
+
+/**
+ * Installs QEMU, sets `node.enabled`, restarts the replica or the agent if necessary, and waits until the node is ready.
+ *
+ * @throws AppError `FILE_PERMISSION_DENIED`, `CONFIG_INVALID`, `QEMU_MISSING`, `NOT_SAFE`, `TIMEOUT` or `NODE_UNREACHABLE`.
+ */
+export const enableNode = async (options: ConfigOptions): Promise<void> => {
+  const configPath = configPathOf(options);
+  await requireWritable(configPath);
+  const { config, sources } = await loadFrom(options);
+  const source = sources['node.enabled'];
+  if (source?.from === 'environment' && !config.node.enabled)
+    throw new AppError('CONFIG_INVALID', {
+      message: `the environment variable ${source.variable} disables the node and overrides ${configPath}`,
+      hint: 'Remove the variable from the environment of quorated, then run this command again.',
+    });
+  const qemuVersion = await ensureQemu({ env: readEnvironment(), isRoot: process.getuid?.() === 0, write: (text) => process.stdout.write(text) });
+  say(`QEMU ${qemuVersion} is installed`);
+
+  const { dataDir, adminSocket } = resolvePaths(config);
+  const isReplica = existsSync(join(dataDir, 'identity.json'));
+  const agent = isReplica ? null : await readJoined(agentDirOf(dataDir));
+  if (agent !== null) return enableAgent(agentDirOf(dataDir), agent.name);
+
+  await saveSetting(configPath);
+  if ((await readLocalState(adminSocket)) !== null || (await isDefaultServiceActive(options))) return enableReplica(await openLocalApi(options));
+  // Starting the daemon here would create a new cluster on a host that may be meant to join one.
+  const next = isReplica ? '"sudo systemctl start quorated"' : '"sudo systemctl start quorated" (new cluster) or "sudo quorated join" (existing cluster)';
+  say(`quorated is not running. This host becomes a node when you run ${next}.`);
+};
+
+/** A daemon that systemd is still starting, or that is overloaded, may not answer on its socket yet. */
+const isDefaultServiceActive = async (options: ConfigOptions): Promise<boolean> => options.config === undefined && (await unitState()) === 'active';
+
+const requireWritable = async (configPath: string): Promise<void> => {
+  const file = await realpath(configPath).catch(() => configPath);
+  const paths = [file, dirname(file), dirname(dirname(file))].filter((path) => existsSync(path)).slice(0, existsSync(file) ? 2 : 1);
+  try {
+    for (const path of paths) await access(path, constants.W_OK);
+  } catch (cause) {
+    const hint =
+      process.getuid?.() === 0
+        ? 'Make the file and its directory writable, or install QEMU, set node.enabled: true and restart quorated yourself.'
+        : 'Run the command as root: "sudo quorated node enable".';
+    throw new AppError('FILE_PERMISSION_DENIED', { message: `cannot write ${configPath}`, hint, cause });
+  }
+};
+
+/** Keeps the file's mode and owner, and follows a symbolic link instead of replacing it. */
+const saveSetting = async (configPath: string): Promise<void> => {
+  const text = await readFileIfExists(configPath);
+  const edited = enableNodeInConfig(text ?? '', configPath);
+  if (edited === text) return say(`node.enabled is already true in ${configPath}`);
+  if (text === null) {
+    await mkdir(dirname(configPath), { recursive: true });
+    await writeFileAtomic(configPath, edited);
+  } else {
+    const file = await realpath(configPath);
+    const { mode, uid, gid } = await stat(file);
+    await writeFileAtomic(file, edited, { mode: mode & 0o777 });
+    if (process.getuid?.() === 0) await chown(file, uid, gid);
+  }
+  say(`set node.enabled: true in ${configPath}`);
+};
+
+/** A standalone agent is always a node. It only needs a restart to detect a newly installed QEMU. */
+const enableAgent = async (dir: string, name: string): Promise<void> => {
+  const unit = await unitState({ unit: AGENT_UNIT });
+  const hasDetectedQemu = ((await readAgentStatus(dir))?.qemuVersion ?? null) !== null;
+  if (unit === 'absent' && !hasDetectedQemu) return say('Restart "quorated agent" so that it detects QEMU. Running VMs are not affected.');
+  if (unit === 'inactive' || !hasDetectedQemu) {
+    say(`restarting ${AGENT_UNIT}; running VMs are not affected`);
+    await clearAgentStatus(dir);
+    await restartUnit({ unit: AGENT_UNIT });
+  }
+  if ((await waitForAgentConnection(dir)).qemuVersion === null)
+    throw new AppError('QEMU_MISSING', {
+      message: `QEMU is installed, but it is not on the PATH of ${AGENT_UNIT}`,
+      hint: 'Link qemu-system-x86_64 and qemu-img into /usr/local/bin, then run this command again.',
+    });
+  say(`node ${name} is ready`);
+};
+
+const enableReplica = async (ask: AskLocal): Promise<void> => {
+  const { name } = (await retry(() => readStatus(ask), { timeoutMs: SAFE_RESTART_TIMEOUT_MS })).servedBy;
+  let node = await findReadyNode(ask, name).catch(() => null);
+  if (node === null) {
+    await restartWhenSafe(ask);
+    say(`waiting for node ${name} to become ready`);
+    node = await retry(() => findReadyNode(ask, name), { timeoutMs: READY_TIMEOUT_MS });
+  }
+  const speed = node.accel === 'kvm' ? 'with KVM' : 'without KVM, so VMs are emulated and slow';
+  if (node.state === 'maintenance') say(`node ${name} is enabled but in maintenance mode. To place VMs on it, run "quorate node uncordon ${name}".`);
+  else if (node.state === 'cordoned') say(`node ${name} is enabled but cordoned. To place VMs on it, run "quorate node uncordon ${name}".`);
+  else say(`node ${name} is ready (${speed})`);
+};
+
+const readStatus = (ask: AskLocal) => ask({ kind: 'query', procedure: 'cluster.status', input: {}, answer: ClusterStatusSchema });
+
+const findReadyNode = async (ask: AskLocal, name: string): Promise<Node> => {
+  const { nodes } = await ask({ kind: 'query', procedure: 'nodes.list', input: {}, answer: ListNodesOutputSchema });
+  const node = nodes.find((one) => one.name === name && one.isReplica);
+  // Free memory is requested from the node for each listing, so a stale record cannot pass this check.
+  if (node?.isAlive && node.freeMemoryBytes !== null && node.qemuVersion !== null) return node;
+  throw new AppError('TIMEOUT', {
+    message: `node ${name} is not ready: ${node?.isAlive && node.qemuVersion === null ? 'quorated cannot find QEMU on its PATH' : 'no heartbeats were received'}`,
+    hint: 'Check the log with "journalctl -u quorated -n 50". Make sure that the environment of the service does not override node.enabled or PATH.',
+  });
+};
+
+const restartWhenSafe = async (ask: AskLocal): Promise<void> => {
+  const restart = async (): Promise<void> => {
+    const { servedBy, healthChecks } = await readStatus(ask);
+    const id = servedBy.memberId;
+    const { isSafe, before } = await ask({ kind: 'query', procedure: 'cluster.rebootSafe', input: { id }, answer: SafetySchema });
+    // A cluster of one or two voters needs every voter, so waiting would never make the restart safe.
+    const needsEveryVoter = before.needed === before.voters && before.reachable === before.voters;
+    const force = !isSafe && needsEveryVoter && restartingNow(healthChecks).length === 0;
+    await ask({ kind: 'mutation', procedure: 'cluster.restartMember', input: { id, force }, answer: SafetySchema });
+    say(`restarting ${servedBy.name}${force ? '; with fewer than three voters, writes pause for a few seconds' : ''}`);
+  };
+  try {
+    await retry(restart, { timeoutMs: SAFE_RESTART_TIMEOUT_MS, onFirstFailure: ({ message }) => say(`waiting until a restart is safe: ${message}`) });
+  } catch (error) {
+    if (!isAppError(error, 'NOT_SAFE')) throw error;
+    // biome-ignore lint/style/useErrorCause: the cause would print the same message twice.
+    throw new AppError('NOT_SAFE', {
+      message: error.message,
+      hint: 'The setting is saved. Run this command again when the cluster is healthy, or accept an outage and run "sudo systemctl restart quorated".',
+    });
+  }
+};
+
+/** Repeats `attempt` until it succeeds. After `timeoutMs`, throws the last error. */
+const retry = async <T>(
+  attempt: () => Promise<T>,
+  options: { readonly timeoutMs: number; readonly onFirstFailure?: (error: AppError) => void },
+): Promise<T> => {
+  const deadline = performance.now() + options.timeoutMs;
+  for (let isFirst = true; ; isFirst = false) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!isAppError(error) || performance.now() > deadline) throw error;
+      if (isFirst) options.onFirstFailure?.(error);
+    }
+    // The random part keeps replicas that ask at the same moment from refusing each other repeatedly.
+    await sleep(POLL_MS * (1 + Math.random()));
+  }
+};

@@ -1,0 +1,276 @@
+/** The command line of `quorated`. */
+
+import { resolve } from 'node:path';
+import { FindReplicasOutputSchema, type FoundReplica, type GivenPlace, GivenPlaceSchema } from '@quorate/core/cluster/whereabouts';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
+import { QUORATE_VERSION } from '@quorate/core/version';
+import { Command, CommanderError } from 'commander';
+import { stringify } from 'yaml';
+import { readEnvironment } from '@quorate/kit/environment';
+import { resolvePaths } from '../config/paths';
+import { redactConfig } from '../config/redact-config';
+import { decodeSnapshotFile } from '@quorate/etcd/decode-snapshot';
+import { freeBytes } from '@quorate/host/disk';
+import { requestJson } from '@quorate/kit/http-json';
+import type { ReleaseOutcome } from '../main/release-address';
+import type { AgentOptions } from './agent';
+import { backupVerifyCommand } from './backup-verify';
+import { caCommand } from './ca';
+import { checkPlaces } from './check-places';
+import { initCommand } from './init';
+import { installCommand } from './install';
+import { untilInterrupted } from './interrupt';
+import { joinCommand } from './join';
+import { type KeyOption, keysOf, withKeyOption } from './key-option';
+import { refusalFrom } from './local-api';
+import { type ConfigOptions, configPathOf, loadFrom, withConfigOptions } from './options';
+import { runCommand } from './print-error';
+import { recoverCommand } from './recover';
+import { recoveryKitCommand } from './recovery-kit';
+import { restoreCommand } from './restore';
+import { withClusterRestore } from './restore-undo';
+import { uninstallCommand } from './uninstall';
+import { userCommand } from './user';
+
+/** The tree of commands. */
+export const createProgram = (): Command => {
+  const program = new Command('quorated')
+    .description(
+      'Run and administer a Quorate replica or node on this host. Quorate is a self-hosted, highly available control plane for VMs and background jobs.',
+    )
+    .version(QUORATE_VERSION, '-V, --version')
+    // "restore" has options and commands below it, which have some of the same.
+    .enablePositionalOptions()
+    .addHelpText(
+      'after',
+      `
+Examples:
+  quorated serve                 # start this replica with /etc/quorate/quorate.yaml
+  quorated config check          # validate the configuration
+  quorated init --user ada       # create the first administrator of a new cluster
+  quorated node enable           # enable this host to run VMs
+  quorated join --invite qri_… --name "$(hostname)"   # join an existing cluster as a replica`,
+    );
+  program.addCommand(serveCommand());
+  program.addCommand(joinCommand());
+  program.addCommand(agentCommand());
+  program.addCommand(nodeCommand());
+  program.addCommand(initCommand());
+  program.addCommand(userCommand());
+  program.addCommand(caCommand());
+  program.addCommand(configCommand());
+  program.addCommand(addressCommand());
+  program.addCommand(backupCommand());
+  program.addCommand(withClusterRestore(restoreCommand()));
+  program.addCommand(recoverCommand());
+  program.addCommand(recoveryKitCommand());
+  program.addCommand(installCommand());
+  program.addCommand(uninstallCommand());
+  program
+    .command('version')
+    .description('Print the version.')
+    .action(() => {
+      process.stdout.write(`quorated ${QUORATE_VERSION}\n`);
+    });
+  return program;
+};
+
+/** What only the daemon needs. The other commands would spend half of their time on evaluating it. */
+const loadDaemon = (): Promise<typeof import('./serve')> => import('./serve');
+
+const serveCommand = (): Command =>
+  withConfigOptions(
+    new Command('serve').description('Run this replica in the foreground. SIGTERM starts a graceful shutdown, and a second SIGTERM exits immediately.'),
+  ).action((options: ConfigOptions) => runCommand(async () => (await loadDaemon()).serve(options)));
+
+const agentCommand = (): Command =>
+  withConfigOptions(
+    new Command('agent').description('Run the node agent, which runs VMs on a host that is not a replica. VMs keep running when the agent stops.'),
+  )
+    .option('--invite <invitation>', 'join the cluster with the invitation from "quorate node token create", then start the systemd unit if it is installed')
+    .option('--name <name>', 'name of the new node, used with --invite (default: the hostname)')
+    .option('--foreground', 'after joining with --invite, run in the foreground instead of starting the systemd unit')
+    .addHelpText('after', '\nExample:\n  sudo quorated agent --invite qri_… --name "$(hostname)"')
+    .action((options: AgentOptions) => runCommand(async () => (await import('./agent')).runAgent(options)));
+
+const nodeCommand = (): Command =>
+  new Command('node').description('Configure this host as a node that runs VMs.').addCommand(
+    new Command('enable')
+      .description('Enable this host to run VMs. Installs QEMU, sets node.enabled, restarts the replica when it is safe, and waits until the node is ready.')
+      .option('--config <file>', 'configuration file (default: $QUORATE_CONFIG or /etc/quorate/quorate.yaml)')
+      .addHelpText('after', '\nThe command skips the steps that are already done, so it is safe to run again.\n\nExample:\n  sudo quorated node enable')
+      .action((options: ConfigOptions) => runCommand(async () => (await import('./node-enable')).enableNode(options))),
+  );
+
+const backupCommand = (): Command =>
+  new Command('backup')
+    .description('Verify and decode cluster backup files on this host. Does not require a running quorated.')
+    .addCommand(backupVerifyCommand())
+    .addCommand(backupDecodeCommand());
+
+/** Runs the command that the arguments name; what cannot be parsed is told like every other error, with its code, remedy and exit status. Never throws. */
+export const runProgram = async (args: readonly string[]): Promise<void> => {
+  const program = createProgram();
+  // Help that nobody asked for (no command at all) still goes out; the line of an error does not, it is printed below.
+  for (const one of allOf(program)) one.exitOverride().configureOutput({ outputError: () => undefined });
+  await runCommand(async () => {
+    try {
+      await program.parseAsync(args, { from: 'user' });
+    } catch (thrown) {
+      if (!(thrown instanceof CommanderError)) throw thrown;
+      if (thrown.exitCode === 0) return;
+      const message = thrown.code === 'commander.help' ? 'a subcommand is required' : thrown.message.replace(/^error: /, '');
+      // biome-ignore lint/style/useErrorCause: commander's error says the same words once more.
+      throw new AppError('INVALID_INPUT', { message, hint: 'Use --help to list the available commands and options.' });
+    }
+  });
+};
+
+const allOf = (command: Command): readonly Command[] => [command, ...command.commands.flatMap(allOf)];
+
+type DecodeOptions = KeyOption & { readonly to: string; readonly json?: boolean };
+
+/** `quorated backup decode`: from what lies in the directory of backups to what etcd's own tools read. */
+const backupDecodeCommand = (): Command =>
+  withKeyOption(
+    new Command('decode')
+      .description('Decompress and decrypt a cluster backup into a plain etcd snapshot that etcdutl can read. Does not require a running quorated.')
+      .argument('<file>', 'cluster backup file to decode')
+      .requiredOption('--to <file>', 'output file, created with mode 0600 (must not exist)'),
+  )
+    .option('--json', 'print the result as JSON')
+    .addHelpText(
+      'after',
+      `
+The output file is not encrypted. Protect it like the cluster's data, and delete it when you no longer need it.
+
+Examples:
+  quorated backup decode /var/backups/quorate/quorate-20260606T031500Z.db --to /root/plain.db
+  quorated backup decode quorate-20260606T031500Z.db --key ./cluster.key --to plain.db`,
+    )
+    .action((file: string, options: DecodeOptions) => runCommand(() => decode(resolve(file), options)));
+
+const decode = async (file: string, options: DecodeOptions): Promise<void> => {
+  const to = resolve(options.to);
+  const keys = await keysOf(options);
+  const { sizeBytes, sha256 } = await untilInterrupted((signal) => decodeSnapshotFile({ keys, freeBytes }, { file, to }, signal));
+  process.stdout.write(options.json ? `${JSON.stringify({ file: to, sizeBytes, sha256 })}\n` : `Wrote ${to} (${formatBytes(sizeBytes)}, SHA-256 ${sha256})\n`);
+};
+
+const configCommand = (): Command => {
+  const command = new Command('config').description('Validate or show the configuration of this replica.');
+  command.addCommand(
+    withConfigOptions(
+      new Command('check').description(
+        'Validate the configuration file, environment variables and flags. Reports the location of each error, and any paths the systemd unit cannot access.',
+      ),
+    )
+      .option('--json', 'print the result as JSON')
+      .action((options: ConfigOptions & { json?: boolean }) => runCommand(() => check(options))),
+  );
+  command.addCommand(
+    withConfigOptions(new Command('show').description('Print the effective configuration, including defaults. Secrets are redacted.'))
+      .option('--json', 'print the result as JSON')
+      .action((options: ConfigOptions & { json?: boolean }) => runCommand(() => show(options))),
+  );
+  return command;
+};
+
+const check = async (options: ConfigOptions & { json?: boolean }): Promise<void> => {
+  let file: string | null = null;
+  try {
+    const loaded = await loadFrom(options);
+    for (const warning of loaded.warnings) process.stderr.write(`warning: ${warning}\n`);
+    await checkPlaces(loaded);
+    file = loaded.file;
+  } catch (error) {
+    if (options.json && isAppError(error)) {
+      const { problems = [], dropIn = null } = error.data;
+      process.stdout.write(`${JSON.stringify({ ok: false, problems, dropIn })}\n`);
+    }
+    throw error;
+  }
+  process.stdout.write(
+    options.json
+      ? `${JSON.stringify({ ok: true, problems: [], dropIn: null })}\n`
+      : file === null
+        ? `${configPathOf(options)} does not exist; the default configuration is valid\n`
+        : `${file} is valid\n`,
+  );
+};
+
+const show = async (options: ConfigOptions & { json?: boolean }): Promise<void> => {
+  const { config } = await loadFrom(options);
+  const shown = redactConfig(config);
+  process.stdout.write(options.json ? `${JSON.stringify(shown)}\n` : stringify(shown));
+};
+
+/** Replicas that do not answer are given up within seconds. */
+const TIMEOUT_MS = 15_000;
+
+/** `quorated address`: for a cluster whose replicas have moved and do not find each other. */
+const addressCommand = (): Command => {
+  const command = new Command('address').description('Update replica addresses after all IP addresses have changed, or release the virtual IP.');
+  command.addCommand(
+    withConfigOptions(
+      new Command('set').description(
+        'Set the new addresses of other replicas on this replica. The replicas share the addresses and update the etcd member list when quorum returns.',
+      ),
+    )
+      .argument('<name=address...>', 'replica name and its new IP address, hostname or URL')
+      .option('--json', 'print the result as JSON')
+      .addHelpText('after', '\nExample:\n  sudo quorated address set quorate-1=10.78.0.12 quorate-2=10.78.0.13')
+      .action((places: string[], options: ConfigOptions & { readonly json?: boolean }) => runCommand(() => set(places, options))),
+  );
+  command.addCommand(
+    withConfigOptions(
+      new Command('release').description(
+        'Remove the virtual IP from this host after quorated has crashed, so that another replica can take it over immediately. The systemd unit runs this automatically.',
+      ),
+    ).action((options: ConfigOptions) => runCommand(() => release(options))),
+  );
+  return command;
+};
+
+const RELEASE_MESSAGES: Readonly<Record<ReleaseOutcome, string>> = {
+  'was-active': 'another replica is taking it over',
+  'was-not-active': 'this replica was not the active replica',
+  'not-notified': 'no other replica could be notified, so failover takes up to six seconds',
+};
+
+const release = async (options: ConfigOptions): Promise<void> => {
+  const { config } = await loadFrom(options);
+  if (config.virtual_ip === undefined) return;
+  const { releaseAddress } = await import('../main/release-address');
+  const outcome = await releaseAddress({ config, paths: resolvePaths(config), searchPath: readEnvironment().PATH ?? '' });
+  process.stdout.write(`released the virtual IP; ${RELEASE_MESSAGES[outcome]}\n`);
+};
+
+const set = async (places: readonly string[], options: ConfigOptions & { readonly json?: boolean }): Promise<void> => {
+  const replicas = places.map(parsePlace);
+  const socketPath = resolvePaths((await loadFrom(options)).config).adminSocket;
+  const response = await requestJson({ method: 'POST', url: 'http://localhost/local/addresses', body: { replicas }, socketPath, timeoutMs: TIMEOUT_MS });
+  if (response.status !== 200) throw refusalFrom(response.json, response.status);
+  const found = FindReplicasOutputSchema.parse(response.json).replicas;
+  process.stdout.write(options.json ? `${JSON.stringify({ replicas: found })}\n` : found.map((one) => `${describe(one)}\n`).join(''));
+  const missing = found.filter(({ name, foundName }) => foundName !== name);
+  if (missing.length > 0)
+    throw new AppError('DAEMON_UNREACHABLE', {
+      message: `cannot reach these replicas at the given addresses: ${missing.map(({ name }) => name).join(', ')}`,
+      hint: 'Check that the addresses are correct, that quorated is running on those hosts and that the replica port (8443) is open. Then run the command again.',
+    });
+};
+
+/** Throws INVALID_INPUT. */
+const parsePlace = (text: string): GivenPlace => {
+  const at = text.indexOf('=');
+  const place = GivenPlaceSchema.safeParse({ name: text.slice(0, Math.max(0, at)), address: text.slice(at + 1) });
+  if (at > 0 && place.success) return place.data;
+  throw new AppError('INVALID_INPUT', { message: `invalid argument "${text}": expected NAME=ADDRESS, such as quorate-1=10.78.0.12` });
+};
+
+const describe = ({ name, url, foundName }: FoundReplica): string => {
+  if (foundName === name) return `${name} is reachable at ${url}`;
+  return foundName === null ? `${name} is not reachable at ${url}` : `the replica at ${url} is ${foundName}, not ${name}`;
+};

@@ -1,0 +1,218 @@
+/** `quorated recover`: when the quorum is lost for good, this host goes on alone. */
+
+import { join } from 'node:path';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { RecoveryPlan } from '@quorate/core/recovery/recovery-plan';
+import type { SurvivorReport } from '@quorate/core/recovery/survivor-report';
+import { formatTime } from '@quorate/core/text/format';
+import { Command } from 'commander';
+import { readEnvironment } from '@quorate/kit/environment';
+import { resolvePaths } from '../config/paths';
+import { createFailpoint } from '@quorate/kit/failpoint';
+import { acquireLock } from '@quorate/kit/file-lock';
+import { keepDone, planHost, type RecoverHost, recoverDeps, reportHost } from '../main/recover-host';
+import { recoverMember, undoRecovery } from '../modules/backup/recovery/recover-member';
+import { type RecoveryState, readRecoveryState } from '../modules/backup/recovery/recovery-state';
+import { RECOVERY_PHASE_TEXT } from '@quorate/kit/terminal/phase-text';
+import { confirmed } from './confirmed';
+import { type ConfigOptions, loadFrom, withConfigOptions } from './options';
+import { runCommand } from './print-error';
+
+type Options = ConfigOptions & { readonly json?: boolean; readonly report?: readonly string[]; readonly confirm?: string; readonly acceptLoss?: boolean };
+
+const NEVER = new AbortController().signal;
+
+export const recoverCommand = (): Command => {
+  const command = new Command('recover')
+    .description('Recover from permanent quorum loss by restarting the cluster with this host as its only replica.')
+    .addHelpText(
+      'after',
+      `
+Examples:
+  quorated recover report --json > $(hostname).json     # run on every surviving host
+  quorated recover plan --report n2.json                # find the latest Raft log and show possible data loss
+  quorated recover apply --report n2.json --confirm n1-g2
+  quorated recover undo --confirm n1-g2                 # restore the data from before the recovery`,
+    );
+  const verb = (name: string, description: string): Command =>
+    withConfigOptions(new Command(name).description(description)).option('--json', 'print the result as JSON');
+  const withReports = (made: Command): Command =>
+    made.option(
+      '--report <file>',
+      'file with the output of "quorated recover report --json" from another surviving host (repeatable)',
+      (file: string, all: string[]) => [...all, file],
+      [],
+    );
+  command.addCommand(
+    verb('report', "Show the latest Raft log position in this host's data. Read-only, and safe while quorated is running.").action((options: Options) =>
+      runCommand(() => report(options)),
+    ),
+  );
+  command.addCommand(
+    withReports(verb('plan', 'Check whether the cluster can be recovered from this host, and show possible data loss and blockers. Makes no changes.')).action(
+      (options: Options) => runCommand(() => plan(options)),
+    ),
+  );
+  command.addCommand(
+    withReports(verb('apply', 'Recover the cluster with this host as its only replica. If the command is interrupted, run it again to resume.'))
+      .option('--confirm <text>', 'confirmation text shown by "recover plan", for example n1-g2 (default: prompt for it)')
+      .option('--accept-loss', 'continue even if the plan shows a recovery option that loses less data')
+      .action((options: Options) => runCommand(() => apply(options))),
+  );
+  command.addCommand(verb('status', 'Show the progress of a quorum recovery on this host.').action((options: Options) => runCommand(() => status(options))));
+  command.addCommand(
+    verb('undo', 'Undo a quorum recovery by restoring the previous data. Data written since the recovery is moved to the set-aside directory.')
+      .option('--confirm <text>', 'confirmation text that was used for the recovery, for example n1-g2 (default: prompt for it)')
+      .action((options: Options) => runCommand(() => undo(options))),
+  );
+  return command;
+};
+
+const hostOf = async (options: ConfigOptions): Promise<RecoverHost> => {
+  const { config } = await loadFrom(options);
+  return { config, paths: resolvePaths(config), searchPath: readEnvironment().PATH ?? '' };
+};
+
+const print = (options: Options, value: unknown, text: string): void => void process.stdout.write(options.json ? `${JSON.stringify(value)}\n` : text);
+
+const report = async (options: Options): Promise<void> => {
+  const own = await reportHost(await hostOf(options));
+  print(options, own, describeReport(own));
+};
+
+const plan = async (options: Options): Promise<void> => {
+  const made = await planHost(await hostOf(options), options.report ?? [], NEVER);
+  print(options, made, describePlan(made));
+  refuseBlocked(made, options);
+};
+
+const status = async (options: Options): Promise<void> => {
+  const state = await readRecoveryState((await hostOf(options)).paths.dataDir);
+  print(options, { state }, state === null ? 'no recovery has been run on this host\n' : describeState(state));
+};
+
+const apply = async (options: Options): Promise<void> => {
+  const host = await hostOf(options);
+  await locked(host, async () => {
+    const begun = await unfinished(host);
+    const made = begun === null ? await planHost(host, options.report ?? [], NEVER) : null;
+    if (made !== null) {
+      if (!options.json) process.stdout.write(describePlan(made));
+      refuseBlocked(made, options);
+      await confirmed(options.confirm, made.confirmation);
+    } else say(options, 'resuming an earlier recovery on this host');
+    const deps = await handsOf(host, options);
+    const clusterToken = `${host.config.etcd.cluster_token}-recovered-${Date.now().toString(36)}`;
+    const wish = begun ?? { memberName: host.config.etcd.name, peerUrl: deps.peerUrl, ...pickPlan(made) };
+    const state = await recoverMember(deps, { ...wish, clusterToken });
+    await keepDone(host, { kind: 'recover', wish: { ...wish, clusterToken } });
+    print(options, { ok: true, state }, `\n${describeState(state)}${afterApply(host, state)}`);
+  });
+};
+
+const pickPlan = (made: RecoveryPlan | null): Pick<RecoveryPlan, 'fromGeneration' | 'toGeneration' | 'losses'> => {
+  if (made === null) throw new AppError('INTERNAL', { message: 'no recovery plan exists and no recovery is in progress' });
+  return made;
+};
+
+/** A recovery that was begun and has not ended; it was confirmed when it began. */
+const unfinished = async ({ paths }: RecoverHost): Promise<RecoveryState | null> => {
+  const state = await readRecoveryState(paths.dataDir);
+  return state === null || state.phase === 'done' || state.phase === 'undone' ? null : state;
+};
+
+const undo = async (options: Options): Promise<void> => {
+  const host = await hostOf(options);
+  await locked(host, async () => {
+    const state = await readRecoveryState(host.paths.dataDir);
+    if (state?.phase === 'done') await confirmed(options.confirm, `${state.memberName}-g${state.toGeneration}`);
+    const undone = await undoRecovery(await handsOf(host, options));
+    await keepDone(host, { kind: 'undo', wish: { ...undone, clusterToken: '' } });
+    const aside =
+      undone.undoneFolder === null
+        ? ''
+        : `\nthe data of generation ${undone.toGeneration} was moved to ${join(host.paths.dataDir, 'set-aside', undone.undoneFolder)}`;
+    print(
+      options,
+      { ok: true, state: undone },
+      `recovery undone: this host is back at cluster generation ${undone.fromGeneration} with its previous data${aside}\n`,
+    );
+  });
+};
+
+const handsOf = (host: RecoverHost, options: Options) =>
+  recoverDeps(host, { failpoint: createFailpoint(readEnvironment().QUORATE_FAILPOINT ?? null), report: (line) => say(options, line), signal: NEVER });
+
+const say = (options: Options, line: string): void => {
+  if (!options.json) process.stdout.write(`${line}\n`);
+};
+
+/** Nobody else touches the data meanwhile: neither the daemon nor another command. Throws DATA_DIR_LOCKED. */
+const locked = async (host: RecoverHost, act: () => Promise<void>): Promise<void> => {
+  const lock = await acquireLock(join(host.paths.dataDir, 'quorated.lock'));
+  try {
+    await act();
+  } finally {
+    await lock.release();
+  }
+};
+
+/** Throws RECOVERY_REFUSED. */
+const refuseBlocked = (made: RecoveryPlan, options: Options): void => {
+  const blockers = made.blockers.filter(({ canAccept }) => !(canAccept && options.acceptLoss));
+  const [first] = blockers;
+  if (first === undefined) return;
+  throw new AppError('RECOVERY_REFUSED', {
+    message: blockers.map(({ text }) => text).join('; '),
+    hint: `${blockers.map(({ fix }) => fix).join(' ')}${blockers.every(({ canAccept }) => canAccept) ? ' To accept the data loss instead, use --accept-loss.' : ''}`,
+    data: { blockers },
+  });
+};
+
+const afterApply = ({ paths }: RecoverHost, state: RecoveryState): string => `
+Next steps:
+  1. Start this replica: systemctl start quorated
+  2. Create a join token: quorate cluster join-token create
+  3. On each new or wiped host, run: quorated join --invite qri_… --name NAME
+
+Replicas from before the recovery exit with an error when they start. Rejoin them with "quorated join … --force".
+To undo the recovery, stop quorated and run: quorated recover undo --confirm ${state.memberName}-g${state.toGeneration}
+The previous data is stored in ${join(paths.dataDir, 'set-aside', state.folder ?? '')}
+`;
+
+/** What "quorated recover" prints for people. */
+const describeReport = (report: SurvivorReport): string =>
+  [
+    `member      ${report.memberName} (${report.memberId}) of cluster ${report.clusterId}, generation ${report.generation}`,
+    `log         term ${report.lastTerm}, index ${report.lastIndex}, commit index ${report.commitIndex}`,
+    `last write  ${formatTime(report.lastWriteAtMs)}`,
+    `CA key      ${report.hasCaKey ? 'present' : 'missing'}`,
+    `members     ${report.members.map(({ name, id, role }) => `${name || id} (${role})`).join(', ') || 'unknown'}`,
+    '',
+  ].join('\n');
+
+const describePlan = (plan: RecoveryPlan): string =>
+  [
+    `${plan.memberName} will become the only replica of cluster ${plan.clusterId} (generation ${plan.fromGeneration} → ${plan.toGeneration})`,
+    '',
+    'Surviving replicas, latest Raft log first:',
+    ...plan.survivors.map(
+      (one) =>
+        `  ${one.memberName.padEnd(20)} term ${one.lastTerm}, index ${one.lastIndex}${one.entriesBehind === '0' ? '' : ` (${one.entriesBehind} behind)`}, last write ${formatTime(one.lastWriteAtMs)}`,
+    ),
+    ...(plan.missing.length === 0 ? [] : [`  no report from: ${plan.missing.join(', ')}`]),
+    '',
+    ...(plan.losses.length === 0 ? ['No acknowledged writes will be lost.'] : ['Possible data loss:', ...plan.losses.map((loss) => `  ${loss}`)]),
+    '',
+    ...plan.blockers.flatMap(({ text, fix }) => [`blocker  ${text}`, `    fix  ${fix}`]),
+    ...(plan.blockers.length === 0 ? [`To apply this plan, run: quorated recover apply --confirm ${plan.confirmation}`] : []),
+    '',
+  ].join('\n');
+
+const describeState = (state: RecoveryState): string => {
+  const lines = [`recovery    ${state.memberName}, generation ${state.fromGeneration} to ${state.toGeneration}: ${RECOVERY_PHASE_TEXT[state.phase]}`];
+  if (state.proof !== null) lines.push(`data        ${state.proof.keys} keys, replayed to revision ${state.proof.revision}`);
+  if (state.folder !== null) lines.push(`old data    set-aside/${state.folder}`);
+  for (const loss of state.losses) lines.push(`may be lost ${loss}`);
+  return `${lines.join('\n')}\n`;
+};

@@ -1,0 +1,145 @@
+import { execFileSync } from 'node:child_process';
+import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { errorRow } from '@quorate/core/errors/codes';
+import { Secret, TOTP } from 'otpauth';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { findEtcdTool } from '@quorate/etcd/testing/etcd-binary';
+import { createHost, type Daemon, type Host, openQuorated, type Quorated } from './testing/quorated';
+
+const ADDRESS = '127.0.107.10';
+const OTHER = '127.0.107.11';
+const PASSWORD = 'correct horse battery';
+const PASSPHRASE = 'five grey herons and a cat';
+const STEP_MS = 30_000;
+
+let quorated: Quorated;
+let totp: TOTP;
+let usedStep: number;
+let pinned: string;
+let kitFile: string;
+let snapshot: string;
+let passphraseFile: string;
+const running: Daemon[] = [];
+
+const start = async (host: Host): Promise<Daemon> => {
+  const daemon = quorated.serve(host.configFile);
+  running.push(daemon);
+  await daemon.ready();
+  return daemon;
+};
+const stop = async (daemon: Daemon): Promise<void> => {
+  daemon.signal('SIGTERM');
+  await daemon.ended;
+};
+const post = async (path: string, body: object, token?: string) => {
+  const headers = { 'content-type': 'application/json', ...(token === undefined ? {} : { authorization: `Bearer ${token}` }) };
+  const answer = await fetch(`http://${ADDRESS}:8080${path}`, { method: 'POST', headers, body: JSON.stringify(body) });
+  return { status: answer.status, json: (await answer.json()) as Record<string, unknown> };
+};
+/** A code that was not used yet: that of the present step, or the one behind the last that was. */
+const nextCode = (): string => {
+  usedStep = Math.max(Math.floor(Date.now() / STEP_MS), usedStep + 1);
+  return totp.generate({ timestamp: usedStep * STEP_MS });
+};
+const fingerprintOf = async (host: Host): Promise<string> => (await quorated.run('ca', 'fingerprint', '--config', host.configFile)).stdout.trim();
+const open = (...args: readonly string[]) => quorated.run('recovery-kit', 'open', ...args);
+
+beforeAll(async () => {
+  quorated = await openQuorated();
+  passphraseFile = join(quorated.directory, 'passphrase');
+  kitFile = join(quorated.directory, 'kit.json');
+  snapshot = join(quorated.directory, 'last.db');
+  await writeFile(passphraseFile, `${PASSPHRASE}\n`);
+  const host = await createHost(quorated.directory, { name: 'n0', address: ADDRESS });
+  const daemon = await start(host);
+  expect((await quorated.feed(PASSWORD, 'init', '--user', 'ada', '--password-stdin', '--config', host.configFile)).code).toBe(0);
+  const token = String((await post('/v1/session', { userName: 'ada', password: PASSWORD })).json.accessToken);
+  // A secret that lies in etcd sealed with the cluster key.
+  const begun = await post('/v1/account/2fa', { password: PASSWORD }, token);
+  totp = new TOTP({ secret: Secret.fromBase32(String(begun.json.secret).replaceAll(' ', '')) });
+  usedStep = 0;
+  expect((await post('/v1/account/2fa/confirm', { code: nextCode() }, token)).status).toBe(200);
+
+  expect((await post('/v1/recovery-kit', { passphrase: PASSPHRASE, password: 'wrong, and long enough' }, token)).status).toBe(401);
+  const made = await post('/v1/recovery-kit', { passphrase: PASSPHRASE, password: PASSWORD }, token);
+  expect(made).toMatchObject({ status: 201, json: { fileName: expect.stringMatching(/^quorate-recovery-kit-[0-9a-f]{16}-\d{8}\.json$/) } });
+  await writeFile(kitFile, JSON.stringify(made.json.kit, null, 2));
+  const audit = (await host.call('query', 'audit.list', { limit: 50 })) as { entries: { action: string; input: string; result: string }[] };
+  const entries = audit.entries.filter(({ action }) => action === 'recoveryKit.create');
+  expect(entries.map(({ result }) => result).sort()).toEqual(['done', 'refused']);
+  expect(JSON.stringify(entries)).not.toContain(PASSPHRASE);
+
+  pinned = await fingerprintOf(host);
+  const pki = (name: string) => join(host.dataDir, 'pki', name);
+  const tls = [`--cacert=${pki('client-ca.crt')}`, `--cert=${pki('client.crt')}`, `--key=${pki('client.key')}`];
+  execFileSync(findEtcdTool('etcdctl'), [`--endpoints=https://${ADDRESS}:2379`, ...tls, 'snapshot', 'save', snapshot], { env: {}, stdio: 'pipe' });
+  await stop(daemon);
+  // The cluster is lost whole: the kit and the snapshot are all that is left.
+  await rm(host.dataDir, { recursive: true, force: true });
+  await rm(host.configFile);
+}, 120_000);
+afterAll(() => quorated?.remove());
+
+describe('quorated recovery-kit open', () => {
+  it('says whose it is and what is in it, and shows no secret', async () => {
+    const { code, stdout, stderr } = await open(kitFile, '--passphrase-file', passphraseFile);
+    expect([code, stderr]).toEqual([0, '']);
+    expect(stdout).toMatch(
+      /cluster +[0-9a-f]{16}\ncreated +\S+ \S+ UTC by ada\ncluster CA +sha256:[0-9a-f]{64}, expires \S+ \S+ UTC\n[\s\S]*replica +n0 {2}http/,
+    );
+    expect(stdout).toContain(pinned);
+    const json = await quorated.feed(`${PASSPHRASE}\n`, 'recovery-kit', 'open', kitFile, '--passphrase-stdin', '--json');
+    expect(JSON.parse(json.stdout)).toMatchObject({ caFingerprint: pinned, createdBy: 'ada', generation: 1, replicas: [{ name: 'n0' }], written: [] });
+    for (const text of [stdout, json.stdout]) expect(text).not.toMatch(/PRIVATE KEY|quorate-cluster-key/);
+  });
+
+  it('writes the three files into an empty directory, for other uses of them', async () => {
+    const to = join(quorated.directory, 'out');
+    expect((await open(kitFile, '--passphrase-file', passphraseFile, '--to', to)).code).toBe(0);
+    expect((await readdir(to)).sort()).toEqual(['cluster-ca.crt', 'cluster-ca.key', 'cluster.key']);
+    expect((await stat(join(to, 'cluster-ca.key'))).mode & 0o777).toBe(0o600);
+    expect((await open(kitFile, '--passphrase-file', passphraseFile, '--to', to)).stderr).toContain('error CONFLICT');
+  });
+
+  it('refuses a wrong passphrase and a changed file with one error, and says of what is no kit that it is none', async () => {
+    const wrong = await quorated.feed('five grey herons and a dog\n', 'recovery-kit', 'open', kitFile, '--passphrase-stdin');
+    const kit = JSON.parse(await readFile(kitFile, 'utf8')) as { createdBy: string };
+    const changed = join(quorated.directory, 'changed.json');
+    await writeFile(changed, JSON.stringify({ ...kit, createdBy: 'eve' }));
+    const damaged = await open(changed, '--passphrase-file', passphraseFile);
+    expect([wrong.code, wrong.stderr]).toEqual([errorRow('RECOVERY_KIT_REFUSED').exit, damaged.stderr]);
+    expect((await open(passphraseFile, '--passphrase-file', passphraseFile)).code).toBe(errorRow('RECOVERY_KIT_UNREADABLE').exit);
+    expect((await open(kitFile)).stderr).toContain('--passphrase-stdin');
+    expect((await open(join(quorated.directory, 'none.json'))).stderr).toContain('cannot read the recovery kit');
+  });
+});
+
+describe('a cluster that was lost whole', () => {
+  it('comes back from kit and snapshot under the same CA, opens what was sealed, and grows', { timeout: 180_000 }, async () => {
+    const host = await createHost(quorated.directory, { name: 'again', address: ADDRESS });
+    const restore = (...args: readonly string[]) => quorated.run('restore', '--from', snapshot, '--config', host.configFile, ...args);
+    expect((await restore()).stderr).toContain('error CA_MISSING');
+    const wrong = await quorated.feed('wrong\n', 'restore', '--from', snapshot, '--kit', kitFile, '--passphrase-stdin', '--config', host.configFile);
+    expect(wrong.code).toBe(errorRow('RECOVERY_KIT_REFUSED').exit);
+    expect(await readdir(host.dataDir)).not.toContain('ca');
+
+    const restored = await restore('--kit', kitFile, '--passphrase-file', passphraseFile, '--take-over');
+    expect([restored.code, restored.stderr, restored.stdout]).toEqual([0, '', expect.stringContaining('restored: generation 2')]);
+    expect(await fingerprintOf(host)).toBe(pinned);
+    const daemon = await start(host);
+    const signedIn = await post('/v1/session', { userName: 'ada', password: PASSWORD, code: nextCode() });
+    expect([signedIn.status, signedIn.json]).toEqual([expect.any(Number), expect.objectContaining({ accessToken: expect.any(String) })]);
+    expect(await host.call('query', 'recoveryKit.state')).toMatchObject({ last: { createdBy: 'ada', caFingerprint: pinned }, problem: null });
+
+    const minted = (await host.call('mutation', 'joinTokens.create', { kind: 'cluster' })) as { plaintext: string };
+    const block = `  mode: join\ncluster_join: { cp_url: "https://${ADDRESS}:8443", token: "${minted.plaintext}", ca_fingerprint: "${pinned}" }\n`;
+    const joiner = await createHost(quorated.directory, { name: 'more', address: OTHER, etcd: block });
+    const second = await start(joiner);
+    await expect
+      .poll(async () => ((await host.call('query', 'cluster.status')) as { members: { role: string }[] }).members.map(({ role }) => role), { timeout: 30_000 })
+      .toEqual(['voter', 'voter']);
+    expect(await joiner.call('query', 'cluster.status')).toMatchObject({ generation: 2, caFingerprint: pinned });
+    await Promise.all([daemon, second].map(stop));
+  });
+});

@@ -1,0 +1,100 @@
+import { mkdir } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+import { AppError } from '@quorate/core/errors/app-error';
+import { formatTime } from '@quorate/core/text/format';
+import { Command } from 'commander';
+import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { checkKit } from '@quorate/pki/recovery-kit';
+import { type OpenedKit, openKitFile, type PassphraseOptions, withPassphrase } from './kit-passphrase';
+import { runCommand } from './print-error';
+
+type OpenOptions = PassphraseOptions & { readonly to?: string; readonly json?: boolean };
+
+export const recoveryKitCommand = (): Command => {
+  const command = new Command('recovery-kit').description(
+    'Work with recovery kit files on this host. Does not require a running quorated or a configuration file.',
+  );
+  command.addCommand(
+    withPassphrase(
+      new Command('open')
+        .description('Decrypt and verify a recovery kit, and show which cluster it belongs to. Does not print any secrets.')
+        .argument('<file>', 'downloaded recovery kit file'),
+    )
+      .option('--to <dir>', 'also extract cluster-ca.crt, cluster-ca.key and cluster.key to this directory (mode 0600; existing files are never overwritten)')
+      .option('--json', 'print the result as JSON')
+      .addHelpText(
+        'after',
+        `
+Test a recovery kit after you create it, and test it again once a year. To restore a cluster with it, run "quorated restore --from BACKUP --kit FILE".
+
+Examples:
+  quorated recovery-kit open quorate-recovery-kit-4f0c0a6f1d7a9b52-20261121.json
+  quorated recovery-kit open kit.json --passphrase-file /root/passphrase --to /root/ca`,
+      )
+      .action((file: string, options: OpenOptions) => runCommand(() => open(resolve(file), options))),
+  );
+  return command;
+};
+
+const open = async (file: string, options: OpenOptions): Promise<void> => {
+  const opened = await openKitFile(file, options);
+  const { clusterKeyId, caUntil } = checkKit(opened.content);
+  const written = options.to === undefined ? [] : await writeFiles(resolve(options.to), opened);
+  const { kit, content } = opened;
+  const facts = {
+    file,
+    clusterId: kit.clusterId,
+    caFingerprint: kit.caFingerprint,
+    caUntil,
+    clusterKeyId,
+    generation: content.generation,
+    clusterToken: content.clusterToken,
+    createdAt: kit.createdAt,
+    createdBy: kit.createdBy,
+    replicas: content.replicas,
+    written,
+  };
+  process.stdout.write(options.json ? `${JSON.stringify(facts)}\n` : viewOf(facts));
+};
+
+type Facts = {
+  readonly clusterId: string;
+  readonly caFingerprint: string;
+  readonly caUntil: string;
+  readonly clusterKeyId: string;
+  readonly generation: number;
+  readonly clusterToken: string;
+  readonly createdAt: string;
+  readonly createdBy: string;
+  readonly replicas: OpenedKit['content']['replicas'];
+  readonly written: readonly string[];
+};
+
+const viewOf = (facts: Facts): string => {
+  const rows = [
+    ['cluster', facts.clusterId],
+    ['created', `${formatTime(facts.createdAt)} by ${facts.createdBy}`],
+    ['cluster CA', `${facts.caFingerprint}, expires ${formatTime(facts.caUntil)}`],
+    ['cluster key', facts.clusterKeyId],
+    ['generation', String(facts.generation)],
+    ['cluster token', facts.clusterToken],
+    ...facts.replicas.map(({ name, publicUrl, peerUrls }) => ['replica', `${name}  ${publicUrl ?? peerUrls[0] ?? ''}`]),
+    ...facts.written.map((file) => ['written', file]),
+  ];
+  return `${rows.map(([name = '', value = '']) => `${name.padEnd(13)} ${value}`).join('\n')}\n\nThe recovery kit is valid: the CA key matches the CA certificate, and the cluster key is intact.\n`;
+};
+
+/** Throws CONFLICT for the first that is there already, before anything is written. */
+const writeFiles = async (directory: string, { content }: OpenedKit): Promise<readonly string[]> => {
+  const texts: readonly (readonly [string, string])[] = [
+    ['cluster-ca.crt', content.caCert],
+    ['cluster-ca.key', content.caKey],
+    ['cluster.key', `${content.clusterKey.trim()}\n`],
+  ];
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  for (const [name] of texts)
+    if ((await readFileIfExists(join(directory, name))) !== null)
+      throw new AppError('CONFLICT', { message: `${join(directory, name)} already exists`, hint: 'Specify an empty directory.' });
+  for (const [name, text] of texts) await writeFileAtomic(join(directory, name), text, { mode: 0o600 });
+  return texts.map(([name]) => join(directory, name));
+};

@@ -1,0 +1,108 @@
+/** `quorated restore status` and `undo`: a restore of the whole cluster, seen and taken back from one host, also with everything down. */
+import { join } from 'node:path';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { RestoreOperation, RestoreRecord } from '@quorate/core/restore/operation';
+import { Command } from 'commander';
+import { readEnvironment } from '@quorate/kit/environment';
+import { type ReplicaPaths, resolvePaths } from '../config/paths';
+import { systemClock } from '@quorate/kit/clock';
+import { acquireLock } from '@quorate/kit/file-lock';
+import { lookAtOthers, type RecoverHost } from '../main/recover-host';
+import { openJournal } from '../modules/backup/restore/journal';
+import { planUndoHere, undoHere } from '../modules/backup/restore/undo-here';
+import { restorePhaseText } from '@quorate/kit/terminal/phase-text';
+import { confirmed } from './confirmed';
+import { type ConfigOptions, loadFrom, withConfigOptions } from './options';
+import { runCommand } from './print-error';
+
+type Options = ConfigOptions & { readonly json?: boolean; readonly confirm?: string };
+
+const verb = (name: string, description: string): Command =>
+  withConfigOptions(new Command(name).description(description)).option('--json', 'print the result as JSON');
+
+/** Adds both to the command that restores a snapshot on this host, whose own options then stand before them. */
+export const withClusterRestore = (restore: Command): Command => restore.enablePositionalOptions().addCommand(statusCommand()).addCommand(undoCommand());
+
+const statusCommand = (): Command =>
+  verb('status', 'Show the progress of the latest full-cluster restore on this host. Read-only, and works whether or not quorated is running.').action(
+    (options: Options) =>
+      runCommand(async () => {
+        const record = (await openHere((await hostOf(options)).paths)).current();
+        print(options, { restore: record }, record === null ? 'no restore has been run on this host\n' : describeRecord(record));
+      }),
+  );
+
+const undoCommand = (): Command =>
+  verb('undo', 'Undo a full-cluster restore on this host. Use this command on every host if the restored cluster cannot reach quorum.')
+    .option('--confirm <id>', 'ID of the restore to undo (default: prompt for it)')
+    .addHelpText(
+      'after',
+      `
+If the cluster has quorum, use "quorate restore undo" instead, which undoes the restore on all replicas.
+Otherwise, stop quorated on every host, run this command on each host, and start quorated again.
+
+Examples:
+  sudo quorated restore status
+  sudo quorated restore undo --confirm 5f0c1d2e3a4b5c6d`,
+    )
+    .action((options: Options) => runCommand(() => undo(options)));
+
+const undo = async (options: Options): Promise<void> => {
+  const host = await hostOf(options);
+  const lock = await acquireLock(join(host.paths.dataDir, 'quorated.lock'));
+  try {
+    const journal = await openHere(host.paths);
+    const operation = await planUndoHere(journal.current(), { etcdDir: host.paths.etcdDataDir, nowMs: systemClock.now() });
+    await refuseBesideOthers(host, operation);
+    if (!options.json) process.stdout.write(describeUndo(operation));
+    await confirmed(options.confirm, operation.undoes ?? '');
+    await undoHere(journal, operation);
+    print(options, { ok: true, operation }, `\nthe previous data will be restored the next time quorated starts; run "systemctl start quorated"\n`);
+  } finally {
+    await lock.release();
+  }
+};
+
+const hostOf = async (options: ConfigOptions): Promise<RecoverHost> => {
+  const { config } = await loadFrom(options);
+  return { config, paths: resolvePaths(config), searchPath: readEnvironment().PATH ?? '' };
+};
+
+const openHere = ({ dataDir }: ReplicaPaths) => openJournal({ dataDir, clock: systemClock, failpoint: () => undefined });
+
+/** Those that did the same are of the generation to come. */
+const refuseBesideOthers = async (host: RecoverHost, { toGeneration, undoes }: RestoreOperation): Promise<void> => {
+  const running = (await lookAtOthers(host, new AbortController().signal)).filter(({ generation }) => generation !== null && generation !== toGeneration);
+  if (running.length === 0) return;
+  throw new AppError('RESTORE_REFUSED', {
+    message: `cannot undo the restore on this host alone while other replicas are running: ${running.map(({ name, generation }) => `${name} (generation ${generation})`).join(', ')}`,
+    hint: `Run "quorate restore undo ${undoes}" to undo it on all replicas. If the cluster has no quorum, stop quorated on every host, then run this command on each host.`,
+    data: { running },
+  });
+};
+
+const describeUndo = ({ undoes, voters, toGeneration }: RestoreOperation): string => {
+  const needed = Math.floor(voters.length / 2) + 1;
+  return `This command undoes restore ${undoes} on this host.
+- The cluster returns to the data from before the restore. Data written since then is moved to the set-aside directory. Events and the audit log are kept.
+- The cluster (${voters.map(({ name }) => name).join(', ')}) becomes available as generation ${toGeneration} after you undo the restore on ${needed} of ${voters.length} voters.
+- Any replica on which you do not undo the restore must rejoin the cluster.
+- All users are signed out.
+`;
+};
+
+const describeRecord = ({ operation, phase, reason, steps }: RestoreRecord): string => {
+  const { id, kind, source, undoes, by, coordinator, fromGeneration, toGeneration } = operation;
+  const rows = [
+    [kind, id],
+    kind === 'undo' ? ['undoes', undoes] : ['backup', source?.name],
+    ['started by', `${by} on ${coordinator}`],
+    ['generation', `${fromGeneration} to ${toGeneration}`],
+    ['local phase', restorePhaseText(phase)],
+    ...(reason === null ? [] : [['reason', reason]]),
+  ];
+  const told = steps.map(({ atMs, text }) => `  ${new Date(atMs).toISOString()}  ${text}`);
+  return `${rows.map(([name = '', value = '']) => `${String(name).padEnd(12)} ${value}`).join('\n')}\n\n${told.join('\n')}\n`;
+};
+
+const print = (options: Options, value: unknown, text: string): void => void process.stdout.write(options.json ? `${JSON.stringify(value)}\n` : text);

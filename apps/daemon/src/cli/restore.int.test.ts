@@ -1,0 +1,200 @@
+import { execFileSync } from 'node:child_process';
+import { copyFile, cp, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { ClaimJobsOutputSchema, WorkerSchema } from '@quorate/core/api/workers';
+import { errorRow } from '@quorate/core/errors/codes';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { findEtcdTool } from '@quorate/etcd/testing/etcd-binary';
+import { createHost, type Daemon, type Host, openQuorated, type Quorated } from './testing/quorated';
+import { runInside } from './testing/run-inside';
+
+const ADDRESS = '127.0.82.10';
+let quorated: Quorated;
+let first: Host;
+let snapshot: string;
+let running: Daemon | null = null;
+
+const start = async (host: Host): Promise<void> => {
+  running = quorated.serve(host.configFile);
+  await running.ready();
+};
+const stop = async (): Promise<void> => {
+  running?.signal('SIGTERM');
+  await running?.ended;
+  running = null;
+};
+const users = async (host: Host) =>
+  ((await host.call('query', 'access.users.list')) as { users: { userName: string }[] }).users.map(({ userName }) => userName).sort();
+const tokens = async (host: Host) => ((await host.call('query', 'joinTokens.list')) as { tokens: { id: string }[] }).tokens.map(({ id }) => id);
+const mint = async (host: Host) => ((await host.call('mutation', 'joinTokens.create', { kind: 'cluster' })) as { token: { id: string } }).token.id;
+const saveSnapshot = (host: Host, file: string): void => {
+  const pki = (name: string) => join(host.dataDir, 'pki', name);
+  const tls = [`--cacert=${pki('client-ca.crt')}`, `--cert=${pki('client.crt')}`, `--key=${pki('client.key')}`];
+  execFileSync(findEtcdTool('etcdctl'), [`--endpoints=https://${host.address}:2379`, ...tls, 'snapshot', 'save', file], { env: {}, stdio: 'pipe' });
+};
+const another = async (name: string, etcd = ''): Promise<Host> => createHost(quorated.directory, { name, address: ADDRESS, etcd });
+const keysFrom = (host: Host, to: Host) => cp(join(host.dataDir, 'ca'), join(to.dataDir, 'ca'), { recursive: true });
+
+let token: string;
+let job: string;
+beforeAll(async () => {
+  quorated = await openQuorated();
+  first = await another('n0');
+  await start(first);
+  await first.call('mutation', 'access.init', { userName: 'ada', password: 'correct horse battery' });
+  token = await mint(first);
+  const later = { kind: 'maintenance.compact', payload: {}, runAt: new Date(Date.now() + 86_400_000).toISOString() };
+  job = ((await first.call('mutation', 'jobs.enqueue', later)) as { job: { id: string } }).job.id;
+  snapshot = join(quorated.directory, 'taken.db');
+  saveSnapshot(first, snapshot);
+  await mint(first);
+  await stop();
+});
+afterEach(() => stop());
+afterAll(() => quorated?.remove());
+
+describe('quorated backup verify', () => {
+  it('checks a snapshot by etcdctl with no quorated running, and leaves nothing', async () => {
+    const { configFile } = await another('v0');
+    const { code, stdout } = await runInside('backup', 'verify', snapshot, '--config', configFile);
+    expect([code, stdout]).toEqual([
+      0,
+      expect.stringMatching(
+        /footer +passed[\s\S]*restore +passed[\s\S]*records +passed[\s\S]*\nverified: the backup was restored and served requests after \d+ ms\n$/,
+      ),
+    ]);
+    const json = JSON.parse((await runInside('backup', 'verify', snapshot, '--json', '--config', configFile)).stdout);
+    expect(json).toMatchObject({ file: snapshot, verified: true, found: { keys: { access: expect.any(Number), 'join-tokens': 1, ca: 1 } } });
+    expect(await readdir(join(quorated.directory, '.quorate-opened'))).toEqual([]);
+  });
+
+  it('says which check a broken one fails, with an exit status of its own', async () => {
+    const broken = join(quorated.directory, 'broken.db');
+    const bytes = await readFile(snapshot);
+    bytes[9_000] = (bytes[9_000] ?? 0) ^ 1;
+    await writeFile(broken, bytes);
+    const result = await runInside('backup', 'verify', broken);
+    expect([result.code, result.stdout]).toEqual([65, expect.stringContaining('FAILED: the backup did not pass the "footer" check')]);
+    expect((await runInside('backup', 'verify', join(quorated.directory, 'none.db'))).code).toBe(errorRow('NOT_FOUND').exit);
+  });
+});
+
+describe('quorated restore', () => {
+  it('makes a host without data serve what was stored then, as the next generation, and grow from there', async () => {
+    const host = await another('n1');
+    await keysFrom(first, host);
+    const { code, stdout, stderr } = await runInside('restore', '--from', snapshot, '--take-over', '--config', host.configFile);
+    expect([code, stderr, stdout]).toEqual([0, '', expect.stringContaining('restored: generation 2')]);
+    await start(host);
+    expect(await users(host)).toEqual(['ada']);
+    expect(await tokens(host)).toEqual([token]);
+    expect(await host.call('query', 'jobs.show', { id: job })).toMatchObject({ id: job, phase: 'scheduled' });
+    expect(await host.call('query', 'cluster.status')).toMatchObject({ generation: 2, members: [{ name: 'n1', role: 'voter' }] });
+    expect(await host.call('query', 'access.sessions.list', { all: true })).toMatchObject({ sessions: [] });
+    // It works on: jobs run, tokens are made.
+    const done = (await host.call('mutation', 'jobs.enqueue', { kind: 'maintenance.compact', payload: {} })) as { job: { id: string } };
+    await expect
+      .poll(async () => ((await host.call('query', 'jobs.show', { id: done.job.id })) as { phase: string }).phase, { timeout: 15_000 })
+      .toBe('succeeded');
+    await mint(host);
+    await stop();
+  });
+
+  it('issues higher fencing tokens each time the same snapshot is restored on a new host', { tags: ['extended'], timeout: 120_000 }, async () => {
+    /** Each job is a write, so more jobs lead to a higher revision. */
+    const fenceAfterRestore = async (name: string, jobCount: number): Promise<bigint> => {
+      const host = await another(name);
+      await keysFrom(first, host);
+      await runInside('restore', '--from', snapshot, '--take-over', '--config', host.configFile);
+      await start(host);
+      for (let count = 0; count < jobCount; count += 1) await host.call('mutation', 'jobs.enqueue', { kind: 'test.held' });
+      const { id } = WorkerSchema.parse(await host.call('mutation', 'workers.register', { name: 'holder' }));
+      const { jobs } = ClaimJobsOutputSchema.parse(await host.call('mutation', 'workers.claim', { id, kinds: ['test.held'] }));
+      await stop();
+      return BigInt(jobs[0]?.fence ?? -1);
+    };
+    const before = await fenceAfterRestore('f1', 20);
+    expect(await fenceAfterRestore('f2', 1)).toBeGreaterThan(before);
+  });
+
+  it('asks at a terminal whether the new cluster takes the place of the old one', { tags: ['extended'] }, async () => {
+    const host = await another('n5');
+    await keysFrom(first, host);
+    const { code, stdout } = await quorated.type('y\n', 'restore', '--from', snapshot, '--config', host.configFile);
+    expect([code, stdout]).toEqual([0, expect.stringMatching(/permanently down[\s\S]*\[y\/N\][\s\S]*restored: generation 2/)]);
+    expect(stdout).not.toContain('are suspended until');
+  });
+
+  it('refuses a host whose keys are not those of the snapshot, and one that has data', { tags: ['extended'] }, async () => {
+    const host = await another('n2');
+    const missing = await runInside('restore', '--from', snapshot, '--config', host.configFile);
+    expect([missing.code, missing.stderr]).toEqual([errorRow('CA_MISSING').exit, expect.stringContaining(join(host.dataDir, 'ca', 'cluster-ca.crt'))]);
+    await runInside('ca', 'init', '--config', host.configFile);
+    expect((await runInside('restore', '--from', snapshot, '--config', host.configFile)).stderr).toContain('error CA_DIVERGED');
+    const full = await runInside('restore', '--from', snapshot, '--config', first.configFile);
+    expect(full.stderr).toMatch(/error CONFLICT: .* already contains the data[\s\S]*--force/);
+  });
+
+  it('with --force sets the data aside and goes back to the snapshot', { tags: ['extended'] }, async () => {
+    const { code, stdout } = await runInside('restore', '--from', snapshot, '--force', '--json', '--config', first.configFile);
+    expect([code, JSON.parse(stdout)]).toEqual([0, { generation: 2, revision: expect.any(String), setAside: expect.stringContaining('set-aside') }]);
+    await start(first);
+    expect(await tokens(first)).toEqual([token]);
+    const locked = await runInside('restore', '--from', snapshot, '--force', '--config', first.configFile);
+    expect(locked.code).toBe(errorRow('DATA_DIR_LOCKED').exit);
+    await stop();
+  });
+});
+
+describe('etcd.restore_from', { tags: ['extended'] }, () => {
+  it('begins a replica without data with the snapshot, and is ignored from then on', async () => {
+    const moved = join(quorated.directory, 'at-boot.db');
+    await copyFile(snapshot, moved);
+    const host = await another('n3', `  restore_from: ${moved}\n`);
+    await keysFrom(first, host);
+    await start(host);
+    expect(await tokens(host)).toEqual([token]);
+    const more = await mint(host);
+    await stop();
+    await rm(moved);
+    await start(host);
+    expect((await tokens(host)).sort()).toEqual([token, more].sort());
+    await stop();
+  });
+});
+
+describe('the manual way', { tags: ['extended'] }, () => {
+  it('with etcdutl alone: the data put in place by hand are served under the identity that is there', async () => {
+    const { dataDir, configFile } = await another('n4');
+    const host = await another('n4');
+    await keysFrom(first, host);
+    await start(host);
+    const lost = await mint(host);
+    saveSnapshot(host, join(quorated.directory, 'by-hand.db'));
+    const late = await mint(host);
+    await stop();
+    await mkdir(join(dataDir, 'old'));
+    await rename(join(dataDir, 'etcd'), join(dataDir, 'old', 'etcd'));
+    const peer = `https://${ADDRESS}:2380`;
+    execFileSync(
+      findEtcdTool('etcdutl'),
+      [
+        'snapshot',
+        'restore',
+        join(quorated.directory, 'by-hand.db'),
+        `--data-dir=${dataDir}/etcd`,
+        '--name=n4',
+        `--initial-cluster=n4=${peer}`,
+        `--initial-advertise-peer-urls=${peer}`,
+        '--bump-revision=1000000000',
+        '--mark-compacted',
+      ],
+      { env: {}, stdio: 'pipe' },
+    );
+    running = quorated.serve(configFile);
+    await running.ready();
+    expect(await tokens(host)).toEqual([lost]);
+    expect(await tokens(host)).not.toContain(late);
+    await stop();
+  });
+});

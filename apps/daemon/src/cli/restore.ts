@@ -1,0 +1,146 @@
+import { mkdir } from 'node:fs/promises';
+import { userInfo } from 'node:os';
+import { join, resolve } from 'node:path';
+import { AppError } from '@quorate/core/errors/app-error';
+import { formatTime, pluralize } from '@quorate/core/text/format';
+import { Command, Option } from 'commander';
+import { readEnvironment } from '@quorate/kit/environment';
+import { resolvePaths } from '../config/paths';
+import { reapOrphan } from '@quorate/etcd/orphan';
+import { unitState } from '@quorate/host/systemd';
+import { openDataDir } from '@quorate/kit/data-dir';
+import { createFailpoint } from '@quorate/kit/failpoint';
+import { acquireLock } from '@quorate/kit/file-lock';
+import { silentLogger } from '@quorate/kit/logger';
+import { parseProxySettings } from '@quorate/kit/proxy-settings';
+import { resolveHost } from '../main/host';
+import { refuseBesideLiving } from '../main/refuse-beside-living';
+import { type RestoreOptions as Restoring, restoreHere } from '../main/restore-fresh';
+import { type RestoredFromBucket, restoreFromBucket } from '../main/restore-from-bucket';
+import type { Restored } from '../modules/cluster/supervisor/fresh-restore';
+import { untilInterrupted } from './interrupt';
+import { openKitFile, type PassphraseOptions, withPassphrase } from './kit-passphrase';
+import { type ConfigOptions, configPathOf, loadFrom, withConfigOptions } from './options';
+import { runCommand } from './print-error';
+import { askYesOrNo } from './read-password';
+
+type RestoreOptions = ConfigOptions &
+  PassphraseOptions & {
+    readonly from?: string;
+    readonly fromBucket?: boolean;
+    readonly kit?: string;
+    readonly force?: boolean;
+    readonly dropEncrypted?: boolean;
+    readonly drill?: boolean;
+    readonly takeOver?: boolean;
+    readonly json?: boolean;
+  };
+
+/** `quorated restore`: a snapshot becomes a cluster of one on this host. */
+export const restoreCommand = (): Command =>
+  withPassphrase(
+    withConfigOptions(
+      new Command('restore').description(
+        'Restore a cluster backup as a new single-replica cluster on this host. Stop quorated before you run this command. Add more replicas afterward with "quorated join".',
+      ),
+    ),
+  )
+    .option('--from <file>', 'cluster backup or etcd snapshot file to restore')
+    .option(
+      '--from-bucket',
+      'restore from the object store (S3) in workers.backup.s3, using the latest backup or the one named by --from, then replay the continuous backup',
+    )
+    .option('--kit <file>', 'recovery kit that contains the cluster CA and cluster key')
+    .option('--force', 'move existing data to set-aside/ in the data directory before restoring (the latest three copies are kept)')
+    .option('--drop-encrypted', 'restore an unencrypted backup without its cluster key, discarding data encrypted with that key, such as 2FA secrets')
+    .option('--take-over', 'replace the original cluster, which must be permanently down; jobs, schedules and uploads resume immediately')
+    .addOption(new Option('--drill', 'restore as a suspended clone, to test a backup while the original cluster is still running').conflicts('takeOver'))
+    .option('--json', 'print the result as JSON')
+    .addHelpText(
+      'after',
+      `
+The cluster CA and cluster key (cluster-ca.crt, cluster-ca.key, cluster.key) must be at their configured paths.
+Alternatively, use --kit to restore them from a recovery kit.
+After the restore, all users must sign in again, and the replicas of the original cluster must rejoin.
+
+Without --take-over, the command asks whether the restored cluster replaces the original. If it does not, the cluster is
+suspended: you can read and change its data, but it runs no jobs or schedules, sends no outbound requests and does not write
+to the object store. To resume these activities, run "quorate cluster take-over" or use the dashboard.
+
+Use this command only if the whole cluster is lost. To repair one replica of a running cluster, use "quorated join … --force".
+
+Examples:
+  sudo systemctl stop quorated
+  sudo quorated restore --from /var/backups/quorate/quorate-20260606T031500Z.db
+  sudo systemctl start quorated
+
+  # Restore on a new host after all replicas were lost
+  sudo quorated restore --from last.db --kit quorate-recovery-kit-4f0c0a6f1d7a9b52-20261121.json --take-over
+
+  # Test a backup while the original cluster is running
+  sudo quorated restore --from last.db --drill`,
+    )
+    .action((options: RestoreOptions) => runCommand(() => restore(options)));
+
+const restore = async (options: RestoreOptions): Promise<void> => {
+  const { from } = options;
+  if (from === undefined && options.fromBucket !== true)
+    throw new AppError('INVALID_INPUT', {
+      message: 'no backup was specified',
+      hint: 'Use --from FILE or --from-bucket. To undo a full-cluster restore, run "quorated restore undo".',
+    });
+  const { config } = await loadFrom(options);
+  const opened = options.kit === undefined ? null : await openKitFile(resolve(options.kit), options);
+  const kit = opened && { ...opened.content, createdAt: opened.kit.createdAt };
+  const env = readEnvironment();
+  const paths = resolvePaths(config);
+  const searchPath = env.PATH ?? '';
+  const say = (line: string) => {
+    if (!options.json) process.stdout.write(`${line}\n`);
+  };
+  await openDataDir(paths.dataDir);
+  const lock = await acquireLock(join(paths.dataDir, 'quorated.lock'));
+  try {
+    if (options.drill !== true) await refuseBesideLiving({ config, paths });
+    const takesOver = options.takeOver ?? (options.drill !== true && options.json !== true && (await askWhetherItTakesOver()));
+    await reapOrphan(paths.etcdDataDir);
+    await mkdir(paths.etcdDataDir, { recursive: true, mode: 0o700 });
+    const restored = await untilInterrupted(async (signal): Promise<Restored | RestoredFromBucket> => {
+      const wish: Omit<Restoring, 'file'> = {
+        config,
+        paths,
+        searchPath,
+        logger: silentLogger,
+        failpoint: createFailpoint(env.QUORATE_FAILPOINT ?? null),
+        host: await resolveHost(config, { paths, searchPath, peers: [] }, signal),
+        force: options.force === true,
+        dropsSealed: options.dropEncrypted === true,
+        kit,
+        takesOverBy: takesOver ? `${userInfo().username} with quorated restore` : null,
+        report: say,
+        onCheck: ({ check, outcome, detail }) => say(`  ${check.padEnd(10)} ${outcome.padEnd(8)} ${detail}`),
+      };
+      return options.fromBucket
+        ? restoreFromBucket({ ...wish, proxySettings: parseProxySettings(env), name: from ?? null }, signal)
+        : restoreHere({ ...wish, file: resolve(from ?? '') }, signal);
+    });
+    if ('changes' in restored) say(replayWords(restored));
+    if (options.json) process.stdout.write(`${JSON.stringify(restored)}\n`);
+    if (!takesOver) say('jobs, schedules, alerts and uploads are suspended until you run "quorate cluster take-over"');
+    say(
+      `restored: generation ${restored.generation}, revision ${restored.revision}\nto start the replica, run: ${(await unitState()) === 'absent' ? `quorated serve --config ${configPathOf(options)}` : 'systemctl start quorated'}`,
+    );
+  } finally {
+    await lock.release();
+  }
+};
+
+const replayWords = ({ snapshot, changes: { segments, upToRevision, completeAt, stopped } }: RestoredFromBucket): string =>
+  `using ${snapshot} and ${pluralize(segments, 'continuous backup segment')} up to revision ${upToRevision}${completeAt === null ? '' : `, which include all writes acknowledged before ${formatTime(completeAt)}`}` +
+  (stopped === null ? '' : `\nwarning: later segments of the continuous backup could not be used: ${stopped}`);
+
+/** Nobody at the terminal: then it is a copy until somebody says otherwise. */
+const askWhetherItTakesOver = (): Promise<boolean> =>
+  askYesOrNo(
+    'If this cluster replaces the original, jobs, schedules and uploads resume immediately. Otherwise, they stay suspended.\nIs the original cluster permanently down, and should this cluster replace it? [y/N] ',
+  );

@@ -1,0 +1,165 @@
+/**
+ * Checks the modes and owners of keys and data. A copy, an unpacked archive or a move to another file system can leave
+ * them readable by other users.
+ *
+ * Modes of the daemon's own files are repaired. Owners are never changed, and neither are files that an administrator
+ * supplies, because another program or user may depend on them. Those are reported with the command that fixes them.
+ */
+import { constants, type Stats } from 'node:fs';
+import { access, chmod, lstat, readdir, realpath, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
+import type { Config } from '@quorate/core/config/schema';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { ConditionFacts } from '@quorate/core/health/catalogue';
+import type { Logger } from '@quorate/kit/logger';
+
+export type PermissionProblem = ConditionFacts['FILE_PERMISSIONS_UNSAFE']['problems'][number];
+
+/** Permission bits that a path must not have. */
+const NO_ACCESS = 0o077;
+const NO_WRITE = 0o022;
+/** Keys that an administrator supplies are often readable by a group on purpose, such as Debian's ssl-cert. */
+const NO_WORLD_ACCESS = 0o027;
+const GROUP_BITS = 0o070;
+const STICKY = 0o1000;
+
+/** A data directory with any other subdirectory is shared with something else, so its own mode is not changed. */
+const OWN_DIRECTORIES = new Set(
+  'backups ca config etcd etcd-kept files from-bucket join lost+found node opened pki program quorated.lock recovery scans set-aside'.split(' '),
+);
+const SECRET_FILES = new Set(['access-cache.json', 'cluster-join-token', 'pushed-join.json', 'restoring.json', 'setup-secret']);
+
+type Rule = {
+  readonly path: string;
+  readonly forbidden: number;
+  /** `own`: the daemon must be able to use the path, and repairs its mode. `supplied`: problems are only reported. */
+  readonly kind: 'own' | 'supplied';
+};
+
+export type CheckedFiles = {
+  readonly config: Config;
+  readonly paths: Readonly<Record<'dataDir' | 'etcdDataDir' | 'caCertFile' | 'caKeyFile' | 'clusterKeyFile', string>>;
+  readonly configFile: string | null;
+  /** The directory of cluster backups that was last used, if it is known. */
+  readonly backupDir?: string | undefined;
+};
+
+/**
+ * Checks the files, repairs what it can, and logs each repair.
+ *
+ * @returns The problems that remain, each with the command that fixes it.
+ * @throws AppError `FILE_PERMISSION_DENIED` if the daemon cannot read its own keys or data because another user owns them.
+ */
+export const checkFilePermissions = async (files: CheckedFiles, logger: Pick<Logger, 'warn'>): Promise<readonly PermissionProblem[]> => {
+  const problems: PermissionProblem[] = [];
+  const repaired: string[] = [];
+  /** The fix for a wrong owner is recursive, so the paths below such a directory are not reported again. */
+  const foreign: string[] = [];
+  for (const rule of [...(await ownRules(files)), ...suppliedRules(files)]) {
+    const found = await stat(rule.path).catch(() => null);
+    if (found === null) continue;
+    const ownerProblem = rule.kind === 'own' && !foreign.some((dir) => rule.path.startsWith(`${dir}/`)) ? await checkOwner(rule.path, found) : null;
+    if (ownerProblem !== null) {
+      problems.push(ownerProblem);
+      foreign.push(rule.path);
+    }
+    // A daemon that is not root reaches root's files through their group, or because everyone may read them.
+    const isProvidedByRoot = rule.kind === 'own' && found.uid === 0 && (process.getuid?.() ?? 0) !== 0;
+    const forbidden = isProvidedByRoot ? rule.forbidden & ~GROUP_BITS : rule.forbidden;
+    if ((found.mode & forbidden) === 0) continue;
+    const wanted = found.mode & 0o7777 & ~forbidden;
+    const chgrp = isProvidedByRoot ? `chgrp ${process.getgid?.() ?? 0} ${quote(rule.path)} && ` : '';
+    if (rule.kind === 'own' && (await repairMode(rule.path, wanted))) repaired.push(`${rule.path} (${octal(found.mode)} to ${octal(wanted)})`);
+    else problems.push({ path: rule.path, problem: `has mode ${octal(found.mode)}`, command: `${chgrp}chmod ${octal(wanted)} ${quote(rule.path)}` });
+  }
+  if (repaired.length > 0)
+    logger.warn({ count: repaired.length, repaired: repaired.slice(0, 20) }, 'fixed file permissions that gave other users access to keys or data');
+  return problems;
+};
+
+const checkOwner = async (path: string, found: Stats): Promise<PermissionProblem | null> => {
+  const uid = process.getuid?.() ?? 0;
+  if (found.uid === uid) return null;
+  const command = `chown -R ${uid}:${process.getgid?.() ?? 0} ${quote(path)}`;
+  const problem = `belongs to user ${found.uid}, but Quorate runs as user ${uid}`;
+  const isReadable = await access(path, constants.R_OK).then(
+    () => true,
+    () => false,
+  );
+  if (!isReadable)
+    throw new AppError('FILE_PERMISSION_DENIED', {
+      message: `${path} ${problem}`,
+      hint: `Run "sudo ${command}", or start Quorate as user ${found.uid}.`,
+      data: { path },
+    });
+  // Root can read every file anyway, and may provide a key to a daemon that runs as another user.
+  return found.uid === 0 ? null : { path, problem, command };
+};
+
+/** Some file systems accept chmod and ignore it, so the result is verified. A symbolic link may point to a file that is not ours. */
+const repairMode = async (path: string, mode: number): Promise<boolean> => {
+  try {
+    if ((await lstat(path)).isSymbolicLink()) return false;
+    await chmod(path, mode);
+    return ((await stat(path)).mode & 0o777) === (mode & 0o777);
+  } catch {
+    return false;
+  }
+};
+
+const ownRules = async ({ paths, backupDir }: CheckedFiles): Promise<readonly Rule[]> => {
+  const dataDir = await resolved(paths.dataDir);
+  const entries = await list(dataDir);
+  const directories = entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
+  const isSticky = (((await stat(dataDir).catch(() => null))?.mode ?? 0) & STICKY) !== 0;
+  const isShared = isSticky || directories.some((name) => !OWN_DIRECTORIES.has(name));
+  const own = (path: string, forbidden = NO_ACCESS): Rule => ({ path, forbidden, kind: 'own' });
+  const etcdDir = await resolved(paths.etcdDataDir);
+  const backups =
+    backupDir === undefined ? [] : (await list(backupDir)).filter(({ name }) => snapshotTimeOf(name) !== null).map(({ name }) => join(backupDir, name));
+  const rules: readonly Rule[] = [
+    ...(isShared ? [] : [own(dataDir)]),
+    ...(isShared && !isSticky ? [{ path: dataDir, forbidden: NO_WRITE, kind: 'supplied' } as const] : []),
+    ...directories.filter((name) => OWN_DIRECTORIES.has(name) && name !== 'lost+found').map((name) => own(join(dataDir, name))),
+    ...entries.filter(({ name }) => SECRET_FILES.has(name)).map(({ name }) => own(join(dataDir, name))),
+    own(join(dataDir, 'identity.json'), NO_WRITE),
+    own(join(dataDir, 'node', 'node.json')),
+    // Each QEMU runs in a subdirectory of these. Only their modes keep it from the sockets and consoles of other VMs.
+    ...['machines', 'proofs'].map((name) => own(join(dataDir, 'node', name))),
+    own(paths.caCertFile, NO_WRITE),
+    own(paths.caKeyFile),
+    own(paths.clusterKeyFile),
+    ...(await listTree(join(dataDir, 'pki'))).map((path) => own(path, /\.(crt|crl)$/.test(path) ? NO_WRITE : NO_ACCESS)),
+    own(etcdDir),
+    ...(await listTree(join(etcdDir, 'member'))).map((path) => own(path)),
+    // Another program may read the backups through their group.
+    ...backups.map((path) => own(path, NO_WORLD_ACCESS)),
+  ];
+  return [...new Map(rules.map((rule) => [rule.path, rule])).values()];
+};
+
+const suppliedRules = ({ config, configFile }: CheckedFiles): readonly Rule[] => {
+  const { s3 } = config.workers.backup;
+  const { oidc } = config.access;
+  const hasSecret = [s3?.secret_access_key, oidc?.client_secret, config.cluster_join?.token].some((secret) => secret !== undefined);
+  const secretFiles = [config.listeners.public.key_file, s3?.secret_access_key_path, oidc?.client_secret_path];
+  return [
+    ...(configFile === null ? [] : [{ path: configFile, forbidden: hasSecret ? NO_WORLD_ACCESS : 0o002, kind: 'supplied' } as const]),
+    ...secretFiles.flatMap((path) => (path === undefined ? [] : [{ path, forbidden: NO_WORLD_ACCESS, kind: 'supplied' } as const])),
+  ];
+};
+
+const resolved = (path: string): Promise<string> => realpath(path).catch(() => path);
+
+const list = (dir: string) => readdir(dir, { withFileTypes: true }).catch(() => []);
+
+/** A directory and everything below it, parents first. */
+const listTree = async (dir: string): Promise<readonly string[]> => {
+  const names = await readdir(dir, { recursive: true }).catch(() => []);
+  return [dir, ...names.toSorted().map((name) => join(dir, name))];
+};
+
+const octal = (mode: number): string => (mode & 0o7777).toString(8).padStart(4, '0');
+
+const quote = (path: string): string => (/^[\w./+@-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`);

@@ -1,0 +1,18 @@
+import type { EtcdClient } from '@quorate/etcd/api';
+import { createAccessRecords } from './authentication/access-records';
+import { createApiTokensStore } from './api-tokens/store';
+import { createSessionsStore } from './sessions/store';
+import { createSetupStore } from './users/setup-store';
+import { createThrottleStore } from './sessions/throttle-store';
+import { createUsersStore } from './users/store';
+
+/** All stores of the access room. */
+export const createAccessStores = (etcd: EtcdClient) => ({
+  records: createAccessRecords(etcd),
+  users: createUsersStore(etcd),
+  sessions: createSessionsStore(etcd),
+  apiTokens: createApiTokensStore(etcd),
+  setup: createSetupStore(etcd),
+  throttle: createThrottleStore(etcd),
+});
+export type AccessStores = ReturnType<typeof createAccessStores>;

@@ -1,0 +1,120 @@
+import {
+  CompareRecordInputSchema,
+  CompareRecordOutputSchema,
+  DiffSnapshotInputSchema,
+  DiffSnapshotOutputSchema,
+  LastSeenInputSchema,
+  LastSeenOutputSchema,
+  ListRecordKindsInputSchema,
+  ListRecordKindsOutputSchema,
+  ListRecordsInputSchema,
+  ListRecordsOutputSchema,
+  ShowRecordInputSchema,
+  ShowRecordOutputSchema,
+} from '@quorate/core/api/browse';
+import { t } from '../../../platform/rpc/init';
+import { adminProcedure, operatorProcedure } from '../../../platform/rpc/procedures';
+
+/** From the snapshot to what it is compared with: "added" is what the snapshot does not have. All pages compare with the same revision of the live store. */
+const diffSnapshot = operatorProcedure
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/backups/{name}/diff',
+      status: 200,
+      summary: 'Compare a cluster backup with the current state or with another backup',
+      tag: 'backups',
+    },
+  })
+  .input(DiffSnapshotInputSchema.strict())
+  .output(DiffSnapshotOutputSchema)
+  .query(({ ctx, input, signal }) => ctx.services.browse.diff(input, signal ?? ctx.closing));
+
+const compareRecord = operatorProcedure
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/backups/{name}/diff/record',
+      status: 200,
+      summary: 'Compare the fields of one record in a cluster backup with the current state or another backup',
+      tag: 'backups',
+    },
+  })
+  .input(CompareRecordInputSchema.strict())
+  .output(CompareRecordOutputSchema)
+  .query(({ ctx, input, signal }) => ctx.services.browse.compare(input, signal ?? ctx.closing));
+
+const findLastSeen = operatorProcedure
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/backups/{name}/records/last-seen',
+      status: 200,
+      summary: 'Find the latest cluster backup that contains a record, searching backward from this backup',
+      tag: 'backups',
+    },
+  })
+  .input(LastSeenInputSchema.strict())
+  .output(LastSeenOutputSchema)
+  .query(({ ctx, input, signal }) => ctx.services.browse.lastSeen(input, signal ?? ctx.closing));
+
+/** The first call opens the snapshot, which takes seconds for a large one; it stays open for five minutes behind the last. */
+const listRecordKinds = operatorProcedure
+  .meta({
+    rest: { method: 'GET', path: '/v1/backups/{name}/records/kinds', status: 200, summary: 'Count the records in a cluster backup by kind', tag: 'backups' },
+  })
+  .input(ListRecordKindsInputSchema.strict())
+  .output(ListRecordKindsOutputSchema)
+  .query(({ ctx, input, signal }) => ctx.services.browse.kinds(input.name, signal ?? ctx.closing));
+
+/** In the order of their paths. */
+const listRecords = operatorProcedure
+  .meta({
+    rest: { method: 'GET', path: '/v1/backups/{name}/records', status: 200, summary: 'List the records in a cluster backup', tag: 'backups' },
+  })
+  .input(ListRecordsInputSchema.strict())
+  .output(ListRecordsOutputSchema)
+  .query(({ ctx, input, signal }) => ctx.services.browse.list(input, signal ?? ctx.closing));
+
+const showRecord = operatorProcedure
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/backups/{name}/records/value',
+      status: 200,
+      summary: 'Get a record from a cluster backup, with secrets redacted',
+      tag: 'backups',
+    },
+  })
+  .input(ShowRecordInputSchema.strict())
+  .output(ShowRecordOutputSchema)
+  .query(({ ctx, input, signal }) => ctx.services.browse.show(input, { secrets: false, signal: signal ?? ctx.closing }));
+
+/** Changes nothing, and is a mutation all the same: who has seen a secret stands in the audit log. */
+const revealRecord = adminProcedure
+  .meta({
+    rest: {
+      method: 'POST',
+      path: '/v1/backups/{name}/records/reveal',
+      status: 200,
+      summary: 'Get a record from a cluster backup, including its hashes and encrypted values',
+      tag: 'backups',
+    },
+    record: 'audit-only',
+  })
+  .input(ShowRecordInputSchema.strict())
+  .output(ShowRecordOutputSchema)
+  .mutation(({ ctx, input, signal }) => {
+    ctx.audit.change({ target: `${input.name} ${input.path}` });
+    return ctx.services.browse.show(input, { secrets: true, signal: signal ?? ctx.closing });
+  });
+
+export const browseRouter = t.router({
+  kinds: listRecordKinds,
+  list: listRecords,
+  get: showRecord,
+  reveal: revealRecord,
+  diff: diffSnapshot,
+  compare: compareRecord,
+  lastSeen: findLastSeen,
+});

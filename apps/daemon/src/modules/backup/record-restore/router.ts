@@ -1,0 +1,61 @@
+/** Single records of a snapshot, put back into the live store. */
+import {
+  ApplyRecordRestoreInputSchema,
+  ApplyRecordRestoreOutputSchema,
+  ListRecordRestoresOutputSchema,
+  PlanRecordRestoreInputSchema,
+  RecordRestorePlanSchema,
+  UndoRecordRestoreInputSchema,
+  UndoRecordRestoreOutputSchema,
+} from '@quorate/core/api/record-restore';
+import { t } from '../../../platform/rpc/init';
+import { adminProcedure, changeOf, operatorProcedure } from '../../../platform/rpc/procedures';
+
+/** Changes nothing; a mutation only because its list of paths does not fit into an address. */
+const plan = operatorProcedure
+  .meta({
+    rest: {
+      method: 'POST',
+      path: '/v1/backups/{name}/records/restore-plan',
+      status: 200,
+      summary: 'Preview restoring individual records from a cluster backup',
+      tag: 'backups',
+    },
+    record: 'never',
+    writes: () => 0,
+  })
+  .input(PlanRecordRestoreInputSchema)
+  .output(RecordRestorePlanSchema)
+  .mutation(({ ctx, input, signal }) => ctx.services.recordRestore.plan(input, signal ?? ctx.closing));
+
+/** The answer comes when all is written; what stops it says how far it came. */
+const start = adminProcedure
+  .meta({
+    rest: {
+      method: 'POST',
+      path: '/v1/backups/{name}/records/restore',
+      status: 200,
+      summary: 'Restore individual records from a cluster backup',
+      tag: 'backups',
+    },
+  })
+  .input(ApplyRecordRestoreInputSchema)
+  .output(ApplyRecordRestoreOutputSchema)
+  .mutation(({ ctx, input, signal }) => ctx.services.recordRestore.apply(input, changeOf(ctx, signal)));
+
+const undo = adminProcedure
+  .meta({
+    rest: { method: 'POST', path: '/v1/record-restores/{id}/undo', status: 200, summary: 'Undo a restore of individual records', tag: 'backups' },
+  })
+  .input(UndoRecordRestoreInputSchema)
+  .output(UndoRecordRestoreOutputSchema)
+  .mutation(({ ctx, input, signal }) => ctx.services.recordRestore.undo(input, changeOf(ctx, signal)));
+
+const list = operatorProcedure
+  .meta({
+    rest: { method: 'GET', path: '/v1/record-restores', status: 200, summary: 'List the record restores of the last 24 hours', tag: 'backups' },
+  })
+  .output(ListRecordRestoresOutputSchema)
+  .query(({ ctx, signal }) => ctx.services.recordRestore.list(signal ?? ctx.closing));
+
+export const recordRestoreRouter = t.router({ plan, start, undo, list });

@@ -1,0 +1,84 @@
+/**
+ * The procedures of going on with this one replica when the quorum is lost. `start` cannot be recorded while nothing can be written: the generation that
+ * comes of it gets the audit entry.
+ */
+import { ApplyRecoveryInputSchema, RecoveryPlanSchema, RecoveryReportSchema, RecoveryStatusSchema, UndoRecoveryInputSchema } from '@quorate/core/api/recovery';
+import type { Actor } from '../../../platform/rpc/actor';
+import type { Asker } from './asked';
+import { t } from '../../../platform/rpc/init';
+import { adminProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+
+const status = viewerProcedure
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/recovery',
+      status: 200,
+      summary: 'Check whether this replica can start a quorum recovery, and get the progress of the latest recovery',
+      tag: 'cluster',
+    },
+  })
+  .output(RecoveryStatusSchema)
+  .query(({ ctx }) => ctx.services.recovery.status());
+
+const report = viewerProcedure
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/recovery/report',
+      status: 200,
+      summary: 'Show which members are reachable and how up to date their Raft logs are',
+      tag: 'cluster',
+    },
+  })
+  .output(RecoveryReportSchema)
+  .query(({ ctx, signal }) => ctx.services.recovery.report(signal ?? ctx.closing));
+
+const plan = viewerProcedure
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/recovery/plan',
+      status: 200,
+      summary: 'Preview recovering the cluster from this replica, including blockers and possible data loss',
+      tag: 'cluster',
+    },
+  })
+  .output(RecoveryPlanSchema)
+  .query(({ ctx, signal }) => ctx.services.recovery.plan(signal ?? ctx.closing));
+
+const start = adminProcedure
+  .meta({
+    rest: {
+      method: 'POST',
+      path: '/v1/recovery',
+      status: 202,
+      summary: 'Recover from permanent quorum loss by making this replica the only member of the cluster',
+      tag: 'cluster',
+    },
+    record: 'never',
+    writes: () => 0,
+  })
+  .input(ApplyRecoveryInputSchema.strict())
+  .output(RecoveryStatusSchema)
+  .mutation(({ ctx, input, signal }) => ctx.services.recovery.apply(input, askerOf(ctx.actor, ctx.requestId), signal ?? ctx.closing));
+
+const undo = adminProcedure
+  .meta({
+    rest: {
+      method: 'POST',
+      path: '/v1/recovery/undo',
+      status: 202,
+      summary: 'Undo a quorum recovery on this replica and restore its previous data',
+      tag: 'cluster',
+    },
+    record: 'audit-only',
+    writes: () => 0,
+  })
+  .input(UndoRecoveryInputSchema.strict())
+  .output(RecoveryStatusSchema)
+  .mutation(({ ctx, input }) => ctx.services.recovery.undo(input, askerOf(ctx.actor, ctx.requestId)));
+
+const askerOf = ({ kind, name, id, role, from }: Actor, requestId: string): Asker => ({ kind, name, id, role, from, requestId });
+
+export const recoveryRouter = t.router({ status, report, plan, start, undo });

@@ -1,0 +1,61 @@
+/**
+ * Detects that the backup disk is not mounted. Without this check, backups would be written to the disk below the mount
+ * point, where they fill the system disk and are hidden by the next mount.
+ */
+import { rm, stat } from 'node:fs/promises';
+import { join, sep } from 'node:path';
+import { AppError } from '@quorate/core/errors/app-error';
+import { mountPointOf } from '@quorate/host/disk';
+
+/** An administrator creates this file in the backup directory to confirm that the former disk will not return. */
+const ACCEPT_FILE = '.accept-this-disk';
+
+/** What the replica remembers about the disk of its backup directory. */
+export type KnownDisk = {
+  /** Whether the directory was on another file system than the root file system. */
+  readonly isOnOwnDisk: boolean;
+  /** The mount point that must be present. Null: none has to be checked. Undefined: version 0.3.2 did not record it. */
+  readonly mountPoint?: string | null | undefined;
+};
+
+/**
+ * Checks that the file system that held the backup directory is still mounted. Writes nothing below a missing mount.
+ *
+ * @param known - The result of the previous check, or null if the directory has not been used before.
+ * @returns What to remember for the next check.
+ * @throws AppError `BACKUP_DIR_UNUSABLE` if the disk is not mounted.
+ */
+export const checkBackupDisk = async ({ dir, dataDir }: { readonly dir: string; readonly dataDir: string }, known: KnownDisk | null): Promise<KnownDisk> => {
+  const mountPoint = await mountPointOf(dir);
+  if (known !== null && hasLostMount(known, mountPoint, isInside(dir, dataDir)) && !(await consumeAcceptFile(dir))) {
+    const disk = known.mountPoint ?? dir;
+    throw new AppError('BACKUP_DIR_UNUSABLE', {
+      message: `the backup disk for ${dir} is not mounted${known.mountPoint == null ? '' : ` at ${disk}`}`,
+      hint:
+        `Mount the disk ("mount ${disk}"). Backups will then resume automatically. To use another directory, run "quorate backup policy set --dir DIR". ` +
+        `If you removed the disk permanently, run "mkdir -p ${dir} && touch ${join(dir, ACCEPT_FILE)}".`,
+      data: { dir },
+    });
+  }
+  // The memory of the mount point is stored in the data directory, so the data disk is mounted whenever this check runs.
+  const needsCheck = mountPoint !== sep && mountPoint !== (await mountPointOf(dataDir));
+  return { isOnOwnDisk: mountPoint !== sep, mountPoint: needsCheck ? mountPoint : null };
+};
+
+/** Whether `dir` is the mount point of the known disk or is located below it. */
+export const isBelowMountPoint = (dir: string, { mountPoint }: KnownDisk): boolean => mountPoint != null && (dir === mountPoint || isInside(dir, mountPoint));
+
+/** When a disk is unmounted, its directory falls back to a file system that is mounted further up. */
+const hasLostMount = (known: KnownDisk, current: string, isInDataDir: boolean): boolean => {
+  if (known.mountPoint === undefined) return known.isOnOwnDisk && current === sep && !isInDataDir;
+  return known.mountPoint !== null && isInside(known.mountPoint, current);
+};
+
+const isInside = (path: string, parent: string): boolean => path !== parent && path.startsWith(join(parent, sep));
+
+const consumeAcceptFile = async (dir: string): Promise<boolean> => {
+  const file = join(dir, ACCEPT_FILE);
+  if ((await stat(file).catch(() => null)) === null) return false;
+  await rm(file, { force: true });
+  return true;
+};

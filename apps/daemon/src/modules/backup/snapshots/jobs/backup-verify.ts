@@ -1,0 +1,35 @@
+/** `backup.verify`: restores a snapshot that this replica has in a throwaway etcd, and compares it with its manifest. */
+import { SnapshotNameSchema } from '@quorate/core/api/backups';
+import { isVerified, type Verification } from '@quorate/core/backup/verification';
+import { formatElapsed } from '@quorate/core/text/format';
+import { z } from 'zod';
+import { anyKind, type DeclaredJobKind } from '../../../jobs/job-kind';
+
+const TIMEOUT_MS = 60 * 60_000;
+
+export type VerifyOptions = {
+  readonly onCheck: (result: Verification['checks'][number] & { readonly tookMs: number }) => void;
+  readonly onProgress: (at: { readonly percent: number; readonly words: string }) => void;
+  readonly signal: AbortSignal;
+};
+export type BackupVerifyDeps = { readonly verify: (name: string, options: VerifyOptions) => Promise<Verification> };
+
+/** A snapshot that is bad is a result, not a failure: another attempt would find the same. */
+export const backupVerifyKind = ({ verify }: BackupVerifyDeps): DeclaredJobKind =>
+  anyKind({
+    kind: 'backup.verify',
+    isInward: true,
+    schema: z.strictObject({ name: SnapshotNameSchema.describe('The name of the cluster backup to verify. The replica that runs the job must have a copy.') }),
+    concurrency: 1,
+    timeoutMs: TIMEOUT_MS,
+    run: async ({ name }, { signal, progress, log }) => {
+      const verification = await verify(name, {
+        signal,
+        onProgress: progress,
+        onCheck: ({ check, outcome, detail, tookMs }) =>
+          log(`${check} check ${outcome} in ${formatElapsed(tookMs)}: ${detail}`, outcome === 'failed' ? 'err' : 'note'),
+      });
+      const failed = verification.checks.find(({ outcome }) => outcome === 'failed');
+      return { name, verified: isVerified(verification), failed: failed?.check ?? null, detail: failed?.detail ?? null, restoreMs: verification.restoreMs };
+    },
+  });

@@ -1,0 +1,194 @@
+import { Readable } from 'node:stream';
+import type { Snapshot } from '@quorate/core/api/backups';
+import { AppError } from '@quorate/core/errors/app-error';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import type { ApiServices } from '../../../api/services';
+import { OPERATOR_TOKEN } from '../../../api/testing/fake-access';
+import { fakeServices } from '../../../api/testing/fake-services';
+import { asAdmin, type ServedPublic, servePublic } from '../../../api/testing/serve-public';
+
+const NAME = 'quorate-20260606T031500Z.db';
+const CONTENT = 'the whole content of a snapshot';
+const asOperator = { authorization: `Bearer ${OPERATOR_TOKEN}` };
+const snapshot: Snapshot = {
+  name: NAME,
+  origin: 'scheduled',
+  takenAt: '2026-06-06T03:15:00.000Z',
+  currentAt: '2026-06-06T03:15:00.000Z',
+  sizeBytes: CONTENT.length,
+  sha256: 'ab'.repeat(32),
+  revision: '7',
+  keys: null,
+  isOfThisCluster: true,
+  generation: 1,
+  durationMs: 5,
+  copies: [{ replica: 'n1', copiedFrom: null, isReachable: true, verification: { state: 'not-yet', at: null, checks: [], restoreMs: null } }],
+  state: 'not-yet',
+};
+const manifest = {
+  v: 1,
+  name: NAME,
+  takenAtMs: 1,
+  origin: 'scheduled',
+  sizeBytes: CONTENT.length,
+  sha256: 'ab'.repeat(32),
+  revision: '7',
+  keys: null,
+  cluster: null,
+  versions: { quorate: '0', etcd: '3' },
+  durationMs: 5,
+  signature: null,
+} as const;
+
+const asked: unknown[] = [];
+const requireTicket = (ticket: string): void => {
+  if (ticket !== 'good') throw new AppError('FORBIDDEN', { message: 'this address is no longer good' });
+};
+const port: ApiServices['backups'] = {
+  list: async (input) => {
+    asked.push(input);
+    return { snapshots: [snapshot], nextCursor: NAME };
+  },
+  show: async () => snapshot,
+  status: async () => ({ replicas: [], newestVerifiedAgeMs: 5, newestOffHostAgeMs: null, targetAgeMs: 9, restoreMs: 3 }),
+  create: async (input) => {
+    asked.push(input);
+    return { jobId: 'abcdefgh' };
+  },
+  verify: async (input) => {
+    asked.push(input);
+    return { jobId: 'abcdefgi' };
+  },
+  fetch: async (input) => {
+    asked.push(input);
+    return { jobId: 'abcdefgj' };
+  },
+  remove: async (input) => {
+    asked.push(input);
+    if (!input.force) throw new AppError('CONFLICT', { message: 'the newest verified one' });
+    return { deleted: ['n1'], waiting: ['n2'] };
+  },
+  download: async (name) => ({
+    file: `/v1/backups/${name}/file?ticket=good`,
+    manifest: `/v1/backups/${name}/manifest?ticket=good`,
+    sizeBytes: CONTENT.length,
+    sha256: 'ab'.repeat(32),
+    expiresAt: '2026-06-06T03:15:00.000Z',
+  }),
+  upload: async (name) => ({ file: `/v1/backups/${name}/file?ticket=good`, expiresAt: '2026-06-06T03:15:00.000Z' }),
+  openFile: async ({ ticket, range }) => {
+    requireTicket(ticket);
+    const part = range === null ? CONTENT : CONTENT.slice(range.first, range.last + 1);
+    return { stream: Readable.from([Buffer.from(part)]), sizeBytes: CONTENT.length, sha256: 'ab'.repeat(32) };
+  },
+  openManifest: async ({ ticket }) => {
+    requireTicket(ticket);
+    return manifest;
+  },
+  receive: async ({ name, ticket, sizeBytes }, content) => {
+    requireTicket(ticket);
+    let text = '';
+    for await (const chunk of content) text += Buffer.from(chunk).toString();
+    asked.push({ name, sizeBytes, text });
+    return { name, sizeBytes: text.length, sha256: 'ab'.repeat(32), replica: 'n1' };
+  },
+};
+
+let served: ServedPublic;
+beforeAll(async () => {
+  served = await servePublic({ fake: fakeServices({ backups: port }) });
+});
+afterAll(() => served?.close());
+beforeEach(() => {
+  asked.length = 0;
+});
+
+const call = (method: string, path: string, body?: object, headers: Record<string, string> = asAdmin) =>
+  fetch(`${served.url}/v1/backups${path}`, {
+    method,
+    headers: { ...headers, ...(body === undefined ? {} : { 'content-type': 'application/json' }) },
+    ...(body === undefined ? {} : { body: JSON.stringify(body) }),
+  });
+
+describe('backups over REST', () => {
+  it('are listed, shown and summed up', async () => {
+    expect(await (await call('GET', `?limit=3&cursor=${NAME}`)).json()).toMatchObject({ snapshots: [{ name: NAME }], nextCursor: NAME });
+    expect(asked).toEqual([{ limit: 3, cursor: NAME }]);
+    expect(await (await call('GET', `/${NAME}`)).json()).toMatchObject({ snapshot: { state: 'not-yet' } });
+    expect(await (await call('GET', '/status')).json()).toMatchObject({ status: { newestVerifiedAgeMs: 5, targetAgeMs: 9 } });
+    expect((await call('GET', '/not-a-snapshot.db')).status).toBe(400);
+  });
+
+  it('are taken and verified as jobs that can be followed', async () => {
+    const taken = await call('POST', '', {}, asOperator);
+    expect([taken.status, taken.headers.get('location'), await taken.json()]).toEqual([
+      202,
+      '/v1/jobs/abcdefgh',
+      { jobId: 'abcdefgh', links: { self: '/v1/jobs/abcdefgh' } },
+    ]);
+    expect((await call('POST', `/${NAME}/verify`, { replica: 'n2' }, asOperator)).headers.get('location')).toBe('/v1/jobs/abcdefgi');
+    expect(asked).toEqual([{ replica: null }, { name: NAME, replica: 'n2' }]);
+  });
+
+  it('are brought back from an object store, as jobs, by operators', async () => {
+    const begun = await call('POST', `/${NAME}/fetch`, {}, asOperator);
+    expect([begun.status, begun.headers.get('location')]).toEqual([202, '/v1/jobs/abcdefgj']);
+    expect(asked).toEqual([{ name: NAME, replica: null }]);
+    expect((await call('POST', `/${NAME}/fetch`, { replica: 7 }, asOperator)).status).toBe(400);
+  });
+
+  it('are deleted by administrators, the newest verified one only by force', async () => {
+    expect((await call('DELETE', `/${NAME}`, undefined, asOperator)).status).toBe(403);
+    expect((await call('DELETE', `/${NAME}`)).status).toBe(409);
+    expect(await (await call('DELETE', `/${NAME}`, { force: true, replica: 'n2' })).json()).toEqual({ deleted: ['n1'], waiting: ['n2'] });
+    expect(asked.at(-1)).toEqual({ name: NAME, replica: 'n2', force: true });
+  });
+});
+
+describe('the file of a snapshot', () => {
+  it('is downloaded whole with its length, by an administrator or with a ticket', async () => {
+    for (const [path, headers] of [
+      [`/${NAME}/file`, asAdmin],
+      [`/${NAME}/file?ticket=good`, {}],
+    ] as const) {
+      const answer = await call('GET', path, undefined, headers);
+      expect([answer.status, answer.headers.get('content-length'), answer.headers.get('etag')]).toEqual([200, String(CONTENT.length), `"${'ab'.repeat(32)}"`]);
+      expect(answer.headers.get('content-disposition')).toBe(`attachment; filename="${NAME}"`);
+      expect(await answer.text()).toBe(CONTENT);
+    }
+  });
+
+  it('is refused to strangers, to operators, and with a ticket that is not good', async () => {
+    expect((await call('GET', `/${NAME}/file`, undefined, {})).status).toBe(401);
+    expect((await call('GET', `/${NAME}/file`, undefined, asOperator)).status).toBe(403);
+    expect((await call('GET', `/${NAME}/file?ticket=bad`, undefined, {})).status).toBe(403);
+    expect((await call('GET', `/${NAME}/manifest?ticket=bad`, undefined, {})).status).toBe(403);
+    expect((await call('PUT', `/${NAME}/file?ticket=bad`, undefined, { 'content-type': 'application/octet-stream' })).status).toBe(403);
+  });
+
+  it.each([
+    ['bytes=4-8', 206, 'whole', `bytes 4-8/${CONTENT.length}`],
+    ['bytes=23-', 206, 'snapshot', null],
+    ['bytes=-5', 200, CONTENT, null],
+    ['bytes=8-4', 200, CONTENT, null],
+    ['bytes=0-1,4-5', 200, CONTENT, null],
+  ])('answers Range %s with %i', async (range, status, text, contentRange) => {
+    const answer = await call('GET', `/${NAME}/file`, undefined, { ...asAdmin, range });
+    expect([answer.status, await answer.text()]).toEqual([status, text]);
+    if (contentRange !== null) expect(answer.headers.get('content-range')).toBe(contentRange);
+  });
+
+  it('comes with its manifest', async () => {
+    const answer = await call('GET', `/${NAME}/manifest`);
+    expect([answer.headers.get('content-disposition'), await answer.json()]).toEqual([`attachment; filename="${NAME}.json"`, manifest]);
+  });
+
+  it('is uploaded as it is, larger than any other body may be', async () => {
+    const text = 'x'.repeat(300_000);
+    const put = (type: string) => fetch(`${served.url}/v1/backups/${NAME}/file`, { method: 'PUT', headers: { ...asAdmin, 'content-type': type }, body: text });
+    const answer = await put('application/octet-stream');
+    expect([answer.status, await answer.json()]).toEqual([201, { name: NAME, sizeBytes: 300_000, sha256: 'ab'.repeat(32), replica: 'n1' }]);
+    expect(asked).toEqual([{ name: NAME, sizeBytes: 300_000, text }]);
+    expect((await put('text/plain')).status).toBe(415);
+  });
+});

@@ -1,0 +1,27 @@
+import { describe, expect, it } from 'vitest';
+import { createClusterKey, withCurrent, withKey } from '@quorate/pki/cluster-key';
+import { makeManifest } from './testing/backup-fixtures';
+import { isSignedBy, signManifest } from './snapshot-dir';
+
+const manifest = makeManifest({ name: 'quorate-20260606T031500Z.db' });
+const old = createClusterKey();
+const next = createClusterKey();
+
+describe('the signature of a manifest', () => {
+  it('holds for the key that made it, and for no changed manifest', () => {
+    const signed = signManifest(manifest, old.key);
+    expect(isSignedBy(signed, old.key)).toBe(true);
+    expect(isSignedBy({ ...signed, sizeBytes: signed.sizeBytes + 1 }, old.key)).toBe(false);
+    expect(isSignedBy(signed, next.key)).toBe(false);
+    expect(isSignedBy(signManifest(manifest, null), old.key)).toBe(false);
+  });
+
+  it('still holds after the cluster key was replaced', () => {
+    const replaced = withCurrent(withKey(old, next), next.key.keyId)?.key;
+    expect(replaced?.keyId).toBe(next.key.keyId);
+    if (replaced === undefined) return;
+    expect(isSignedBy(signManifest(manifest, old.key), replaced)).toBe(true);
+    expect(isSignedBy(signManifest(manifest, replaced), next.key)).toBe(true);
+    expect(isSignedBy(signManifest(manifest, createClusterKey().key), replaced)).toBe(false);
+  });
+});

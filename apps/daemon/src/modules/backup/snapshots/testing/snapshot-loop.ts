@@ -1,0 +1,37 @@
+/** A process of its own that takes snapshots until it is killed: its options are one line of JSON on stdin, each snapshot one line of its output. */
+import { once } from 'node:events';
+import type { EncodingWish } from '@quorate/core/backup/encoding';
+import { createEtcdClient } from '@quorate/etcd/client';
+import { createSnapshotStream, type SnapshotSource } from '@quorate/etcd/snapshot-stream';
+import { systemClock } from '@quorate/kit/clock';
+import { parseClusterKey } from '@quorate/pki/cluster-key';
+import { removeLeftovers } from '../snapshot-dir';
+import { takeSnapshot } from '../take-snapshot';
+
+type Options = {
+  readonly dir: string;
+  readonly encoding: EncodingWish;
+  /** The line of a cluster key. */
+  readonly key: string;
+  readonly source: SnapshotSource;
+};
+
+const [line] = (await once(process.stdin, 'data')) as [Buffer];
+const { dir, encoding, key, source } = JSON.parse(line.toString('utf8')) as Options;
+const taking = {
+  etcd: createEtcdClient(source.member),
+  requireMounted: async () => undefined,
+  stream: createSnapshotStream(source),
+  clock: systemClock,
+  clusterKey: () => parseClusterKey(key, 'stdin').key,
+  encoding,
+  of: () => ({ clusterId: 'c1', generation: 1, caFingerprint: 'ff', replica: 'n1' }),
+  quorateVersion: '0.0.0-test',
+};
+const signal = new AbortController().signal;
+await removeLeftovers(dir, { replica: 'n1', nowMs: Date.now() });
+process.stdout.write('begins\n');
+for (;;) {
+  const { name } = await takeSnapshot(taking, { dir, origin: 'scheduled', bytesPerSecond: 0, signal });
+  process.stdout.write(`${name}\n`);
+}

@@ -1,0 +1,209 @@
+import { mkdtemp, readdir, readFile, rename, rm, truncate, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Manifest } from '@quorate/core/backup/manifest';
+import { isVerified, type Verification } from '@quorate/core/backup/verification';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { createSnapshotOpener } from '@quorate/etcd/open-snapshot';
+import { findEtcdTool, testPath } from '@quorate/etcd/testing/etcd-binary';
+import { etcdctl } from '@quorate/etcd/testing/etcdctl';
+import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { storedDeps } from '@quorate/etcd/testing/stored';
+import { systemClock } from '@quorate/kit/clock';
+import { silentLogger } from '@quorate/kit/logger';
+import { createClusterKey } from '@quorate/pki/cluster-key';
+import { createCaStore } from '../../cluster/certificates/ca-store';
+import { signManifest } from './snapshot-dir';
+import { takeSnapshot } from './take-snapshot';
+import { streamOf } from './testing/taking';
+import { type CheckResult, type VerifyDeps, verifySnapshot } from './verify-snapshot';
+
+const signal = new AbortController().signal;
+const clusterKey = createClusterKey().key;
+const CLUSTER = { clusterId: '00000000000000aa', generation: 1, caFingerprint: 'sha256:ca', replica: 'a' };
+let etcd: TestEtcd;
+let directory: string;
+let manifest: Manifest;
+let whole: Buffer;
+let file: string;
+
+const opened = () => join(directory, 'opened');
+const deps = (part: Partial<VerifyDeps> = {}): VerifyDeps => {
+  const tools = async () => ({ etcd: findEtcdTool('etcd'), etcdutl: findEtcdTool('etcdutl') });
+  const { openWhole } = createSnapshotOpener({ directory: opened(), tools, path: testPath(), ...storedDeps, logger: silentLogger });
+  return { open: openWhole, keys: storedDeps.keys, clock: systemClock, clusterKey, clusterId: CLUSTER.clusterId, by: 'a', ...part };
+};
+const verify = (path = file, part: Partial<VerifyDeps> = {}): Promise<Verification> => verifySnapshot(deps(part), path, { signal });
+const outcomes = ({ checks }: Verification) => Object.fromEntries(checks.map(({ check, outcome }) => [check, outcome]));
+const failed = ({ checks }: Verification) => checks.filter(({ outcome }) => outcome === 'failed').map(({ check }) => check);
+const put = (key: string, value: unknown) =>
+  etcd.client.txn({ compares: [], then: [{ kind: 'put', key, value: new TextEncoder().encode(JSON.stringify(value)) }] });
+const take = () =>
+  takeSnapshot(
+    {
+      requireMounted: async () => undefined,
+      etcd: etcd.client,
+      stream: streamOf(etcd),
+      clock: systemClock,
+      clusterKey: () => clusterKey,
+      of: () => CLUSTER,
+      quorateVersion: '0.0.0',
+    },
+    { dir: directory, origin: 'on-demand', bytesPerSecond: 0, signal },
+  );
+
+beforeAll(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'quorate-verify-'));
+  etcd = await startTestEtcd({ address: '127.0.82.3' });
+  await createCaStore(etcd.client).create({ v: 1, certPem: 'pem', fingerprint: CLUSTER.caFingerprint, clusterId: CLUSTER.clusterId });
+  for (let i = 0; i < 300; i += 1) await put(`/quorate/v1/jobs/limits/q${i}`, { v: 1 });
+  for (let i = 0; i < 20; i += 1) await put(`/theirs/${i}`, i);
+  manifest = await take();
+  file = join(directory, manifest.name);
+  whole = await readFile(file);
+});
+beforeEach(async () => {
+  await writeFile(file, whole);
+  await writeFile(`${file}.json`, JSON.stringify(manifest));
+});
+afterAll(async () => {
+  await etcd?.stop();
+  await rm(directory, { recursive: true, force: true });
+});
+
+describe('a snapshot that is as it was taken', () => {
+  it('passes every check, in order, and tells what is in it', async () => {
+    const results: CheckResult[] = [];
+    const progress: number[] = [];
+    const verification = await verifySnapshot(deps(), file, {
+      signal,
+      onCheck: (one) => results.push(one),
+      onProgress: ({ percent }) => progress.push(percent),
+    });
+    expect(verification.checks.map(({ check, outcome }) => `${check} ${outcome}`)).toEqual(
+      ['footer', 'sha256', 'manifest', 'signature', 'restore', 'revision', 'keys', 'ca', 'records'].map((check) => `${check} passed`),
+    );
+    expect(isVerified(verification)).toBe(true);
+    expect(verification.found).toMatchObject({ revision: manifest.revision, keys: { ca: 1, jobs: 300, other: 20 }, caFingerprint: CLUSTER.caFingerprint });
+    expect(verification.restoreMs).toBeGreaterThan(0);
+    expect(results.map(({ check }) => check)).toEqual(verification.checks.map(({ check }) => check));
+    expect(progress).toEqual(progress.toSorted((one, other) => one - other));
+    expect(progress.at(-1)).toBe(100);
+    expect(await readdir(opened())).toEqual([]);
+  });
+
+  it('passes also when more was written while it was taken', async () => {
+    const earlier = signManifest({ ...manifest, revision: String(BigInt(manifest.revision ?? 0) - 5n), keys: { ca: 1, jobs: 300, other: 15 } }, clusterKey);
+    await writeFile(`${file}.json`, JSON.stringify(earlier));
+    expect(failed(await verify())).toEqual([]);
+  });
+});
+
+describe('a file that was changed', () => {
+  it.each([0, 100, 4_096, 9_000, 20_000])('is red for the byte at %i: its footer', async (at) => {
+    const changed = Buffer.from(whole);
+    changed[at] = (changed[at] ?? 0) ^ 0x10;
+    await writeFile(file, changed);
+    const verification = await verify();
+    expect(failed(verification)).toEqual(['footer', 'sha256']);
+    expect([isVerified(verification), verification.found, verification.restoreMs]).toEqual([false, null, null]);
+  });
+
+  it('is red for each part of its footer, and for the last byte', async () => {
+    for (const back of [1, 16, 32]) {
+      const changed = Buffer.from(whole);
+      changed[whole.length - back] = (changed[whole.length - back] ?? 0) ^ 1;
+      await writeFile(file, changed);
+      expect(failed(await verify())).toContain('footer');
+    }
+  });
+
+  it.each([1, 32, 512, 10_000])('is red when its last %i bytes are gone', async (bytes) => {
+    await truncate(file, whole.length - bytes);
+    expect(failed(await verify())).toContain('footer');
+  });
+
+  it('is red when it is another whole snapshot: its digest', async () => {
+    const name = join(directory, 'other.db');
+    etcdctl(etcd.flags, 'put', '/theirs/more', '1');
+    etcdctl(etcd.flags, 'snapshot', 'save', name);
+    await rename(name, file);
+    expect(failed(await verify())).toEqual(['sha256']);
+  });
+});
+
+describe('a manifest that was changed', () => {
+  const withManifest = async (change: Partial<Manifest>, key: typeof clusterKey | null = clusterKey): Promise<Verification> => {
+    await writeFile(`${file}.json`, JSON.stringify(key === null ? { ...manifest, ...change } : signManifest({ ...manifest, ...change }, key)));
+    return verify();
+  };
+
+  it('is red for its signature', async () => {
+    expect(failed(await withManifest({ origin: 'safety' }, null))).toEqual(['signature']);
+    expect(failed(await withManifest({}, createClusterKey().key))).toEqual(['signature']);
+  });
+
+  it('is red for what it says of the data', async () => {
+    expect(failed(await withManifest({ revision: '999999' }))).toContain('revision');
+    expect(failed(await withManifest({ keys: { ca: 1, jobs: 301, other: 20 } }))).toEqual(['keys']);
+    expect(failed(await withManifest({ cluster: { ...CLUSTER, memberId: '1', caFingerprint: 'sha256:no' } }))).toEqual(['ca']);
+  });
+
+  it('is red when it cannot be read', async () => {
+    await writeFile(`${file}.json`, '{');
+    expect(failed(await verify())).toEqual(['manifest']);
+  });
+
+  it('is not compared where its key is not at hand, or that of another cluster', async () => {
+    expect(outcomes(await verify(file, { clusterKey: null }))).toMatchObject({ signature: 'skipped', records: 'passed' });
+    expect(outcomes(await verify(file, { clusterId: '00000000000000bb', clusterKey: createClusterKey().key }))).toMatchObject({ signature: 'skipped' });
+  });
+});
+
+describe('what is in it', () => {
+  it('is red for records that cannot be read, and names some', async () => {
+    await put('/quorate/v1/access/users/x', { v: 1, nonsense: true });
+    const bad = await take();
+    const verification = await verify(join(directory, bad.name));
+    expect(failed(verification)).toEqual(['records']);
+    expect(verification.checks.at(-1)?.detail).toContain('/quorate/v1/access/users/x');
+    etcdctl(etcd.flags, 'del', '/quorate/v1/access/users/x');
+  });
+
+  it('counts what hangs on a lease that ends right after it was restored', async () => {
+    const lease = await etcd.client.leaseGrant(2);
+    await etcd.client.txn({ compares: [], then: [{ kind: 'put', key: '/theirs/leased', value: new Uint8Array([1]), lease }] });
+    const leased = await take();
+    expect(failed(await verify(join(directory, leased.name)))).toEqual([]);
+    await etcd.client.leaseRevoke(lease);
+  });
+});
+
+describe('a snapshot that Quorate has not taken', () => {
+  it('is restored and read all the same', async () => {
+    const name = join(directory, 'foreign.db');
+    etcdctl(etcd.flags, 'snapshot', 'save', name);
+    const verification = await verify(name);
+    expect(outcomes(verification)).toEqual({
+      footer: 'passed',
+      sha256: 'skipped',
+      manifest: 'skipped',
+      signature: 'skipped',
+      restore: 'passed',
+      revision: 'skipped',
+      keys: 'skipped',
+      ca: 'skipped',
+      records: 'passed',
+    });
+    expect(isVerified(verification)).toBe(true);
+  });
+});
+
+describe('what hinders the checking', () => {
+  it('is no verdict about the snapshot', async () => {
+    const tools = async () => ({ etcd: findEtcdTool('etcd'), etcdutl: findEtcdTool('etcdutl') });
+    const full = createSnapshotOpener({ directory: opened(), tools, path: testPath(), ...storedDeps, freeBytes: async () => 1, logger: silentLogger });
+    await expect(verify(file, { open: full.openWhole })).rejects.toMatchObject({ code: 'NO_SPACE' });
+    await expect(verify(join(directory, 'none.db'))).rejects.toMatchObject({ code: 'NOT_FOUND' });
+  });
+});

@@ -1,0 +1,26 @@
+/** The procedures of replacing the cluster key. */
+import { KeyRotationOutputSchema } from '@quorate/core/api/key-rotation';
+import { t } from '../../../platform/rpc/init';
+import { adminProcedure, changeOf, viewerProcedure } from '../../../platform/rpc/procedures';
+
+const rotation = viewerProcedure
+  .meta({
+    rest: { method: 'GET', path: '/v1/cluster-key/rotation', status: 200, summary: 'Get the progress of the cluster key rotation', tag: 'certificates' },
+  })
+  .output(KeyRotationOutputSchema)
+  .query(({ ctx, signal }) => ctx.services.clusterKey.rotation(signal ?? ctx.closing));
+
+const start = adminProcedure
+  .meta({
+    rest: {
+      method: 'POST',
+      path: '/v1/cluster-key/rotation',
+      status: 202,
+      summary: 'Start rotating the cluster key, which encrypts stored secrets',
+      tag: 'certificates',
+    },
+  })
+  .output(KeyRotationOutputSchema)
+  .mutation(({ ctx, signal }) => ctx.services.clusterKey.start(changeOf(ctx, signal)));
+
+export const clusterKeyRouter = t.router({ rotation, start });

@@ -1,0 +1,43 @@
+/** The recovery kit. Its answer is never kept: sealed or not, what opens the whole cluster does not lie in etcd, and so in no snapshot. */
+import { CreateRecoveryKitInputSchema, CreateRecoveryKitOutputSchema, RecoveryKitStateSchema } from '@quorate/core/api/recovery-kit';
+import { kitFileName } from '@quorate/core/recovery/kit';
+import { t } from '../../../platform/rpc/init';
+import { adminProcedure, changeOf, viewerProcedure } from '../../../platform/rpc/procedures';
+
+const create = adminProcedure
+  .meta({
+    rest: {
+      method: 'POST',
+      path: '/v1/recovery-kit',
+      status: 201,
+      summary: 'Create a recovery kit with the CA and cluster key, encrypted with a passphrase (not available to API tokens)',
+      tag: 'certificates',
+    },
+    record: 'audit-only',
+  })
+  .input(CreateRecoveryKitInputSchema.strict())
+  .output(CreateRecoveryKitOutputSchema)
+  .mutation(async ({ ctx, input, signal }) => {
+    const change = changeOf(ctx, signal);
+    await ctx.services.account.confirm({ password: input.password }, change);
+    const kit = await ctx.services.recoveryKit.create({ passphrase: input.passphrase }, ctx.actor.name, change.signal);
+    const fileName = kitFileName(kit);
+    const { caFingerprint, generation, createdAt } = kit;
+    ctx.audit.change({ target: fileName, after: { caFingerprint, generation, createdAt } });
+    return { fileName, kit };
+  });
+
+const state = viewerProcedure
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/recovery-kit',
+      status: 200,
+      summary: 'Get the creation time of the latest recovery kit and whether the kit is outdated',
+      tag: 'certificates',
+    },
+  })
+  .output(RecoveryKitStateSchema)
+  .query(({ ctx, signal }) => ctx.services.recoveryKit.state(signal ?? ctx.closing));
+
+export const recoveryKitRouter = t.router({ create, state });

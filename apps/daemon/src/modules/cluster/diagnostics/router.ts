@@ -1,0 +1,103 @@
+import { setMaxListeners } from 'node:events';
+import { scopeAllows } from '@quorate/core/access/role';
+import {
+  type DebugBundle,
+  DebugBundleSchema,
+  HostsOutputSchema,
+  LOG_LINES_MAX,
+  ReadLogInputSchema,
+  ReadLogOutputSchema,
+  TrendsInputSchema,
+  TrendsOutputSchema,
+} from '@quorate/core/api/diagnostics';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { withoutSecretForms } from '@quorate/kit/redact';
+import type { ApiServices } from '../../../api/services';
+import { t } from '../../../platform/rpc/init';
+import { adminProcedure, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+
+const rest = { method: 'GET', status: 200, tag: 'diagnostics' } as const;
+
+/** Of what is in a bundle, beside that of the call itself. */
+const BUNDLE_SCOPES = ['settings', 'certificates', 'events', 'jobs', 'backups'] as const;
+
+export const diagnosticsRouter = t.router({
+  hosts: viewerProcedure
+    .meta({
+      rest: { ...rest, path: '/v1/diagnostics/hosts', summary: "Get the CPU, memory, disk usage, network latency and clock offset of each replica's host" },
+    })
+    .output(HostsOutputSchema)
+    .query(({ ctx, signal }) => ctx.services.diagnostics.hosts(signal ?? ctx.closing)),
+
+  trends: viewerProcedure
+    .meta({ rest: { ...rest, path: '/v1/diagnostics/trends', summary: 'Get historical metrics for all replicas and their hosts' } })
+    .input(TrendsInputSchema.strict())
+    .output(TrendsOutputSchema)
+    .query(({ ctx, input, signal }) => ctx.services.diagnostics.trends(input, signal ?? ctx.closing)),
+
+  log: operatorProcedure
+    .meta({ rest: { ...rest, path: '/v1/diagnostics/logs/{replica}', summary: 'Get recent log lines from a replica or its etcd member' } })
+    .input(ReadLogInputSchema.strict())
+    .output(ReadLogOutputSchema)
+    .query(({ ctx, input, signal }) => ctx.services.diagnostics.log(input, signal ?? ctx.closing)),
+
+  bundle: adminProcedure
+    .meta({
+      rest: {
+        ...rest,
+        path: '/v1/diagnostics/bundle',
+        summary: 'Collect a debug bundle with status, settings, events and logs from all replicas, without secrets',
+      },
+    })
+    .output(DebugBundleSchema)
+    .query(({ ctx, signal }) => {
+      const lacking = BUNDLE_SCOPES.filter((scope) => !scopeAllows(ctx.actor.scopes, scope));
+      if (lacking.length > 0) throw new AppError('FORBIDDEN', { message: `the API token ${ctx.actor.name} is missing required scopes: ${lacking.join(', ')}` });
+      return gatherBundle(ctx.services, signal ?? ctx.closing);
+    }),
+});
+
+/** Only what the API shows anyway, and nothing that people have stored: no values, payloads, users. What cannot be had is named, and keeps nothing else out. */
+const gatherBundle = async (services: ApiServices, signal: AbortSignal): Promise<DebugBundle> => {
+  const { alerts, backups, certificates, cluster, diagnostics, events, jobs, metrics, settings, upgrade } = services;
+  // All parts at once, each with a listener.
+  setMaxListeners(0, signal);
+  const status = cluster.status();
+  const logs = status.members.flatMap(({ name: replica }) =>
+    (['daemon', 'etcd'] as const).map(
+      (source) => [`log/${replica}/${source}`, () => diagnostics.log({ replica, source, level: 'debug', limit: LOG_LINES_MAX }, signal)] as const,
+    ),
+  );
+  const sources: Readonly<Record<string, () => unknown>> = {
+    cluster: () => status,
+    hosts: () => diagnostics.hosts(signal),
+    settings: () => settings.show(),
+    certificates: () => certificates.list(signal),
+    alerts: async () => (await alerts.list(signal)).alerts,
+    events: async () => (await events.list({ limit: 200 }, signal)).events,
+    queues: () => jobs.queues(signal),
+    backups: () => backups.list({ limit: 20 }, signal),
+    upgrade: () => upgrade.status(signal),
+    metrics: () => metrics.history('30m'),
+    trends: () => diagnostics.trends({ span: 7 * 86_400_000, points: 168 }, signal),
+    ...Object.fromEntries(logs),
+  };
+  const gather = async ([name, read]: [string, () => unknown]) => {
+    try {
+      return {
+        name,
+        part: JSON.parse(JSON.stringify((await read()) ?? null, (_, value) => (typeof value === 'string' ? withoutSecretForms(value) : value))) as unknown,
+      };
+    } catch (error) {
+      signal.throwIfAborted();
+      return { name, why: toAppError(error).message };
+    }
+  };
+  const found = await Promise.all(Object.entries(sources).map(gather));
+  return {
+    takenAt: status.observedAt,
+    takenBy: status.servedBy.name,
+    parts: Object.fromEntries(found.flatMap(({ name, part, why }) => (why === undefined ? [[name, part]] : []))),
+    missing: Object.fromEntries(found.flatMap(({ name, why }) => (why === undefined ? [] : [[name, why]]))),
+  };
+};

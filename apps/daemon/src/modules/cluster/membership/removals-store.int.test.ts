@@ -1,0 +1,44 @@
+import type { QuorateEvent } from '@quorate/core/events/event';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { bytes } from '@quorate/etcd/testing/bytes';
+import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { createEventsStore } from '../../../platform/events/store';
+import { keys } from '../../../platform/store/keys';
+import { createRemovalsStore, type RemovalRow } from './removals-store';
+
+let server: TestEtcd;
+beforeAll(async () => {
+  server = await startTestEtcd({ address: '127.0.26.41' });
+});
+afterAll(() => server?.stop());
+
+const row = (memberId: string): RemovalRow => ({ v: 1, memberId, event: { type: 'member.removed', subject: 'n1', detail: 'by alice' }, begunAtMs: 1 });
+const event = (id: string): QuorateEvent => ({ v: 1, id, type: 'member.removed', event_src_id: 'n2', at: 'now', subject: 'n1', detail: 'by alice' });
+const stores = () => {
+  const events = createEventsStore(server.client);
+  return { events, removals: createRemovalsStore(server.client, events) };
+};
+
+describe('a removal that is written down', () => {
+  it('is told by one of many that find the member gone, and where its replica was is forgotten after a while, readable or not', async () => {
+    const { events, removals } = stores();
+    await server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.replica('a1'), value: bytes('not json') }] });
+    const stored = await removals.begin(row('a1'));
+    const ids = Array.from({ length: 8 }, (_, index) => `00000000000${index}`);
+    const told = await Promise.all(ids.map((id) => removals.finish(stored, event(id))));
+    expect(told.filter((ended) => ended !== null)).toHaveLength(1);
+    expect((await events.page({ limit: 10 })).events).toHaveLength(1);
+    expect(await removals.list()).toEqual([]);
+    expect((await server.client.get(keys.replica('a1')))?.lease).not.toBe(0n);
+  });
+
+  it('may be begun again: the last word counts, and nobody tells the earlier one', async () => {
+    const { removals } = stores();
+    const earlier = await removals.begin(row('a2'));
+    const later = await removals.begin({ ...row('a2'), begunAtMs: 2 });
+    expect(await removals.finish(earlier, event('000000000010'))).toBeNull();
+    expect((await removals.list()).map(({ value }) => value.begunAtMs)).toEqual([2]);
+    await removals.drop(later);
+    expect(await removals.list()).toEqual([]);
+  });
+});

@@ -1,0 +1,91 @@
+/** Sends the protected endpoints and the networks' rules to every node that is linked with this replica. */
+import { type FilterUpdate, networkCalls } from '@quorate/core/compute/network-calls';
+import type { Endpoints } from '@quorate/core/compute/network-rules';
+import type { NodeInfo } from '@quorate/core/compute/node';
+import { isAppError } from '@quorate/core/errors/app-error';
+import type { Here } from '../../../platform/context';
+import type { NodeLinks } from '@quorate/agent/client/links';
+import { createAddressHistory, isHostName } from '@quorate/host/address-history';
+import { localIpv4Networks } from '@quorate/host/local-addresses';
+import { withTimeout } from '@quorate/kit/abort';
+import { runLoop } from '@quorate/kit/loop';
+import type { NetworkRulesStore } from './rules-store';
+import { type ObjectStoreAddress, planProtection } from './protection';
+
+export type FilterUpdatesHere = Pick<Here, 'clock' | 'clusterId' | 'config' | 'generation' | 'logger' | 'observer' | 'self' | 'signal' | 'untilServing'>;
+export type FilterSources = {
+  readonly links: Pick<NodeLinks, 'call' | 'linked' | 'statusTimeoutMs' | 'onLinked'>;
+  readonly nodes: (signal: AbortSignal) => Promise<readonly NodeInfo[]>;
+  /** Resolves once the cluster's backup policy is known. */
+  readonly objectStore: (signal: AbortSignal) => Promise<ObjectStoreAddress | undefined>;
+};
+
+const CHECK_EVERY_MS = 2_000;
+const SEND_TIMEOUT_MS = 15_000;
+/** An unchanged update is sent again after this time, in case a node has lost it. */
+const RESEND_EVERY_MS = 600_000;
+
+/** Starts the loop. The returned function makes it check for changes now. */
+export const startFilterUpdates = (here: FilterUpdatesHere, { links, nodes, objectStore, store }: FilterSources & { readonly store: NetworkRulesStore }) => {
+  const { clock, config, logger, observer, signal } = here;
+  const addressesOf = createAddressHistory(clock);
+  /** For each node, the content that it has received or is receiving. */
+  const sent = new Map<string, string>();
+  const sending = new Set<string>();
+  let latest = '';
+
+  /** Nodes resolve the names too, but a name may be known only to the replicas. */
+  const withAddresses = async (endpoints: Endpoints, at: AbortSignal): Promise<Endpoints> => {
+    const resolved = await Promise.all(endpoints.hosts.filter(isHostName).map((name) => addressesOf(name, at)));
+    return { ...endpoints, hosts: [...endpoints.hosts, ...resolved.flatMap((addresses) => addresses ?? [])] };
+  };
+
+  const observe = async (at: AbortSignal): Promise<FilterUpdate> => {
+    const [bucket, allNodes, ownAddresses] = await Promise.all([objectStore(at), nodes(at), localIpv4Networks()]);
+    const { byNetwork, revision } = await store.all({ signal: at, serializable: true });
+    const members = observer.members();
+    const selfName = here.self().name;
+    const nodeAddresses = allNodes.flatMap(({ addresses }) => addresses ?? []);
+    const { ports, endpoints } = planProtection({ config, selfName, members, ownAddresses, nodeAddresses, objectStore: bucket });
+    const networks = [...byNetwork].map(([network, rules]) => ({ network, ...rules }));
+    return {
+      replica: selfName,
+      members: members.map(({ name }) => name),
+      protection: { ports, endpoints: await Promise.all(endpoints.map((one) => withAddresses(one, at))) },
+      rules: { clusterId: here.clusterId, generation: here.generation, revision: String(revision), networks },
+    };
+  };
+
+  const send = async (node: string, update: FilterUpdate, content: string): Promise<void> => {
+    sending.add(node);
+    sent.set(node, content);
+    try {
+      await links.call({ node, call: networkCalls.filter }, update, { signal: withTimeout(signal, SEND_TIMEOUT_MS) });
+    } catch (err) {
+      // A node older than 0.4.0 does not know the call. It links again after its upgrade.
+      if (isAppError(err, 'NODE_UNSCHEDULABLE') || signal.aborted) return;
+      logger.debug({ node, err }, 'failed to apply the network filter on a node');
+      sent.delete(node);
+      await clock.sleep(CHECK_EVERY_MS, signal).catch(() => undefined);
+    } finally {
+      sending.delete(node);
+      if (sent.get(node) !== latest) loop.wake();
+    }
+  };
+
+  const run = async (at: AbortSignal): Promise<void> => {
+    if (links.linked().length === 0) return;
+    await here.untilServing(at);
+    const update = await observe(at);
+    latest = JSON.stringify([update.members, update.protection, update.rules.networks, Math.floor(clock.monotonic() / RESEND_EVERY_MS)]);
+    // The loop does not wait, so that a slow node does not delay the others.
+    for (const node of links.linked()) if (!sending.has(node) && sent.get(node) !== latest) void send(node, update, latest);
+  };
+
+  const loop = runLoop({ name: 'network-filter', everyMs: CHECK_EVERY_MS, calm: observer.calm, signal, logger, run });
+  links.onLinked((node) => {
+    sent.delete(node);
+    loop.wake();
+  });
+  return loop.wake;
+};

@@ -1,0 +1,37 @@
+import { CreateNetworkInputSchema, ListNetworksOutputSchema, NamedNetworkSchema, NetworkSchema, SetNetworkRulesInputSchema } from '@quorate/core/api/networks';
+import { t } from '../../../platform/rpc/init';
+import { adminProcedure, changeOf, viewerProcedure } from '../../../platform/rpc/procedures';
+
+const all = { status: 200, tag: 'networks', path: '/v1/networks' } as const;
+const one = { ...all, path: '/v1/networks/{name}' } as const;
+
+export const networksRouter = t.router({
+  list: viewerProcedure
+    .meta({ rest: { ...all, method: 'GET', summary: 'List networks and their attached VMs' } })
+    .output(ListNetworksOutputSchema)
+    .query(({ ctx, signal }) => ctx.services.networks.list(signal ?? ctx.closing)),
+
+  get: viewerProcedure
+    .meta({ rest: { ...one, method: 'GET', summary: 'Get a network and its attached VMs' } })
+    .input(NamedNetworkSchema.strict())
+    .output(NetworkSchema)
+    .query(({ ctx, input, signal }) => ctx.services.networks.get(input.name, signal ?? ctx.closing)),
+
+  create: adminProcedure
+    .meta({ rest: { ...all, method: 'POST', status: 201, summary: 'Create a NAT or bridge network' } })
+    .input(CreateNetworkInputSchema.strict())
+    .output(NetworkSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.networks.create(input, changeOf(ctx, signal))),
+
+  setRules: adminProcedure
+    .meta({ rest: { ...one, method: 'PUT', path: '/v1/networks/{name}/rules', summary: 'Replace the allow and deny rules of a NAT network' } })
+    .input(SetNetworkRulesInputSchema.strict())
+    .output(NetworkSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.networks.setRules(input, changeOf(ctx, signal))),
+
+  delete: adminProcedure
+    .meta({ rest: { ...one, method: 'DELETE', summary: 'Delete a network that has no attached VMs' } })
+    .input(NamedNetworkSchema.strict())
+    .output(NamedNetworkSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.networks.remove(input, changeOf(ctx, signal))),
+});

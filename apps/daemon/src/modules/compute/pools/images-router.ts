@@ -1,0 +1,38 @@
+import { scopeAllows } from '@quorate/core/access/role';
+import { AddImageInputSchema, DeleteImageInputSchema, ImageSchema, ImageTaskSchema, ListImagesOutputSchema, NamedImageSchema } from '@quorate/core/api/images';
+import { AppError } from '@quorate/core/errors/app-error';
+import { t } from '../../../platform/rpc/init';
+import { changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+
+const rest = { status: 200, tag: 'images', path: '/v1/images/{name}' } as const;
+
+export const imagesRouter = t.router({
+  list: viewerProcedure
+    .meta({ rest: { ...rest, method: 'GET', path: '/v1/images', summary: 'List images and the VMs that use them' } })
+    .output(ListImagesOutputSchema)
+    .query(({ ctx, signal }) => ctx.services.images.list(signal ?? ctx.closing)),
+
+  get: viewerProcedure
+    .meta({ rest: { ...rest, method: 'GET', summary: 'Get an image' } })
+    .input(NamedImageSchema.strict())
+    .output(ImageSchema)
+    .query(({ ctx, input, signal }) => ctx.services.images.get(input.name, signal ?? ctx.closing)),
+
+  add: operatorProcedure
+    .meta({ rest: { ...rest, method: 'POST', path: '/v1/images', status: 202, summary: 'Start a job that imports an image from an uploaded file or a URL' } })
+    .input(AddImageInputSchema.strict())
+    .output(ImageTaskSchema)
+    .mutation(({ ctx, input, signal }) => {
+      const change = changeOf(ctx, signal);
+      // A guest can read any file that is made an image.
+      if (input.file !== undefined && !scopeAllows(change.actor.scopes, 'files'))
+        throw new AppError('FORBIDDEN', { message: `the API token ${change.actor.name} does not have the files scope`, data: { neededScope: 'files' } });
+      return ctx.services.images.add(input, change);
+    }),
+
+  delete: operatorProcedure
+    .meta({ rest: { ...rest, method: 'DELETE', status: 202, summary: 'Delete an unused image from all storage pools' } })
+    .input(DeleteImageInputSchema.strict())
+    .output(ImageTaskSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.images.remove(input, changeOf(ctx, signal))),
+});

@@ -1,0 +1,60 @@
+import {
+  CreatePoolInputSchema,
+  DeletePoolInputSchema,
+  EditPoolInputSchema,
+  GetPoolOutputSchema,
+  ListPoolsOutputSchema,
+  NamedPoolSchema,
+  PoolSchema,
+  PoolTaskSchema,
+} from '@quorate/core/api/pools';
+import { t } from '../../../platform/rpc/init';
+import { adminProcedure, changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+
+const rest = { status: 200, tag: 'storage pools', path: '/v1/storage-pools/{name}' } as const;
+
+/** A pool names a directory of hosts: so only admins make one. */
+export const poolsRouter = t.router({
+  list: viewerProcedure
+    .meta({ rest: { ...rest, method: 'GET', path: '/v1/storage-pools', summary: 'List storage pools with their free space on each node' } })
+    .output(ListPoolsOutputSchema)
+    .query(({ ctx, signal }) => ctx.services.pools.list(signal ?? ctx.closing)),
+
+  get: viewerProcedure
+    .meta({ rest: { ...rest, method: 'GET', summary: 'Get a storage pool with its volumes and their owners' } })
+    .input(NamedPoolSchema.strict())
+    .output(GetPoolOutputSchema)
+    .query(({ ctx, input, signal }) => ctx.services.pools.get(input.name, signal ?? ctx.closing)),
+
+  create: adminProcedure
+    .meta({ rest: { ...rest, method: 'POST', path: '/v1/storage-pools', status: 201, summary: 'Create a storage pool from a directory on one or more nodes' } })
+    .input(CreatePoolInputSchema.strict())
+    .output(PoolSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.pools.create(input, changeOf(ctx, signal))),
+
+  edit: adminProcedure
+    .meta({ rest: { ...rest, method: 'PATCH', summary: 'Change the nodes of a storage pool and test its directory again' } })
+    .input(EditPoolInputSchema.strict())
+    .output(PoolSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.pools.edit(input, changeOf(ctx, signal))),
+
+  delete: adminProcedure
+    .meta({ rest: { ...rest, method: 'DELETE', summary: 'Delete an unused storage pool, keeping its directory' } })
+    .input(DeletePoolInputSchema.strict())
+    .output(NamedPoolSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.pools.remove(input, changeOf(ctx, signal))),
+
+  scan: operatorProcedure
+    .meta({
+      rest: {
+        ...rest,
+        method: 'POST',
+        path: '/v1/storage-pools/{name}/scan',
+        status: 202,
+        summary: 'Start a job that scans a storage pool for new and missing volumes',
+      },
+    })
+    .input(NamedPoolSchema.strict())
+    .output(PoolTaskSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.pools.scan(input.name, changeOf(ctx, signal))),
+});

@@ -1,0 +1,52 @@
+/**
+ * Graceful reboot: an ACPI shutdown followed by a start. The VM gets a new QEMU process, so pending configuration
+ * changes take effect. It uses only node calls that 0.3.2 nodes support.
+ */
+import { hasProcess } from '@quorate/core/compute/vm';
+import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { AppError } from '@quorate/core/errors/app-error';
+import { requireFeature } from '@quorate/core/versions/features';
+import { z } from 'zod';
+import type { VmRow } from './store';
+import type { VmsDeps } from './deps';
+import { requireNowhereElse } from './remove';
+import { saveUnder, type TaskKind, taskKind } from './tasks';
+
+/**
+ * Checks that a VM can be rebooted.
+ *
+ * @throws AppError `CONFLICT` until every replica supports reboot jobs, `NODE_UNREACHABLE`, or `VM_STATE` if the VM is not running.
+ */
+export const requireRebootable = async ({ links, observer }: VmsDeps, { spec, node }: VmRow, signal: AbortSignal): Promise<void> => {
+  requireFeature('vm-reboot', observer.feed.get().members);
+  const { vms } = await links.call({ node, call: vmCalls.list }, {}, { signal });
+  if (hasProcess(vms.find(({ id }) => id === spec.id)?.state ?? 'stopped')) return;
+  throw new AppError('VM_STATE', {
+    message: `VM ${spec.name} cannot be rebooted because it is not running`,
+    hint: `Start the VM with "quorate vm start ${spec.name}".`,
+  });
+};
+
+/** The handler of reboot jobs. If the guest does not shut down in time, the job fails and the VM keeps running. */
+export const rebootKind = (deps: VmsDeps): TaskKind =>
+  taskKind(deps, {
+    kind: 'vm.reboot',
+    shape: { waitMs: z.number() },
+    work: async ({ waitMs }, working) => {
+      const { row, run, fenced, call } = working;
+      const { name } = row.spec;
+      // The shutdown is recorded before the start. Otherwise a retry after a replica crash would reboot the guest twice.
+      if (row.shutDownByJobId !== run.id) {
+        run.progress({ percent: null, words: 'waiting for the guest to shut down' });
+        await call(vmCalls.stop, { ...fenced, waitMs, isForced: false });
+        await saveUnder(deps, { name, run }, (current) => ({ ...current, shutDownByJobId: run.id }));
+      }
+      deps.failpoint('reboot.stopped');
+      run.progress({ percent: null, words: 'starting the VM' });
+      await requireNowhereElse(deps, working);
+      await call(vmCalls.start, { ...fenced, spec: row.spec });
+      deps.failpoint('reboot.started');
+      deps.events.record({ type: 'vm.rebooted', subject: name, detail: `VM ${name} was rebooted on node ${row.node}.` });
+      return (current) => ({ ...current, wanted: 'running' });
+    },
+  });

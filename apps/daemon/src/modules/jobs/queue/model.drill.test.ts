@@ -1,0 +1,16 @@
+/** See testing/queue-model.ts: a seed that nobody has tried. */
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { runQueueModel } from '../testing/queue-model';
+
+const SEED = Math.floor(Math.random() * 1e9);
+
+let server: TestEtcd;
+beforeAll(async () => {
+  server = await startTestEtcd({ address: '127.0.42.16' });
+});
+afterAll(() => server?.stop());
+
+it(`the queue keeps its promises under random operations and faults, seed ${SEED}`, { timeout: 240_000 }, async () => {
+  await expect(runQueueModel(server, { seed: SEED, outsiders: 20 })).resolves.toBeUndefined();
+});

@@ -1,0 +1,66 @@
+/** A job as it is asked for becomes a job to be: everything checked and decided but its id. */
+
+import { type EnqueueJob, JOB_PAYLOAD_MAX_BYTES } from '@quorate/core/api/jobs';
+import { AppError } from '@quorate/core/errors/app-error';
+import { effectiveQueue } from '@quorate/core/jobs/built-in-kinds';
+import { isBuiltInKind } from '@quorate/core/jobs/job-class';
+import { RETRY_DEFAULTS } from '@quorate/core/jobs/retry';
+import { formatBytes } from '@quorate/core/text/format';
+import type { Clock } from '@quorate/kit/clock';
+import type { JobsEngine } from './engine';
+import type { NewJob } from './enqueue';
+import type { KeptPayload } from './payload-vault';
+
+/** As it is asked for; what a schedule has kept sealed stays so. */
+export type AskedJob = EnqueueJob & Pick<KeptPayload, 'sealed'>;
+
+/** A job as it will be written. Throws INVALID_INPUT, PAYLOAD_TOO_LARGE, UNSUPPORTED, CA_KEY_MISSING. */
+export const newJobOf = async (
+  { engine, clock }: { readonly engine: Pick<JobsEngine, 'kinds' | 'queueId' | 'vault'>; readonly clock: Pick<Clock, 'now'> },
+  input: AskedJob,
+  by: string,
+): Promise<NewJob> => {
+  // Null: workers from outside run it.
+  const kind = engine.kinds.get(input.kind) ?? null;
+  if (kind === null && isBuiltInKind(input.kind))
+    throw new AppError('INVALID_INPUT', { message: `unknown job kind ${input.kind}`, hint: `Built-in job kinds: ${[...engine.kinds.keys()].join(', ')}.` });
+  if (kind === null && input.replica !== undefined)
+    throw new AppError('INVALID_INPUT', {
+      message: `${input.kind} jobs are run by external workers and cannot be assigned to a replica`,
+      hint: 'Omit the replica. To target a specific worker, use a queue that only that worker reads.',
+    });
+  if (input.delay !== undefined && input.runAt !== undefined) throw new AppError('INVALID_INPUT', { message: 'delay and runAt cannot be used together' });
+  const bytes = Buffer.byteLength(JSON.stringify(input.payload));
+  if (bytes > JOB_PAYLOAD_MAX_BYTES)
+    throw new AppError('PAYLOAD_TOO_LARGE', {
+      message: `the job payload (${formatBytes(bytes)}) exceeds the limit of ${formatBytes(JOB_PAYLOAD_MAX_BYTES)}`,
+      hint: 'Store the data elsewhere, and pass a reference to it in the payload.',
+    });
+  const { sealed } = input;
+  // What is sealed was looked at when it was.
+  const problem = sealed === undefined ? (kind?.problem(input.payload) ?? null) : null;
+  if (problem !== null) throw new AppError('INVALID_INPUT', { message: `invalid payload for ${input.kind}: ${problem}` });
+  const nowMs = clock.now();
+  const runAtMs = input.runAt === undefined ? nowMs + (input.delay ?? 0) : Date.parse(input.runAt);
+  const { attempts, firstMs: first, factor, capMs: cap } = RETRY_DEFAULTS;
+  const queue = effectiveQueue(input);
+  return {
+    queueId: await engine.queueId(queue, kind === null ? { kind: input.kind } : { replica: input.replica ?? null }),
+    priority: input.priority,
+    record: {
+      v: 1,
+      kind: input.kind,
+      queue,
+      ...(sealed === undefined ? engine.vault.keep(input.kind, input.payload, input.secrets) : { payload: input.payload, sealed }),
+      createdAtMs: nowMs,
+      createdBy: by,
+      attempts: 0,
+      retry: input.retry ?? kind?.retry ?? { attempts, first, factor, cap },
+      ...(input.timeout === undefined ? {} : { timeoutMs: input.timeout }),
+      ...(input.uniqueKey === undefined ? {} : { uniqueKey: input.uniqueKey }),
+      ...(input.replica === undefined ? {} : { replica: input.replica }),
+      ...(input.after.length === 0 ? {} : { after: [...new Set(input.after)] }),
+      ...(runAtMs > nowMs ? { runAtMs } : {}),
+    },
+  };
+};

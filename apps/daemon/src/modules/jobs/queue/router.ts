@@ -1,0 +1,244 @@
+import { type JobLogMessage, JobLogMessageSchema, JobLogSchema, ReadJobLogInputSchema, WatchJobLogInputSchema } from '@quorate/core/api/job-log';
+import {
+  EnqueuedJobsSchema,
+  EnqueuedSchema,
+  type EnqueueJob,
+  EnqueueJobSchema,
+  EnqueueJobsInputSchema,
+  JOB_BODY_MAX_BYTES,
+  JOB_BULK_BODY_MAX_BYTES,
+  type Job,
+  JobInputSchema,
+  JobSchema,
+  ListJobsInputSchema,
+  ListJobsOutputSchema,
+  ListQueuesOutputSchema,
+  WatchJobInputSchema,
+} from '@quorate/core/api/jobs';
+import { SearchInputSchema, searched } from '@quorate/core/api/search';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { canReadKind, requireChangeKind, requireCreateJob, requireReadKind } from '@quorate/core/jobs/job-access';
+import { type TrackedEnvelope, tracked } from '@trpc/server';
+import type { Actor } from '../../../platform/rpc/actor';
+import type { Asking } from './accept-jobs';
+import type { ApiServices } from '../../../api/services';
+import { type ApiContext, t } from '../../../platform/rpc/init';
+import { ageOf, operatorProcedure, recordRefusal, viewerProcedure, writesOfJobs } from '../../../platform/rpc/procedures';
+import { streamUntil } from '../../../platform/rpc/stream';
+
+type JobContext = ApiContext & { readonly actor: Actor; readonly services: ApiServices };
+
+/** The kind of a job never changes, so it is safe to check it before the transaction that changes the job. */
+const requireChangeJob = async ({ actor, services, closing }: JobContext, id: string, signal: AbortSignal | undefined): Promise<void> =>
+  requireChangeKind(actor, (await services.jobs.show(id, signal ?? closing)).kind);
+
+const requireReadJobs = async ({ actor, services, closing }: JobContext, ids: readonly string[], signal: AbortSignal | undefined): Promise<void> => {
+  // Only scopes restrict reading.
+  if (actor.scopes === null || ids.length === 0) return;
+  for (const kind of await services.jobs.kindsOf([...new Set(ids)], signal ?? closing)) requireReadKind(actor, kind);
+};
+
+type EnqueueCall = { readonly ctx: JobContext; readonly path: string; readonly signal: AbortSignal | undefined };
+
+/** Checks all jobs before any of them is written. Enqueueing is not audited, but a denied attempt is. */
+const enqueueChecked = async ({ ctx, path, signal }: EnqueueCall, jobs: readonly EnqueueJob[]) => {
+  try {
+    for (const job of jobs) requireCreateJob(ctx.actor, job);
+    // A dependent job reveals the outcome of the jobs that it waits for.
+    const dependencies = jobs.flatMap(({ after }) => after);
+    await requireReadJobs(ctx, dependencies, signal);
+  } catch (error) {
+    const rawInput = async () => ({ kinds: [...new Set(jobs.map(({ kind }) => kind))] });
+    if (isAppError(error, 'FORBIDDEN')) await recordRefusal(ctx, { path, rawInput, error });
+    throw error;
+  }
+  return ctx.services.jobs.enqueue(jobs, askingOf(ctx, signal));
+};
+
+/** A queued job is cancelled at once; one that runs is told to end, and may still run in the answer. */
+const cancelJob = operatorProcedure
+  .meta({ rest: { method: 'POST', path: '/v1/jobs/{id}/cancel', aliases: ['/v1/tasks/{id}/cancel'], status: 202, summary: 'Cancel a job', tag: 'jobs' } })
+  .input(JobInputSchema.strict())
+  .output(JobSchema)
+  .mutation(async ({ ctx, input, signal }) => {
+    await requireChangeJob(ctx, input.id, signal);
+    return ctx.services.jobs.cancel(input.id, signal ?? ctx.closing);
+  });
+
+const retryJob = operatorProcedure
+  .meta({ rest: { method: 'POST', path: '/v1/jobs/{id}/retry', status: 202, summary: 'Retry a job immediately', tag: 'jobs' } })
+  .input(JobInputSchema.strict())
+  .output(JobSchema)
+  .mutation(async ({ ctx, input, signal }) => {
+    await requireChangeJob(ctx, input.id, signal);
+    return ctx.services.jobs.retry(input.id, signal ?? ctx.closing);
+  });
+
+const removeJob = operatorProcedure
+  .meta({ rest: { method: 'DELETE', path: '/v1/jobs/{id}', status: 200, summary: 'Delete a finished or quarantined job', tag: 'jobs' } })
+  .input(JobInputSchema.strict())
+  .output(JobSchema)
+  .mutation(async ({ ctx, input, signal }) => {
+    await requireChangeJob(ctx, input.id, signal);
+    return ctx.services.jobs.remove(input.id, signal ?? ctx.closing);
+  });
+
+// Taking jobs in. Not in the audit log one by one (the job itself tells who made it, when, and what became of it), and not through the room that
+// keeps first answers: the queue knows idempotency keys itself, in the very transaction that writes the jobs.
+
+/** Takes one job; answered when it is written to a majority. */
+const enqueueJob = operatorProcedure
+  .meta({
+    rest: { method: 'POST', path: '/v1/jobs', aliases: ['/v1/tasks'], bodyLimitBytes: JOB_BODY_MAX_BYTES, status: 202, summary: 'Enqueue a job', tag: 'jobs' },
+    record: 'never',
+  })
+  .input(EnqueueJobSchema.strict())
+  .output(EnqueuedSchema)
+  .mutation(async (call) => {
+    const [accepted] = await enqueueChecked(call, [call.input]);
+    if (accepted === undefined) throw new AppError('INTERNAL', { message: 'the job queue returned no result for the enqueued job' });
+    return linked(accepted);
+  });
+
+/** Takes up to a thousand jobs, in one answer. */
+const enqueueJobs = operatorProcedure
+  .meta({
+    rest: {
+      method: 'POST',
+      path: '/v1/jobs/bulk',
+      bodyLimitBytes: JOB_BULK_BODY_MAX_BYTES,
+      status: 202,
+      summary: 'Enqueue up to 1,000 jobs in one request',
+      tag: 'jobs',
+    },
+    record: 'never',
+    writes: writesOfJobs,
+  })
+  .input(EnqueueJobsInputSchema.strict())
+  .output(EnqueuedJobsSchema)
+  .mutation(async (call) => ({ jobs: (await enqueueChecked(call, call.input.jobs)).map(linked) }));
+
+type Asker = { readonly actor: Actor; readonly idempotencyKey: string | null; readonly closing: AbortSignal };
+
+const askingOf = ({ actor, idempotencyKey, closing }: Asker, signal: AbortSignal | undefined): Asking => ({
+  by: actor.name,
+  identity: JSON.stringify([actor.kind, actor.id ?? actor.name]),
+  idempotencyKey,
+  signal: signal ?? closing,
+});
+
+const linked = ({ job, isNew }: { readonly job: Job; readonly isNew: boolean }) => ({ job, isNew, links: { self: `/v1/jobs/${job.id}` } });
+
+/** What a job has said, page by page. */
+const readJobLog = viewerProcedure
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/jobs/{id}/log',
+      aliases: ['/v1/tasks/{id}/log'],
+      status: 200,
+      summary: "Get a job's log, oldest line first",
+      tag: 'jobs',
+    },
+  })
+  .input(ReadJobLogInputSchema.strict())
+  .output(JobLogSchema)
+  .query(async ({ ctx, input, signal }) => {
+    await requireReadJobs(ctx, [input.id], signal);
+    return ctx.services.jobs.log(input, signal ?? ctx.closing);
+  });
+
+/** What a job says, as it says it. The id of each event is the number of its last line: a client that comes back goes on behind it, on any replica. */
+const watchJobLog = viewerProcedure
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/jobs/{id}/log/watch',
+      status: 200,
+      summary: "Stream a job's log until the job finishes",
+      tag: 'jobs',
+      events: JobLogMessageSchema,
+    },
+  })
+  .input(WatchJobLogInputSchema.strict())
+  .subscription(async function* ({ ctx, input, signal }): AsyncGenerator<TrackedEnvelope<JobLogMessage>, void, unknown> {
+    await requireReadJobs(ctx, [input.id], signal);
+    const wish = { id: input.id, after: Number(input.lastEventId ?? 0) };
+    const messages = streamUntil({ closing: ctx.closing, signal }, (until) => ctx.services.jobs.watchLog(wish, until));
+    for await (const { seq, message } of messages) yield tracked(String(seq), JobLogMessageSchema.parse(message));
+  });
+
+const showJob = viewerProcedure
+  .meta({ rest: { method: 'GET', path: '/v1/jobs/{id}', aliases: ['/v1/tasks/{id}'], status: 200, summary: 'Get a job and its attempts', tag: 'jobs' } })
+  .input(JobInputSchema.strict())
+  .output(JobSchema)
+  .query(async ({ ctx, input, signal }) => {
+    const job = await ctx.services.jobs.show(input.id, signal ?? ctx.closing);
+    requireReadKind(ctx.actor, job.kind);
+    return job;
+  });
+
+/** Page by page; a filtered page may hold fewer jobs than asked for although more follow. */
+const listJobs = viewerProcedure
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/jobs',
+      aliases: ['/v1/tasks'],
+      status: 200,
+      summary: 'List jobs, optionally filtered by phase, queue or kind',
+      tag: 'jobs',
+    },
+  })
+  .input(ListJobsInputSchema.strict())
+  .output(ListJobsOutputSchema)
+  .query(async ({ ctx, input, signal }) => {
+    const isKindVisible = (kind: string) => canReadKind(ctx.actor, kind);
+    return { ...ageOf(ctx, input), ...(await ctx.services.jobs.list({ ...input, isKindVisible }, signal ?? ctx.closing)) };
+  });
+
+const listQueues = viewerProcedure
+  .meta({ rest: { method: 'GET', path: '/v1/queues', status: 200, summary: 'List queues with the number of jobs in each phase', tag: 'jobs' } })
+  .input(SearchInputSchema)
+  .output(ListQueuesOutputSchema)
+  .query(async ({ ctx, input, signal }) => {
+    const all = await ctx.services.jobs.queues(signal ?? ctx.closing);
+    return { queues: [...searched(all, input?.search, ({ name, isPaused, idleKinds }) => [name, isPaused ? 'paused' : null, ...idleKinds])] };
+  });
+
+/** One job as it changes. A client that comes back is told the present state first: the ids of events only count. */
+const watchJob = viewerProcedure
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/jobs/{id}/watch',
+      status: 200,
+      summary: "Stream a job's phase and progress until the job finishes",
+      tag: 'jobs',
+      events: JobSchema,
+    },
+  })
+  .input(WatchJobInputSchema.strict())
+  .subscription(async function* ({ ctx, input, signal }): AsyncGenerator<TrackedEnvelope<Job>, void, unknown> {
+    let count = 0;
+    const jobs = streamUntil({ closing: ctx.closing, signal }, (until) => ctx.services.jobs.watch(input.id, until));
+    for await (const job of jobs) {
+      requireReadKind(ctx.actor, job.kind);
+      count += 1;
+      yield tracked(String(count), JobSchema.parse(job));
+    }
+  });
+
+export const jobsRouter = t.router({
+  enqueue: enqueueJob,
+  enqueueMany: enqueueJobs,
+  list: listJobs,
+  queues: listQueues,
+  show: showJob,
+  watch: watchJob,
+  log: readJobLog,
+  watchLog: watchJobLog,
+  cancel: cancelJob,
+  retry: retryJob,
+  remove: removeJob,
+});

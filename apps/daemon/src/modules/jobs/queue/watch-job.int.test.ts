@@ -1,0 +1,205 @@
+// @module-tag extended
+import { setMaxListeners } from 'node:events';
+import { JobLogMessageSchema, JobLogSchema } from '@quorate/core/api/job-log';
+import { EnqueueJobSchema, type Job, JobSchema } from '@quorate/core/api/jobs';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { systemClock } from '@quorate/kit/clock';
+import { anyKind, type JobRun } from '../job-kind';
+import { silentLogger } from '@quorate/kit/logger';
+import { openPass } from '@quorate/kit/testing/open-pass';
+import { keys } from '../../../platform/store/keys';
+import { createJobsEngine } from './engine';
+import { createJobsService, type JobsService } from './jobs-service';
+
+const NEVER = new AbortController().signal;
+const poll = { timeout: 15_000, interval: 20 };
+let server: TestEtcd;
+let ends: (() => Promise<void>)[] = [];
+beforeAll(async () => {
+  server = await startTestEtcd({ address: '127.0.47.12' });
+});
+afterAll(async () => {
+  await server?.stop();
+});
+afterEach(async () => {
+  await Promise.all(ends.map((end) => end()));
+  ends = [];
+  await server.clear();
+});
+
+type Handler = (run: JobRun, payload: { n: number }) => Promise<unknown>;
+const start = (replica: string, run: Handler | null) => {
+  const over = new AbortController();
+  const stop = new AbortController();
+  setMaxListeners(0, over.signal);
+  const client = server.connect();
+  const schema = z.object({ n: z.number() });
+  const kinds = [anyKind({ kind: 'test.run', schema, run: async (payload, at) => ((await run?.(at, payload)) ?? null) as null })];
+  const deps = { etcd: client, clock: systemClock, logger: silentLogger, random: Math.random, signal: over.signal };
+  const engine = createJobsEngine(deps, { replica, concurrency: 10, ttlSeconds: 2, kinds });
+  const working = run === null ? Promise.resolve() : engine.work(openPass(stop.signal));
+  const end = async () => {
+    stop.abort();
+    await working;
+    over.abort();
+    client.close();
+  };
+  ends.push(end);
+  return { jobs: createJobsService({ etcd: client, clock: systemClock, engine, replica }), end, kill: () => client.close() };
+};
+const enqueue = async (jobs: JobsService, part: object = {}): Promise<string> => {
+  const wish = EnqueueJobSchema.parse({ kind: 'test.run', payload: { n: 1 }, ...part });
+  const [one] = await jobs.enqueue([wish], { by: 'ada', identity: 'ada', idempotencyKey: null, signal: NEVER });
+  return one?.job.id ?? '';
+};
+
+/** What a watch has brought so far. */
+const collect = <T>(source: AsyncIterable<T>) => {
+  const seen: T[] = [];
+  const done = (async () => {
+    for await (const item of source) seen.push(item);
+  })();
+  return { seen, done };
+};
+/** A handler that goes on when it is told to. */
+const steps = () => {
+  const waiting: (() => void)[] = [];
+  return { next: () => new Promise<void>((resolve) => waiting.push(resolve)), go: () => waiting.shift()?.(), isWaiting: () => waiting.length > 0 };
+};
+
+describe('a job that is watched', () => {
+  it('is told as it is and whenever it changes, on any replica, and the watch ends with it', async () => {
+    const step = steps();
+    const { jobs } = start('n1', async ({ progress }) => {
+      await step.next();
+      progress({ percent: 40, words: 'nearly half' });
+      await step.next();
+    });
+    const { jobs: other } = start('n2', null);
+    const id = await enqueue(jobs, { delay: '300ms' });
+    const watched = collect(other.watch(id, NEVER));
+    await expect.poll(step.isWaiting, poll).toBe(true);
+    step.go();
+    await expect.poll(async () => (await other.show(id, NEVER)).progress, poll).toEqual({ percent: 40, message: 'nearly half' });
+    expect((await other.list({ limit: 10, phase: 'running' }, NEVER)).jobs[0]?.progress).toEqual({ percent: 40, message: 'nearly half' });
+    await expect.poll(() => watched.seen.at(-1)?.progress ?? null, poll).not.toBeNull();
+    step.go();
+    await watched.done;
+    const phases = watched.seen.map(({ phase }) => phase);
+    expect(phases[0]).toBe('scheduled');
+    expect(phases).toContain('running');
+    expect(phases.at(-1)).toBe('succeeded');
+    for (const job of watched.seen) JobSchema.parse(job);
+    expect(watched.seen.at(-1)?.progress).toBeNull();
+  });
+
+  it('that is over already is told once', async () => {
+    const { jobs } = start('n1', async () => 1);
+    const id = await enqueue(jobs);
+    await expect.poll(async () => (await jobs.show(id, NEVER)).phase, poll).toBe('succeeded');
+    const watched = collect(jobs.watch(id, NEVER));
+    await watched.done;
+    expect(watched.seen.map(({ phase }: Job) => phase)).toEqual(['succeeded']);
+  });
+
+  it('that is not there is said to be so, and one that is deleted ends the watch', async () => {
+    const { jobs } = start('n1', null);
+    await expect(collect(jobs.watch('nosuchjob', NEVER)).done).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    await expect(collect(jobs.watchLog({ id: 'nosuchjob', after: 0 }, NEVER)).done).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    await expect(jobs.log({ id: 'nosuchjob', after: 0, limit: 5 }, NEVER)).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    const id = await enqueue(jobs, { delay: '1h' });
+    const watched = collect(jobs.watch(id, NEVER));
+    await expect.poll(() => watched.seen.length, poll).toBe(1);
+    await server.client.txn({ compares: [], then: [{ kind: 'delete', key: keys.jobs.waiting(id) }] });
+    await watched.done;
+    expect(watched.seen).toHaveLength(1);
+  });
+
+  it('no more when nobody listens: the watch ends with its signal', async () => {
+    const { jobs } = start('n1', null);
+    const id = await enqueue(jobs);
+    const leave = new AbortController();
+    const watched = collect(jobs.watch(id, leave.signal));
+    await expect.poll(() => watched.seen.length, poll).toBe(1);
+    leave.abort();
+    await watched.done;
+  });
+});
+
+describe('the log of a job', () => {
+  it('is followed as it grows, from any line on, over attempts and until the job is over', async () => {
+    const step = steps();
+    const { jobs } = start('n1', async ({ log, attempt }) => {
+      log(`attempt ${attempt} begins`);
+      await step.next();
+      log(`attempt ${attempt} ends`, 'err');
+      if (attempt === 1) throw new Error('once more');
+    });
+    const { jobs: other } = start('n2', null);
+    const id = await enqueue(jobs, { retry: { attempts: 3, first: '50ms', factor: 1, cap: '50ms' } });
+    await expect.poll(step.isWaiting, poll).toBe(true);
+    const all = collect(other.watchLog({ id, after: 0 }, NEVER));
+    const late = collect(other.watchLog({ id, after: 2 }, NEVER));
+    await expect.poll(() => all.seen.flatMap(({ message }) => message.lines).length, poll).toBe(1);
+    step.go();
+    await expect.poll(step.isWaiting, poll).toBe(true);
+    step.go();
+    await Promise.all([all.done, late.done]);
+    const texts = (seen: typeof all.seen) => seen.flatMap(({ message }) => JobLogMessageSchema.parse(message).lines.map(({ seq, text }) => `${seq} ${text}`));
+    expect(texts(all.seen)).toEqual(['1 attempt 1 begins', '2 attempt 1 ends', '3 attempt 2 begins', '4 attempt 2 ends']);
+    expect(texts(late.seen)).toEqual(['3 attempt 2 begins', '4 attempt 2 ends']);
+    expect(all.seen.map(({ message }) => message.isOver)).toEqual([...Array.from({ length: all.seen.length - 1 }, () => false), true]);
+    expect(all.seen.at(-1)?.seq).toBe(4);
+    const page = JobLogSchema.parse(await other.log({ id, after: 1, limit: 2 }, NEVER));
+    expect(page).toMatchObject({ lines: [{ seq: 2 }, { seq: 3 }], nextAfter: 3, isOver: false });
+    expect(await other.log({ id, after: 3, limit: 2 }, NEVER)).toMatchObject({ lines: [{ seq: 4 }], nextAfter: null, isOver: true });
+  });
+
+  it('of a job that says nothing is empty, and its watch still tells the end', async () => {
+    const { jobs } = start('n1', async () => 1);
+    const id = await enqueue(jobs);
+    const watched = collect(jobs.watchLog({ id, after: 0 }, NEVER));
+    await watched.done;
+    expect(watched.seen.at(-1)).toEqual({ seq: 0, message: { lines: [], dropped: 0, isOver: true } });
+  });
+
+  it('goes when the job is deleted, however many chunks it has', async () => {
+    const { jobs } = start('n1', async ({ log }) => log('hello'));
+    const id = await enqueue(jobs);
+    await expect.poll(async () => (await jobs.show(id, NEVER)).phase, poll).toBe('succeeded');
+    const [chunk] = (await server.client.range({ prefix: keys.jobs.logs(id) })).kvs;
+    for (let at = 0; at < 3; at += 1)
+      await server.client.txn({
+        compares: [],
+        then: Array.from({ length: 100 }, (_, n) => ({
+          kind: 'put' as const,
+          key: keys.jobs.logChunk(id, 2 + at * 100 + n),
+          value: chunk?.value ?? new Uint8Array(),
+        })),
+      });
+    await jobs.remove(id, NEVER);
+    expect((await server.client.range({ prefix: keys.jobs.logs(id) })).kvs).toEqual([]);
+    await expect(jobs.show(id, NEVER)).rejects.toMatchObject({ code: 'NOT_FOUND' });
+  });
+
+  it('of a job that takes its workers with it three times is there to be read when it is set aside', async () => {
+    const { jobs } = start('reader', null);
+    const id = await enqueue(jobs);
+    for (let life = 1; life <= 3; life += 1) {
+      const worker = start(`n${life}`, ({ log, attempt }) => {
+        log(`attempt ${attempt} of doom`);
+        return new Promise(() => undefined);
+      });
+      // Only what is written by then is there when the worker is gone.
+      await expect.poll(async () => (await jobs.log({ id, after: 0, limit: 50 }, NEVER)).lines.length, poll).toBe(life);
+      worker.kill();
+    }
+    start('n4', async () => 1);
+    await expect.poll(async () => (await jobs.show(id, NEVER)).phase, poll).toBe('quarantined');
+    const { lines, isOver } = await jobs.log({ id, after: 0, limit: 50 }, NEVER);
+    expect(lines.map(({ attempt, text }) => [attempt, text])).toEqual([1, 2, 3].map((attempt) => [attempt, `attempt ${attempt} of doom`]));
+    expect(isOver).toBe(true);
+  }, 60_000);
+});

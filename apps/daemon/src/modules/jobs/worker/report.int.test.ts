@@ -1,0 +1,221 @@
+// @module-tag extended
+import { setMaxListeners } from 'node:events';
+import { JOB_LOG_MAX_BYTES } from '@quorate/core/api/job-log';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { systemClock } from '@quorate/kit/clock';
+import { randomHex } from '@quorate/kit/ids';
+import { silentLogger } from '@quorate/kit/logger';
+import { createBuckets } from '../store/buckets';
+import { createLane } from '../store/lane';
+import { readLog } from '../store/log-store';
+import { readProgress } from '../store/progress-store';
+import { registerWorker, unregisterWorker } from '../store/worker-store';
+import { keys } from '../../../platform/store/keys';
+import { createReporter } from './report';
+
+const NEVER = new AbortController().signal;
+const poll = { timeout: 15_000, interval: 20 };
+let server: TestEtcd;
+let ends: (() => void)[] = [];
+beforeAll(async () => {
+  server = await startTestEtcd({ address: '127.0.47.11' });
+});
+afterAll(async () => {
+  await server?.stop();
+});
+afterEach(() => {
+  for (const end of ends) end();
+  ends = [];
+});
+
+const newId = () => `abc123405${Date.now().toString(36).padStart(9, '0')}${randomHex(4)}`.slice(0, 27);
+const register = (name: string) =>
+  registerWorker(server.client, { id: `${name}-${randomHex(6)}`, ttlSeconds: 60, record: { v: 1, replica: name, startedAtMs: 0 } }, NEVER);
+const depsOf = (name: string) => ({ etcd: server.client, buckets: createBuckets(server.client), clock: systemClock, logger: silentLogger, lane: laneOf(name) });
+const laneOf = (name: string) => createLane(server.client, `${name}-${randomHex(4)}-l0`);
+const start = async (name: string) => {
+  const worker = await register(name);
+  const life = new AbortController();
+  setMaxListeners(0, life.signal);
+  ends.push(() => life.abort());
+  return { worker, reporter: createReporter({ ...depsOf(name), worker }, life.signal) };
+};
+const linesOf = async (id: string, after = 0, limit = 1_000) => readLog(server.client, { id, after, limit }, NEVER);
+const textsOf = async (id: string) => (await linesOf(id)).lines.map(({ text }) => text);
+
+describe('what a handler says', () => {
+  it('is there in its order, the first line without an end being near, and goes on over attempts', async () => {
+    const { reporter } = await start('n1');
+    const id = newId();
+    const first = reporter.open({ id, number: 1, isFirst: true });
+    first.log('one');
+    await expect.poll(() => textsOf(id), poll).toEqual(['one']);
+    first.log('two\nthree', 'err');
+    await first.end();
+    // Somebody else knows nothing of the log and goes on behind it.
+    const { reporter: other } = await start('n2');
+    const second = other.open({ id, number: 2, isFirst: false });
+    second.log('four', 'note');
+    await second.end();
+    const { lines, dropped } = await linesOf(id);
+    expect(lines.map(({ seq, attempt, stream, text }) => [seq, attempt, stream, text])).toEqual([
+      [1, 1, 'out', 'one'],
+      [2, 1, 'err', 'two'],
+      [3, 1, 'err', 'three'],
+      [4, 2, 'note', 'four'],
+    ]);
+    expect(dropped).toBe(0);
+  });
+
+  it('is read page by page from any line on', async () => {
+    const { reporter } = await start('n1');
+    const id = newId();
+    const report = reporter.open({ id, number: 1, isFirst: true });
+    for (let n = 1; n <= 700; n += 1) report.log(`line ${n}`.padEnd(60));
+    await report.end();
+    const seen: number[] = [];
+    for (let after = 0, more = true; more; after = seen.at(-1) ?? 0) {
+      const page = await linesOf(id, after, 70);
+      seen.push(...page.lines.map(({ seq }) => seq));
+      more = page.more;
+    }
+    expect(seen).toEqual(Array.from({ length: 700 }, (_, n) => n + 1));
+    expect((await linesOf(id, 700)).lines).toEqual([]);
+    expect((await linesOf(id, 5_000)).lines).toEqual([]);
+  });
+
+  it('is kept within its bound however long it goes on, the newest for longest, and says how much is gone', async () => {
+    const { reporter } = await start('n1');
+    const id = newId();
+    const report = reporter.open({ id, number: 1, isFirst: true });
+    const total = 700;
+    for (let n = 1; n <= total; n += 1) {
+      report.log(`${n} `.padEnd(1_000, 'x'));
+      // As fast as it is written, so that none is lost on the way.
+      if (n % 40 === 0) await expect.poll(async () => (await newestOf(id)) >= n, { timeout: 15_000, interval: 5 }).toBe(true);
+    }
+    await report.end();
+    const { lines, dropped } = await linesOf(id);
+    expect(lines.at(-1)?.text.trimEnd().startsWith(`${total} `)).toBe(true);
+    expect(lines.length + dropped).toBe(total);
+    expect(lines.map(({ seq }) => seq)).toEqual(Array.from({ length: lines.length }, (_, at) => dropped + 1 + at));
+    const bytes = lines.reduce((sum, { text }) => sum + text.length, 0);
+    expect(bytes).toBeLessThanOrEqual(JOB_LOG_MAX_BYTES);
+    expect(bytes).toBeGreaterThan(JOB_LOG_MAX_BYTES * 0.8);
+  }, 60_000);
+  const newestOf = async (id: string) => (await linesOf(id, 0, 100_000)).lines.at(-1)?.seq ?? 0;
+
+  it('in a flood costs few writes, keeps the end, and counts every line that is not there', async () => {
+    const { reporter } = await start('n1');
+    const id = newId();
+    const before = (await server.client.range({ prefix: keys.jobs.logs(id) })).revision;
+    const report = reporter.open({ id, number: 1, isFirst: true });
+    const total = 50_000;
+    for (let n = 1; n <= total; n += 1) report.log(`line ${n}`);
+    await report.end();
+    const { lines, dropped, revision } = await linesOf(id, 0, 100_000);
+    const notes = lines.filter(({ stream }) => stream === 'note');
+    expect(lines.length - notes.length + dropped).toBe(total);
+    expect(notes[0]?.text).toMatch(/^dropped \d+ log line/);
+    expect(lines.at(-1)?.text).toBe(`line ${total}`);
+    expect(revision - before).toBeLessThan(20n);
+  });
+
+  it('after its end is not heard', async () => {
+    const { reporter } = await start('n1');
+    const id = newId();
+    const report = reporter.open({ id, number: 1, isFirst: true });
+    report.log('in time');
+    await report.end();
+    report.log('late');
+    expect(report.end()).toBeNull();
+    expect(await textsOf(id)).toEqual(['in time']);
+  });
+
+  it('of many jobs goes together', async () => {
+    const { reporter } = await start('n1');
+    const ids = Array.from({ length: 60 }, newId);
+    const before = (await server.client.range({ prefix: keys.jobs.logs('none') })).revision;
+    await Promise.all(
+      ids.map((id) => {
+        const report = reporter.open({ id, number: 1, isFirst: true });
+        report.log(`hello ${id}`);
+        return report.end();
+      }),
+    );
+    for (const id of ids) expect(await textsOf(id)).toEqual([`hello ${id}`]);
+    const after = (await server.client.range({ prefix: keys.jobs.logs('none') })).revision;
+    expect(after - before).toBeLessThan(15n);
+  });
+});
+
+describe('the log of a job', () => {
+  it('hangs on the lease of its hour, not on that of its worker', async () => {
+    const { worker, reporter } = await start('n1');
+    const id = newId();
+    const report = reporter.open({ id, number: 1, isFirst: true });
+    report.log('last words');
+    await report.end();
+    await unregisterWorker(server.client, worker, NEVER);
+    expect(await textsOf(id)).toEqual(['last words']);
+    const [chunk] = (await server.client.range({ prefix: keys.jobs.logs(id) })).kvs;
+    const { lease } = await createBuckets(server.client)('log', Date.now(), NEVER);
+    expect(chunk?.lease).toBe(lease);
+    const { ttlSeconds } = await server.client.leaseKeepAliveOnce(lease);
+    expect(ttlSeconds).toBeGreaterThan(29 * 24 * 3_600);
+  });
+
+  it('takes no line of a worker that has lost its lease', async () => {
+    const { worker, reporter } = await start('n1');
+    const id = newId();
+    const report = reporter.open({ id, number: 1, isFirst: true });
+    report.log('alive');
+    await expect.poll(() => textsOf(id), poll).toEqual(['alive']);
+    await unregisterWorker(server.client, worker, NEVER);
+    report.log('from the dead');
+    report.progress({ percent: 50, words: 'still here' });
+    await report.end();
+    expect(await textsOf(id)).toEqual(['alive']);
+    expect((await readProgress(server.client, [id], NEVER)).size).toBe(0);
+  });
+
+  it('is left alone when it cannot be read', async () => {
+    const { reporter } = await start('n1');
+    const id = newId();
+    await server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.jobs.logChunk(id, 1), value: new TextEncoder().encode('{') }] });
+    const report = reporter.open({ id, number: 2, isFirst: false });
+    report.log('nowhere to go');
+    await report.end();
+    expect(await linesOf(id)).toMatchObject({ lines: [] });
+  });
+});
+
+describe('how far a job is', () => {
+  const progressOf = async (id: string) => (await readProgress(server.client, [id], NEVER)).get(id) ?? null;
+
+  it('is the newest word, written seldom, within bounds, and gone when the job ends', async () => {
+    const { reporter } = await start('n1');
+    const id = newId();
+    const report = reporter.open({ id, number: 1, isFirst: true });
+    report.progress({ percent: 1, words: 'begun' });
+    await expect.poll(() => progressOf(id), poll).toEqual({ percent: 1, words: 'begun' });
+    const { createRevision } = (await server.client.get(keys.jobs.progress(id))) ?? {};
+    for (let n = 0; n < 10_000; n += 1) report.progress({ percent: n / 100, words: 'on the way' });
+    report.progress({ percent: 250, words: 'x'.repeat(5_000) });
+    await expect.poll(() => progressOf(id), poll).toEqual({ percent: 100, words: 'x'.repeat(256) });
+    const kv = await server.client.get(keys.jobs.progress(id));
+    expect((kv?.modRevision ?? 0n) - (createRevision ?? 0n)).toBe(1n);
+    await report.end();
+    expect(await progressOf(id)).toBeNull();
+  });
+
+  it('goes with the lease of its worker', async () => {
+    const { worker, reporter } = await start('n1');
+    const id = newId();
+    reporter.open({ id, number: 1, isFirst: true }).progress({ percent: null, words: 'looking' });
+    await expect.poll(() => progressOf(id), poll).toEqual({ percent: null, words: 'looking' });
+    await unregisterWorker(server.client, worker, NEVER);
+    expect(await progressOf(id)).toBeNull();
+  });
+});

@@ -1,0 +1,27 @@
+import { ListAuditInputSchema, ListAuditOutputSchema, VerifyAuditOutputSchema } from '@quorate/core/api/audit';
+import { t } from '../rpc/init';
+import { operatorProcedure } from '../rpc/procedures';
+
+/** Who changed what, newest first; a page searches at most 2,000 entries and says how many. */
+const listAudit = operatorProcedure
+  .meta({ rest: { method: 'GET', path: '/v1/audit', status: 200, summary: 'List audit log entries, newest first', tag: 'audit' } })
+  .input(ListAuditInputSchema.strict())
+  .output(ListAuditOutputSchema)
+  .query(({ ctx, input, signal }) => ctx.services.audit.list(input, signal ?? ctx.closing));
+
+/** Walks the whole chain; ends early when the caller goes away. */
+const verifyAudit = operatorProcedure
+  .meta({
+    rest: {
+      method: 'POST',
+      path: '/v1/audit/verify',
+      status: 200,
+      summary: 'Verify the hash chain of the audit log',
+      tag: 'audit',
+    },
+    record: 'never',
+  })
+  .output(VerifyAuditOutputSchema)
+  .mutation(({ ctx, signal }) => ctx.services.audit.verify(signal ?? ctx.closing));
+
+export const auditRouter = t.router({ list: listAudit, verify: verifyAudit });

@@ -1,0 +1,30 @@
+import type { QuorateEvent } from '@quorate/core/events/event';
+import { expect, it } from 'vitest';
+import type { EventNews } from './store';
+import { createNewestEvent } from './newest-event';
+
+const event = (id: string): QuorateEvent => ({
+  v: 1,
+  id,
+  type: 'token.created',
+  event_src_id: 'n1',
+  at: '2026-01-02T03:04:05.000Z',
+  subject: 't',
+  detail: '',
+});
+
+it('is the newest of the log at first, then the last that was written, whatever time it names', async () => {
+  const stop = new AbortController();
+  const told: (string | null)[] = [];
+  const newest = createNewestEvent({
+    page: async () => ({ events: [event('0b'), event('0a')], more: false, revision: 7n }),
+    follow: async function* (): AsyncGenerator<EventNews> {
+      yield { events: [event('0c')], revision: 8n };
+      yield { events: [event('0a')], revision: 9n };
+      stop.abort();
+    },
+  });
+  expect(newest.id()).toBeNull();
+  await newest.follow(() => told.push(newest.id()), stop.signal);
+  expect(told).toEqual(['0b', '0c', '0a']);
+});

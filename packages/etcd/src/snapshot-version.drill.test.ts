@@ -1,0 +1,58 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { silentLogger } from '@quorate/kit/logger';
+import { readEtcdData } from './etcd-data';
+import { createSnapshotOpener } from './open-snapshot';
+import { formOfSnapshot } from './snapshot-version';
+import { otherEtcd, testPath } from './testing/etcd-binary';
+import { etcdctl } from './testing/etcdctl';
+import { storedDeps } from './testing/stored';
+import { startTestCluster, type TestCluster } from './testing/test-cluster';
+
+const signal = new AbortController().signal;
+let cluster: TestCluster;
+let directory: string;
+let file: string;
+beforeAll(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'quorate-form-'));
+  cluster = await startTestCluster(['127.0.21.97'], [], { etcd: otherEtcd('3.7') });
+  const [member] = cluster.members;
+  if (member === undefined) throw new Error('the cluster has a member');
+  await vi.waitFor(async () => expect((await readEtcdData(member.flags.dataDir))?.storageVersion).toBe('3.7'), { timeout: 30_000 });
+  file = join(directory, 'a.db');
+  etcdctl(member.flags, 'snapshot', 'save', file);
+});
+afterAll(async () => {
+  await cluster?.stop();
+  await rm(directory, { recursive: true, force: true });
+});
+
+const openWith = (bin: string) =>
+  createSnapshotOpener({
+    directory: join(directory, 'opened'),
+    tools: async () => ({ etcd: join(bin, 'etcd'), etcdutl: join(bin, 'etcdutl') }),
+    path: testPath(),
+    ...storedDeps,
+    logger: silentLogger,
+  }).open(file, signal);
+
+describe('a snapshot of etcd 3.7', () => {
+  it('says so itself', async () => {
+    expect(await formOfSnapshot(file)).toBe('3.7');
+  });
+
+  it.each(['3.5', '3.6'] as const)('is refused by %s with the version that can read it, not taken for broken', async (version) => {
+    await expect(openWith(otherEtcd(version))).rejects.toMatchObject({
+      code: 'ETCD_CHANGE_REFUSED',
+      message: expect.stringContaining('a.db was created by etcd 3.7, and etcd 3.'),
+    });
+  });
+
+  it('is opened by 3.7', async () => {
+    const opened = await openWith(otherEtcd('3.7'));
+    expect((await opened.client.status()).version).toMatch(/^3\.7\./);
+    await opened.close();
+  });
+});

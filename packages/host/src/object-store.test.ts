@@ -1,0 +1,69 @@
+/** How the object store client treats responses that the test store never sends. */
+import { once } from 'node:events';
+import { createServer, type OutgoingHttpHeaders } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { DIRECT } from '@quorate/kit/proxy-settings';
+import { openPass } from '@quorate/kit/testing/open-pass';
+import { openObjectStore } from './object-store';
+
+type Reply = { readonly status: number; readonly headers?: OutgoingHttpHeaders; readonly body?: string };
+
+const signal = openPass(new AbortController().signal);
+const errorBody = (code: string, more = ''): string => `<Error><Code>${code}</Code><Message>rejected</Message>${more}</Error>`;
+
+const openStore = async (reply: () => Reply) => {
+  const server = createServer((request, response) => {
+    const { status, headers, body } = reply();
+    request.resume();
+    response.writeHead(status, headers).end(body);
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const keys = { accessKeyId: 'a', secretAccessKey: 'b' };
+  const store = await openObjectStore({ ...keys, endpoint, bucket: 'backups', region: 'us-east-1', pathStyle: true, caPem: null, proxySettings: DIRECT });
+  onTestFinished(() => {
+    store.close();
+    server.close();
+  });
+  return store;
+};
+
+describe('Retry-After from an object store', { timeout: 60_000 }, () => {
+  it('delays the retry for longer than the SDK would', { tags: ['extended'] }, async () => {
+    // The store is busy for eight seconds and rejects any earlier retry permanently.
+    let readyAtMs: number | null = null;
+    const store = await openStore(() => {
+      if (readyAtMs !== null) return performance.now() >= readyAtMs ? { status: 200 } : { status: 403, body: errorBody('AccessDenied') };
+      readyAtMs = performance.now() + 7_900;
+      return { status: 503, headers: { 'retry-after': '8' }, body: errorBody('SlowDown') };
+    });
+    await expect(store.putText('a', 'b', signal)).resolves.toBeUndefined();
+  });
+
+  it('is passed to the caller without another request if it is longer than a minute', async () => {
+    let requests = 0;
+    const store = await openStore(() => {
+      requests += 1;
+      return { status: 429, headers: { 'retry-after': '900' }, body: errorBody('SlowDown') };
+    });
+    const retryAfterMs = expect.toSatisfy((ms: number) => ms > 60_000 && ms <= 900_000);
+    await expect(store.putText('a', 'b', signal)).rejects.toMatchObject({ code: 'OBJECT_STORE_UNREACHABLE', data: { retryAfterMs } });
+    expect(requests).toBe(1);
+  });
+});
+
+describe('a rejection by an object store', { timeout: 60_000 }, () => {
+  it('reports both clocks', async () => {
+    const store = await openStore(() => ({ status: 403, headers: { date: 'Wed, 01 Jan 2020 00:00:00 GMT' }, body: errorBody('RequestTimeTooSkewed') }));
+    await expect(store.putText('a', 'b', signal)).rejects.toThrow(/this host \(.+\) is \d+ s ahead of the clock of the object store \(2020-01-01 00:00:00/);
+  });
+
+  it.each<Reply>([
+    { status: 400, body: errorBody('AuthorizationHeaderMalformed', '<Region>eu-west-1</Region>') },
+    { status: 301, headers: { 'x-amz-bucket-region': 'eu-west-1' }, body: errorBody('PermanentRedirect') },
+  ])('reports both regions after status $status', async (reply) => {
+    const store = await openStore(() => reply);
+    await expect(store.putText('a', 'b', signal)).rejects.toThrow('the bucket is in the region eu-west-1, but workers.backup.s3.region is us-east-1');
+  });
+});

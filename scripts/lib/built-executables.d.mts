@@ -1,0 +1,1 @@
+export declare const builtExecutables: () => Promise<{ quorated: string; quorate: string }>;
