@@ -7,7 +7,7 @@ import type { BackupStatus, Snapshot } from '@quorate/core/api/backups';
 import { AppError } from '@quorate/core/errors/app-error';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
-import type { ApiServices } from '@quorate/daemon/api/services';
+import type { ApiServices } from '@quorate/daemon/platform/rpc/services';
 import { fakeJobs } from '@quorate/daemon/api/testing/fake-jobs';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { silentLogger } from '@quorate/kit/logger';

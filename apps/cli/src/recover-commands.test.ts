@@ -6,7 +6,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { errorRow } from '@quorate/core/errors/codes';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
-import type { ApiServices } from '@quorate/daemon/api/services';
+import type { ApiServices } from '@quorate/daemon/platform/rpc/services';
 import { recovered, recoveryPlan, recoveryReport, recoveryStatus } from '@quorate/daemon/api/testing/fake-recovery';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { silentLogger } from '@quorate/kit/logger';

@@ -6,7 +6,8 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { requestJson } from '@quorate/kit/http-json';
 import { silentLogger } from '@quorate/kit/logger';
 import { type AdminSocket, createAdminSocket } from './admin-socket';
-import type { ApiServices, LocalState } from './services';
+import type { ApiServices } from '../platform/rpc/services';
+import type { LocalState } from './ports';
 import { type FakeServices, fakeServices, member } from './testing/fake-services';
 
 let directory: string;

@@ -20,7 +20,8 @@ import { idempotencyKeyOf, registerTrpc } from './http/trpc-plugin';
 import { registerAuditExport } from './rest/audit-export';
 import { registerConsoleSocket } from './rest/console-socket';
 import { registerSnapshotFiles } from './rest/snapshot-files';
-import type { ApiServices, LocalPort } from './services';
+import type { ApiServices } from '../platform/rpc/services';
+import type { LocalPort } from './ports';
 import type { ApiContext, SessionCookie } from '../platform/rpc/init';
 
 /** Whoever may write to this file is known by that. */

@@ -15,6 +15,7 @@ import { createCodec } from '../platform/store/records';
 import { type AdminSocket, createAdminSocket } from './admin-socket';
 import { fakeServices } from './testing/fake-services';
 import { asAdmin, type ServedPublic, servePublic } from './testing/serve-public';
+import { formProblemOf } from '../main/records';
 
 const fake = fakeServices();
 let served: ServedPublic;
@@ -119,7 +120,7 @@ describe('what lies deeper than every reader can follow', () => {
         else expect(read).not.toThrow();
         if (levels < 3 * DEPTH_MAX) expect(rulesOf(`{"etcd":${text}}`)).toEqual(isDeep ? [expect.stringContaining('levels deep')] : []);
         const record = `{"v":1,"kind":"a","queue":"q","payload":${text.startsWith('{') ? text : `{"a":${text}}`}}`;
-        const { form } = describeRecord(kv(keys.jobs.quarantined('job00000001'), record), { secrets: false });
+        const { form } = describeRecord(kv(keys.jobs.quarantined('job00000001'), record), { secrets: false }, formProblemOf);
         expect(form).toBe(isTooDeep(JSON.parse(record)) ? 'hidden' : 'json');
       }),
       { numRuns: 100 },

@@ -8,7 +8,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import type { Health } from '../modules/cluster/health/check-health';
-import type { ApiServices } from './services';
+import type { ApiServices } from '../platform/rpc/services';
 
 /** Body of every health route. */
 export const HEALTH_BODY = z.object({ status: z.enum(['ok', 'fail']), reason: z.string().nullable() });

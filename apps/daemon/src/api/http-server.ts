@@ -22,7 +22,7 @@ import { idempotencyKeyOf, registerTrpc } from './http/trpc-plugin';
 import { registerConsoleSocket } from './rest/console-socket';
 import { OPENAPI_PATH, openApiDocument } from './rest/openapi';
 import { restRoutes } from './rest/routes';
-import type { ApiServices } from './services';
+import type { ApiServices } from '../platform/rpc/services';
 import type { ApiContext } from '../platform/rpc/init';
 
 /** Two hundred a second from one address without credentials: any page, any probe; with them there is no limit. */

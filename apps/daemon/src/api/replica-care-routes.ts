@@ -18,7 +18,7 @@ import { z } from 'zod';
 import type { PeerIdentity } from '@quorate/pki/api';
 import { requestSignal } from './http/request-signal';
 import type { Peer } from './replica-access';
-import type { RecoveryReplicaPort, ReplicaPort, RestoreReplicaPort } from './services';
+import type { RecoveryReplicaPort, ReplicaPort, RestoreReplicaPort } from './ports';
 
 /** Null until the replica serves. */
 export type CarePorts = {

@@ -17,7 +17,7 @@ import { identifyPeer } from '@quorate/pki/chain';
 import { fetchPinnedCa, pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 import type { TcpServer } from './http/tcp-server';
 import { createReplicaServer, type ReplicaServerDeps } from './replica-server';
-import type { ReplicaPort } from './services';
+import type { ReplicaPort } from './ports';
 import { createTestPki, type TestPki } from './testing/certificates';
 import { fakeRecoveryReplica } from './testing/fake-recovery';
 import { fakeRestoreReplica } from './testing/fake-restore';

@@ -55,7 +55,7 @@ import { addInstallRoutes, type InstallDeps } from './install-routes';
 import { checkReplicas, closeWhenRevoked, createShown, type PeerCheck, peerOf, type Shown } from './replica-access';
 import { addCareRoutes, type CarePorts } from './replica-care-routes';
 import { addUpgradeRoutes } from './replica-tunnel';
-import type { NodesPort, ReplicaPort } from './services';
+import type { NodesPort, ReplicaPort } from './ports';
 
 const DEFAULT_LIMITS: RateLimits = { requestsPerMinute: 6_000, failuresPerMinute: 10 };
 /** Replicas keep a few connections each, joiners one: far more is an attack on file descriptors. */

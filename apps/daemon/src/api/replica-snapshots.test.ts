@@ -10,7 +10,7 @@ import { identifyPeer } from '@quorate/pki/chain';
 import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 import type { TcpServer } from './http/tcp-server';
 import { createReplicaServer } from './replica-server';
-import type { ReplicaPort } from './services';
+import type { ReplicaPort } from './ports';
 import { createTestPki, type TestPki } from './testing/certificates';
 import { fakeRecoveryReplica } from './testing/fake-recovery';
 import { fakeRestoreReplica } from './testing/fake-restore';

@@ -18,6 +18,7 @@ import { untilInterrupted } from './interrupt';
 import { type KeyOption, keysOf, withKeyOption } from './key-option';
 import { loadFrom } from './options';
 import { runCommand } from './print-error';
+import { formProblemOf } from '../main/records';
 
 type VerifyOptions = KeyOption & { readonly scratch?: string; readonly json?: boolean };
 
@@ -51,6 +52,7 @@ const verify = async (file: string, options: VerifyOptions): Promise<void> => {
   };
   const results: CheckResult[] = [];
   const deps = {
+    formProblemOf,
     open: openWhole,
     keys,
     clock: systemClock,

@@ -1,5 +1,5 @@
 /** What commands on this host may ask of a run, from its first moment. */
-import type { LocalPort } from '../api/services';
+import type { LocalPort } from '../api/ports';
 import type { Here } from '../platform/context';
 import { systemClock } from '@quorate/kit/clock';
 import type { RunLog } from '../modules/cluster/supervisor/run-log';

@@ -9,7 +9,7 @@ import { releaseNodeVersion } from '@quorate/host/release-node-version';
 import { createLatch } from '@quorate/kit/abort';
 import type { Closer } from '@quorate/kit/closer';
 import { createOutwardGate } from '@quorate/kit/outward-gate';
-import { openAccessRoom } from '../modules/access/service';
+import { openAccessModule } from '../modules/access/module';
 import { createAddressBook } from '../modules/cluster/addresses/address-book';
 import { createAuditLog } from '../platform/audit/audit-log';
 import { createBackupsNow, createBrokenSnapshots } from '../modules/backup/snapshots/backups-now';
@@ -105,7 +105,7 @@ export const createReplicaContext = (options: RunOptions, given: Given) => {
     given.remembered,
   );
   const here = { ...own, observer, ...knownUrls(observer, host) } satisfies Here;
-  const accessRoom = openAccessRoom(here, {
+  const accessRoom = openAccessModule(here, {
     accessTokenMs: options.accessTokenMs,
     announceSetup: (notice) => options.onSetupSecret?.({ ...notice, publicUrl: self().publicUrl }),
     dataSinceMs: dataSince(given.journal.current()),

@@ -30,6 +30,7 @@ import { otherKit } from '../modules/cluster/supervisor/kit-keys';
 import { type Host, toInstallPaths } from './host';
 import { reachedHere } from './recover-host';
 import type { RunOptions } from './run-options';
+import { formProblemOf } from './records';
 
 export type RestoreOptions = Pick<RunOptions, 'config' | 'paths' | 'searchPath' | 'logger' | 'failpoint'> & {
   readonly host: Pick<Host, 'binary' | 'urls'>;
@@ -140,7 +141,7 @@ const prove = async (options: RestoreOptions, signal: AbortSignal): Promise<Veri
   const brought = keyOf(options.kit);
   const { keys, openWhole: open } = snapshotsHere({ ...options, binary: options.host.binary }, brought);
   const clusterKey = brought ?? (await readClusterKey(options.paths.clusterKeyFile));
-  const deps = { open, keys, clock: systemClock, clusterKey: clusterKey?.key ?? null, clusterId: null, by: options.config.etcd.name };
+  const deps = { formProblemOf, open, keys, clock: systemClock, clusterKey: clusterKey?.key ?? null, clusterId: null, by: options.config.etcd.name };
   return verifySnapshot(deps, options.file, { signal, ...(options.onCheck === undefined ? {} : { onCheck: options.onCheck }) });
 };
 

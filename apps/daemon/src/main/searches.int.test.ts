@@ -19,7 +19,8 @@ import { createJobsService } from '../modules/jobs/queue/jobs-service';
 import { createAuditStore } from '../platform/audit/store';
 import { createEventsStore } from '../platform/events/store';
 import { keys } from '../platform/store/keys';
-import { createAuditIndex, createEventsIndex, createJobsIndex } from '../platform/store/log-indexes';
+import { createAuditIndex, createEventsIndex } from '../platform/store/log-indexes';
+import { createJobsIndex } from '../modules/jobs/store/search-index';
 import type { SearchIndex } from '../platform/store/search-index';
 
 const poll = { timeout: 30_000 };

@@ -25,7 +25,7 @@ import { watchDepartures } from '../modules/cluster/membership/service';
 import { tellCertificates, writeOwnRow } from '../modules/cluster/membership/own-row';
 import { settleOutward } from '../modules/cluster/suspension/service';
 import { recoveredSince, tellOfRecovery } from '../modules/backup/recovery/service';
-import { settleUndoneRecovery } from '../modules/backup/recovery/undone';
+import { settleUndoneRecovery } from '../modules/compute/recovery/undone';
 import { endRestore, isRestoredInPlace, leavePresentData, settleRestoredData } from '../modules/backup/restore/service';
 import type { EtcdKeeper } from '../modules/cluster/supervisor/etcd-keeper';
 import { handOverLeadership } from '../modules/cluster/supervisor/hand-over';
@@ -40,7 +40,7 @@ import { requireComeback } from './may-restart';
 import { createPatience } from './patience';
 import { pushJoined } from './pushed-run';
 import type { ReplicaContext } from './replica-context';
-import { answerReplicas, openRooms, startRooms } from './rooms';
+import { createReplicaApi, type Modules, openModules, startModules } from './modules';
 import { keepReceivedKey, settleCa, startClusterKey } from './settle-keys';
 
 export type Serving = {
@@ -81,10 +81,10 @@ export const serveReplica = async (serving: Serving): Promise<void> => {
   const loops: { observer: Loop | null; membership: Loop | null } = { observer: null, membership: null };
   const wakeObserver = () => loops.observer?.wake();
   const wakeMembership = () => loops.membership?.wake();
-  const rooms = openRooms(context, { ...serving, isStopping: () => signal.aborted, wakeObserver, wakeMembership });
-  const { restore, recovery } = rooms;
+  const modules = openModules(context, { ...serving, isStopping: () => signal.aborted, wakeObserver, wakeMembership });
+  const { restore, recovery } = modules.backup;
   const start = (): void => {
-    edges.services ??= startRooms(context, rooms, { host, edges, isStopping: () => signal.aborted });
+    edges.services ??= startModules(context, modules, { host, edges, isStopping: () => signal.aborted });
   };
   accessRoom.start(life);
   const sinceMs = systemClock.monotonic();
@@ -117,7 +117,7 @@ export const serveReplica = async (serving: Serving): Promise<void> => {
     tell: context.setAddress,
   });
   edges.addresses = addresses;
-  edges.replica = answerReplicas(context, rooms, addresses);
+  edges.replica = createReplicaApi(context, modules, addresses);
   edges.restore = restore;
   edges.recovery = recovery;
   // Without users, sessions and tokens at hand every call would be refused as unauthenticated: until then it is told that we are starting.
@@ -133,8 +133,8 @@ export const serveReplica = async (serving: Serving): Promise<void> => {
     await accessRoom.catchUp(signal);
     start();
     const { promote_interval: everyMs } = config.membership;
-    loops.membership = runLoop({ name: 'membership', everyMs, calm: context.observer.calm, signal: life, logger, run: rooms.membership.turn });
-    await beginServing(serving, rooms);
+    loops.membership = runLoop({ name: 'membership', everyMs, calm: context.observer.calm, signal: life, logger, run: modules.cluster.membership.turn });
+    await beginServing(serving, modules.cluster);
     void watchDepartures(context, wakeMembership);
     await over;
   } finally {
@@ -147,7 +147,7 @@ export const serveReplica = async (serving: Serving): Promise<void> => {
 };
 
 /** What a replica does from the moment that it serves, and that it does. */
-const beginServing = async (serving: Serving, { active, alerts, certs, corruption, duties }: ReturnType<typeof openRooms>): Promise<void> => {
+const beginServing = async (serving: Serving, { active, alerts, certs, corruption, duties }: Modules['cluster']): Promise<void> => {
   const { context, runLog } = serving;
   const { logger, signal } = context;
   const redraw = (at: AbortSignal) => coalesce(context.observer.redraw, { everyMs: REDRAW_EVERY_MS, signal: at });

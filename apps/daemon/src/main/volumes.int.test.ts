@@ -5,6 +5,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, sy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
+import type { NodeInfo } from '@quorate/core/compute/node';
 import { poolCalls, volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { PoolPlace, Volume } from '@quorate/core/compute/vm';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -212,7 +213,7 @@ describe.skipIf(qemuHere === null)('an image that is added', () => {
     } as const;
     const bytes = () => ({ sizeBytes: good.length, content: Readable.from([good]), sha256: () => image.sha256 });
     const sample = (states: Readonly<Record<string, 'ready' | 'maintenance'>>) => {
-      const nodes = async () => Object.entries(states).map(([name, state]) => ({ name, state, isReplica: false }));
+      const nodes = async () => Object.entries(states).map(([name, state]) => ({ name, state, isReplica: false }) as NodeInfo);
       return sampleImage({ links, nodes, bytes }, image, { ...run, id: 'job', fence: '1', attempt: 1, log: () => undefined });
     };
 

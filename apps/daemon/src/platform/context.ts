@@ -5,7 +5,6 @@
 
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { ListEventsOutput } from '@quorate/core/api/events';
-import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
 import type { Duties } from '@quorate/core/cluster/duties';
 import type { Config } from '@quorate/core/config/schema';
 import type { RunEnding } from '@quorate/core/endings/endings';
@@ -13,7 +12,7 @@ import type { QuorateEvent, RecordEvent } from '@quorate/core/events/event';
 import type { KnownMember } from '@quorate/core/join/known-member';
 import type { ReplicaStatus } from '@quorate/core/join/wire';
 import type { ReplicaPaths } from '../config/paths';
-import type { Compare, EtcdClient, EtcdStatus, Op } from '@quorate/etcd/api';
+import type { EtcdClient, EtcdStatus, Op } from '@quorate/etcd/api';
 import type { SnapshotOpener } from '@quorate/etcd/open-snapshot';
 import type { PlainDeps } from '@quorate/etcd/stored-snapshot';
 import type { ReplicaClient } from '@quorate/host/replica-client';
@@ -27,8 +26,7 @@ import type { ProxySettings } from '@quorate/kit/proxy-settings';
 import type { ClusterCa } from '@quorate/pki/api';
 import type { ClusterKey } from '@quorate/pki/seal';
 import type { SnapshotKeys } from '@quorate/pki/snapshot-keys';
-import type { FenceOffset } from '../modules/jobs/fencing/store';
-import type { Stores } from '../main/stores';
+import type { PlatformStores } from './stores';
 
 export type Here = {
   readonly config: Config;
@@ -45,7 +43,7 @@ export type Here = {
   /** Done when the daemon is told to stop, while it still serves everything; half a second at most. */
   readonly beforeStop: (step: () => Promise<void>) => void;
   readonly etcd: EtcdClient;
-  readonly stores: Stores;
+  readonly stores: PlatformStores;
   /** Reads and opens snapshots on this host. */
   readonly snapshots: SnapshotOpener & PlainDeps & { readonly keys: SnapshotKeys };
   readonly self: () => { readonly memberId: string; readonly name: string; readonly replicaUrl: string; readonly publicUrl: string | null };
@@ -95,34 +93,5 @@ export type Here = {
   readonly restart: (why: RunEnding | 'version-changed', afterMs?: number) => void;
 };
 
-/** The offset that keeps fencing tokens rising across restores and recoveries. */
-export type Fencing = {
-  /** Resolves once this replica may issue tokens. Throws the signal's reason. */
-  readonly ready: (signal: AbortSignal) => Promise<void>;
-  /** The offset as last read, or null before `ready` resolves. */
-  readonly current: () => FenceOffset | null;
-  /** Makes all later tokens higher than `fence`, which a node holds. Resolves to the offset. Throws as an etcd write does. */
-  readonly raiseAbove: (fence: bigint) => Promise<bigint>;
-};
-
-/** Has one job done. `identity`: whose idempotency keys it shares. */
-export type EnqueueOne = (
-  job: EnqueueJob,
-  asking: { readonly by: string; readonly identity: string; readonly idempotencyKey: string | null; readonly signal: AbortSignal },
-) => Promise<{ readonly job: Job; readonly isNew: boolean }>;
-
-/** Of the queue, for rooms that make jobs together with records of their own. */
-export type JobQueue = {
-  readonly maker: {
-    /** What comes back writes the job and `ops`; null: the compares do not hold, nothing was written. */
-    readonly prepare: (
-      job: EnqueueJob,
-      by: string,
-    ) => Promise<{
-      readonly enqueue: (guard: { readonly compares: readonly Compare[]; readonly ops: (jobId: string) => readonly Op[] }) => Promise<string | null>;
-    }>;
-    readonly enqueue: (job: EnqueueJob, asking: { by: string; idempotencyKey: string; signal: AbortSignal }) => Promise<{ readonly job: Job }>;
-    /** True when it will not run any more by itself. */
-    readonly isOver: (id: string, signal: AbortSignal) => Promise<boolean>;
-  };
-};
+/** The context that satisfies each of the functions `F`, which take it as their first parameter: `ContextOf<typeof a | typeof b>`. */
+export type ContextOf<F> = [F] extends [(context: infer Context, ...rest: never[]) => unknown] ? Context : never;

@@ -1,7 +1,7 @@
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { FastifyRequest } from 'fastify';
 import type { Actor, Origin } from '../../platform/rpc/actor';
-import type { ApiServices } from '../services';
+import type { ApiServices } from '../../platform/rpc/services';
 
 const BEARER = /^Bearer +(\S+)$/i;
 

@@ -9,7 +9,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { FastifyInstance, FastifyReply } from 'fastify';
 import { z } from 'zod';
 import { requestSignal } from '../http/request-signal';
-import type { ApiServices } from '../services';
+import type { ApiServices } from '../../platform/rpc/services';
 import { askProcedure, type BytesDeps, lengthOf, MEDIA_TYPE, routeOf, sendBytes, takeBytes, ticketIn } from './bytes';
 import { addFileContents } from './file-contents';
 

@@ -5,7 +5,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { createFeed } from '@quorate/kit/feed';
 import type { Actor } from '../../platform/rpc/actor';
 import type { SignedIn } from '../../modules/access/sessions/session-maker';
-import type { AccessPorts } from '../services';
+import type { AccessPorts } from '../../modules/access/access';
 
 const CHALLENGE = { ticket: 'qs1.ticket', challenge: 'AQID', rpId: 'quorate.example.net' };
 const PASSKEY = { id: '5f1c09a2b7d4', name: 'laptop', rpId: CHALLENGE.rpId, isVerifying: true, createdAt: '2026-06-01T08:00:00.000Z', lastUsedAt: null };

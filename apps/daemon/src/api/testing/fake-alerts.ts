@@ -3,7 +3,7 @@ import type { AlertsOutput, Mute } from '@quorate/core/api/alerts';
 import { AppError } from '@quorate/core/errors/app-error';
 import { buildCondition } from '@quorate/core/health/catalogue';
 import { exampleFacts } from '@quorate/core/health/example-facts';
-import type { ApiServices } from '../services';
+import type { ApiServices } from '../../platform/rpc/services';
 
 const ago = (minutes: number): string => new Date(Date.now() - minutes * 60_000).toISOString();
 const CHANNEL = { from: null, to: [], severity: 'warning', quiet: null, failure: null, updatedBy: 'ada' } satisfies Partial<Channel>;

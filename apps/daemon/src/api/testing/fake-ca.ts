@@ -1,7 +1,7 @@
 /** The replacing of a CA as hand-made ports answer it. */
 import type { CaRotationStatus } from '@quorate/core/api/ca-rotation';
 import type { KeyRotationStatus } from '@quorate/core/api/key-rotation';
-import type { ApiServices } from '../services';
+import type { ApiServices } from '../../platform/rpc/services';
 
 export const caRotation = (part: Partial<CaRotationStatus> = {}): CaRotationStatus => ({
   id: '00112233445566aa',

@@ -3,7 +3,7 @@ import { type Duties, dutiesOf, NO_DUTIES, withLeadership, withMaintenance } fro
 import { judgeSafety } from '@quorate/core/cluster/safety';
 import { withStandby } from '@quorate/core/cluster/standby';
 import { findMember } from '../../modules/cluster/duties/safety';
-import type { ApiServices } from '../services';
+import type { ApiServices } from '../../platform/rpc/services';
 
 /** Duties in memory, judged by core's rules from the picture of a cluster; whoever is ready there is fit. */
 export const fakeDuties = (status: () => ClusterStatus, onChange: (duties: Duties) => void = () => undefined): ApiServices['duties'] => {

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import type { FileContent, StoredFile } from '@quorate/core/api/files';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { ApiServices } from '../services';
+import type { ApiServices } from '../../platform/rpc/services';
 
 const GIB = 1024 ** 3;
 type Has = StoredFile['replicas'][number]['has'];

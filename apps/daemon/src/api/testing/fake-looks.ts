@@ -6,7 +6,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { createLogTail } from '@quorate/kit/log-tail';
 import { readLog } from '../../modules/cluster/diagnostics/read-log';
 import { planGrid } from '../../modules/cluster/diagnostics/trends';
-import type { ApiServices } from '../services';
+import type { ApiServices } from '../../platform/rpc/services';
 
 const PAST = { 'app/settings': '{\n  "theme": "plain",\n  "retries": 3\n}', 'db/main/master': '10.0.0.5', 'db/reports/master': '10.0.0.7' };
 

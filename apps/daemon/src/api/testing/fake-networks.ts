@@ -3,7 +3,7 @@ import { DEFAULT_NETWORK, type NetworkPlan, natAddressesOf } from '@quorate/core
 import { NO_RULES } from '@quorate/core/compute/network-rules';
 import { AppError } from '@quorate/core/errors/app-error';
 import { planNetwork } from '../../modules/compute/networks/plan-network';
-import type { ApiServices } from '../services';
+import type { ApiServices } from '../../platform/rpc/services';
 
 const shown = (plan: NetworkPlan, vms: Network['vms'] = []): Network => ({
   ...plan,

@@ -2,7 +2,7 @@ import type { Node } from '@quorate/core/api/nodes';
 import { searched } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
-import type { ApiServices } from '../services';
+import type { ApiServices } from '../../platform/rpc/services';
 
 const GIB = 1024 ** 3;
 

@@ -1,7 +1,8 @@
 /** A cluster that lost its quorum, as hand-made ports tell of it. */
 import type { RecoveryPlanOutput, RecoveryReport, RecoveryStatus } from '@quorate/core/api/recovery';
 import type { SurvivorReport } from '@quorate/core/recovery/survivor-report';
-import type { ApiServices, RecoveryReplicaPort } from '../services';
+import type { ApiServices } from '../../platform/rpc/services';
+import type { RecoveryReplicaPort } from '../ports';
 
 export const survivorReport = (part: Partial<SurvivorReport> = {}): SurvivorReport => ({
   v: 1,

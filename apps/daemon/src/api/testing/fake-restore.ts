@@ -1,7 +1,8 @@
 /** A restore as hand-made ports answer it. */
 import type { RestorePlan, RestoreStatus } from '@quorate/core/api/restore';
 import type { RestoreProgress, RestoreReadiness } from '@quorate/core/restore/wire';
-import type { ApiServices, RestoreReplicaPort } from '../services';
+import type { ApiServices } from '../../platform/rpc/services';
+import type { RestoreReplicaPort } from '../ports';
 
 export const RESTORE_ID = '00112233445566aa';
 export const RESTORE_SNAPSHOT = 'quorate-20260606T031500Z.db';

@@ -14,7 +14,7 @@ import type { JobsService } from '../../modules/jobs/queue/jobs-service';
 import type { QueueSettings } from '../../modules/jobs/queue/queue-settings';
 import type { RecordRestores } from '../../modules/backup/record-restore/record-restore';
 import type { Schedules } from '../../modules/jobs/schedules/schedules';
-import type { ApiServices, MutationsPort } from '../services';
+import type { ApiServices, MutationsPort } from '../../platform/rpc/services';
 import { type FakeAccess, fakeAccess } from './fake-access';
 import { fakeAlerts } from './fake-alerts';
 import { fakeKeys } from './fake-ca';

@@ -2,7 +2,7 @@ import type { Image } from '@quorate/core/api/images';
 import type { Pool, PoolVolume } from '@quorate/core/api/pools';
 import type { VmBackup } from '@quorate/core/api/vm-backups';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { ApiServices } from '../services';
+import type { ApiServices } from '../../platform/rpc/services';
 
 const GIB = 1024 ** 3;
 const NODES = ['quorate-0', 'quorate-1', 'quorate-2'];

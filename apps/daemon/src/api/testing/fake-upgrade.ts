@@ -1,6 +1,6 @@
 /** An upgrade as hand-made ports answer it. */
 import type { UpgradePlan, UpgradeStatus } from '@quorate/core/api/upgrade';
-import type { ApiServices } from '../services';
+import type { ApiServices } from '../../platform/rpc/services';
 
 const THREE = ['n2', 'n3', 'n1'] as const;
 const ROUND = { program: 'etcd', version: '3.6.17', isDowngrade: false } as const;

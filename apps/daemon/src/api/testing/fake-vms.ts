@@ -1,6 +1,6 @@
 import type { Vm, VmTask } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { ApiServices } from '../services';
+import type { ApiServices } from '../../platform/rpc/services';
 
 const MIB = 2 ** 20;
 const JOB = '1k2j3h4g5f0a5m9x8c7v6b0001a';

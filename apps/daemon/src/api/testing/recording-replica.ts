@@ -15,7 +15,7 @@ import { type AuditStore, createAuditStore } from '../../platform/audit/store';
 import { createJoinTokensStore } from '../../modules/cluster/join/tokens-store';
 import { createOnceStore } from '../../platform/idempotency/store';
 import { createEventToPut } from '../../platform/store/testing/event-to-put';
-import type { ApiServices } from '../services';
+import type { ApiServices } from '../../platform/rpc/services';
 import { type ApiContext, t } from '../../platform/rpc/init';
 import { appRouter } from '../router';
 import { actor } from './fake-access';

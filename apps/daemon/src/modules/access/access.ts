@@ -152,3 +152,6 @@ const createSetupSecret = (deps: SetupSecretDeps) => {
     },
   };
 };
+
+/** The part of the module that the API exposes. */
+export type AccessPorts = Pick<AccessRoom, 'account' | 'apiTokens' | 'authenticate' | 'session' | 'sessions' | 'users'>;

@@ -1,6 +1,13 @@
 import { ListAuditInputSchema, ListAuditOutputSchema, VerifyAuditOutputSchema } from '@quorate/core/api/audit';
 import { t } from '../rpc/init';
 import { operatorProcedure } from '../rpc/procedures';
+import type { AuditRoom } from './service';
+
+declare module '../rpc/services' {
+  interface ApiServices {
+    readonly audit: Pick<AuditRoom, 'export' | 'list' | 'verify'>;
+  }
+}
 
 /** Who changed what, newest first; a page searches at most 2,000 entries and says how many. */
 const listAudit = operatorProcedure

@@ -5,6 +5,16 @@ import type { EventsUpdate } from './follow-events';
 import { t } from '../rpc/init';
 import { viewerProcedure } from '../rpc/procedures';
 import { streamUntil } from '../rpc/stream';
+import type { EventLog } from './event-log';
+
+declare module '../rpc/services' {
+  interface ApiServices {
+    readonly events: Pick<EventLog, 'list'> & {
+      /** The newest events, or those behind `lastEventId`, then each further one, until the signal aborts. */
+      readonly follow: (lastEventId: string | null, signal: AbortSignal) => AsyncIterable<{ readonly id: string; readonly message: EventsMessage }>;
+    };
+  }
+}
 
 /** What happened, newest first, page by page. */
 const listEvents = viewerProcedure

@@ -1,7 +1,7 @@
 import { AuditEntrySchema } from '@quorate/core/api/audit';
 import { z } from 'zod';
 import type { EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
-import { notActive } from '../../modules/cluster/virtual-ip/store';
+import { notActive } from './not-active';
 import type { AppendWith } from '../audit/store';
 import { confirmedRead } from '../store/confirmed-read';
 import type { Fence } from '../store/held-key';

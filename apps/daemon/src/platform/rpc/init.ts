@@ -7,7 +7,7 @@ import type { AppError } from '@quorate/core/errors/app-error';
 import { initTRPC } from '@trpc/server';
 import type { z } from 'zod';
 import type { Actor } from './actor';
-import type { ApiServices } from '../../api/services';
+import type { ApiServices } from './services';
 import { problemOf } from './trpc-error';
 
 /** The cookie that proves a session to its own origin. */

@@ -16,7 +16,7 @@ import type { Actor } from './actor';
 import { auditWord } from '../audit/redact-input';
 import type { Mutation, Outcome, Ran } from '../idempotency/mutation';
 import type { AuditNotes, Once } from '../store/txn';
-import type { ApiServices, MutationsPort } from '../../api/services';
+import type { ApiServices, MutationsPort } from './services';
 import { createStreamGuard } from './guard-stream';
 import { type ApiContext, type ProcedureMeta, restTags, t } from './init';
 import { appErrorOf, toTrpcError } from './trpc-error';

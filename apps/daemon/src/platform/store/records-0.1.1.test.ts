@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { bytes, text } from '@quorate/etcd/testing/bytes';
 import { CaRowSchema } from '../../modules/cluster/certificates/ca-store';
 import { ClusterKeyRowSchema } from '../../modules/cluster/certificates/cluster-key-store';
-import { formProblemOf } from '../../modules/backup/browse/record-forms';
+import { formProblemOf } from '../../main/records';
 import { createCodec } from './records';
 import { ReplicaRowSchema } from '../../modules/cluster/membership/replicas-store';
 import records from './testing/records-0.1.1.json';

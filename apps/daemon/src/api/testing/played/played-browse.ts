@@ -2,7 +2,7 @@
 import type { RecordHead, SnapshotRecord } from '@quorate/core/api/browse';
 import type { PlannedRecord } from '@quorate/core/api/record-restore';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { ApiServices } from '../../services';
+import type { ApiServices } from '../../../platform/rpc/services';
 
 const HOUR_MS = 3_600_000;
 const LIVE = 'live';

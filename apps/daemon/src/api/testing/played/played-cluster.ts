@@ -13,7 +13,7 @@ import type { CachedMember } from '../../../modules/cluster/health/member-cache'
 import { makeEtcdStatus, makeFacts, makeHeard, makeLiveJoin } from '../../../modules/cluster/health/testing/made-up-facts';
 import { previewMemberRemoval } from '../../../modules/cluster/membership/removal';
 import { makeJoiner } from '../../../modules/cluster/join/testing/join-fixtures';
-import type { ClusterPort } from '../../services';
+import type { ClusterPort } from '../../../modules/cluster/membership/router';
 
 /** The replica that is played. */
 export const SELF = 'quorate-0';

@@ -13,7 +13,7 @@ import { snapshotNameAt } from '@quorate/core/backup/snapshot-name';
 import { BackupConfigSchema } from '@quorate/core/config/backup-schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
-import type { ApiServices } from '../../services';
+import type { ApiServices } from '../../../platform/rpc/services';
 import { recoveryPlan, recoveryStatus, survivorReport } from '../fake-recovery';
 import { restorePlan } from '../fake-restore';
 

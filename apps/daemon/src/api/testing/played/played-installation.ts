@@ -4,7 +4,7 @@ import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { METRICS_STEPS, type MetricsPoint } from '@quorate/core/api/metrics';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { describeSettings } from '../../../config/describe-settings';
-import type { ApiServices } from '../../services';
+import type { ApiServices } from '../../../platform/rpc/services';
 import { SELF } from './played-cluster';
 
 const DAY_MS = 86_400_000;

@@ -12,7 +12,7 @@ import { openClusterKey } from '@quorate/pki/seal';
 import { createAccessRoom } from '../../../modules/access/access';
 import { createPasswordHasher } from '../../../modules/access/users/password-hash';
 import { createMemoryAccessStores } from '../../../modules/access/testing/memory-access-stores';
-import type { AccessPorts } from '../../services';
+import type { AccessPorts } from '../../../modules/access/access';
 import { actor } from '../fake-access';
 
 const HOST = actor({ kind: 'admin-socket', name: 'local administrator', id: null, from: 'admin-socket' });

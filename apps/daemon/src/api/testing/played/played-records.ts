@@ -12,7 +12,7 @@ import { followEvents } from '../../../platform/events/follow-events';
 import { createJoinTokens } from '../../../modules/cluster/join/tokens';
 import { entryOf } from '../../../platform/idempotency/mutation';
 import { createMemoryAuditStore, createMemoryEventsStore, createMemoryJoinTokensStore } from '../../../platform/store/testing/memory-log-stores';
-import type { ApiServices } from '../../services';
+import type { ApiServices } from '../../../platform/rpc/services';
 import { SELF } from './played-cluster';
 
 const MINUTE_MS = 60_000;

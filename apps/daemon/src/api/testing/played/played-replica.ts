@@ -7,7 +7,7 @@ import type { Snapshot } from '@quorate/core/api/backups';
 import type { RecordEvent } from '@quorate/core/events/event';
 import { type LogFields, type Logger, silentLogger } from '@quorate/kit/logger';
 import { createPublicServer } from '../../http-server';
-import type { ApiServices } from '../../services';
+import type { ApiServices } from '../../../platform/rpc/services';
 import { fakeAlerts } from '../fake-alerts';
 import { fakeDuties } from '../fake-duties';
 import { fakeFiles } from '../fake-files';

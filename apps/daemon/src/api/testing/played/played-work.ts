@@ -5,7 +5,7 @@ import { searched } from '@quorate/core/api/search';
 import type { Worker } from '@quorate/core/api/workers';
 import { AppError } from '@quorate/core/errors/app-error';
 import { JOB_PHASES, type JobPhase } from '@quorate/core/jobs/phase';
-import type { ApiServices } from '../../services';
+import type { ApiServices } from '../../../platform/rpc/services';
 import { fakeJobs, job, queue } from '../fake-jobs';
 
 const MINUTE_MS = 60_000;

@@ -9,6 +9,13 @@ import {
 } from '@quorate/core/api/access';
 import { t } from '../../../platform/rpc/init';
 import { changeOf, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { AccessRoom } from '../access';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly apiTokens: AccessRoom['apiTokens'];
+  }
+}
 
 const list = viewerProcedure
   .meta({ rest: { method: 'GET', path: '/v1/api-tokens', status: 200, summary: 'List API tokens, without their secrets', tag: 'access' } })

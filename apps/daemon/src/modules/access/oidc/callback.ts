@@ -1,4 +1,4 @@
-import type { ApiServices } from '../../../api/services';
+import type { ApiServices } from '../../../platform/rpc/services';
 import type { ApiContext } from '../../../platform/rpc/init';
 
 type Calling = Pick<ApiContext, 'ownAddress' | 'pageOrigin'> & { readonly services: { readonly cluster: Pick<ApiServices['cluster'], 'status'> } };

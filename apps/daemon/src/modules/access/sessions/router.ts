@@ -2,6 +2,13 @@
 import { ListSessionsInputSchema, ListSessionsOutputSchema, RevokedSessionsSchema, RevokeSessionInputSchema } from '@quorate/core/api/access';
 import { t } from '../../../platform/rpc/init';
 import { changeOf, selfProcedure } from '../../../platform/rpc/procedures';
+import type { AccessRoom } from '../access';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly sessions: AccessRoom['sessions'];
+  }
+}
 
 const list = selfProcedure
   .meta({

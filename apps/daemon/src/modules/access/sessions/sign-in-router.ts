@@ -20,6 +20,14 @@ import type { SignedIn } from './session-maker';
 import { callbackOf } from '../oidc/callback';
 import { type ApiContext, t } from '../../../platform/rpc/init';
 import { openProcedure, selfProcedure } from '../../../platform/rpc/procedures';
+import type { AccessRoom } from '../access';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly authenticate: AccessRoom['authenticate'];
+    readonly session: AccessRoom['session'];
+  }
+}
 
 const originOf = ({ from, agent }: ApiContext): Origin => ({ from, agent });
 

@@ -23,6 +23,13 @@ import { z } from 'zod';
 import { callbackOf } from '../oidc/callback';
 import { t } from '../../../platform/rpc/init';
 import { changeOf, selfProcedure } from '../../../platform/rpc/procedures';
+import type { AccessRoom } from '../access';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly account: AccessRoom['account'];
+  }
+}
 
 const changePassword = selfProcedure
   .meta({

@@ -12,6 +12,13 @@ import {
 } from '@quorate/core/api/access';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, changeOf } from '../../../platform/rpc/procedures';
+import type { AccessRoom } from '../access';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly users: AccessRoom['users'];
+  }
+}
 
 const list = adminProcedure
   .meta({ rest: { method: 'GET', path: '/v1/users', status: 200, summary: 'List users', tag: 'access' } })

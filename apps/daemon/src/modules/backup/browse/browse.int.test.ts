@@ -15,6 +15,7 @@ import { keys } from '../../../platform/store/keys';
 import { credentialsCodec, userCodec } from '../../access/users/store';
 import { createBrowse } from './browse';
 import { createOpenedSnapshots, type OpenedSnapshots } from './opened-snapshots';
+import { formProblemOf } from '../../../main/records';
 
 const { signal } = new AbortController();
 const FIRST = 'quorate-20260101T000000Z.db';
@@ -94,6 +95,7 @@ beforeAll(async () => {
   });
   opened = createOpenedSnapshots({ open: opener.open, clock: systemClock, logger: silentLogger }, { idleMs: 300_000, max: 2 });
   browse = createBrowse({
+    formProblemOf,
     opened,
     live: etcd.client,
     clock: systemClock,

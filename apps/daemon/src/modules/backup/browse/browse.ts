@@ -28,9 +28,11 @@ import { parseDiffCursor, writeDiffCursor } from './diff-cursor';
 import { diffSides } from './diff-sides';
 import type { SnapshotFile } from './opened-snapshots';
 import { LIVE, openedSide, type ReadableSide, readRecord, type SidesDeps, shownSide, withSide, withSides } from './sides';
+import type { RecordCheck } from '../../../platform/store/record-decoders';
 
 export type BrowseDeps = SidesDeps & {
   readonly clock: Clock;
+  readonly formProblemOf: RecordCheck;
   /** Names of all snapshots that any replica has, newest first. */
   readonly names: (signal: AbortSignal) => Promise<readonly string[]>;
   /** What is known of a file without opening it: its records by kind; null: nothing. */
@@ -82,7 +84,7 @@ export const createBrowse = (deps: BrowseDeps) => {
       withSide(deps, { name, signal: options.signal }, async (side) => {
         const kv = await readRecord(side, path, options.signal);
         if (kv === null) throw new AppError('NOT_FOUND', { message: `record ${path} does not exist in ${name}`, data: { name, path } });
-        return { snapshot: shownSide(side), record: describeRecord(kv, options) };
+        return { snapshot: shownSide(side), record: describeRecord(kv, options, deps.formProblemOf) };
       }),
 
     diff: async ({ name, against, cursor, ...wish }: DiffSnapshotInput, signal: AbortSignal): Promise<DiffSnapshotOutput> => {
@@ -103,7 +105,7 @@ export const createBrowse = (deps: BrowseDeps) => {
         const [one, other] = await Promise.all([readRecord(sides[0], path, signal), readRecord(sides[1], path, signal)]);
         if (one === null && other === null)
           throw new AppError('NOT_FOUND', { message: `record ${path} does not exist in ${name} or ${against}`, data: { path } });
-        return { before: shownSide(sides[0]), after: shownSide(sides[1]), ...compareRecords(one, other) };
+        return { before: shownSide(sides[0]), after: shownSide(sides[1]), ...compareRecords(one, other, deps.formProblemOf) };
       }),
 
     lastSeen: (input: LastSeenInput, signal: AbortSignal): Promise<LastSeenOutput> => lastSeen(deps, input, signal),
@@ -132,8 +134,8 @@ const bothOf = (before: ReadableSide | undefined, after: ReadableSide | undefine
 ];
 
 /** Secrets that differ are told by name, as redacted on both sides. */
-const compareRecords = (before: KeyValue | null, after: KeyValue | null): Pick<CompareRecordOutput, 'records' | 'fields'> => {
-  const shown = (kv: KeyValue | null) => kv && describeRecord(kv, { secrets: false });
+const compareRecords = (before: KeyValue | null, after: KeyValue | null, formProblemOf: RecordCheck): Pick<CompareRecordOutput, 'records' | 'fields'> => {
+  const shown = (kv: KeyValue | null) => kv && describeRecord(kv, { secrets: false }, formProblemOf);
   const records = { before: shown(before), after: shown(after) };
   const raw = (kv: KeyValue | null) => (kv === null ? undefined : readValue(kv.value).value);
   const path = records.before?.path ?? records.after?.path ?? '';

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { describeRecord, headOf, hiddenChange } from './describe-record';
+import { formProblemOf } from '../../../main/records';
 
 const kv = (key: string, value: string | Uint8Array, lease = 0n) => ({
   key,
@@ -9,7 +10,7 @@ const kv = (key: string, value: string | Uint8Array, lease = 0n) => ({
   modRevision: 2n ** 60n,
   lease,
 });
-const shown = (key: string, value: string | Uint8Array, secrets = false) => describeRecord(kv(key, value), { secrets });
+const shown = (key: string, value: string | Uint8Array, secrets = false) => describeRecord(kv(key, value), { secrets }, formProblemOf);
 
 describe('a record that is shown', () => {
   it('tells what it is without its value', () => {

@@ -5,7 +5,7 @@ import type { FieldChange } from '@quorate/core/browse/compare-fields';
 import { kindOf } from '@quorate/core/browse/kinds';
 import { isHiddenKind, REDACTED, redactRecord } from '@quorate/core/browse/redact';
 import type { KeyValue } from '@quorate/etcd/api';
-import { formProblemOf } from './record-forms';
+import type { RecordCheck } from '../../../platform/store/record-decoders';
 import { pathOf } from '../../../platform/store/walk-records';
 
 /** What is told of a record without its value. */
@@ -22,7 +22,7 @@ export const headOf = (kv: KeyValue): RecordHead => {
 };
 
 /** The record as it is shown; with `secrets` nothing is left out. */
-export const describeRecord = (kv: KeyValue, { secrets }: { readonly secrets: boolean }): SnapshotRecord => {
+export const describeRecord = (kv: KeyValue, { secrets }: { readonly secrets: boolean }, formProblemOf: RecordCheck): SnapshotRecord => {
   const head = headOf(kv);
   const problem = formProblemOf(kv);
   const { form, value } = readValue(kv.value);

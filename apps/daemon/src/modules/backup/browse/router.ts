@@ -14,6 +14,13 @@ import {
 } from '@quorate/core/api/browse';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, operatorProcedure } from '../../../platform/rpc/procedures';
+import type { Browse } from './browse';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly browse: Browse;
+  }
+}
 
 /** From the snapshot to what it is compared with: "added" is what the snapshot does not have. All pages compare with the same revision of the live store. */
 const diffSnapshot = operatorProcedure

@@ -4,17 +4,20 @@ import type { Here } from '../../../platform/context';
 import { type BrowseDeps, createBrowse } from './browse';
 import { createOpenedSnapshots } from './opened-snapshots';
 import { type FindSnapshot, type ReadableSide, withSide } from './sides';
+import type { WithBackupStores } from '../stores';
 
 /** A comparison needs two; each is an etcd with a copy of the data. */
 const OPEN_MAX = 2;
 const IDLE_MS = 5 * 60_000;
 
-type BrowseHere = Pick<Here, 'clock' | 'closer' | 'etcd' | 'logger' | 'self' | 'snapshots' | 'stores'> & {
-  /** Where the snapshots of this replica lie now. */
-  readonly snapshotDir: () => string;
-  /** Kinds of records in a file, as its verification found them; null: it was not verified. */
-  readonly counted: BrowseDeps['counted'];
-};
+type BrowseHere = Pick<Here, 'clock' | 'closer' | 'etcd' | 'logger' | 'self' | 'snapshots'> &
+  WithBackupStores & {
+    /** Where the snapshots of this replica lie now. */
+    readonly snapshotDir: () => string;
+    /** Kinds of records in a file, as its verification found them; null: it was not verified. */
+    readonly counted: BrowseDeps['counted'];
+    readonly formProblemOf: BrowseDeps['formProblemOf'];
+  };
 
 /** Opens the room: looks into files of this replica, which are opened here; those of others are named. */
 export const openBrowseRoom = (here: BrowseHere) => {
@@ -37,7 +40,7 @@ export const openBrowseRoom = (here: BrowseHere) => {
   const sides = { opened, find, live: here.etcd };
   const names = async (signal: AbortSignal) => [...new Set((await store.list(signal)).map(({ name }) => name))].toSorted().reverse();
   return {
-    browse: createBrowse({ ...sides, clock, counted, names }),
+    browse: createBrowse({ ...sides, clock, counted, names, formProblemOf: here.formProblemOf }),
     /** For whoever else looks into the same snapshots. Throws NOT_FOUND. */
     withSnapshot: <T>(name: string, act: (side: ReadableSide) => Promise<T>, signal: AbortSignal): Promise<T> => withSide(sides, { name, signal }, act),
   };

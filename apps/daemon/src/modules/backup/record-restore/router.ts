@@ -10,6 +10,13 @@ import {
 } from '@quorate/core/api/record-restore';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, changeOf, operatorProcedure } from '../../../platform/rpc/procedures';
+import type { RecordRestores } from './record-restore';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly recordRestore: RecordRestores;
+  }
+}
 
 /** Changes nothing; a mutation only because its list of paths does not fit into an address. */
 const plan = operatorProcedure

@@ -7,6 +7,13 @@ import type { Actor } from '../../../platform/rpc/actor';
 import type { Asker } from './asked';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { RecoveryRoom } from './recovery-room';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly recovery: Pick<RecoveryRoom, 'apply' | 'plan' | 'report' | 'status' | 'undo'>;
+  }
+}
 
 const status = viewerProcedure
   .meta({

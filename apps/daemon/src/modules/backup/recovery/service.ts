@@ -15,6 +15,7 @@ import type { RecoverDeps } from './recover-member';
 import { createRecoveryRoom, type RecoveryRoom } from './recovery-room';
 import { readRecoveryState } from './recovery-state';
 import { type TellDeps, tellRecovery } from './tell';
+import type { WithClusterStores } from '../../cluster/stores';
 
 /** Several elections, and the restart of a host that is quick: what is back sooner needs no recovery. */
 const LOST_MS = 20_000;
@@ -27,10 +28,8 @@ const ORDER_MS = 20_000;
 /** Until the answer, and its entry in the audit log, are on their way. */
 const RESTART_AFTER_MS = 500;
 
-type RecoveryHere = Pick<
-  Here,
-  'ca' | 'client' | 'config' | 'events' | 'generation' | 'logger' | 'observer' | 'paths' | 'restart' | 'self' | 'signal' | 'stores'
-> & { readonly asked: AskedJournal };
+type RecoveryHere = Pick<Here, 'ca' | 'client' | 'config' | 'events' | 'generation' | 'logger' | 'observer' | 'paths' | 'restart' | 'self' | 'signal'> &
+  WithClusterStores & { readonly asked: AskedJournal };
 
 type Given = {
   readonly peerUrl: string;

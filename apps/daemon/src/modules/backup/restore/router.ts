@@ -17,6 +17,13 @@ import type { Actor } from '../../../platform/rpc/actor';
 import type { Click } from './restore-room';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, identityOf, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { RestoreRoom } from './restore-room';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly restore: Pick<RestoreRoom, 'abort' | 'apply' | 'plan' | 'status' | 'undo'>;
+  }
+}
 
 type Asking = { readonly actor: Actor; readonly from: string; readonly requestId: string };
 

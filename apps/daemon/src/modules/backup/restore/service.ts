@@ -24,6 +24,8 @@ import { finishRestore, settleRestored } from './finish';
 import { type Journal, openJournal } from './journal';
 import { createRegister } from './register';
 import { createRestoreRoom, type RestoreRoom, type RoomDeps } from './restore-room';
+import type { WithBackupStores } from '../stores';
+import type { Upgrades } from '../../cluster/upgrade/service';
 
 const FOLLOW_EVERY_MS = 1_000;
 const ASK_MS = 2_000;
@@ -62,16 +64,16 @@ type RestoreHere = Pick<
   | 'self'
   | 'signal'
   | 'snapshots'
-  | 'stores'
-> & {
-  /** What this replica knows of the newest restore. */
-  readonly journal: Journal;
-  readonly isReplacingCa: () => boolean;
-};
+> &
+  WithBackupStores & {
+    /** What this replica knows of the newest restore. */
+    readonly journal: Journal;
+    readonly isReplacingCa: () => boolean;
+  };
 
 type Given = Pick<RoomDeps, 'etcdTrouble' | 'takeSafety'> & {
   /** An upgrade restarts replicas. */
-  readonly isUpgrading: (signal: AbortSignal) => Promise<boolean>;
+  readonly isUpgrading: Upgrades['isMoving'];
   /** The etcd that this host starts. */
   readonly binary: string;
   readonly etcdVersion: string;
@@ -175,7 +177,7 @@ const obstacleHere = async (here: RestoreHere, { binary, isUpgrading }: Given): 
 };
 
 /** Where it stands what becomes of an operation. */
-const registerOf = ({ clock, events, stores }: Pick<Here, 'clock' | 'events' | 'stores'>) =>
+const registerOf = ({ clock, events, stores }: Pick<Here, 'clock' | 'events'> & WithBackupStores) =>
   createRegister({ store: stores.restores, clock, compose: events.compose });
 
 type Leaving = Pick<Here, 'etcd' | 'logger'> & {
@@ -202,7 +204,7 @@ export const leavePresentData = async ({ etcd, logger, stopAsking, streamSnapsho
 
 /** All come up in the same moment, and would be in each other's way: whoever leads is first, the others find it done. */
 const untilTurn =
-  ({ etcd, stores }: Pick<Here, 'etcd' | 'stores'>) =>
+  ({ etcd, stores }: Pick<Here, 'etcd'> & WithBackupStores) =>
   async (id: string, signal: AbortSignal): Promise<boolean> => {
     const isTold = async () => {
       const row = await stores.restores.standing({ signal });

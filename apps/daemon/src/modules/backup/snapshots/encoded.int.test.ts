@@ -27,6 +27,7 @@ import { takeSnapshot } from './take-snapshot';
 import { takingFrom, upstreamStatus } from './testing/taking';
 import { openForPeer } from './transfers';
 import { verifySnapshot } from './verify-snapshot';
+import { formProblemOf } from '../../../main/records';
 
 const signal = new AbortController().signal;
 const now = createClusterKey();
@@ -54,7 +55,9 @@ const opener = (by = stored()) =>
     logger: silentLogger,
   });
 const verify = (file: string, by = stored()): Promise<Verification> =>
-  verifySnapshot({ open: opener(by).openWhole, keys: by.keys, clock: systemClock, clusterKey: now.key, clusterId: 'c1', by: 'n1' }, file, { signal });
+  verifySnapshot({ formProblemOf, open: opener(by).openWhole, keys: by.keys, clock: systemClock, clusterKey: now.key, clusterId: 'c1', by: 'n1' }, file, {
+    signal,
+  });
 const taking = (encoding: EncodingWish, key: StoredClusterKey | null = now) => ({ ...takingFrom(etcd), clusterKey: () => key?.key ?? null, encoding });
 const dirOf = async (name: string): Promise<string> => {
   const dir = join(root, name);

@@ -17,6 +17,9 @@ import type { BackupsNow, BrokenSnapshots } from './backups-now';
 import type { OwnerDeps } from './bucket-owner';
 import type { ReplicaNow } from './choose-replica';
 import type { PolicyHere } from './policy-here';
+import type { WithBackupStores } from '../stores';
+import type { WithClusterStores } from '../../cluster/stores';
+import type { RecordCheck } from '../../../platform/store/record-decoders';
 
 /** The queue that the jobs of this room are in. */
 export const BACKUP_QUEUE = 'backup';
@@ -41,22 +44,24 @@ export type BackupHere = Pick<
   | 'self'
   | 'signal'
   | 'snapshots'
-  | 'stores'
   | 'untilServing'
-> & {
-  readonly streamSnapshot: StreamSnapshot;
-  /** A restore of the whole cluster is under way here: what can wait does. */
-  readonly isRestoring: () => boolean;
-  /** What holds for backups here. */
-  readonly backupPolicy: PolicyHere;
-  readonly backupsNow: BackupsNow;
-  readonly brokenSnapshots: BrokenSnapshots;
-  /** Which line of descent this cluster is, and whom it met where its copies lie. */
-  readonly outward: {
-    readonly lineage: (signal: AbortSignal) => Promise<Pick<OutwardRow, 'lineage' | 'former' | 'contested'>>;
-    readonly meet: OwnerDeps['onRival'];
+> &
+  WithBackupStores &
+  WithClusterStores & {
+    readonly streamSnapshot: StreamSnapshot;
+    readonly formProblemOf: RecordCheck;
+    /** A restore of the whole cluster is under way here: what can wait does. */
+    readonly isRestoring: () => boolean;
+    /** What holds for backups here. */
+    readonly backupPolicy: PolicyHere;
+    readonly backupsNow: BackupsNow;
+    readonly brokenSnapshots: BrokenSnapshots;
+    /** Which line of descent this cluster is, and whom it met where its copies lie. */
+    readonly outward: {
+      readonly lineage: (signal: AbortSignal) => Promise<Pick<OutwardRow, 'lineage' | 'former' | 'contested'>>;
+      readonly meet: OwnerDeps['onRival'];
+    };
   };
-};
 
 /** Of this cluster, as seen from here. */
 export const replicasNow = ({ observer }: Pick<Here, 'observer'>): readonly ReplicaNow[] =>

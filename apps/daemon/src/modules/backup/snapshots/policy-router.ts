@@ -10,6 +10,13 @@ import type { PolicyChanged } from './edit-policy';
 import type { AuditNotes } from '../../../platform/store/txn';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, changeOf, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { PolicyEditor } from './edit-policy';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly backupPolicy: PolicyEditor;
+  }
+}
 
 const get = viewerProcedure
   .meta({

@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import type { Snapshot } from '@quorate/core/api/backups';
 import { AppError } from '@quorate/core/errors/app-error';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import type { ApiServices } from '../../../api/services';
+import type { ApiServices } from '../../../platform/rpc/services';
 import { OPERATOR_TOKEN } from '../../../api/testing/fake-access';
 import { fakeServices } from '../../../api/testing/fake-services';
 import { asAdmin, type ServedPublic, servePublic } from '../../../api/testing/serve-public';

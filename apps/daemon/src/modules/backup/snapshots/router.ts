@@ -17,6 +17,13 @@ import {
 import { backupPolicyRouter } from './policy-router';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { BackupsForPeople } from './service';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly backups: BackupsForPeople;
+  }
+}
 
 const takeSnapshot = operatorProcedure
   .meta({ rest: { method: 'POST', path: '/v1/backups', status: 202, summary: 'Start a job that creates a cluster backup', tag: 'backups' } })

@@ -11,7 +11,7 @@ import { checkSnapshotDir } from '@quorate/core/config/rules-backup';
 import { AppError } from '@quorate/core/errors/app-error';
 import { judgeKit } from '@quorate/core/recovery/kit';
 import { inspectStored } from '@quorate/etcd/stored-snapshot';
-import type { EnqueueOne } from '../../../platform/context';
+import type { EnqueueOne, JobQueue } from '../../jobs/queue/service';
 import { isSameFileSystem } from '@quorate/host/disk';
 import { systemClock } from '@quorate/kit/clock';
 import { type Loop, runLoop } from '@quorate/kit/loop';
@@ -29,6 +29,9 @@ import { inEachPlace, type PlaceNow } from './place';
 import { createBackupTaker, type TakeWish, takingHere } from './take-snapshot';
 import { createTransfers } from './transfers';
 import { verifyHeld } from './verify-snapshot';
+import { backupFetchKind } from './jobs/backup-fetch';
+import { backupSnapshotKind } from './jobs/backup-snapshot';
+import { backupVerifyKind } from './jobs/backup-verify';
 
 /** How often it is looked how the backups of the cluster are; and how soon at the earliest after a failure. */
 const LOOK_MS = { min: 1_000, max: 30_000 };
@@ -38,8 +41,8 @@ const STOP_MS = 5_000;
 const POLICY_AGAIN_MS = 1_000;
 const RESTORED_SOON_MS = 500;
 
-/** Jobs need what this room does, and this room has jobs done: `work` is there first, `start` is given the queue. */
-export const openBackupRoom = (here: BackupHere) => {
+/** Creates the snapshot service and starts its periodic work. */
+export const openBackupRoom = (here: BackupHere, queue: Pick<JobQueue, 'enqueueFor' | 'enqueueOwn'>) => {
   const { backupPolicy: policy, clock } = here;
   const replica = here.self().name;
   const logger = here.logger.child({ component: 'backup' });
@@ -51,11 +54,10 @@ export const openBackupRoom = (here: BackupHere) => {
     { store, clock, logger, onTold: () => status?.wake(), isOnDataDisk },
     { replica, ...policy.planning(), fileRules: rulesTextOf(policy.file), said: policy.said, ...followingOf(policy.now()) },
   );
-  let enqueue: EnqueueOne | null = null;
   let status: Loop | null = null;
   let periodic: Loop | null = null;
   const verify = async (name: string, signal: AbortSignal): Promise<void> => {
-    await enqueue?.(verifyJob(name, replica), { by: 'quorate', identity: 'backup', idempotencyKey: null, signal });
+    await queue.enqueueOwn(verifyJob(name, replica), { by: 'quorate', identity: 'backup', idempotencyKey: null, signal });
   };
   const taker = createBackupTaker({
     taking: takingHere(here),
@@ -80,32 +82,25 @@ export const openBackupRoom = (here: BackupHere) => {
     await policy.known(wish.signal);
     return taker.take(wish);
   };
-  return {
-    /** What jobs do with the snapshots of this replica. */
-    work: { take, verify: createVerify(here), fetch: createFetch(here, verify) },
-    forMachines: sharedWithMachines(here),
-    /** Begins. `given`: has one job done. */
-    start: (given: EnqueueOne): void => {
-      enqueue = given;
-      status = followBackups(here, state);
-      followPolicy(here, { policies, state });
-      const stop = inEachPlace(here, state, (place) => {
-        state.followsFrom(followingOf(place.backup));
-        keepCatalogue(here, { place, verify });
-        const takeSnapshot = (signal: AbortSignal) => place.ready.then(() => take({ origin: 'scheduled', askedAtMs: clock.now(), signal }));
-        startFollowUps(here, { state, place, takeSnapshot, onNews: () => status?.wake() });
-        periodic = startPeriodic(here, place, { state, taker });
-      });
-      const end = async () => {
-        stop();
-        await periodic?.done;
-      };
-      here.closer.push('backup', end, { deadlineMs: STOP_MS });
-    },
-    /** What people ask of backups and their policy; `given` takes their jobs. */
-    forPeople: (given: EnqueueOne) => ({ backups: createForPeople(here, given), backupPolicy: createEditorHere(here, policies) }),
+  const jobKinds = [backupVerifyKind({ verify: createVerify(here) }), backupSnapshotKind({ take }), backupFetchKind({ fetch: createFetch(here, verify) })];
+  const forMachines = sharedWithMachines(here);
+  status = followBackups(here, state);
+  followPolicy(here, { policies, state });
+  const stop = inEachPlace(here, state, (place) => {
+    state.followsFrom(followingOf(place.backup));
+    keepCatalogue(here, { place, verify });
+    const takeSnapshot = (signal: AbortSignal) => place.ready.then(() => take({ origin: 'scheduled', askedAtMs: clock.now(), signal }));
+    startFollowUps(here, { state, place, takeSnapshot, onNews: () => status?.wake() });
+    periodic = startPeriodic(here, place, { state, taker });
+  });
+  const end = async () => {
+    stop();
+    await periodic?.done;
   };
+  here.closer.push('backup', end, { deadlineMs: STOP_MS });
+  return { jobKinds, forMachines, backups: createForPeople(here, queue.enqueueFor), backupPolicy: createEditorHere(here, policies) };
 };
+export type SnapshotService = ReturnType<typeof openBackupRoom>;
 export type BackupsForPeople = ReturnType<typeof createForPeople>;
 
 const createForPeople = (here: BackupHere, enqueue: EnqueueOne) => {
@@ -169,7 +164,15 @@ const createVerify = (here: BackupHere) => {
     store: here.stores.backups,
     recordEvent: here.events.record,
     logger,
-    verify: () => ({ open, keys, clock: here.clock, clusterKey: here.clusterKey(), clusterId: here.ca().clusterId, by: replica }),
+    verify: () => ({
+      open,
+      keys,
+      clock: here.clock,
+      clusterKey: here.clusterKey(),
+      clusterId: here.ca().clusterId,
+      by: replica,
+      formProblemOf: here.formProblemOf,
+    }),
   };
   return async (name: string, run: Parameters<typeof verifyHeld>[2]): Promise<Verification> => {
     await cleaned;

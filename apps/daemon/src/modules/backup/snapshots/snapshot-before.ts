@@ -1,11 +1,11 @@
 /** Snapshots of the time before something large: before a restore this replica takes one itself, before an upgrade a job does, on whichever replica can. */
-import type { Job } from '@quorate/core/api/jobs';
 import { toAppError } from '@quorate/core/errors/app-error';
-import type { EnqueueOne } from '../../../platform/context';
+import type { EnqueueOne } from '../../jobs/queue/service';
 import type { Backups } from './backups';
 import { chooseTaker } from './choose-replica';
 import { BACKUP_QUEUE, type BackupHere, replicasNow } from './here';
 import { type Taking, takeSnapshot, takingHere } from './take-snapshot';
+import type { JobsService } from '../../jobs/queue/jobs-service';
 
 const PRIORITY = 9;
 
@@ -18,7 +18,7 @@ export const takeBeforeRestore = async (here: Taking, signal: AbortSignal): Prom
 
 type Given = {
   readonly enqueue: EnqueueOne;
-  readonly showJob: (id: string, signal: AbortSignal) => Promise<Job>;
+  readonly showJob: JobsService['show'];
   readonly showSnapshot: Backups['show'];
 };
 

@@ -17,6 +17,7 @@ import { signManifest } from './snapshot-dir';
 import { takeSnapshot } from './take-snapshot';
 import { streamOf } from './testing/taking';
 import { type CheckResult, type VerifyDeps, verifySnapshot } from './verify-snapshot';
+import { formProblemOf } from '../../../main/records';
 
 const signal = new AbortController().signal;
 const clusterKey = createClusterKey().key;
@@ -31,7 +32,7 @@ const opened = () => join(directory, 'opened');
 const deps = (part: Partial<VerifyDeps> = {}): VerifyDeps => {
   const tools = async () => ({ etcd: findEtcdTool('etcd'), etcdutl: findEtcdTool('etcdutl') });
   const { openWhole } = createSnapshotOpener({ directory: opened(), tools, path: testPath(), ...storedDeps, logger: silentLogger });
-  return { open: openWhole, keys: storedDeps.keys, clock: systemClock, clusterKey, clusterId: CLUSTER.clusterId, by: 'a', ...part };
+  return { formProblemOf, open: openWhole, keys: storedDeps.keys, clock: systemClock, clusterKey, clusterId: CLUSTER.clusterId, by: 'a', ...part };
 };
 const verify = (path = file, part: Partial<VerifyDeps> = {}): Promise<Verification> => verifySnapshot(deps(part), path, { signal });
 const outcomes = ({ checks }: Verification) => Object.fromEntries(checks.map(({ check, outcome }) => [check, outcome]));

@@ -23,7 +23,7 @@ import { readRestored } from '../../cluster/supervisor/after-restore';
 import type { BackupsStore } from './store';
 import { readCaRow } from '../../cluster/certificates/ca-store';
 import { countFamilies, countKinds, OTHER_FAMILY } from '../../../platform/store/key-families';
-import { formProblemOf } from '../browse/record-forms';
+import type { RecordCheck } from '../../../platform/store/record-decoders';
 import { walkRecords } from '../../../platform/store/walk-records';
 import type { MountGuard } from './policy-here';
 import { isSignedBy, readManifestBeside } from './snapshot-dir';
@@ -43,6 +43,7 @@ export type VerifyDeps = {
   readonly clusterId: string | null;
   /** The replica, or whoever does it. */
   readonly by: string;
+  readonly formProblemOf: RecordCheck;
 };
 type VerifyHooks = {
   readonly onCheck?: (result: CheckResult) => void;
@@ -70,7 +71,7 @@ export const verifySnapshot = async (deps: VerifyDeps, file: string, options: Ve
     // The data say which key it was signed with: another one proves nothing against it.
     if (!isSigned) run.add('signature', (opened && (await otherKeyFinding(deps, opened, options.signal))) ?? signature);
     if (opened === null || run.hasFailed()) return end(null, null);
-    return end(await checkData(run, { opened, manifest, options }), Math.round(opened.restoreMs));
+    return end(await checkData(run, { opened, manifest, options, formProblemOf: deps.formProblemOf }), Math.round(opened.restoreMs));
   } finally {
     await opening.close();
   }
@@ -174,10 +175,15 @@ const openOrTell = async (opened: Promise<OpenedSnapshot>): Promise<{ finding: F
   }
 };
 
-type Data = { readonly opened: OpenedSnapshot; readonly manifest: Manifest | null; readonly options: VerifyHooks & { readonly signal: AbortSignal } };
+type Data = {
+  readonly formProblemOf: RecordCheck;
+  readonly opened: OpenedSnapshot;
+  readonly manifest: Manifest | null;
+  readonly options: VerifyHooks & { readonly signal: AbortSignal };
+};
 
 /** What is in it: revision, records by kind, CA, and every record of ours. */
-const checkData = async (run: Run, { opened, manifest, options }: Data): Promise<NonNullable<Verification['found']>> => {
+const checkData = async (run: Run, { opened, manifest, options, formProblemOf }: Data): Promise<NonNullable<Verification['found']>> => {
   const { client } = opened;
   const { signal, onProgress } = options;
   // At once: leases in the data may end soon, and what hangs on them goes then. As of this revision it stays.
@@ -201,6 +207,7 @@ const checkData = async (run: Run, { opened, manifest, options }: Data): Promise
   const total = Object.values(counted).reduce((sum, count) => sum + count, 0) - (counted[OTHER_FAMILY] ?? 0);
   await run.measure('records', async () => {
     const finding = await readRecords(client, {
+      formProblemOf,
       revision,
       signal,
       onRead: (read) => onProgress?.({ percent: 60 + (40 * read) / Math.max(total, 1), words: `reading records: ${read} of ${total}` }),
@@ -293,10 +300,10 @@ export const compareCa = (row: { readonly fingerprint: string } | 'unreadable' |
 const SLICE = 200;
 const NAMED = 3;
 
-type Reading = { readonly revision: bigint; readonly signal: AbortSignal; readonly onRead: (count: number) => void };
+type Reading = { readonly formProblemOf: RecordCheck; readonly revision: bigint; readonly signal: AbortSignal; readonly onRead: (count: number) => void };
 
 /** Whether this version can read every record. Only those of Quorate: of others no form is known, and etcd has read each of them when it started on the data. */
-const readRecords = async (etcd: OpenedSnapshot['client'], { revision, signal, onRead }: Reading): Promise<Finding> => {
+const readRecords = async (etcd: OpenedSnapshot['client'], { formProblemOf, revision, signal, onRead }: Reading): Promise<Finding> => {
   let read = 0;
   let broken = 0;
   const named: string[] = [];

@@ -11,6 +11,13 @@ import {
 import { SearchInputSchema, searched } from '@quorate/core/api/search';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { AlertsRoom } from './service';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly alerts: Omit<AlertsRoom, 'watch'>;
+  }
+}
 
 const rest = { status: 200, tag: 'alerts' } as const;
 

@@ -8,6 +8,14 @@ import {
 import { ListCertificatesOutputSchema } from '@quorate/core/api/certificates';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, changeOf, openProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { CertsRoom } from './service';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly ca: Pick<CertsRoom['ca'], 'abort' | 'resume' | 'rotation' | 'start' | 'successorOf' | 'trusted'>;
+    readonly certificates: Pick<CertsRoom, 'list'>;
+  }
+}
 
 // The procedures of replacing the CA.
 
@@ -76,7 +84,7 @@ const abort = adminProcedure
 
 export const caRouter = t.router({ trusted, successor, rotation, start, resume, abort });
 
-export const listCertificates = viewerProcedure
+const listCertificates = viewerProcedure
   .meta({
     rest: {
       method: 'GET',
@@ -88,3 +96,5 @@ export const listCertificates = viewerProcedure
   })
   .output(ListCertificatesOutputSchema)
   .query(({ ctx, signal }) => ctx.services.certificates.list(signal ?? ctx.closing));
+
+export const certificatesRouter = t.router({ list: listCertificates });

@@ -2,6 +2,13 @@
 import { KeyRotationOutputSchema } from '@quorate/core/api/key-rotation';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, changeOf, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { CertsRoom } from './service';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly clusterKey: Pick<CertsRoom['clusterKey'], 'rotation' | 'start'>;
+  }
+}
 
 const rotation = viewerProcedure
   .meta({

@@ -14,6 +14,7 @@ import { createCaRotationStore, watchCaRotation } from './ca-rotation-store';
 import type { AuditedChange } from '../../../platform/store/txn';
 import { type CaRotationDeps, createCaRotation } from './ca-rotation';
 import { followCaRotation, type OwnCaRotationDeps, readCaKey } from './own-ca-rotation';
+import type { Upgrades } from '../upgrade/service';
 
 /** Between turns while one is under way; otherwise the watch says when one begins. */
 const TURN_EVERY_MS = { busy: 1_000, idle: 15_000 };
@@ -36,7 +37,7 @@ type Given = {
   /** A restore of the whole cluster is under way. */
   readonly isRestoring: () => boolean;
   /** An upgrade restarts replicas. */
-  readonly isUpgrading: (signal: AbortSignal) => Promise<boolean>;
+  readonly isUpgrading: Upgrades['isMoving'];
   /** The line of a cluster key that is here. */
   readonly keyLine: (keyId: string) => Promise<string | null>;
 };

@@ -3,6 +3,13 @@ import { CreateRecoveryKitInputSchema, CreateRecoveryKitOutputSchema, RecoveryKi
 import { kitFileName } from '@quorate/core/recovery/kit';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, changeOf, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { RecoveryKits } from './recovery-kit';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly recoveryKit: RecoveryKits;
+  }
+}
 
 const create = adminProcedure
   .meta({

@@ -5,14 +5,16 @@ import type { KeyRotationDeps } from './key-rotation';
 import { type CaHere, openCaRotation } from './open-ca-rotation';
 import { type KeyHere, openKeyRotation } from './open-key-rotation';
 import { createRecoveryKits } from './recovery-kit';
+import type { WithClusterStores } from '../stores';
+import type { Upgrades } from '../upgrade/service';
 
-type CertsHere = CaHere & KeyHere & Pick<Here, 'clusterKey' | 'config' | 'generation' | 'stores'> & { readonly pkiDir: string };
+type CertsHere = CaHere & KeyHere & Pick<Here, 'clusterKey' | 'config' | 'generation'> & WithClusterStores & { readonly pkiDir: string };
 
 type Given = Pick<KeyRotationDeps, 'contexts'> & {
   /** A restore of the whole cluster is under way. */
   readonly isRestoring: () => boolean;
   /** An upgrade restarts replicas. */
-  readonly isUpgrading: (signal: AbortSignal) => Promise<boolean>;
+  readonly isUpgrading: Upgrades['isMoving'];
 };
 
 /** Opens the room: certificates, the replacing of CA and cluster key, recovery kits. `follow` starts what happens by itself. */

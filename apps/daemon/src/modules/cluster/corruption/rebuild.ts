@@ -4,9 +4,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { RebuildMemberOutput } from '@quorate/core/api/cluster';
-import type { CreateJoinTokenInput, CreateJoinTokenOutput } from '@quorate/core/api/join-tokens';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { RejoinTicket } from '@quorate/core/join/rejoin';
 import { type RebuildRequest, type RebuildResponse, RebuildResponseSchema } from '@quorate/core/join/wire';
 import type { Here } from '../../../platform/context';
 import { runLoop } from '@quorate/kit/loop';
@@ -14,6 +12,9 @@ import type { PeerIdentity } from '@quorate/pki/api';
 import type { CorruptStore } from './store';
 import type { AuditedChange } from '../../../platform/store/txn';
 import type { KnownCorrupt } from './known-corrupt';
+import type { JoinTokens } from '../join/tokens';
+import type { MembershipRoom } from '../membership/service';
+import type { JoinRoom } from '../join/service';
 
 /** The answer to the request that asked has left by then. */
 const RESTART_AFTER_MS = 300;
@@ -28,10 +29,10 @@ export type CorruptionHere = Pick<
 > & { readonly corrupt: KnownCorrupt };
 
 export type RebuildGiven = {
-  readonly createToken: (input: CreateJoinTokenInput, change: AuditedChange) => Promise<CreateJoinTokenOutput>;
-  readonly removeMember: (input: { readonly id: string; readonly force: boolean }, by: { readonly name: string }, signal: AbortSignal) => Promise<unknown>;
+  readonly createToken: JoinTokens['create'];
+  readonly removeMember: MembershipRoom['removeMember'];
   /** This replica joins anew from its next start on. */
-  readonly joinAnew: (ticket: RejoinTicket) => Promise<void>;
+  readonly joinAnew: JoinRoom['joinAnew'];
 };
 
 /** The fenced replica's side: from here on every start of it goes on with the join. */

@@ -2,6 +2,13 @@
 import { DatabaseUsageSchema, DefragmentStatusSchema, toDefragmentStatus } from '@quorate/core/api/database';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { MaintenanceRoom } from './service';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly database: Pick<MaintenanceRoom, 'reclaim' | 'reclaimState' | 'untilRoom' | 'usage'>;
+  }
+}
 
 const usage = viewerProcedure
   .meta({

@@ -10,7 +10,8 @@ import { type DefragmentRequest, type DefragmentResponse, DefragmentResponseSche
 import { formatBytes } from '@quorate/core/text/format';
 import type { CallOptions } from '@quorate/etcd/api';
 import { requireVoter } from '@quorate/etcd/require-voter';
-import type { EnqueueOne, Here } from '../../../platform/context';
+import type { EnqueueOne } from '../../jobs/queue/service';
+import type { Here } from '../../../platform/context';
 import { systemClock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import { runLoop } from '@quorate/kit/loop';
@@ -22,6 +23,7 @@ import { createAutoReclaim } from './auto-reclaim';
 import { createOwnDefragment } from './own-defragment';
 import { createReclaim, type Reclaim } from './reclaim';
 import { createReclaimWhenFull } from './reclaim-when-full';
+import type { WithClusterStores } from '../stores';
 
 const LOOK_EVERY_MS = 60_000;
 /** The entry waits for an election if need be. */
@@ -34,10 +36,11 @@ const TURN_SECONDS = 600;
 const SERVES_EVERY_MS = 100;
 const SERVES_MS = 500;
 
-type MaintenanceHere = Pick<Here, 'client' | 'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'self' | 'signal' | 'stores'> & {
-  /** As the database grows; null: not known, or it does not grow. */
-  readonly fullInMs: () => number | null;
-};
+type MaintenanceHere = Pick<Here, 'client' | 'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'self' | 'signal'> &
+  WithClusterStores & {
+    /** As the database grows; null: not known, or it does not grow. */
+    readonly fullInMs: () => number | null;
+  };
 
 type Given = {
   /** Ends etcd and begins it anew. */

@@ -12,9 +12,16 @@ import {
 } from '@quorate/core/api/diagnostics';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { withoutSecretForms } from '@quorate/kit/redact';
-import type { ApiServices } from '../../../api/services';
+import type { ApiServices } from '../../../platform/rpc/services';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { DiagnosticsRoom } from './service';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly diagnostics: Pick<DiagnosticsRoom, 'hosts' | 'log' | 'trends'>;
+  }
+}
 
 const rest = { method: 'GET', status: 200, tag: 'diagnostics' } as const;
 

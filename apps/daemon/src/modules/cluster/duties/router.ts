@@ -12,6 +12,13 @@ import {
   SetMemberInputSchema,
 } from '@quorate/core/api/duties';
 import { changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { DutiesRoom } from './service';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly duties: Pick<DutiesRoom, 'beginMaintenance' | 'endMaintenance' | 'failoverSafe' | 'rebootSafe' | 'restartMember' | 'setMember'>;
+  }
+}
 
 const rest = { status: 200, tag: 'cluster' } as const;
 

@@ -8,8 +8,9 @@ import type { Here } from '../../../platform/context';
 import { withTimeout } from '@quorate/kit/abort';
 import type { AuditedChange } from '../../../platform/store/txn';
 import type { FitnessMeter } from './fitness';
+import type { WithClusterStores } from '../stores';
 
-export type SafetyHere = Pick<Here, 'client' | 'clock' | 'etcd' | 'logger' | 'observer' | 'restart' | 'self' | 'stores'>;
+export type SafetyHere = Pick<Here, 'client' | 'clock' | 'etcd' | 'logger' | 'observer' | 'restart' | 'self'> & WithClusterStores;
 export type SafetyGiven = {
   readonly fitness: FitnessMeter;
   /** Throws why this replica would not come back. */

@@ -8,12 +8,14 @@ import { isAppError } from '@quorate/core/errors/app-error';
 import type { Here } from '../../../platform/context';
 import { runLoop } from '@quorate/kit/loop';
 import type { FitnessMeter } from './fitness';
+import type { WithClusterStores } from '../stores';
+import type { MembershipRoom } from '../membership/service';
 
-export type SteerHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'signal' | 'stores'>;
+export type SteerHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'signal'> & WithClusterStores;
 export type SteerGiven = {
   readonly fitness: Pick<FitnessMeter, 'of' | 'own'>;
   /** Moves leadership from this member, with an event that holds the reason. */
-  readonly handOver: (wish: { readonly to: string | null; readonly reason: string }, signal: AbortSignal) => Promise<unknown>;
+  readonly handOver: MembershipRoom['handOverHere'];
 };
 
 /**

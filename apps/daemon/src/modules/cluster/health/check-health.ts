@@ -4,6 +4,7 @@ import type { EtcdStatus } from '@quorate/etcd/api';
 import type { Here } from '../../../platform/context';
 import { withTimeout } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
+import type { ClusterStores } from '../stores';
 
 /** Whether this replica serves: what the unauthenticated health routes answer from. */
 export type Health = {
@@ -31,7 +32,7 @@ const NO_LEADER = 'the cluster has no leader';
 type HealthHere = Pick<Here, 'isServing'> & {
   readonly etcd: Pick<Here['etcd'], 'status'>;
   readonly observer: { readonly feed: { readonly get: () => { readonly members: readonly Member[] } } };
-  readonly stores: { readonly ca: Pick<Here['stores']['ca'], 'confirm'> };
+  readonly stores: { readonly ca: Pick<ClusterStores['ca'], 'confirm'> };
 };
 type Given = { readonly isStopping: () => boolean; readonly isActive: (signal: AbortSignal) => Promise<boolean> };
 

@@ -6,6 +6,8 @@ import { runLoop } from '@quorate/kit/loop';
 import { createQueuesReader, type QueueCounts } from '../../jobs/store/read-store';
 import { readCrew } from '../../jobs/store/worker-store';
 import type { SchedulesStore } from '../../jobs/schedules/store';
+import type { WithClusterStores } from '../stores';
+import type { WithJobsStores } from '../../jobs/stores';
 
 export type WaitsDeps = {
   readonly schedules: Pick<SchedulesStore, 'follow'>;
@@ -100,7 +102,7 @@ const waitingByReplica = (queues: readonly QueueCounts[]): ReadonlyMap<string, n
 };
 
 /** Knows nothing until it is followed. */
-export const openWaits = ({ etcd, stores }: Pick<Here, 'etcd' | 'stores'>): Waits =>
+export const openWaits = ({ etcd, stores }: Pick<Here, 'etcd'> & WithClusterStores & WithJobsStores): Waits =>
   createWaits({
     schedules: stores.schedules,
     queues: createQueuesReader(etcd),

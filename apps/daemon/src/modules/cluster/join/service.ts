@@ -10,6 +10,7 @@ import { createPullIn } from './pull-in';
 import { createReplicaPort, type JoinReports, type ReplicaPortDeps } from './replica-port';
 import { takeTicket } from './ticket';
 import { createJoinTokens, proveToken } from './tokens';
+import type { WithClusterStores } from '../stores';
 
 /** The answer to the request that asked has left by then. */
 const RESTART_AFTER_MS = 300;
@@ -31,8 +32,8 @@ type JoinHere = Pick<
   | 'restart'
   | 'self'
   | 'signal'
-  | 'stores'
->;
+> &
+  WithClusterStores;
 
 type Given = Pick<ReplicaPortDeps, 'clusterKeyText' | 'timers' | 'view'> & {
   /** What other rooms have this replica tell of itself in every status. */

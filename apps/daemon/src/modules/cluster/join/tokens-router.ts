@@ -12,6 +12,13 @@ import { lazyFor } from '@quorate/kit/lazy';
 import { placeOf } from './tokens';
 import { t } from '../../../platform/rpc/init';
 import { admissionProcedure, changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { JoinTokens } from './tokens';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly tokens: JoinTokens;
+  }
+}
 
 /** Mints a join token; its plaintext is in this one answer and nowhere else. */
 const createJoinToken = admissionProcedure

@@ -17,15 +17,17 @@ import { type Endpoint, parsePeerUrl } from '@quorate/host/addresses';
 import { connectionsOf, connectionsTo, type OpenConnection } from '@quorate/host/open-connections';
 import { systemClock } from '@quorate/kit/clock';
 import { runLoop } from '@quorate/kit/loop';
+import type { WithClusterStores } from '../stores';
 
-type Deps = Pick<Here, 'client' | 'logger' | 'observer' | 'signal' | 'stores'> & {
-  /** Where etcd listens for its peers. */
-  readonly peerListener: Endpoint;
-  /** Yields how many certificates were revoked since this replica started, once etcd refuses them. */
-  readonly revocations: AsyncIterable<number>;
-  /** Transfers leadership if this member leads, restarts etcd, and resolves when etcd serves again. */
-  readonly restartEtcd: (why: EtcdEnding) => Promise<void>;
-};
+type Deps = Pick<Here, 'client' | 'logger' | 'observer' | 'signal'> &
+  WithClusterStores & {
+    /** Where etcd listens for its peers. */
+    readonly peerListener: Endpoint;
+    /** Yields how many certificates were revoked since this replica started, once etcd refuses them. */
+    readonly revocations: AsyncIterable<number>;
+    /** Transfers leadership if this member leads, restarts etcd, and resolves when etcd serves again. */
+    readonly restartEtcd: (why: EtcdEnding) => Promise<void>;
+  };
 
 /** etcd closes a peer connection after five seconds without traffic, so a host that is only dead causes no restart. */
 const CLOSES_BY_ITSELF_MS = 7_000;

@@ -5,8 +5,9 @@ import type { Here } from '../../../platform/context';
 import { publicKeySha256 } from '@quorate/pki/chain';
 import { leafFiles } from '@quorate/pki/leaf-files';
 import { ownSerials } from '@quorate/pki/revocation-list';
+import type { WithClusterStores } from '../stores';
 
-type RowHere = Pick<Here, 'clock' | 'generation' | 'self' | 'stores'> & { readonly pkiDir: string };
+type RowHere = Pick<Here, 'clock' | 'generation' | 'self'> & WithClusterStores & { readonly pkiDir: string };
 
 export const writeOwnRow = async (here: RowHere, etcdVersion: string, signal: AbortSignal): Promise<void> => {
   const { memberId, name, replicaUrl, publicUrl } = here.self();

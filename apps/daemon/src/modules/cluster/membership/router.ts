@@ -27,6 +27,27 @@ import { dutiesProcedures } from '../duties/router';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, admissionProcedure, changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
 import { streamUntil } from '../../../platform/rpc/stream';
+import type { ClusterView } from './view';
+import type { MembershipRoom } from './service';
+import type { CorruptionRoom } from '../corruption/service';
+import type { OutwardRoom } from '../suspension/outward-room';
+import type { PullIn } from '../join/pull-in';
+import type { Rejoins } from './rejoins';
+
+export type ClusterPort = ClusterView &
+  Pick<MembershipRoom, 'demoteMember' | 'previewLeadership' | 'previewRemoval' | 'promoteMember' | 'removeMember' | 'transferLeadership'> & {
+    readonly rebuildMember: CorruptionRoom['rebuild'];
+    readonly takeOver: OutwardRoom['takeOver'];
+  };
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly cluster: ClusterPort;
+    /** This cluster, asking a fresh host to join it. */
+    readonly pullIn: PullIn;
+    readonly rejoins: Pick<Rejoins, 'decide' | 'list'>;
+  }
+}
 
 /** Members with role, lag, phase and join progress, and what the quorum survives. */
 const clusterMembers = viewerProcedure

@@ -1,7 +1,6 @@
 /** Opens the room: what operators do with members and their leader, what the loop does with them, and who may come back. */
 import { randomBytes } from 'node:crypto';
 import type { LeadershipPreview, PromoteMemberOutput, RemovalPreview, TransferLeadershipOutput } from '@quorate/core/api/cluster';
-import type { CreateJoinTokenInput, CreateJoinTokenOutput } from '@quorate/core/api/join-tokens';
 import { previewLeadership } from '@quorate/core/cluster/leadership';
 import type { BoundWork } from '@quorate/core/jobs/waits-for';
 import type { RejoinTicket } from '@quorate/core/join/rejoin';
@@ -9,7 +8,6 @@ import { type HandOverRequest, type HandOverResponse, HandOverResponseSchema } f
 import type { Here } from '../../../platform/context';
 import { systemClock } from '@quorate/kit/clock';
 import type { PeerIdentity } from '@quorate/pki/api';
-import type { AuditedChange } from '../../../platform/store/txn';
 import { handOverForPeer, handOverHere, type LeadershipDeps, transferLeadership } from './leadership';
 import { type MembershipDeps, runMembershipRound } from './membership';
 import { promoteMember } from './promote';
@@ -17,19 +15,22 @@ import { createRejoins, type Rejoins } from './rejoins';
 import { previewMemberRemoval, removeMember } from './removal';
 import { settleRemovals } from './settle-removals';
 import { createStandbys, keepStandby, type StandbysHere } from './standbys';
+import type { WithClusterStores } from '../stores';
+import type { JoinTokens } from '../join/tokens';
 
 /** The successor copies what it lacks and wins the vote within milliseconds; the leader itself gives up after three seconds. */
 const HAND_OVER_MS = 5_000;
 
 type MembershipHere = StandbysHere &
-  Pick<Here, 'client' | 'clock' | 'config' | 'etcd' | 'events' | 'failpoint' | 'logger' | 'observer' | 'replicaUrls' | 'signal' | 'stores'>;
+  Pick<Here, 'client' | 'clock' | 'config' | 'etcd' | 'events' | 'failpoint' | 'logger' | 'observer' | 'replicaUrls' | 'signal'> &
+  WithClusterStores;
 
 type Given = Pick<MembershipDeps, 'onChange' | 'reportOf' | 'undoJoin'> & {
   /** Work that only one replica may do, as known now. */
   readonly boundWork: () => readonly BoundWork[];
   /** Returns why the etcd process of this replica exited. */
   readonly etcdExit: () => 'member-removed' | 'other-reason' | 'not-exited';
-  readonly createToken: (input: CreateJoinTokenInput, change: AuditedChange) => Promise<CreateJoinTokenOutput>;
+  readonly createToken: JoinTokens['create'];
 };
 
 type By = { readonly name: string };

@@ -14,11 +14,13 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { Here } from '../../../platform/context';
 import type { PeerIdentity } from '@quorate/pki/api';
+import type { WithClusterStores } from '../stores';
 
-export type StandbysHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'signal' | 'stores'> & {
-  /** A new connection to the etcd of this replica. */
-  readonly connectEtcd: () => Duplex;
-};
+export type StandbysHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'signal'> &
+  WithClusterStores & {
+    /** A new connection to the etcd of this replica. */
+    readonly connectEtcd: () => Duplex;
+  };
 
 type By = { readonly name: string };
 type Given = {

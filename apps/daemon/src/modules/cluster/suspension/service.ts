@@ -9,6 +9,7 @@ import { readMachine } from '@quorate/host/machine';
 import { systemClock } from '@quorate/kit/clock';
 import { runLoop } from '@quorate/kit/loop';
 import { type Beginning, createOutwardRoom, type OutwardRoom } from './outward-room';
+import type { WithClusterStores } from '../stores';
 
 const FOLLOW_AGAIN_MS = 1_000;
 const TWIN_ASK_MS = 1_500;
@@ -16,7 +17,7 @@ const TWIN_EVERY_MS = 5_000;
 
 /** Closed until `settleOutward` has found out what these data are. */
 export const openOutwardRoom = (
-  here: Pick<Here, 'clock' | 'clusterId' | 'events' | 'gate' | 'generation' | 'logger' | 'paths' | 'self' | 'stores'>,
+  here: Pick<Here, 'clock' | 'clusterId' | 'events' | 'gate' | 'generation' | 'logger' | 'paths' | 'self'> & WithClusterStores,
 ): OutwardRoom =>
   createOutwardRoom({
     store: here.stores.outward,

@@ -10,6 +10,13 @@ import {
 } from '@quorate/core/api/upgrade';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, changeOf, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { UpgradesForPeople } from './service';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly upgrade: UpgradesForPeople;
+  }
+}
 
 const status = viewerProcedure
   .meta({ rest: { method: 'GET', path: '/v1/upgrade', status: 200, summary: 'Get the progress of the latest upgrade on each replica', tag: 'cluster' } })

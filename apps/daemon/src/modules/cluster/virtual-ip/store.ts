@@ -1,4 +1,3 @@
-import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { type HoldingEtcd, holdKey } from '../../../platform/store/held-key';
@@ -9,10 +8,6 @@ const codec = createCodec(z.object({ v: z.literal(1), by: z.string() }));
 
 /** `claim` tells one time that a replica was active from another. */
 export type Active = { readonly name: string; readonly claim: string; readonly lease: bigint };
-
-/** Of a change that came in at the address of the cluster where that does not belong: a paused machine keeps it for some seconds. */
-export const notActive = (name: string): AppError =>
-  new AppError('NOT_ACTIVE', { message: `${name} cannot confirm that it still holds the virtual IP`, data: { outcome: 'not-applied' } });
 
 /** Which replica is active: one key on its lease. */
 export const createActiveStore = (etcd: HoldingEtcd & Pick<EtcdClient, 'watch'>) => {

@@ -114,7 +114,7 @@ export const tidy = async (deps: BackupsDeps, like: VmBackupRow | null, { id: jo
     if (marked !== undefined) await discard(deps, marked, signal).then(() => log(`deleted VM backup ${row.id} according to the retention policy`, 'note'));
   };
   for (const row of rows)
-    if (row.work !== null && (await deps.queue().maker.isOver(row.work.jobId, signal)))
+    if (row.work !== null && (await deps.queue.maker.isOver(row.work.jobId, signal)))
       await tried(
         row,
         rescue(deps, row, signal).then((now) => (now.phase === 'kept' ? endWork : discard)(deps, now, signal)),

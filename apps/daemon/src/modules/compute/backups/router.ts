@@ -16,6 +16,13 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Actor } from '../../../platform/rpc/actor';
 import { type RestMeta, t } from '../../../platform/rpc/init';
 import { changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { VmBackupsRoom } from './service';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly vmBackups: VmBackupsRoom['forPeople'];
+  }
+}
 
 const ALL = '/v1/vm-backups';
 const ONE = `${ALL}/{id}`;

@@ -9,14 +9,15 @@ import type { OutwardPass } from '@quorate/kit/outward-gate';
 import { createRateLimit } from '@quorate/kit/rate-limit';
 import { createFileKey } from '@quorate/pki/snapshot-keys';
 import { diskFileOf, type VmBackupRow } from './store';
-import type { BackupsDeps, Bytes, Run } from './deps';
+import type { BackupsDeps, Run } from './deps';
 import { requireClusterKey } from './manifest';
+import type { VolumeBytes } from '../pools/carry';
 
 export type Place = VmBackupRow['place'];
 type Disk = VmBackupRow['disks'][number];
 
 type Shelf = {
-  readonly put: (name: string, bytes: Bytes, run: Run) => Promise<void>;
+  readonly put: (name: string, bytes: VolumeBytes, run: Run) => Promise<void>;
   /** Throws NOT_FOUND. */
   readonly get: (name: string, signal: AbortSignal) => AsyncIterable<Uint8Array>;
   /** Null: it is too long to be one. */
@@ -133,8 +134,12 @@ const inBucket = ({ clock, gate, policy }: BackupsDeps, place: string): Shelf =>
 };
 
 /** Resolves to what it is sealed with. Throws CLUSTER_KEY_MISSING. */
-export const putDisk = async (deps: BackupsDeps, { row, index, bytes }: { row: VmBackupRow; index: number; bytes: Bytes }, run: Run): Promise<Disk['key']> => {
-  const put = (what: Bytes) => shelfAt(deps, row.place).put(diskFileOf(row, index), what, run);
+export const putDisk = async (
+  deps: BackupsDeps,
+  { row, index, bytes }: { row: VmBackupRow; index: number; bytes: VolumeBytes },
+  run: Run,
+): Promise<Disk['key']> => {
+  const put = (what: VolumeBytes) => shelfAt(deps, row.place).put(diskFileOf(row, index), what, run);
   if (row.place.kind === 'node') return put(bytes).then(() => null);
   const { fileKey, ...key } = createFileKey(requireClusterKey(deps));
   const sizeBytes = bytes.sizeBytes + TAG_BYTES * Math.max(1, Math.ceil(bytes.sizeBytes / CHUNK_BYTES));

@@ -67,7 +67,7 @@ export const vmNotFoundError = (name: string): AppError =>
 /** Records what is about to be written where, so that it can be cleared away whoever dies. */
 const begin = async (deps: BackupsDeps, wish: TakeVmBackupInput, { id, fence, signal }: JobRun) => {
   const { store } = deps;
-  const [{ createdBy }, all] = await Promise.all([deps.queue().jobs.show(id, signal), store.all(signal)]);
+  const [{ createdBy }, all] = await Promise.all([deps.queue.jobs.show(id, signal), store.all(signal)]);
   if (all.filter(({ value }) => !value.isUnauthenticated).length >= BACKUPS_MAX)
     throw new AppError('QUOTA_EXCEEDED', {
       message: `the limit of ${BACKUPS_MAX} VM backups has been reached`,
@@ -215,7 +215,7 @@ const prove = async (deps: BackupsDeps, id: string, run: JobRun): Promise<string
   const before = await findKept(deps, id, signal);
   const busy = new AppError('CONFLICT', { message: `VM backup ${id} is in use by another job`, data: { isFinal: false } });
   if (before.work !== null) {
-    if (before.work.jobId !== run.id && !(await deps.queue().maker.isOver(before.work.jobId, signal))) throw busy;
+    if (before.work.jobId !== run.id && !(await deps.queue.maker.isOver(before.work.jobId, signal))) throw busy;
     await endWork(deps, before, signal);
   }
   const bench = await benchFor(deps, before, run);

@@ -1,6 +1,13 @@
 import { type VmConsoleInput, VmConsoleInputSchema, VmConsoleSchema } from '@quorate/core/api/vm-console';
 import { CONSOLE_PROTOCOL } from '@quorate/client/console-socket';
 import { operatorProcedure } from '../../../platform/rpc/procedures';
+import type { Consoles } from './service';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly consoles: Consoles;
+  }
+}
 
 export const CONSOLE_SOCKET_PATH = '/v1/vms/{name}/console/socket';
 

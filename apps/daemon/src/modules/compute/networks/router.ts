@@ -1,6 +1,13 @@
 import { CreateNetworkInputSchema, ListNetworksOutputSchema, NamedNetworkSchema, NetworkSchema, SetNetworkRulesInputSchema } from '@quorate/core/api/networks';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, changeOf, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { NetworksRoom } from './service';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly networks: Pick<NetworksRoom, 'create' | 'get' | 'list' | 'remove' | 'setRules'>;
+  }
+}
 
 const all = { status: 200, tag: 'networks', path: '/v1/networks' } as const;
 const one = { ...all, path: '/v1/networks/{name}' } as const;

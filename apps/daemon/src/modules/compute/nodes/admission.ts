@@ -17,8 +17,9 @@ import { createIssuer } from '@quorate/pki/leaf';
 import { nodeSerial, subjectOf } from '@quorate/pki/names';
 import type { JoinTokenRow } from '../../cluster/join/tokens-store';
 import type { KnownNodes, NodeRow, NodesStore } from './store';
-import type { Stored } from '../../../platform/store/records';
 import { commit, type Txn } from '../../../platform/store/txn';
+import type { WithClusterStores } from '../../cluster/stores';
+import type { JoinRoom } from '../../cluster/join/service';
 
 /** `identity` null: the certificate is not a valid one of this cluster. */
 export type Shown = { readonly certificate: X509Certificate; readonly identity: PeerIdentity | null };
@@ -31,13 +32,11 @@ export type Caller = {
   readonly needsNoRecord: boolean;
 };
 
-export type AdmissionHere = Pick<
-  Here,
-  'ca' | 'clock' | 'clusterId' | 'etcd' | 'events' | 'gate' | 'generation' | 'generationSinceMs' | 'observer' | 'self' | 'stores'
-> & {
-  readonly ended: { readonly endedAt: (certificate: { readonly serialNumber: string }) => number | null };
-};
-export type ProveToken = (shown: { readonly plaintext: string; readonly joinId: string }, signal: AbortSignal) => Promise<Stored<JoinTokenRow>>;
+export type AdmissionHere = Pick<Here, 'ca' | 'clock' | 'clusterId' | 'etcd' | 'events' | 'gate' | 'generation' | 'generationSinceMs' | 'observer' | 'self'> &
+  WithClusterStores & {
+    readonly ended: { readonly endedAt: (certificate: { readonly serialNumber: string }) => number | null };
+  };
+export type ProveToken = JoinRoom['proveNodeToken'];
 
 export const serialOfKey = (publicKeyPem: string): string => nodeSerial(publicKeySha256(publicKeyPem));
 

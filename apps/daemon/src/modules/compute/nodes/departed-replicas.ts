@@ -10,10 +10,10 @@ import { runLoop } from '@quorate/kit/loop';
 import type { NodeRow, NodesStore } from './store';
 import { commit } from '../../../platform/store/txn';
 import { createVmsStore } from '../vms/store';
-import type { Neighbours } from './nodes';
+import type { VmBackupsRoom } from '../backups/service';
 
 type DeparturesHere = Pick<Here, 'etcd' | 'events' | 'logger' | 'observer' | 'signal' | 'untilServing'>;
-type Given = Pick<Neighbours, 'backupsOn'> & { readonly store: NodesStore };
+type Given = Pick<VmBackupsRoom, 'backupsOn'> & { readonly store: NodesStore };
 type Departed = Pick<Member, 'name' | 'role' | 'join'>;
 
 /** The loop is woken by each departure. */

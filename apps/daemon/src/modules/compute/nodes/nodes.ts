@@ -1,8 +1,6 @@
 /** What people ask of nodes, and do to them. */
 import type { DrainNodeOutput, ListNodesInput, ListNodesOutput, Node, RemoveNodeInput, RemoveNodeOutput } from '@quorate/core/api/nodes';
 import { searched } from '@quorate/core/api/search';
-import type { VmTask } from '@quorate/core/api/vms';
-import type { NodeInfo, NodeState } from '@quorate/core/compute/node';
 import { nodeCalls } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EventType } from '@quorate/core/events/event';
@@ -16,37 +14,17 @@ import type { NodeRecord, NodeRow, NodesStore } from './store';
 import { type AuditedChange, commit } from '../../../platform/store/txn';
 import { createVmsStore } from '../vms/store';
 import { serialOfKey } from './admission';
+import { infoOf } from './info';
+import type { VmBackupsRoom } from '../backups/service';
+import type { NetworksRoom } from '../networks/service';
+import type { PoolsRoom } from '../pools/service';
+import type { VmsRoom } from '../vms/service';
 
-export type Neighbours = {
-  /** Moves or stops the machines of a node that is under maintenance by now. May be repeated. */
-  readonly drain: (node: string, change: AuditedChange) => Promise<readonly VmTask[]>;
-  /** Names of the pools, and of the networks, that each node has. */
-  readonly poolsOf: (signal: AbortSignal) => Promise<(node: string) => readonly string[]>;
-  readonly networksOf: (signal: AbortSignal) => Promise<(node: string) => readonly string[]>;
-  /** Backups of machines that nobody reaches without it. */
-  readonly backupsOn: (node: string, signal: AbortSignal) => Promise<readonly { readonly vm: string }[]>;
-};
+type Neighbours = Pick<VmsRoom, 'drain'> & Pick<PoolsRoom, 'poolsOf'> & Pick<NetworksRoom, 'networksOf'> & Pick<VmBackupsRoom, 'backupsOn'>;
 type Deps = Pick<Here, 'clock' | 'etcd' | 'events' | 'observer'> & Neighbours & { readonly store: NodesStore; readonly links: NodeLinks };
 
 /** One transaction holds no more than 128 writes. */
 const FORGET_AT_ONCE = 100;
-
-const stateOf = ({ isDrained, isAlive, isCordoned }: Pick<NodeRow, 'isDrained' | 'isAlive' | 'isCordoned'>): NodeState => {
-  if (isDrained) return 'maintenance';
-  if (!isAlive) return 'not-ready';
-  return isCordoned ? 'cordoned' : 'ready';
-};
-
-export const infoOf = ({ name, facts, isAlive, isDrained, isCordoned, sinceMs, publicKeyPem, joinedAtMs }: NodeRow): NodeInfo => ({
-  ...facts,
-  name,
-  state: stateOf({ isDrained, isAlive, isCordoned }),
-  ...(isCordoned ? { isCordoned } : {}),
-  isAlive,
-  since: new Date(sinceMs).toISOString(),
-  isReplica: publicKeyPem === null,
-  joinedAt: new Date(joinedAtMs).toISOString(),
-});
 
 /** Returns the changed record and the event that reports the change, or null if there is nothing to change. */
 type SchedulingChange = (row: NodeRow) => { readonly row: NodeRow; readonly type: EventType } | null;
@@ -99,6 +77,7 @@ export const createNodes = (deps: Deps) => {
     remove: (input: RemoveNodeInput, change: AuditedChange): Promise<RemoveNodeOutput> => remove(deps, input, change),
   };
 };
+export type NodesService = ReturnType<typeof createNodes>;
 
 const recordOf = async (store: NodesStore, name: string, signal: AbortSignal): Promise<NodeRecord> => {
   const found = await store.get(name, signal);

@@ -9,6 +9,13 @@ import {
 } from '@quorate/core/api/nodes';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { NodesService } from './nodes';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly nodes: NodesService;
+  }
+}
 
 const rest = { status: 200, tag: 'nodes', path: '/v1/nodes/{name}' } as const;
 

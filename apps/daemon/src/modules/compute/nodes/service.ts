@@ -9,29 +9,28 @@ import { lazy } from '@quorate/kit/lazy';
 import type { Wire } from '@quorate/kit/wire';
 import { createNodesStore } from './store';
 import { type AdmissionHere, type Caller, callerOf, createAdmission, type ProveToken, refusalOf, type Shown } from './admission';
-import { followDepartures } from './departed-replicas';
 import { createLinks } from '@quorate/agent/client/links';
-import { createNodes, infoOf, type Neighbours } from './nodes';
+import { infoOf } from './info';
 import { openPresence, type PresenceHere } from './presence';
+import type { CaRoom } from '../../cluster/certificates/open-ca-rotation';
+import { type UndoneHere, undoneGeneration } from '../recovery/undone';
 
 type NodesHere = AdmissionHere &
   PresenceHere &
+  UndoneHere &
   Pick<Here, 'replicaUrls'> & {
     readonly isReplacingCa: () => boolean;
     readonly ended: { readonly serials: () => readonly string[]; readonly revocations: (signal: AbortSignal) => AsyncIterable<unknown> };
   };
 
-type Given = Neighbours & {
+type Given = {
   readonly proveToken: ProveToken;
-  /** The generation whose recovery was undone on this replica, or null. */
-  readonly undoneGeneration: () => Promise<number | null>;
-  /** The CAs that have to be trusted now. */
-  readonly trusted: (signal: AbortSignal) => Promise<{ readonly certificates: readonly { readonly certPem: string }[] }>;
+  readonly trusted: CaRoom['trusted'];
 };
 
 const BRIEF_MS = 10_000;
 
-/** Opens the room: `links` and `all` for other rooms, `door` for the replica listener, `forPeople` for the API. */
+/** Opens the room: `links` and `all` for other rooms, `door` for the replica listener. */
 export const openNodesRoom = (here: NodesHere, given: Given) => {
   const { signal } = here;
   const store = createNodesStore(here.etcd);
@@ -42,7 +41,6 @@ export const openNodesRoom = (here: NodesHere, given: Given) => {
     for (const [wire, caller] of linked) if (refusal(caller) !== null) wire.close();
   };
   const presence = openPresence(here, { store, links, onChange: cutRefused });
-  followDepartures(here, { store, backupsOn: given.backupsOn });
   const { certify, join } = createAdmission(here, { store, proveToken: given.proveToken });
 
   const brief = async (node: string, wire: Wire): Promise<void> => {
@@ -106,7 +104,7 @@ export const openNodesRoom = (here: NodesHere, given: Given) => {
   /** Only a replica that has a quorum and may command nodes calls a node back from a later generation. */
   const generation = async (): Promise<NodeGeneration> => {
     const isInCharge = here.gate.isOpen() && here.observer.feed.get().quorum.hasQuorum;
-    return { generation: here.generation, undoneGeneration: isInCharge ? await given.undoneGeneration() : null };
+    return { generation: here.generation, undoneGeneration: isInCharge ? await undoneGeneration(here) : null };
   };
 
   return {
@@ -120,7 +118,7 @@ export const openNodesRoom = (here: NodesHere, given: Given) => {
       return all?.map(([, { value }]) => infoOf(value)) ?? null;
     },
     door: { generation, join, link },
-    forPeople: createNodes({ ...here, ...given, store, links }),
+    store,
   };
 };
 export type NodesRoom = ReturnType<typeof openNodesRoom>;

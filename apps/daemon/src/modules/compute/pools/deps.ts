@@ -1,31 +1,23 @@
 /** What the parts of this room are given, and what all of them ask first: which pools there are, and on which nodes. */
-import type { FileContent } from '@quorate/core/api/files';
 import { LOCAL_POOL } from '@quorate/core/api/pools';
-import type { NodeInfo } from '@quorate/core/compute/node';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { Here, JobQueue } from '../../../platform/context';
+import type { Here } from '../../../platform/context';
+import type { JobQueue } from '../../jobs/queue/service';
 import type { NodeLinks } from '@quorate/agent/client/links';
 import type { PoolRow, PoolsStore } from './store';
 import type { VmBackupsStore } from '../backups/store';
 import type { VmsStore } from '../vms/store';
+import type { FilesRoom } from '../../data/files/service';
+import type { NodesRoom } from '../nodes/service';
 
 export type PoolsHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'gate' | 'proxySettings' | 'signal'>;
 
-/** What other rooms do for this one. */
+/** The services that this feature uses. */
 export type Neighbours = {
   readonly links: NodeLinks;
-  readonly nodes: (signal: AbortSignal) => Promise<readonly Pick<NodeInfo, 'isReplica' | 'name' | 'state'>[]>;
-  readonly files: {
-    /** `isWhole`: its upload is finished. */
-    readonly find: (name: string, signal: AbortSignal) => Promise<(FileContent & { readonly isWhole: boolean }) | null>;
-    /** Its first `to` bytes. */
-    readonly read: (file: FileContent, to: number, signal: AbortSignal) => AsyncIterable<Uint8Array>;
-    readonly put: (file: FileContent, from: { readonly by: string; readonly content: AsyncIterable<Uint8Array> }, signal: AbortSignal) => Promise<void>;
-    /** Unless it has another content by now. */
-    readonly drop: (file: Pick<FileContent, 'name' | 'sha256'>, signal: AbortSignal) => Promise<void>;
-  };
-  /** Opened after this room, whose kinds it runs. */
-  readonly queue: () => JobQueue;
+  readonly nodes: NodesRoom['all'];
+  readonly files: FilesRoom['forRooms'];
+  readonly queue: Pick<JobQueue, 'maker'>;
 };
 
 export type PoolsDeps = PoolsHere & Neighbours & { readonly store: PoolsStore; readonly vms: VmsStore; readonly backups: VmBackupsStore };

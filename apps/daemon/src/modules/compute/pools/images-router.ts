@@ -3,6 +3,13 @@ import { AddImageInputSchema, DeleteImageInputSchema, ImageSchema, ImageTaskSche
 import { AppError } from '@quorate/core/errors/app-error';
 import { t } from '../../../platform/rpc/init';
 import { changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { PoolsRoom } from './service';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly images: PoolsRoom['images'];
+  }
+}
 
 const rest = { status: 200, tag: 'images', path: '/v1/images/{name}' } as const;
 

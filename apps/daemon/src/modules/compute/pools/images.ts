@@ -16,7 +16,7 @@ export const createImages = (deps: PoolsDeps) => {
     const [records, { vms }] = await Promise.all([deps.store.images.all(signal), deps.vms.look(signal)]);
     const describe = async ({ name, phase, sha256, file, url, content, jobId, createdAt, createdBy }: ImageRow): Promise<Image> => ({
       ...{ name, sha256, file, url, createdAt, createdBy, ...(content ?? NOT_INSPECTED), vms: usersOf(name, vms) },
-      phase: phase !== 'ready' && (await deps.queue().maker.isOver(jobId, signal)) ? 'failed' : phase,
+      phase: phase !== 'ready' && (await deps.queue.maker.isOver(jobId, signal)) ? 'failed' : phase,
       jobId: phase === 'ready' ? null : jobId,
     });
     const tiny: Image = { ...tinyImage(), phase: 'ready', url: null, vms: usersOf(TINY_IMAGE, vms), jobId: null, createdAt: null, createdBy: null };
@@ -56,7 +56,7 @@ const sourceOf = async ({ files }: PoolsDeps, { name, file, url, sha256 }: AddIm
 const add = async (deps: PoolsDeps, input: AddImageInput, { actor, audit, once, signal }: AuditedChange): Promise<ImageTask> => {
   const { images } = deps.store;
   const { name, url = null, format = null } = input;
-  const { maker } = deps.queue();
+  const { maker } = deps.queue;
   const taken = new AppError('CONFLICT', { message: `image ${name} already exists`, hint: 'Choose a different name, or delete the existing image first.' });
   if (name === TINY_IMAGE) throw taken;
   const source = await sourceOf(deps, input, signal);
@@ -93,7 +93,7 @@ const add = async (deps: PoolsDeps, input: AddImageInput, { actor, audit, once, 
 
 const remove = async (deps: PoolsDeps, { name, confirm }: DeleteImageInput, { actor, audit, signal }: AuditedChange): Promise<ImageTask> => {
   const { images } = deps.store;
-  const { maker } = deps.queue();
+  const { maker } = deps.queue;
   if (name === TINY_IMAGE) throw new AppError('INVALID_INPUT', { message: `image ${name} is built in and cannot be deleted` });
   for (;;) {
     const [found, { vms, turn }] = await Promise.all([images.get(name, signal), deps.vms.look(signal)]);

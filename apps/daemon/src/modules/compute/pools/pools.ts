@@ -92,7 +92,7 @@ export const createPools = (deps: PoolsDeps) => {
       await findPool(deps, name, signal);
       audit.change({ target: name });
       const asking = { by: actor.name, idempotencyKey: once.seed('scan').toString('hex'), signal };
-      return { name, jobId: (await deps.queue().maker.enqueue({ ...machinesJob('storage-pool.scan', { pool: name }), retry: MACHINES_RETRY }, asking)).job.id };
+      return { name, jobId: (await deps.queue.maker.enqueue({ ...machinesJob('storage-pool.scan', { pool: name }), retry: MACHINES_RETRY }, asking)).job.id };
     },
   };
 };

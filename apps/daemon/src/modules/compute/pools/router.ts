@@ -10,6 +10,13 @@ import {
 } from '@quorate/core/api/pools';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { PoolsRoom } from './service';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly pools: PoolsRoom['pools'];
+  }
+}
 
 const rest = { status: 200, tag: 'storage pools', path: '/v1/storage-pools/{name}' } as const;
 

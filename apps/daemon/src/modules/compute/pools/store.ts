@@ -72,3 +72,7 @@ export const createPoolsStore = (etcd: RecordsEtcd) => ({
 export type PoolsStore = ReturnType<typeof createPoolsStore>;
 
 export const scanIdOf = ({ pool, node }: Pick<ScanRow, 'pool' | 'node'>): string => (node === null ? pool : `${pool}@${node}`);
+
+/** Returns the names of the images whose content is stored in this file. */
+export const imagesUsingFile = async (etcd: Parameters<typeof createPoolsStore>[0], file: string, signal: AbortSignal): Promise<readonly string[]> =>
+  (await createPoolsStore(etcd).images.all(signal)).flatMap(({ value }) => (value.file === file ? [value.name] : []));

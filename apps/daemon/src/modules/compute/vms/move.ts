@@ -67,7 +67,7 @@ export const createMoves = (deps: VmsDeps, stop: (input: { name: string; force: 
     };
     const task = await beginTask(deps, { name: input.name, kind: 'vm.move', plan }, asking);
     // The answer names the node that it goes to.
-    return { ...task, node: String((await deps.queue().jobs.show(task.jobId, signal)).payload.to) };
+    return { ...task, node: String((await deps.queue.jobs.show(task.jobId, signal)).payload.to) };
   };
   const clear = async (row: VmRow, asking: Asking): Promise<VmTask | null> => {
     const { name } = row.spec;

@@ -1,14 +1,15 @@
+import type { NodeInfo } from '@quorate/core/compute/node';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { describe, expect, it } from 'vitest';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
 import { waitForFirstNode } from './own-node';
 
 const { signal } = new AbortController();
-const NODE = { name: 'n1', state: 'ready', isAlive: true, memoryBytes: 2 ** 30, qemuVersion: '7.2.0' } as const;
+const NODE = { name: 'n1', state: 'ready', isAlive: true, memoryBytes: 2 ** 30, qemuVersion: '7.2.0' } as NodeInfo;
 
 const arrange = (enabled: boolean) => {
   const clock = createFakeClock();
-  const nodes: (typeof NODE)[] = [];
+  const nodes: NodeInfo[] = [];
   const deps = { clock, config: ConfigSchema.parse({ node: { enabled } }), nodes: async () => nodes };
   const outcome = waitForFirstNode(deps, signal).then(
     () => 'continued',

@@ -8,7 +8,7 @@ import type { Op } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { createClaimsStore } from './claims-store';
 import { createFenceOffsetStore } from '../../jobs/fencing/store';
-import { unconfirmVmRecords } from '../../backup/recovery/undone-recovery';
+import { unconfirmVmRecords } from '../recovery/undone-recovery';
 import { createVmsStore, type VmRecord, type VmRow } from './store';
 import type { VmsDeps } from './deps';
 import { requireQuota, usedAmounts } from './quota';
@@ -88,7 +88,7 @@ describe('the machines that a node tells of', () => {
     const store = createVmsStore(server.client);
     await compare('n4', { n4: [specOf('accepted')] });
     const enqueue = async ({ ops }: { ops: (id: string) => Op[] }) => server.client.txn({ compares: [], then: ops('job1') }, { signal }).then(() => 'job1');
-    const queue = () => ({ maker: { prepare: async () => ({ enqueue }) } });
+    const queue = { maker: { prepare: async () => ({ enqueue }) } };
     const deps = { store, generation: GENERATION, observer: { feed: { get: () => ({ members: [] }) } }, queue } as unknown as VmsDeps;
     const countAfterStart = async (asking: Asking) => {
       await beginTask(deps, { name: 'accepted', kind: 'vm.start', plan: async (found) => ({ records: [found as VmRecord] }) }, asking);

@@ -59,7 +59,7 @@ export const createReconciling = (deps: VmsDeps) => {
     const follow = async (): Promise<void> => {
       // Most are done by then, and the reads of a watch have not held them up.
       await deps.clock.sleep(1_000, signal);
-      for await (const { phase } of deps.queue().jobs.watch(jobId, signal)) if (phase === 'failed' || phase === 'cancelled') return soon(node);
+      for await (const { phase } of deps.queue.jobs.watch(jobId, signal)) if (phase === 'failed' || phase === 'cancelled') return soon(node);
     };
     void follow().catch(() => undefined);
   };

@@ -19,6 +19,13 @@ import {
 import { type RestMeta, t } from '../../../platform/rpc/init';
 import { changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
 import { openConsole } from '../consoles/router';
+import type { VmsRoom } from './service';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly vms: VmsRoom['vms'];
+  }
+}
 
 const ONE = '/v1/vms/{name}';
 const SNAPSHOT = `${ONE}/snapshots/{snapshot}`;

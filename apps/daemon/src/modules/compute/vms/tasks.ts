@@ -28,9 +28,7 @@ export const throwVmNotFound = (name: string): never => {
 export const openJobOf = ({ queue }: Pick<VmsDeps, 'queue'>, { task }: VmRow, signal: AbortSignal): Promise<Job | null> =>
   task === null || task.isDone
     ? Promise.resolve(null)
-    : queue()
-        .jobs.show(task.jobId, signal)
-        .catch((error: unknown) => (isAppError(error, 'NOT_FOUND') ? null : Promise.reject(error)));
+    : queue.jobs.show(task.jobId, signal).catch((error: unknown) => (isAppError(error, 'NOT_FOUND') ? null : Promise.reject(error)));
 
 /** Whether it may still run by itself. */
 export const isAlive = (job: Job | null): job is Job => job !== null && !isJobSettled(job.phase);
@@ -84,7 +82,7 @@ export const beginTask = async (deps: VmsDeps, { name, kind, plan }: TaskWish, {
     }
     const { records, payload, secrets, turn } = await plan(found);
     const job = { ...machinesJob(kind, { ...payload, name }), secrets };
-    const { enqueue } = await deps.queue().maker.prepare(job, actor.name);
+    const { enqueue } = await deps.queue.maker.prepare(job, actor.name);
     const unchanged = records.map(({ value, modRevision }) => store.unchanged(value.spec.name, modRevision));
     // Failover and clean-up have no `once`. A node can trigger those, so they must not make an adopted VM count.
     const accepted = once !== undefined && hasTaskTrait(kind, 'acceptsAdoptedVm') ? { isAdopted: undefined } : {};

@@ -11,7 +11,7 @@ import type { AuditedChange } from '../../../platform/store/txn';
 import { type Answer, bytesAt, describeFile, hasWhole, isMajority, nobodyHas, type Part, type Peers } from './peers';
 import type { Shelf } from './shelf';
 
-type FilesDeps = Pick<Here, 'clock' | 'config'> & {
+export type FilesDeps = Pick<Here, 'clock' | 'config'> & {
   readonly store: FilesStore;
   readonly shelf: Shelf;
   readonly peers: Peers;

@@ -8,6 +8,13 @@ import {
 } from '@quorate/core/api/files';
 import { t } from '../../../platform/rpc/init';
 import { changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { Files } from './files';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly files: Files;
+  }
+}
 
 const rest = { status: 200, tag: 'files', path: '/v1/files/{name}' } as const;
 

@@ -10,8 +10,7 @@ import type { Here } from '../../../platform/context';
 import { runLoop } from '@quorate/kit/loop';
 import { createTransferTickets } from '@quorate/kit/transfer-tickets';
 import { createFilesStore } from './store';
-import { createPoolsStore } from '../../compute/pools/store';
-import { createFiles, filesForRooms, streamOf } from './files';
+import { createFiles, type FilesDeps, filesForRooms, streamOf } from './files';
 import { createKeeper } from './keep';
 import { createPeers, type Part, type Peers } from './peers';
 import { createShelf } from './shelf';
@@ -25,8 +24,13 @@ type FilesHere = Pick<
 const LOOK_MS = { idle: 6 * 3_600_000, soon: 10_000 };
 const AGAIN_MS = { baseMs: 500, maxMs: 30_000 };
 
-/** `isRestoring`: the records are about to be others. */
-export const openFilesRoom = (here: FilesHere, { isRestoring }: { readonly isRestoring: () => boolean }) => {
+/** These questions go to higher modules, so `main` passes them in. */
+export type FilesHooks = Pick<FilesDeps, 'imagesOf'> & {
+  /** Whether a restore is about to replace the file records. */
+  readonly isRestoring: () => boolean;
+};
+
+export const openFilesRoom = (here: FilesHere, { imagesOf, isRestoring }: FilesHooks) => {
   const { clock, config, observer, signal } = here;
   const logger = here.logger.child({ component: 'files' });
   const store = createFilesStore(here.etcd, here.generation);
@@ -71,8 +75,6 @@ export const openFilesRoom = (here: FilesHere, { isRestoring }: { readonly isRes
     secret: () => here.clusterKey()?.deriveKey('file-ticket') ?? ownSecret,
     askAt: (what) => (what === 'upload' ? 'POST /v1/files/{name}/upload' : 'GET /v1/files/{name}'),
   });
-  const imagesOf = async (file: string, at: AbortSignal) =>
-    (await createPoolsStore(here.etcd).images.all(at)).flatMap(({ value }) => (value.file === file ? [value.name] : []));
   const deps = { store, shelf, peers, tickets, clock, config, imagesOf, wake };
   return {
     files: createFiles(deps),

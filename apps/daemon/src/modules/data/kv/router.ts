@@ -16,6 +16,13 @@ import { type TrackedEnvelope, tracked } from '@trpc/server';
 import { t } from '../../../platform/rpc/init';
 import { ageOf, changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
 import { streamUntil } from '../../../platform/rpc/stream';
+import type { KvRoom } from './service';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly kv: KvRoom;
+  }
+}
 
 const rest = { status: 200, tag: 'kv' } as const;
 const ofKey = { ...rest, path: '/v1/kv/keys/{key}', endsWithPath: true } as const;

@@ -16,6 +16,13 @@ import {
 import { z } from 'zod';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { ExternalWorkers } from './external-workers';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly workers: ExternalWorkers;
+  }
+}
 
 // How a worker from outside gets jobs, and keeps them.
 

@@ -6,12 +6,22 @@ import { join } from 'node:path';
 import { MAX_FENCE_FLOOR, planFenceLevel } from '@quorate/core/jobs/fence-offset';
 import { highest } from '@quorate/core/restore/revision-bump';
 import { without } from '@quorate/core/versions/features';
-import type { Fencing, Here } from '../../../platform/context';
+import type { Here } from '../../../platform/context';
 import { createLatch } from '@quorate/kit/abort';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { runLoop } from '@quorate/kit/loop';
 import { createOneAtATime } from '@quorate/kit/one-at-a-time';
-import { createFenceOffsetStore, type StoredFenceOffset, watchFenceOffset } from './store';
+import { createFenceOffsetStore, type FenceOffset, type StoredFenceOffset, watchFenceOffset } from './store';
+
+/** The offset that keeps fencing tokens rising across restores and recoveries. */
+export type Fencing = {
+  /** Resolves once this replica may issue tokens. Throws the signal's reason. */
+  readonly ready: (signal: AbortSignal) => Promise<void>;
+  /** The offset as last read, or null before `ready` resolves. */
+  readonly current: () => FenceOffset | null;
+  /** Makes all later tokens higher than `fence`, which a node holds. Resolves to the offset. Throws as an etcd write does. */
+  readonly raiseAbove: (fence: bigint) => Promise<bigint>;
+};
 
 export type FencingHere = Pick<Here, 'etcd' | 'generation' | 'logger' | 'signal' | 'untilServing'> & {
   readonly clock: Pick<Here['clock'], 'now' | 'settled'>;

@@ -48,6 +48,8 @@ export type EngineDeps = {
 export type JobsEngine = {
   readonly enqueuer: Enqueuer;
   readonly kinds: ReadonlyMap<string, AnyJobKind>;
+  /** Adds job kinds. Call it before `work` and `workInward`. */
+  readonly registerKinds: (kinds: readonly AnyJobKind[]) => void;
   readonly vault: PayloadVault;
   /** The id of a queue, or of a class of its jobs; makes it when it is new. */
   readonly queueId: (queue: string, only?: { readonly kind?: string | null; readonly replica?: string | null }) => Promise<string>;
@@ -105,6 +107,9 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
 
   return {
     kinds,
+    registerKinds: (added) => {
+      for (const kind of added) kinds.set(kind.kind, kind);
+    },
     vault,
     board,
     home,

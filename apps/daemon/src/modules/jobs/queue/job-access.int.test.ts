@@ -17,7 +17,7 @@ import { createJobsService } from './jobs-service';
 import { createQueueSettings } from './queue-settings';
 import { createSchedules } from '../schedules/schedules';
 import { createSchedulesStore } from '../schedules/store';
-import type { ApiServices } from '../../../api/services';
+import type { ApiServices } from '../../../platform/rpc/services';
 import { actor } from '../../../api/testing/fake-access';
 import { fakeServices } from '../../../api/testing/fake-services';
 import { appRouter } from '../../../api/router';

@@ -52,3 +52,4 @@ export const createJobMaker = ({ engine, service, etcd, clock }: MakerDeps) => (
     return job === null || isJobSettled(job.phase);
   },
 });
+export type JobMaker = ReturnType<typeof createJobMaker>;

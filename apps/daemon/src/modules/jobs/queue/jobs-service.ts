@@ -9,7 +9,7 @@ import { createBuckets } from '../store/buckets';
 import { createQueuesReader, findJobs, sumClasses } from '../store/read-store';
 import type { JobsEtcd } from '../store/worker-store';
 import { readingAs } from '../../../platform/store/local-reads';
-import type { JobsIndex } from '../../../platform/store/log-indexes';
+import type { JobsIndex } from '../store/search-index';
 import { readingNear } from '../../../platform/store/near-reads';
 import { type Accepted, type Asking, createAcceptJobs } from './accept-jobs';
 import { createChangeJobs } from './change-jobs';

@@ -13,7 +13,7 @@ import { readProgress } from '../store/progress-store';
 import { atOneRevision, type FoundJob, type QueueCounts, readClasses } from '../store/read-store';
 import type { JobsEtcd } from '../store/worker-store';
 import { keys } from '../../../platform/store/keys';
-import type { JobsIndex, SkipJobs } from '../../../platform/store/log-indexes';
+import type { JobsIndex, SkipJobs } from '../store/search-index';
 import { toJob, withProgress } from './job-view';
 
 export type ListInput = z.output<typeof ListJobsInputSchema> & {

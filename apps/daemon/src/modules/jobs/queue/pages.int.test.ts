@@ -15,7 +15,7 @@ import { createLane } from '../store/lane';
 import { sweepPages } from '../store/tend-store';
 import { registerWorker, unregisterWorker } from '../store/worker-store';
 import { keys } from '../../../platform/store/keys';
-import { formProblemOf } from '../../backup/browse/record-forms';
+import { formProblemOf } from '../../../main/records';
 import { createJobsEngine } from './engine';
 import { createJobsService } from './jobs-service';
 import { OFFERS_MAX } from '../worker/offers';

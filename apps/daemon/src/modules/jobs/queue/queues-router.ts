@@ -7,6 +7,13 @@ import type { ChangedQueue } from './queue-settings';
 import type { AuditNotes } from '../../../platform/store/txn';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure } from '../../../platform/rpc/procedures';
+import type { QueueSettings } from './queue-settings';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly queues: QueueSettings;
+  }
+}
 
 /** Limits that are absent stay. A limit holds for all jobs of the queue, whoever runs them. */
 const changeQueue = operatorProcedure

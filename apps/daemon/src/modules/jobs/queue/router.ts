@@ -21,10 +21,17 @@ import { canReadKind, requireChangeKind, requireCreateJob, requireReadKind } fro
 import { type TrackedEnvelope, tracked } from '@trpc/server';
 import type { Actor } from '../../../platform/rpc/actor';
 import type { Asking } from './accept-jobs';
-import type { ApiServices } from '../../../api/services';
+import type { ApiServices } from '../../../platform/rpc/services';
 import { type ApiContext, t } from '../../../platform/rpc/init';
 import { ageOf, operatorProcedure, recordRefusal, viewerProcedure, writesOfJobs } from '../../../platform/rpc/procedures';
 import { streamUntil } from '../../../platform/rpc/stream';
+import type { JobsService } from './jobs-service';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly jobs: JobsService;
+  }
+}
 
 type JobContext = ApiContext & { readonly actor: Actor; readonly services: ApiServices };
 

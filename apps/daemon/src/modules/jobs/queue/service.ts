@@ -1,27 +1,20 @@
 /** Opens the job queue: its engine works while this replica serves, and hands back what it has before etcd stops. */
-import type { EnqueueJob } from '@quorate/core/api/jobs';
-import { reportDependableQuorum } from '@quorate/core/cluster/quorum';
+import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
 import { itemsIn } from '@quorate/core/config/address';
 import { AppError } from '@quorate/core/errors/app-error';
 import { hasRoomForJobs } from '@quorate/core/health/database-room';
 import type { EtcdStatus } from '@quorate/etcd/api';
-import type { EnqueueOne, Fencing, Here } from '../../../platform/context';
+import { createLatch } from '@quorate/kit/abort';
+import type { Fencing } from '../fencing/service';
+import type { Here } from '../../../platform/context';
 import type { DeclaredJobKind } from '../job-kind';
-import { createJobsIndex } from '../../../platform/store/log-indexes';
+import { createJobsIndex } from '../store/search-index';
 import { createJobsEngine } from './engine';
 import { createExternalWorkers } from '../external-workers/external-workers';
 import { createRequireCommand, createRequireReplica, jobsForPeople, type Waiting } from './for-people';
 import { createJobMaker } from './job-maker';
 import type { JobNotes } from '../worker/job-notes';
 import { createJobsService, type JobsService } from './jobs-service';
-import { backupFetchKind } from '../../backup/snapshots/jobs/backup-fetch';
-import { backupSnapshotKind } from '../../backup/snapshots/jobs/backup-snapshot';
-import { backupVerifyKind } from '../../backup/snapshots/jobs/backup-verify';
-import { commandRunKind } from '../kinds/command-run';
-import { httpRequestKind } from '../kinds/http-request';
-import { compactKind } from '../../cluster/database/jobs/maintenance-compact';
-import { defragmentKind } from '../../cluster/database/jobs/maintenance-defragment';
-import { storagePoolScanKind, withDirectoryScans } from '../../compute/pools/jobs/storage-pool-scan';
 import { createPayloadVault } from './payload-vault';
 import { createQueueSettings } from './queue-settings';
 
@@ -31,20 +24,7 @@ const HAND_BACK_MS = 9_000;
 
 type JobsHere = Pick<
   Here,
-  | 'clock'
-  | 'closer'
-  | 'clusterKey'
-  | 'config'
-  | 'etcd'
-  | 'gate'
-  | 'logger'
-  | 'observer'
-  | 'paths'
-  | 'proxySettings'
-  | 'self'
-  | 'signal'
-  | 'stores'
-  | 'untilServing'
+  'clock' | 'closer' | 'clusterKey' | 'config' | 'etcd' | 'gate' | 'logger' | 'observer' | 'paths' | 'proxySettings' | 'self' | 'signal' | 'untilServing'
 > &
   Waiting & {
     /** Hears what happens to jobs here. */
@@ -54,11 +34,14 @@ type JobsHere = Pick<
     readonly outward: { readonly lineage: (signal: AbortSignal) => Promise<unknown> };
   };
 
-/** What the kinds of jobs do that are about snapshots. */
-type Backups = Parameters<typeof backupSnapshotKind>[0] & Parameters<typeof backupVerifyKind>[0] & Parameters<typeof backupFetchKind>[0];
+/** Has one job done. `identity`: whose idempotency keys it shares. */
+export type EnqueueOne = (
+  job: EnqueueJob,
+  asking: { readonly by: string; readonly identity: string; readonly idempotencyKey: string | null; readonly signal: AbortSignal },
+) => Promise<{ readonly job: Job; readonly isNew: boolean }>;
 
-/** `others`: the kinds that other rooms bring. */
-export const openJobsRoom = (here: JobsHere, backups: Backups, others: readonly DeclaredJobKind[] = []) => {
+/** Creates the queue. Its worker waits for `start`, so that higher modules can use the queue to build their job kinds. */
+export const openJobsRoom = (here: JobsHere) => {
   const { clock, config, etcd, observer, signal } = here;
   const { workers } = config;
   const replica = here.self().name;
@@ -79,15 +62,17 @@ export const openJobsRoom = (here: JobsHere, backups: Backups, others: readonly 
       replica,
       concurrency: workers.concurrency,
       ttlSeconds: Math.max(LEASE_MIN_SECONDS, Math.ceil(workers.lease / 1_000)),
-      kinds: withDirectoryScans([...kindsOf(here, backups), ...others]),
+      kinds: [],
       commands: itemsIn(workers.commands),
     },
   );
+  const started = createLatch<true>();
   if (workers.enabled) {
     const stopping = new AbortController();
     // Jobs that wait for their time must not begin by a clock that is wrong.
     const work = async (): Promise<void> => {
       const over = AbortSignal.any([stopping.signal, signal]);
+      await started.wait(over);
       await clock.settled(over);
       await here.outward.lineage(over);
       // By then it knows whether it is under maintenance.
@@ -118,6 +103,11 @@ export const openJobsRoom = (here: JobsHere, backups: Backups, others: readonly 
   here.fencing.ready(signal).then(engine.board.changed, () => undefined);
   const requireReplica = createRequireReplica(here);
   const forPeople = jobsForPeople(jobs, here, { requireReplica, requireCommand: createRequireCommand(external, here) });
+  // A background loop may enqueue in its first turn, before `start` has registered the job's kind.
+  const enqueueOwn: EnqueueOne = async (job, asking) => {
+    await started.wait(asking.signal);
+    return enqueueOneIn(jobs)(job, asking);
+  };
   return {
     /** As people ask the queue. */
     jobs: forPeople,
@@ -126,12 +116,18 @@ export const openJobsRoom = (here: JobsHere, backups: Backups, others: readonly 
     /** Has one job done for somebody, checked as all that people ask for. */
     enqueueFor: enqueueOneIn(forPeople),
     /** The same for Quorate itself, which knows its replicas. */
-    enqueueOwn: enqueueOneIn(jobs),
+    enqueueOwn,
     /** For schedules, which make jobs in transactions of their own. */
     maker: createJobMaker({ engine, service: jobs, etcd, clock }),
     requireReplica,
+    /** Registers the job kinds of all modules and lets the worker begin. Call it once, before the API is served. */
+    start: (kinds: readonly DeclaredJobKind[]): void => {
+      engine.registerKinds(kinds);
+      started.resolve(true);
+    },
   };
 };
+export type JobQueue = ReturnType<typeof openJobsRoom>;
 
 /** Waits while this replica is under maintenance, then works; `drained` aborts when that begins. */
 const outsideMaintenance = async ({ feed }: JobsHere['observer'], work: (drained: AbortSignal) => Promise<unknown>, signal: AbortSignal): Promise<void> => {
@@ -159,28 +155,6 @@ const enqueueOneIn =
     if (accepted === undefined) throw new AppError('INTERNAL', { message: 'the job queue returned no result for an enqueued job' });
     return accepted;
   };
-
-const kindsOf = (here: JobsHere, backups: Backups): readonly DeclaredJobKind[] => {
-  const { clock, etcd, gate } = here;
-  const { workers } = here.config;
-  const votes = () => reportDependableQuorum(here.observer.feed.get().members);
-  return [
-    httpRequestKind({
-      allowLocal: workers.http_allow_local,
-      proxySettings: here.proxySettings,
-      secret: workers.http_secret ?? null,
-      nowMs: clock.now,
-      pass: gate.pass,
-    }),
-    commandRunKind({ allowed: itemsIn(workers.commands) }),
-    compactKind({ etcd }),
-    defragmentKind({ etcd, store: here.stores.maintenance, clock, votes }),
-    backupVerifyKind(backups),
-    backupSnapshotKind(backups),
-    backupFetchKind(backups),
-    storagePoolScanKind({ pools: itemsIn(workers.pools), directory: here.paths.scans, clock }),
-  ];
-};
 
 // Refuses new jobs before the database is full, so that cancelling, deleting, signing in and the audit log go on.
 

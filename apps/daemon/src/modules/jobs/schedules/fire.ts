@@ -9,7 +9,8 @@ import { ticksOf } from '@quorate/core/schedules/ticks';
 import type { Clock } from '@quorate/kit/clock';
 import type { Stored } from '../../../platform/store/records';
 import type { ScheduleRow, SchedulesStore } from './store';
-import { type JobMaker, jobOf, makerOf, type PreparedJob, type RequireReplica } from './ports';
+import type { JobMaker } from '../queue/job-maker';
+import { jobOf, makerOf, type PreparedJob, type RequireReplica } from './ports';
 
 export type FireDeps = {
   readonly store: Pick<SchedulesStore, 'find' | 'put' | 'guardOf'>;

@@ -11,6 +11,13 @@ import { canReadKind, requireReadKind } from '@quorate/core/jobs/job-access';
 import type { ScheduleChanged } from './schedules';
 import { t } from '../../../platform/rpc/init';
 import { changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { Schedules } from './schedules';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly schedules: Schedules;
+  }
+}
 
 /** Makes it, or replaces it as a whole; its ticks go on where they stand as long as the timing stays. */
 const putSchedule = operatorProcedure

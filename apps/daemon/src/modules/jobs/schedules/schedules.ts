@@ -15,7 +15,8 @@ import { rememberEach } from '@quorate/kit/remember';
 import type { Stored } from '../../../platform/store/records';
 import type { FoundSchedule, ScheduleRow, SchedulesStore } from './store';
 import type { Change } from '../../../platform/store/txn';
-import { type JobMaker, jobOf, makerOf, type RequireReplica } from './ports';
+import type { JobMaker } from '../queue/job-maker';
+import { jobOf, makerOf, type RequireReplica } from './ports';
 
 type SchedulesDeps = {
   readonly store: Pick<SchedulesStore, 'all' | 'find' | 'put' | 'remove' | 'count'>;

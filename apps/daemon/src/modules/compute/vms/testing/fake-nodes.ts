@@ -72,19 +72,20 @@ export const startReplica = (etcd: EtcdClient, { nodes, generation = 1, beforeCo
     await beforeCommit?.();
     return { ...prepared, enqueue: (guard) => prepared.enqueue(guard).finally(() => (commitAttempts += 1)) };
   };
+  const engine = createJobsEngine(
+    { etcd, clock: systemClock, logger: silentLogger, random: Math.random, signal },
+    { replica: name, concurrency: 4, ttlSeconds: 60, kinds: [] },
+  );
+  const jobs = createJobsService({ etcd, clock: systemClock, engine, replica: name });
+  const maker = createJobMaker({ engine, service: jobs, etcd, clock: systemClock });
   const neighbours = {
     fencing: { raiseAbove: async () => 0n },
     ...inventoryOf(nodes),
     links: replica.links,
-    queue: () => ({ maker: { prepare }, jobs }),
+    queue: { maker: { prepare }, jobs },
   };
   const service = openVmsRoom(here as unknown as VmsHere, neighbours as unknown as Neighbours);
-  const engine = createJobsEngine(
-    { etcd, clock: systemClock, logger: silentLogger, random: Math.random, signal },
-    { replica: name, concurrency: 4, ttlSeconds: 60, kinds: service.kinds },
-  );
-  const jobs = createJobsService({ etcd, clock: systemClock, engine, replica: name });
-  const maker = createJobMaker({ engine, service: jobs, etcd, clock: systemClock });
+  engine.registerKinds(service.kinds);
   const stopWork = new AbortController();
   const working = engine.work(gate.pass(stopWork.signal));
   const agents = new Map(nodes.map((node) => [node.name, linkNode(node, replica)]));

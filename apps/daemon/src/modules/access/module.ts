@@ -2,8 +2,8 @@ import type { Here } from '../../platform/context';
 import { createAccessStores } from './stores';
 import { type AccessDeps, type AccessRoom, createAccessRoom } from './access';
 
-/** Opens the room. Nothing in it needs etcd to answer yet; it follows the records from `start` on. */
-export const openAccessRoom = (
+/** Creates the access module. Nothing in it needs etcd to answer yet; it follows the records from `start` on. */
+export const openAccessModule = (
   here: Pick<Here, 'clock' | 'clusterKey' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'paths' | 'proxySettings' | 'self'>,
   given: Pick<AccessDeps, 'accessTokenMs' | 'announceSetup' | 'dataSinceMs' | 'hasher'>,
 ): AccessRoom =>

@@ -1,8 +1,14 @@
-import { MetricsInputSchema, MetricsOutputSchema } from '@quorate/core/api/metrics';
 import { HostJoinInputSchema, HostJoinOutputSchema, HostJoinStateSchema } from '@quorate/core/api/push-join';
-import { SettingsOutputSchema } from '@quorate/core/api/settings';
-import { t } from '../../platform/rpc/init';
-import { adminProcedure, viewerProcedure } from '../../platform/rpc/procedures';
+import { t } from '../../../platform/rpc/init';
+import { adminProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { HostJoin } from './host-join';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    /** This replica as a host that another cluster asks to join it. */
+    readonly host: HostJoin;
+  }
+}
 
 /** What became of the last join that was asked of this host over the API. */
 const hostJoinState = viewerProcedure
@@ -29,22 +35,3 @@ const joinHost = adminProcedure
 // The procedures of this very host, as one that another cluster may pull in.
 
 export const hostRouter = t.router({ join: joinHost, joinState: hostJoinState });
-
-export const metricsHistory = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/metrics', status: 200, summary: 'Get recent metrics of this replica', tag: 'cluster' } })
-  .input(MetricsInputSchema.strict())
-  .output(MetricsOutputSchema)
-  .query(({ ctx, input }) => ctx.services.metrics.history(input.span));
-
-export const showSettings = viewerProcedure
-  .meta({
-    rest: {
-      method: 'GET',
-      path: '/v1/settings',
-      status: 200,
-      summary: 'Get the effective configuration of this replica, with secrets hidden',
-      tag: 'settings',
-    },
-  })
-  .output(SettingsOutputSchema)
-  .query(({ ctx }) => ctx.services.settings.show());

@@ -1,10 +1,10 @@
 /** The consequences of an undone recovery for VMs and nodes. Only the replica that was recovered knows about it. */
 import type { Here } from '../../../platform/context';
 import { unconfirmVmRecords } from './undone-recovery';
-import type { AskedJournal } from './asked';
-import { type RecoveryState, readRecoveryState } from './recovery-state';
+import type { AskedJournal } from '../../backup/recovery/asked';
+import { type RecoveryState, readRecoveryState } from '../../backup/recovery/recovery-state';
 
-type UndoneHere = Pick<Here, 'config' | 'etcd' | 'generation' | 'paths'> & { readonly asked: AskedJournal };
+export type UndoneHere = Pick<Here, 'config' | 'etcd' | 'generation' | 'paths'> & { readonly asked: AskedJournal };
 
 /** The recovery that was undone to return to the present generation. Null if there is none, or if it never served. */
 const undoneRecovery = async ({ generation, paths }: UndoneHere): Promise<RecoveryState | null> => {

@@ -1,8 +1,8 @@
 /** What must change in the old data after a recovery is undone. The generation number is the same as before the recovery. */
 import type { EtcdClient } from '@quorate/etcd/api';
-import { createClaimsStore } from '../../compute/vms/claims-store';
+import { createClaimsStore } from '../vms/claims-store';
 import { commit } from '../../../platform/store/txn';
-import { createVmsStore, type VmRow } from '../../compute/vms/store';
+import { createVmsStore, type VmRow } from '../vms/store';
 
 /** No cluster has this generation, so a record or task that names it is never taken for a current one. */
 const NO_GENERATION = 0;

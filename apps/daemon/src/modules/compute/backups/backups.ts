@@ -1,4 +1,4 @@
-/** What people do with backups of machines, and the parts of this room put together. Loaded when somebody first asks. */
+/** The operations on VM backups that the API and the VM service call. */
 import {
   type DeleteVmBackupInput,
   type ListVmBackupsInput,
@@ -15,17 +15,15 @@ import { requireFeature } from '@quorate/core/versions/features';
 import type { JobRun } from '../../jobs/job-kind';
 import { machinesJob } from '../vm-job';
 import type { AuditedChange } from '../../../platform/store/txn';
-import { createVmBackupsStore, type VmBackupRow, withoutSeed } from './store';
-import { createVmsStore } from '../vms/store';
-import type { BackupsDeps, BackupsHere, Neighbours } from './deps';
-import { changeRow, deleteBackup, endWork, findKept, scanBackups, unknownBackup } from './keep';
+import { type VmBackupRow, withoutSeed } from './store';
+import type { BackupsDeps } from './deps';
+import { changeRow, endWork, findKept, unknownBackup } from './keep';
 import { bringDisks } from './shelf';
-import { choosePlace, proveBackup, takeBackup, vmNotFoundError } from './take';
+import { choosePlace, vmNotFoundError } from './take';
 
-export const createParts = (here: BackupsHere, neighbours: Neighbours) => {
-  const deps: BackupsDeps = { ...here, ...neighbours, store: createVmBackupsStore(here.etcd), vms: createVmsStore(here.etcd) };
+export const createVmBackups = (deps: BackupsDeps) => {
   const enqueue = async (job: ReturnType<typeof machinesJob>, { actor, once, signal }: AuditedChange): Promise<string> => {
-    return (await deps.queue().maker.enqueue(job, { by: actor.name, idempotencyKey: once.seed(job.kind).toString('hex'), signal })).job.id;
+    return (await deps.queue.maker.enqueue(job, { by: actor.name, idempotencyKey: once.seed(job.kind).toString('hex'), signal })).job.id;
   };
   return {
     list: async ({ vm }: ListVmBackupsInput, signal: AbortSignal): Promise<ListVmBackupsOutput> => {
@@ -73,10 +71,6 @@ export const createParts = (here: BackupsHere, neighbours: Neighbours) => {
       await bringDisks(deps, { row, node, volumes }, run);
       if (row.work?.jobId === run.id) await endWork(deps, row, run.signal);
     },
-    takeBackup: takeBackup.bind(null, deps),
-    proveBackup: proveBackup.bind(null, deps),
-    deleteBackup: deleteBackup.bind(null, deps),
-    scanBackups: scanBackups.bind(null, deps),
   };
 };
 
@@ -96,7 +90,7 @@ const describe = ({ id, vm, takenAtMs, takenBy, wasRunning, place, disks, proof,
 });
 
 const remove = async ({ queue, store }: BackupsDeps, { id, confirm }: DeleteVmBackupInput, { actor, audit, signal }: AuditedChange): Promise<VmBackupTask> => {
-  const { maker } = queue();
+  const { maker } = queue;
   for (;;) {
     const found = await store.get(id, signal);
     if (found === null || found.value.phase === 'taking') throw unknownBackup(id);

@@ -1,0 +1,19 @@
+import { apiTokenCodec } from './api-tokens/store';
+import { sessionCodec } from './sessions/store';
+import { SetupRowSchema } from './users/setup-store';
+import { accountPauseCodec } from './sessions/throttle-store';
+import { adminsCodec, credentialsCodec, idCodec, userCodec } from './users/store';
+import { decoderOf, type RecordDecoders } from '../../platform/store/record-decoders';
+
+/** The decoders of the records that the access module stores, by record kind. */
+export const accessRecords = {
+  'access/users': userCodec.decode,
+  'access/credentials': credentialsCodec.decode,
+  'access/user-names': idCodec.decode,
+  'access/oidc-subjects': idCodec.decode,
+  'access/admins': adminsCodec.decode,
+  'access/setup': decoderOf(SetupRowSchema),
+  'access/sessions': sessionCodec.decode,
+  'access/api-tokens': apiTokenCodec.decode,
+  'access/account-pauses': accountPauseCodec.decode,
+} satisfies RecordDecoders;

@@ -1,0 +1,38 @@
+import { clusterRouter } from './membership/router';
+import { hostRouter } from './join/host-router';
+import { joinTokensRouter } from './join/tokens-router';
+import { certificatesRouter, caRouter } from './certificates/ca-router';
+import { clusterKeyRouter } from './certificates/cluster-key-router';
+import { upgradeRouter } from './upgrade/router';
+import { settingsRouter } from './settings/router';
+import { metricsRouter } from './metrics/router';
+import { databaseRouter } from './database/router';
+import { recoveryKitRouter } from './certificates/recovery-kit-router';
+import { alertsRouter } from './alerts/router';
+import { diagnosticsRouter } from './diagnostics/router';
+import type { ActiveRoom } from './virtual-ip/service';
+import type { Health } from './health/check-health';
+
+declare module '../../platform/rpc/services' {
+  interface ApiServices {
+    readonly active: Pick<ActiveRoom, 'fence' | 'notice' | 'requireActive'>;
+    readonly health: { readonly check: (signal: AbortSignal) => Promise<Health> };
+  }
+}
+
+/** The tRPC routers of the cluster module, by the name under which the API serves them. */
+export const clusterRoutes = {
+  cluster: clusterRouter,
+  host: hostRouter,
+  joinTokens: joinTokensRouter,
+  certificates: certificatesRouter,
+  ca: caRouter,
+  clusterKey: clusterKeyRouter,
+  upgrade: upgradeRouter,
+  settings: settingsRouter,
+  metrics: metricsRouter,
+  database: databaseRouter,
+  recoveryKit: recoveryKitRouter,
+  alerts: alertsRouter,
+  diagnostics: diagnosticsRouter,
+};

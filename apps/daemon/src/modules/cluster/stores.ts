@@ -1,0 +1,35 @@
+import type { EtcdClient } from '@quorate/etcd/api';
+import { createCaStore } from './certificates/ca-store';
+import { createClusterKeyStore } from './certificates/cluster-key-store';
+import { createDutiesStore } from './duties/store';
+import { createEndedCertificatesStore } from './certificates/ended-certificates-store';
+import { createJoinTokensStore } from './join/tokens-store';
+import { createJoinsStore } from './join/store';
+import { createMaintenanceStore } from './database/store';
+import { createOutwardStore } from './suspension/store';
+import { createRecoveryKitStore } from './certificates/recovery-kit-store';
+import { createRejoinsStore } from './membership/rejoins-store';
+import { createRemovalsStore } from './membership/removals-store';
+import { createReplicasStore } from './membership/replicas-store';
+import type { PlatformStores } from '../../platform/stores';
+
+/** Creates the stores that several features share. A feature creates a store that only it uses. */
+export const createClusterStores = (etcd: EtcdClient, { events }: PlatformStores) => {
+  const tokens = createJoinTokensStore(etcd);
+  return {
+    ca: createCaStore(etcd),
+    clusterKey: createClusterKeyStore(etcd),
+    duties: createDutiesStore(etcd),
+    ended: createEndedCertificatesStore(etcd),
+    joins: createJoinsStore(etcd, tokens),
+    maintenance: createMaintenanceStore(etcd),
+    outward: createOutwardStore(etcd),
+    recoveryKits: createRecoveryKitStore(etcd),
+    rejoins: createRejoinsStore(etcd),
+    removals: createRemovalsStore(etcd, events),
+    replicas: createReplicasStore(etcd),
+    tokens,
+  };
+};
+export type ClusterStores = ReturnType<typeof createClusterStores>;
+export type WithClusterStores = { readonly stores: ClusterStores };

@@ -1,0 +1,18 @@
+import { networkRulesCodec } from './networks/rules-store';
+import { networkCodec } from './networks/store';
+import { nodeCodec } from './nodes/store';
+import { imageCodec, poolCodec } from './pools/store';
+import { vmBackupCodec } from './backups/store';
+import { vmCodec } from './vms/store';
+import type { RecordDecoders } from '../../platform/store/record-decoders';
+
+/** The decoders of the records that the compute module stores, by record kind. */
+export const computeRecords = {
+  'compute/networks': networkCodec.decode,
+  'compute/network-rules': networkRulesCodec.decode,
+  'compute/pools': poolCodec.decode,
+  'compute/vm-backups': vmBackupCodec.decode,
+  'compute/images': imageCodec.decode,
+  'compute/nodes': nodeCodec.decode,
+  'compute/vms': vmCodec.decode,
+} satisfies RecordDecoders;

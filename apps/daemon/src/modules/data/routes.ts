@@ -1,0 +1,8 @@
+import { kvRouter } from './kv/router';
+import { filesRouter } from './files/router';
+
+/** The tRPC routers of the data module, by the name under which the API serves them. */
+export const dataRoutes = {
+  kv: kvRouter,
+  files: filesRouter,
+};

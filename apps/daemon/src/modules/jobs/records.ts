@@ -1,0 +1,23 @@
+import { logChunkCodec } from './store/log-plan';
+import { checkPage } from './store/pages';
+import { claimCodec, decodeJob, decodeOver, endsCodec, openCodec, queueCodec, workerCodec } from './store/records';
+import { ScheduleRowSchema } from './schedules/store';
+import { decoderOf, type RecordDecoders } from '../../platform/store/record-decoders';
+
+/** The decoders of the records that the jobs module stores, by record kind. */
+export const jobsRecords = {
+  schedules: decoderOf(ScheduleRowSchema),
+  'jobs/pages': checkPage,
+  'jobs/ends': endsCodec.decode,
+  'jobs/own': decodeJob,
+  'jobs/live': decodeJob,
+  'jobs/waiting': decodeJob,
+  'jobs/quarantined': decodeJob,
+  'jobs/over': decodeOver,
+  'jobs/log': logChunkCodec.decode,
+  'jobs/queues': queueCodec.decode,
+  'jobs/workers': workerCodec.decode,
+  'jobs/claims': claimCodec.decode,
+  'jobs/claimed': claimCodec.decode,
+  'jobs/open': openCodec.decode,
+} satisfies RecordDecoders;

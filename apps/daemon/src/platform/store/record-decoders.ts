@@ -1,0 +1,30 @@
+/** Checks whether this version can read a record, in the live store or in a snapshot. */
+import { isStoredKind, kindOf, type ReadableKind, type StoredKind } from '@quorate/core/browse/kinds';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { z } from 'zod';
+import type { KeyValue } from '@quorate/etcd/api';
+import { createCodec } from './records';
+import { pathOf } from './walk-records';
+
+/** Throws AppError if the record is invalid. */
+type RecordDecoder = (kv: KeyValue) => unknown;
+export type RecordDecoders = Readonly<Partial<Record<StoredKind, RecordDecoder>>>;
+
+/** Returns why this version cannot read the record, or null if it can or if the record's kind has no decoder. */
+export type RecordCheck = (kv: KeyValue) => string | null;
+
+export const decoderOf = (schema: z.ZodType): RecordDecoder => createCodec(schema).decode;
+
+/** Every kind that users can browse needs a decoder. Internal kinds may have one. */
+export const createRecordCheck =
+  (decoders: RecordDecoders & Readonly<Record<ReadableKind, RecordDecoder>>): RecordCheck =>
+  (kv) => {
+    const kind = kindOf(pathOf(kv.key));
+    try {
+      if (isStoredKind(kind)) decoders[kind]?.(kv);
+      return null;
+    } catch (error) {
+      if (error instanceof AppError) return error.message;
+      throw error;
+    }
+  };
