@@ -19,7 +19,14 @@ const tags = [{ name: 'extended', description: 'A slow variant of behavior that 
 const env = { NODE_EXTRA_CA_CERTS: '' };
 
 /** Their steps say themselves how long they may take. */
-const wholeClusters = { env, tags, expect: waits, testTimeout: 5 * minuteMs, hookTimeout: 5 * minuteMs, teardownTimeout: minuteMs };
+const wholeClusters = {
+  env,
+  tags,
+  expect: waits,
+  testTimeout: 5 * minuteMs,
+  hookTimeout: 5 * minuteMs,
+  teardownTimeout: minuteMs,
+};
 
 /** Two leave a sixth of two processors unused, while they wait for elections and leases. A number of workers of its own needs a group of its own. */
 const threeAtOnce = { maxWorkers: 3, sequence: { groupOrder: 3 } };

@@ -7,7 +7,14 @@ const isPlain = process.env.QUORATE_LISTENERS__PUBLIC__TLS === 'off';
 const timeoutMs = 4_000;
 
 // Without the global agent, the request never uses a proxy, even if NODE_USE_ENV_PROXY is set.
-const options = { host: '127.0.0.1', port, agent: false, path: '/readyz', timeout: timeoutMs, rejectUnauthorized: false };
+const options = {
+  host: '127.0.0.1',
+  port,
+  agent: false,
+  path: '/readyz',
+  timeout: timeoutMs,
+  rejectUnauthorized: false,
+};
 const request = (isPlain ? getPlain : getTls)(options, (response) => process.exit(response.statusCode === 200 ? 0 : 1));
 request.on('timeout', () => process.exit(1));
 request.on('error', () => process.exit(1));

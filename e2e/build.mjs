@@ -4,7 +4,9 @@ import { basename, join } from 'node:path';
 import { build } from 'esbuild';
 
 const bin = join(import.meta.dirname, 'src', 'bin');
-const programs = existsSync(bin) ? readdirSync(bin).filter((name) => name.endsWith('.ts') && !name.endsWith('.test.ts')) : [];
+const programs = existsSync(bin)
+  ? readdirSync(bin).filter((name) => name.endsWith('.ts') && !name.endsWith('.test.ts'))
+  : [];
 
 if (programs.length > 0) {
   await build({
@@ -25,6 +27,8 @@ if (programs.length > 0) {
     sourcemap: 'linked',
     legalComments: 'none',
     // CommonJS dependencies inside an ES module bundle still call require().
-    banner: { js: "#!/usr/bin/env node\nimport { createRequire as __createRequire } from 'node:module';\nconst require = __createRequire(import.meta.url);" },
+    banner: {
+      js: "#!/usr/bin/env node\nimport { createRequire as __createRequire } from 'node:module';\nconst require = __createRequire(import.meta.url);",
+    },
   });
 }

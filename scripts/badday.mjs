@@ -1,4 +1,9 @@
 // `npm run badday`: prepares the checkout, then plays bad days on real replicas.
 import { runProgram } from './lib/program.mjs';
 
-process.exitCode = await runProgram({ name: 'badday', args: process.argv.slice(2), describe: 'The failure scenario runner', needs: { etcdVersions: true } });
+process.exitCode = await runProgram({
+  name: 'badday',
+  args: process.argv.slice(2),
+  describe: 'The failure scenario runner',
+  needs: { etcdVersions: true },
+});

@@ -25,7 +25,9 @@ const bundleDaemonParts = async (name, checkout) => {
     logLevel: 'error',
     legalComments: 'none',
     // CommonJS dependencies inside an ES module bundle still call require().
-    banner: { js: "import { createRequire as __createRequire } from 'node:module';\nconst require = __createRequire(import.meta.url);" },
+    banner: {
+      js: "import { createRequire as __createRequire } from 'node:module';\nconst require = __createRequire(import.meta.url);",
+    },
   });
 };
 
@@ -37,7 +39,11 @@ try {
   await bundleDaemonParts('ours', root);
   const besideAt = process.argv.indexOf('--beside');
   if (besideAt > 0) await bundleDaemonParts('beside', process.argv[besideAt + 1] ?? '');
-  process.exitCode = await runProgram({ name: 'bench-jobs', args: process.argv.slice(2), describe: 'The job queue benchmark' });
+  process.exitCode = await runProgram({
+    name: 'bench-jobs',
+    args: process.argv.slice(2),
+    describe: 'The job queue benchmark',
+  });
 } catch (error) {
   printProblem(error);
   process.exitCode = 1;

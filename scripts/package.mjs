@@ -1,6 +1,15 @@
 // `npm run package [-- --out DIR]`: what hosts without this repository install. The same commit gives the same files, byte for byte.
 import { createHash } from 'node:crypto';
-import { chmodSync, copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
@@ -51,7 +60,8 @@ function requireTools() {
   const missing = ['dpkg-deb', 'git', 'ldd', 'tar'].filter((tool) => which(tool) === undefined);
   if (missing.length === 0) return;
   throw new SetupProblem(`building the packages requires ${missing.join(', ')}`, {
-    detail: 'Build them on Debian or Ubuntu, with git installed. For a container image, run "docker build ." on any system.',
+    detail:
+      'Build them on Debian or Ubuntu, with git installed. For a container image, run "docker build ." on any system.',
   });
 }
 
@@ -67,7 +77,12 @@ async function makePackages(etcd) {
   mkdirSync(out, { recursive: true });
 
   const program = join(work, 'quorate');
-  stageProgram(program, { version, commit: isChanged ? `${commit}, changed` : commit, node: nodeVersion, etcd: etcd.version });
+  stageProgram(program, {
+    version,
+    commit: isChanged ? `${commit}, changed` : commit,
+    node: nodeVersion,
+    etcd: etcd.version,
+  });
   await makeArchive(program, `quorate-${version}.tar.gz`);
   const deb = join(work, 'deb');
   stageInstallation(deb, program);
@@ -116,20 +131,33 @@ async function makeDeb(dir, { name, version, architecture, etcdVersion }) {
   const control = join(dir, 'DEBIAN');
   mkdirSync(control, { recursive: true });
   const fields = readFileSync(join(root, `deploy/debian/${name}.control`), 'utf8').trimEnd();
-  writeFileSync(join(control, 'control'), `Package: ${name}\nVersion: ${version}\nArchitecture: ${architecture}\nMaintainer: ${maintainer}\n${fields}\n`);
+  writeFileSync(
+    join(control, 'control'),
+    `Package: ${name}\nVersion: ${version}\nArchitecture: ${architecture}\nMaintainer: ${maintainer}\n${fields}\n`,
+  );
   for (const script of ['preinst', 'postinst', 'prerm', 'postrm']) {
     const source = join(root, `deploy/debian/${name}.${script}`);
     if (!existsSync(source)) continue;
     writeFileSync(join(control, script), readFileSync(source, 'utf8').replaceAll('@ETCD_VERSION@', etcdVersion));
     chmodSync(join(control, script), 0o755);
   }
-  await run('dpkg-deb', ['--root-owner-group', '-Zxz', '-z2', '--build', dir, join(out, `${name}_${version}_${architecture}.deb`)]);
+  await run('dpkg-deb', [
+    '--root-owner-group',
+    '-Zxz',
+    '-z2',
+    '--build',
+    dir,
+    join(out, `${name}_${version}_${architecture}.deb`),
+  ]);
 }
 
 /** For `npm install ./quorate-client-VERSION.tgz`: the client with its types, which needs nothing else. */
 async function makeClient(dir, version) {
   // A fresh clone has them only after set-up.
-  const [{ build }, { bundleOptions }] = await Promise.all([import('esbuild'), import('../apps/daemon/bundle-options.mjs')]);
+  const [{ build }, { bundleOptions }] = await Promise.all([
+    import('esbuild'),
+    import('../apps/daemon/bundle-options.mjs'),
+  ]);
   mkdirSync(dir, { recursive: true });
   const source = join(root, 'packages/client/src');
   await build({
@@ -143,7 +171,11 @@ async function makeClient(dir, version) {
     logLevel: 'error',
   });
   const renderer = join(dir, '../client-types.mjs');
-  await build({ ...bundleOptions, entryPoints: [join(root, 'apps/daemon/src/api/rest/client-types.ts')], outfile: renderer });
+  await build({
+    ...bundleOptions,
+    entryPoints: [join(root, 'apps/daemon/src/api/rest/client-types.ts')],
+    outfile: renderer,
+  });
   const { renderClientTypes } = await import(pathToFileURL(renderer).href);
   const published = readFileSync(join(source, 'published.ts'), 'utf8').replace(/^\/\*\*.*?\*\/\n+/s, '');
   writeFileSync(join(dir, 'index.d.ts'), `${published}\n${renderClientTypes()}`);
@@ -170,7 +202,9 @@ async function makeClient(dir, version) {
 async function billOfMaterials() {
   const npm = join(process.execPath, '../../lib/node_modules/npm/bin/npm-cli.js');
   const [file, args] = existsSync(npm) ? [process.execPath, [npm]] : ['npm', []];
-  const { serialNumber, metadata, ...bill } = JSON.parse(await run(file, [...args, 'sbom', '--sbom-format=cyclonedx', '--omit=dev', '--package-lock-only']));
+  const { serialNumber, metadata, ...bill } = JSON.parse(
+    await run(file, [...args, 'sbom', '--sbom-format=cyclonedx', '--omit=dev', '--package-lock-only']),
+  );
   const { timestamp, component, ...about } = metadata;
   // npm takes the name of the directory.
   return `${JSON.stringify({ ...bill, metadata: { ...about, component: { ...component, name: 'quorate' } } }, null, 1)}\n`;

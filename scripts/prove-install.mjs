@@ -1,4 +1,8 @@
 // `npm run prove:install`: prepares the checkout, then installs, grows, upgrades and removes Quorate on Debian hosts with a real systemd.
 import { runProgram } from './lib/program.mjs';
 
-process.exitCode = await runProgram({ name: 'prove-install', args: process.argv.slice(2), describe: 'The installation test' });
+process.exitCode = await runProgram({
+  name: 'prove-install',
+  args: process.argv.slice(2),
+  describe: 'The installation test',
+});

@@ -20,7 +20,8 @@ try {
   const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   // The build context has no .git directory.
   stageProgram(program, { version, commit: 'unknown', node: process.versions.node, etcd: etcd.version });
-  for (const file of ['healthcheck.mjs', 'compose-lab.sh']) copyFileSync(join(root, 'deploy', file), join(program, file));
+  for (const file of ['healthcheck.mjs', 'compose-lab.sh'])
+    copyFileSync(join(root, 'deploy', file), join(program, file));
   stageInstallation(image, program);
   // The container can use the base image's Node.js. The copy is what a replica serves to hosts that run the join command.
   const isPortable = (await whyNotSelfContained(process.execPath)) === undefined;

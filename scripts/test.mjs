@@ -26,14 +26,17 @@ async function main() {
   if (only === undefined || only === 'checks') classes.push({ name: 'checks', run: () => runChecks() });
   let prepared;
   try {
-    prepared = await setup(needsOf(wanted), { require: all || wanted.some(({ isLong }) => isLong) ? 'all' : 'installable' });
+    prepared = await setup(needsOf(wanted), {
+      require: all || wanted.some(({ isLong }) => isLong) ? 'all' : 'installable',
+    });
     total.skipReasons = prepared.skipReasons;
   } catch (error) {
     printProblem(error);
     return finish({ ...total, failed: 1 }, 'set-up');
   }
   const isTested = ({ etcd }) => etcd !== undefined && prepared.etcdVersion.startsWith(`${etcd}.`);
-  for (const project of wanted.filter((one) => !isTested(one))) classes.push({ name: project.name, run: () => runProject(project, prepared) });
+  for (const project of wanted.filter((one) => !isTested(one)))
+    classes.push({ name: project.name, run: () => runProject(project, prepared) });
   for (const [index, step] of classes.entries()) {
     const counts = await step.run();
     for (const key of ['passed', 'failed', 'skipped']) total[key] += counts[key];
@@ -45,9 +48,13 @@ async function main() {
 
 function readArguments() {
   try {
-    const { values, positionals } = parseArgs({ options: { only: { type: 'string' }, all: { type: 'boolean', default: false } }, allowPositionals: true });
+    const { values, positionals } = parseArgs({
+      options: { only: { type: 'string' }, all: { type: 'boolean', default: false } },
+      allowPositionals: true,
+    });
     const names = ['checks', ...projects.map(({ name }) => name)];
-    if (values.only !== undefined && !names.includes(values.only)) throw new Error(`--only must be one of ${names.join(', ')}, not ${values.only}`);
+    if (values.only !== undefined && !names.includes(values.only))
+      throw new Error(`--only must be one of ${names.join(', ')}, not ${values.only}`);
     return { only: values.only, all: values.all, filters: positionals };
   } catch (error) {
     process.stderr.write(`${error.message}\n`);
@@ -72,17 +79,26 @@ async function runChecks() {
 
 async function runProject(project, { env }) {
   const startedAt = performance.now();
-  const chosen = project.etcd === undefined ? env : { ...env, TEST_ETCD_DIR: join(etcdVersionsDir, etcdVersions[project.etcd]) };
+  const chosen =
+    project.etcd === undefined ? env : { ...env, TEST_ETCD_DIR: join(etcdVersionsDir, etcdVersions[project.etcd]) };
   // Files that are named on the command line run completely.
   const extended = all || project.isLong === true || filters.length > 0;
-  const counts = await runVitestProject({ project: project.project ?? project.name, filters, env: chosen, extended, repeats: project.repeats });
+  const counts = await runVitestProject({
+    project: project.project ?? project.name,
+    filters,
+    env: chosen,
+    extended,
+    repeats: project.repeats,
+  });
   report(project.name, { ok: counts.failed === 0, startedAt, counts });
   return counts;
 }
 
 function report(name, { ok, startedAt, counts }) {
   const seconds = ((performance.now() - startedAt) / 1000).toFixed(1);
-  process.stdout.write(`${name.padEnd(14)} ${ok ? 'ok    ' : 'FAILED'} ${seconds.padStart(6)} s${counts ? `  ${summary(counts)}` : ''}\n`);
+  process.stdout.write(
+    `${name.padEnd(14)} ${ok ? 'ok    ' : 'FAILED'} ${seconds.padStart(6)} s${counts ? `  ${summary(counts)}` : ''}\n`,
+  );
 }
 
 function printSkipped({ skippedFiles, skipReasons }) {
@@ -100,7 +116,10 @@ function finish(total, failedClass, notRun = []) {
     const rest = notRun.map((step) => step.name).join(', ');
     process.stdout.write(`\n${failedClass} failed${rest === '' ? '' : `; not run: ${rest}`}\n`);
   }
-  for (const file of total.flaky) process.stdout.write(`Flaky: ${relative(root, file)} failed and then passed when run alone. The failure is printed above.\n`);
+  for (const file of total.flaky)
+    process.stdout.write(
+      `Flaky: ${relative(root, file)} failed and then passed when run alone. The failure is printed above.\n`,
+    );
   process.stdout.write(`${summary(total)}\n`);
   return total.failed > 0 ? 1 : 0;
 }

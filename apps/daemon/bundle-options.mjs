@@ -13,7 +13,9 @@ import { smallProgramsForEsbuild } from './small-programs.mjs';
 const packed = (packages) => ({
   name: 'packed',
   setup(build) {
-    build.onResolve({ filter: anyOf(Object.keys(packages)) }, ({ path, kind }) => (kind === 'dynamic-import' ? { path, namespace: 'packed' } : undefined));
+    build.onResolve({ filter: anyOf(Object.keys(packages)) }, ({ path, kind }) =>
+      kind === 'dynamic-import' ? { path, namespace: 'packed' } : undefined,
+    );
     build.onLoad({ filter: /.*/, namespace: 'packed' }, async ({ path }) => {
       const parts = packages[path].join(', ');
       const { outputFiles } = await bundle({

@@ -16,9 +16,19 @@ const moduleOf = async (id) => {
 export const smallProgramsForEsbuild = {
   name: 'small-programs',
   setup(bundling) {
-    bundling.onResolve({ filter: MARK }, ({ path, resolveDir }) => ({ path: resolve(resolveDir, path), namespace: 'small-program' }));
-    bundling.onLoad({ filter: /.*/, namespace: 'small-program' }, async ({ path }) => ({ contents: await moduleOf(path), loader: 'js' }));
+    bundling.onResolve({ filter: MARK }, ({ path, resolveDir }) => ({
+      path: resolve(resolveDir, path),
+      namespace: 'small-program',
+    }));
+    bundling.onLoad({ filter: /.*/, namespace: 'small-program' }, async ({ path }) => ({
+      contents: await moduleOf(path),
+      loader: 'js',
+    }));
   },
 };
 
-export const smallProgramsForVite = { name: 'small-programs', enforce: 'pre', load: (id) => (MARK.test(id) ? moduleOf(id) : undefined) };
+export const smallProgramsForVite = {
+  name: 'small-programs',
+  enforce: 'pre',
+  load: (id) => (MARK.test(id) ? moduleOf(id) : undefined),
+};

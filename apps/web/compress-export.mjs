@@ -19,7 +19,9 @@ const out = path.join(import.meta.dirname, 'out');
 const FIRST_SCRIPT = '<script src="/early.js"></script>';
 
 // Documents are read now and then: twice more of each would be a tenth of the package.
-const names = (await readdir(out, { recursive: true })).filter((name) => TEXT.test(name) && !/^docs[./]/.test(name)).sort();
+const names = (await readdir(out, { recursive: true }))
+  .filter((name) => TEXT.test(name) && !/^docs[./]/.test(name))
+  .sort();
 await Promise.all(names.filter((name) => /^(?!404|_not-found)[^/]*\.html$/.test(name)).map(makeRelative));
 await writeServiceWorker(names.filter((name) => SHELL.test(name) && name !== 'sw.js'));
 await Promise.all(names.map(compress));
@@ -44,7 +46,9 @@ async function writeServiceWorker(shell) {
   const addresses = shell.map((name) => name.replace(/^index\.html$/, '').replace(/\.html$/, ''));
   await writeFile(
     file,
-    source.replace("'development'", `'${digest.digest('hex').slice(0, 16)}'`).replace('const FILES = []', `const FILES = ${JSON.stringify(addresses)}`),
+    source
+      .replace("'development'", `'${digest.digest('hex').slice(0, 16)}'`)
+      .replace('const FILES = []', `const FILES = ${JSON.stringify(addresses)}`),
   );
 }
 

@@ -43,7 +43,8 @@ async function writePage(file, target) {
   const { html, assets } = renderMarkdown({ file, documents, directory });
   for (const { source, copy } of assets) {
     // Only these directories are inputs of this build in turbo.json, so a copy of any other file could become stale.
-    if (!/^(?:docs|deploy)\//.test(source)) throw new Error(`${file} links to ${source}, which is outside docs/ and deploy/`);
+    if (!/^(?:docs|deploy)\//.test(source))
+      throw new Error(`${file} links to ${source}, which is outside docs/ and deploy/`);
     await cp(path.join(root, source), path.join(out, copy));
   }
   await writeOutput(target, renderPage({ file, title: titleOf(documents.get(file)), html, sections, directory }));
@@ -75,6 +76,8 @@ function paletteEntries() {
 async function styleSheet() {
   const globals = await readFile(path.join(import.meta.dirname, 'src/app/globals.css'), 'utf8');
   const variables = globals.match(/--(?:color|font|shadow)-[a-z-]+: [^;*]+;/g) ?? [];
-  const sheets = ['documents.css', 'navigation.css'].map((name) => readFile(path.join(import.meta.dirname, 'documents', name), 'utf8'));
+  const sheets = ['documents.css', 'navigation.css'].map((name) =>
+    readFile(path.join(import.meta.dirname, 'documents', name), 'utf8'),
+  );
   return [`:root {\n  ${variables.join('\n  ')}\n}`, ...(await Promise.all(sheets))].join('\n');
 }

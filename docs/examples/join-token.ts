@@ -23,7 +23,10 @@ serving.subscribe(() => {
 try {
   // A later run with the same idempotency key returns the same token instead of creating another one.
   const once = { context: { idempotencyKey: env.RUN_ID ?? crypto.randomUUID() } };
-  const { invitation } = await api.joinTokens.create.mutate({ kind: 'cluster', name: 'example', ttl: '1h', maxUses: 1 }, once);
+  const { invitation } = await api.joinTokens.create.mutate(
+    { kind: 'cluster', name: 'example', ttl: '1h', maxUses: 1 },
+    once,
+  );
   process.stdout.write(`${invitation}\n`);
 } catch (thrown) {
   const { code, message, hint } = toClientError(thrown);

@@ -25,7 +25,11 @@ for (let turn = 0; messagesLeft > 0; turn += 1) {
 }
 
 async function follow(endpoint) {
-  const headers = { authorization: `Bearer ${env.QUORATE_TOKEN}`, accept: 'text/event-stream', ...(lastId === '' ? {} : { 'last-event-id': lastId }) };
+  const headers = {
+    authorization: `Bearer ${env.QUORATE_TOKEN}`,
+    accept: 'text/event-stream',
+    ...(lastId === '' ? {} : { 'last-event-id': lastId }),
+  };
   const answer = await fetch(`${endpoint}/v1/events/watch`, { headers });
   if (!answer.ok) {
     // Authentication errors are the same on every replica, so do not retry.

@@ -17,14 +17,17 @@ const findTerms = createTermFinder(parseWordList(readFileSync(join(root, 'STYLE.
 
 const passagesByFile = new Map();
 for (const [path, source] of readSources()) {
-  if (isSelected(path) && USER_FACING_SOURCE.test(path) && !TEST_CODE.test(path)) passagesByFile.set(path, passagesOfSource(path, source));
+  if (isSelected(path) && USER_FACING_SOURCE.test(path) && !TEST_CODE.test(path))
+    passagesByFile.set(path, passagesOfSource(path, source));
 }
 for (const [path, markdown] of readDocuments()) {
   if (isSelected(path) && USER_FACING_DOCUMENT.test(path)) passagesByFile.set(path, passagesOfMarkdown(markdown));
 }
 
 const problems = [...passagesByFile].flatMap(([path, passages]) =>
-  passages.flatMap(findTerms).map(({ line, term, replacement }) => `${path}:${line}: instead of "${term}", write: ${replacement}`),
+  passages
+    .flatMap(findTerms)
+    .map(({ line, term, replacement }) => `${path}:${line}: instead of "${term}", write: ${replacement}`),
 );
 for (const problem of problems) process.stdout.write(`${problem}\n`);
 process.stdout.write(`${passagesByFile.size} files, ${problems.length} banned terms. See "Word list" in STYLE.md.\n`);

@@ -22,7 +22,9 @@ export async function unpackDebianPackages({ suite, packages, dir, target }) {
   let last = '';
   for (const mirror of mirrors) {
     const config = writePrivateState({ dir, mirror, suite, keyring });
-    const update = await capture('apt-get', ['-c', config, '-q', 'update', '-o', 'APT::Update::Error-Mode=any'], { cwd: dir });
+    const update = await capture('apt-get', ['-c', config, '-q', 'update', '-o', 'APT::Update::Error-Mode=any'], {
+      cwd: dir,
+    });
     if (update.status !== 0) {
       last = `${tail(update.stderr || update.stdout)}${adviceOnKeys(update.stderr)}`;
       continue;
@@ -37,12 +39,17 @@ export async function unpackDebianPackages({ suite, packages, dir, target }) {
     await unpackAll(debs, target);
     return;
   }
-  throw new SetupProblem(`apt failed to download ${packages.join(' and ')} (suite ${suite}) from the configured mirror`, { detail: last });
+  throw new SetupProblem(
+    `apt failed to download ${packages.join(' and ')} (suite ${suite}) from the configured mirror`,
+    { detail: last },
+  );
 }
 
 /** A release that is not out yet is signed with the keys of those before it, so the whole keyring is taken and not one release's. */
 function findKeyring() {
-  const found = ['debian-archive-keyring.pgp', 'debian-archive-keyring.gpg'].map((name) => join(keyringDir, name)).find(existsSync);
+  const found = ['debian-archive-keyring.pgp', 'debian-archive-keyring.gpg']
+    .map((name) => join(keyringDir, name))
+    .find(existsSync);
   if (found !== undefined) return found;
   throw new SetupProblem('cannot verify packages because the Debian archive keyring is not installed', {
     detail: 'Run "apt-get install debian-archive-keyring" as root.',
@@ -56,7 +63,8 @@ function findKeyring() {
 export async function findMirrors() {
   const listed = await capture('apt-get', ['update', '--print-uris']);
   const mirrors = parseMirrors(listed.stdout, ownCodename());
-  if (mirrors.length === 0) throw new SetupProblem('no Debian mirror is configured in apt', { detail: tail(listed.stderr) });
+  if (mirrors.length === 0)
+    throw new SetupProblem('no Debian mirror is configured in apt', { detail: tail(listed.stderr) });
   return mirrors;
 }
 
@@ -87,7 +95,8 @@ function readOsRelease() {
 
 /** Writes a source list and an apt configuration that keep every read and write inside `dir`. Returns the configuration's path. */
 function writePrivateState({ dir, mirror, suite, keyring }) {
-  for (const name of ['state/lists/partial', 'cache/archives/partial', 'log']) mkdirSync(join(dir, name), { recursive: true });
+  for (const name of ['state/lists/partial', 'cache/archives/partial', 'log'])
+    mkdirSync(join(dir, name), { recursive: true });
   writeFileSync(join(dir, 'state/status'), '');
   writeFileSync(join(dir, 'sources.list'), `deb [signed-by=${keyring}] ${mirror} ${suite} main\n`);
   const lines = [
@@ -111,9 +120,14 @@ function writePrivateState({ dir, mirror, suite, keyring }) {
     'Acquire::Languages "none";',
     'Acquire::GzipIndexes "true";',
     'Acquire::Retries "3";',
-    ...['DEP-11', 'DEP-11-icons', 'DEP-11-icons-small', 'DEP-11-icons-large', 'DEP-11-icons-hidpi', 'DEP-11-icons-large-hidpi'].map(
-      (name) => `Acquire::IndexTargets::deb::${name}::DefaultEnabled "false";`,
-    ),
+    ...[
+      'DEP-11',
+      'DEP-11-icons',
+      'DEP-11-icons-small',
+      'DEP-11-icons-large',
+      'DEP-11-icons-hidpi',
+      'DEP-11-icons-large-hidpi',
+    ].map((name) => `Acquire::IndexTargets::deb::${name}::DefaultEnabled "false";`),
   ];
   const file = join(dir, 'apt.conf');
   writeFileSync(file, `${lines.join('\n')}\n`);

@@ -19,18 +19,22 @@ export async function ensureChromium({ say }) {
   const asked = process.env.CHROME_PATH;
   if (asked !== undefined && asked !== '') {
     if (existsSync(asked)) return asked;
-    throw new SetupProblem(`CHROME_PATH is set to ${asked}, which does not exist`, { detail: 'Unset CHROME_PATH to search for Chromium on the PATH.' });
+    throw new SetupProblem(`CHROME_PATH is set to ${asked}, which does not exist`, {
+      detail: 'Unset CHROME_PATH to search for Chromium on the PATH.',
+    });
   }
   const found = findOnPath();
   if (found !== undefined) return found;
   if (which('apt-get') === undefined) throw new SetupProblem('Chromium was not found', { detail: manualAdvice });
   // Its hundred shared libraries make a project-local copy a private system; installing it is the one step that wants root.
-  if (process.getuid?.() !== 0) throw new SetupProblem('Chromium was not found, and installing it requires root', { detail: manualAdvice });
+  if (process.getuid?.() !== 0)
+    throw new SetupProblem('Chromium was not found, and installing it requires root', { detail: manualAdvice });
   say('Chromium is not on the PATH; installing it with apt-get');
   return installWithApt();
 }
 
-const manualAdvice = 'Run "apt-get install --no-install-recommends chromium" as root, or set CHROME_PATH to a Chromium or Chrome executable.';
+const manualAdvice =
+  'Run "apt-get install --no-install-recommends chromium" as root, or set CHROME_PATH to a Chromium or Chrome executable.';
 
 function findOnPath() {
   for (const name of names) {

@@ -24,7 +24,8 @@ const packageOf = { mmdebstrap: 'mmdebstrap', mke2fs: 'e2fsprogs', dnsmasq: 'dns
  * @throws {SetupProblem} without root, on a host that is not x86-64 or has no Debian mirror, or if the build fails
  */
 export async function ensureDebianGuest({ say }) {
-  if (process.arch !== 'x64' || !canInstallPackages()) throw new SetupProblem('the Debian guest requires root on an x86-64 host with apt');
+  if (process.arch !== 'x64' || !canInstallPackages())
+    throw new SetupProblem('the Debian guest requires root on an x86-64 host with apt');
   await installPrograms({ say });
   const digest = createHash('sha256').update(suite).update(readFileSync(buildScript)).digest('hex');
   if (existsSync(image) && existsSync(stampFile) && readFileSync(stampFile, 'utf8') === digest) return;
@@ -51,8 +52,11 @@ async function installPrograms({ say }) {
   say(`installing ${missing.join(', ')} with apt-get`);
   const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
   await capture('apt-get', ['-q', 'update'], { env });
-  const { status, stderr } = await capture('apt-get', ['-q', 'install', '-y', '--no-install-recommends', ...missing], { env });
-  if (status !== 0) throw new SetupProblem(`apt-get could not install ${missing.join(', ')}`, { detail: lastLines(stderr) });
+  const { status, stderr } = await capture('apt-get', ['-q', 'install', '-y', '--no-install-recommends', ...missing], {
+    env,
+  });
+  if (status !== 0)
+    throw new SetupProblem(`apt-get could not install ${missing.join(', ')}`, { detail: lastLines(stderr) });
 }
 
 function lastLines(text) {

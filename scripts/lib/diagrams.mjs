@@ -19,7 +19,15 @@ const PALETTE = {
 
 const DEFAULTS = {
   graphAttributes: { fontname: 'Helvetica', fontsize: 13, bgcolor: 'white', color: 'gray', pad: 0.25 },
-  nodeAttributes: { fontname: 'Helvetica', fontsize: 12, shape: 'box', style: 'rounded,filled', color: 'gray', fillcolor: 'whitesmoke', margin: '0.2,0.1' },
+  nodeAttributes: {
+    fontname: 'Helvetica',
+    fontsize: 12,
+    shape: 'box',
+    style: 'rounded,filled',
+    color: 'gray',
+    fillcolor: 'whitesmoke',
+    margin: '0.2,0.1',
+  },
   edgeAttributes: { fontname: 'Helvetica', fontsize: 11, color: 'gray', arrowsize: 0.8 },
 };
 
@@ -40,7 +48,9 @@ export async function renderDiagrams() {
 }
 
 function applyTheme(svg, sourceName) {
-  const darkRules = Object.values(PALETTE).map(({ light, dark }) => `[fill="${light}"]{fill:${dark}} [stroke="${light}"]{stroke:${dark}}`);
+  const darkRules = Object.values(PALETTE).map(
+    ({ light, dark }) => `[fill="${light}"]{fill:${dark}} [stroke="${light}"]{stroke:${dark}}`,
+  );
   const style = `<style>@media (prefers-color-scheme: dark) {\n${darkRules.join('\n')}\n}</style>`;
   const body = svg
     .slice(svg.indexOf('<svg'))
@@ -48,7 +58,8 @@ function applyTheme(svg, sourceName) {
     .replace(/<!--.*?-->\n|<title>.*?<\/title>\n/gs, '')
     .replace(/<text (?![^>]*fill=)/g, '<text fill="black" ')
     .replace(/(fill|stroke)="(?!none)([^"]+)"/g, (_match, attribute, color) => {
-      if (!(color in PALETTE)) throw new Error(`${sourceName} uses the color ${color}. Use one of: ${Object.keys(PALETTE).join(', ')}.`);
+      if (!(color in PALETTE))
+        throw new Error(`${sourceName} uses the color ${color}. Use one of: ${Object.keys(PALETTE).join(', ')}.`);
       return `${attribute}="${PALETTE[color].light}"`;
     })
     .replace('<g ', `${style}\n<g `);

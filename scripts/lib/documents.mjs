@@ -9,9 +9,12 @@ const fenced = /^```(\S*)[^\S\n]*([^\n]*)\n([\s\S]*?)^```$/gm;
 /** @returns {Map<string, string>} the text of every Markdown file below `dir`, by path relative to the repository */
 export function readDocuments(dir = '') {
   const found = new Map();
-  for (const entry of readdirSync(join(root, dir), { withFileTypes: true }).sort((a, b) => (a.name < b.name ? -1 : 1))) {
+  for (const entry of readdirSync(join(root, dir), { withFileTypes: true }).sort((a, b) =>
+    a.name < b.name ? -1 : 1,
+  )) {
     const path = dir === '' ? entry.name : `${dir}/${entry.name}`;
-    if (entry.isDirectory() && !skipped.has(entry.name)) for (const [below, text] of readDocuments(path)) found.set(below, text);
+    if (entry.isDirectory() && !skipped.has(entry.name))
+      for (const [below, text] of readDocuments(path)) found.set(below, text);
     if (entry.isFile() && entry.name.endsWith('.md')) found.set(path, readFileSync(join(root, path), 'utf8'));
   }
   return found;

@@ -7,16 +7,19 @@ import { root } from './paths.mjs';
 const documents = readDocuments();
 
 describe('the documents', () => {
-  it.each([...documents].map(([path, text]) => ({ path, text })))('$path leads nowhere that is not there', ({ path, text }) => {
-    const broken = linksOf(text).filter((target) => {
-      if (/^[a-z]+:/.test(target)) return false;
-      const [file, anchor] = target.split('#');
-      const there = file === '' ? path : normalize(join(dirname(path), file));
-      if (!existsSync(join(root, there))) return true;
-      return anchor !== undefined && !anchorsOf(documents.get(there) ?? '').includes(anchor);
-    });
-    expect(broken).toEqual([]);
-  });
+  it.each([...documents].map(([path, text]) => ({ path, text })))(
+    '$path leads nowhere that is not there',
+    ({ path, text }) => {
+      const broken = linksOf(text).filter((target) => {
+        if (/^[a-z]+:/.test(target)) return false;
+        const [file, anchor] = target.split('#');
+        const there = file === '' ? path : normalize(join(dirname(path), file));
+        if (!existsSync(join(root, there))) return true;
+        return anchor !== undefined && !anchorsOf(documents.get(there) ?? '').includes(anchor);
+      });
+      expect(broken).toEqual([]);
+    },
+  );
 
   it('are all listed in the index, docs/README.md, except for design decisions', () => {
     const listed = linksOf(documents.get('docs/README.md') ?? '').map((target) => normalize(join('docs', target)));
@@ -35,20 +38,30 @@ describe('the documents', () => {
   it('show at least one command or configuration in each how-to guide', () => {
     for (const [path, text] of documents) {
       if (!path.startsWith('docs/guides/')) continue;
-      expect(blocksOf(text).filter(({ language }) => language === 'sh' || language === 'yaml').length, path).toBeGreaterThan(0);
+      expect(
+        blocksOf(text).filter(({ language }) => language === 'sh' || language === 'yaml').length,
+        path,
+      ).toBeGreaterThan(0);
     }
   });
 });
 
 describe('what the documents name', () => {
-  const named = (pattern) => [...new Set([...documents].flatMap(([path, text]) => [...text.matchAll(pattern)].map(([, name]) => `${name} in ${path}`)))];
+  const named = (pattern) => [
+    ...new Set(
+      [...documents].flatMap(([path, text]) => [...text.matchAll(pattern)].map(([, name]) => `${name} in ${path}`)),
+    ),
+  ];
 
   it('is a route, where it is an address of the API', () => {
-    const routes = [...(documents.get('docs/reference/access.md') ?? '').matchAll(/`[A-Z]+ \/v1\/([^`]+)`/g)].map(([, route]) => route.split('/'));
+    const routes = [...(documents.get('docs/reference/access.md') ?? '').matchAll(/`[A-Z]+ \/v1\/([^`]+)`/g)].map(
+      ([, route]) => route.split('/'),
+    );
     const isThere = (address) => {
       const parts = address.split(' in ')[0].split('/');
       // A key holds slashes itself.
-      const fits = (route, part, index) => (index >= route.length ? route.at(-1) === '{key}' : route[index].startsWith('{') || route[index] === part);
+      const fits = (route, part, index) =>
+        index >= route.length ? route.at(-1) === '{key}' : route[index].startsWith('{') || route[index] === part;
       return routes.some((route) => parts.every((part, index) => fits(route, part, index)));
     };
     expect(routes.length).toBeGreaterThan(50);

@@ -17,9 +17,13 @@ export async function inspectEtcd(bin, minimum) {
   for (const name of etcdPrograms) {
     const file = join(bin, name);
     if (!existsSync(file)) return { problem: `${file} does not exist` };
-    const answer = await capture(file, [name === 'etcd' ? '--version' : 'version'], { timeoutMs: 60_000, env: { ...process.env, ETCDCTL_API: '3' } });
+    const answer = await capture(file, [name === 'etcd' ? '--version' : 'version'], {
+      timeoutMs: 60_000,
+      env: { ...process.env, ETCDCTL_API: '3' },
+    });
     const version = /[Vv]ersion: (\d+\.\d+\.\d+)/.exec(answer.stdout)?.[1];
-    if (answer.status !== 0 || version === undefined) return { problem: `${file} did not report a version (${answer.stderr.trim().split('\n')[0]})` };
+    if (answer.status !== 0 || version === undefined)
+      return { problem: `${file} did not report a version (${answer.stderr.trim().split('\n')[0]})` };
     if (isOlder(version, minimum)) return { problem: `${file} is ${version}, older than ${minimum}` };
     versions.push(version);
   }

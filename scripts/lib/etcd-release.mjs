@@ -64,10 +64,15 @@ export async function ensurePinnedEtcd({ say }) {
  * @param {{ bin: string, release?: typeof pinnedEtcd, releasesUrl?: string }} options
  * @throws {SetupProblem} if the download or the verification fails; `bin` is unchanged then
  */
-export async function downloadEtcd({ bin, release = pinnedEtcd, releasesUrl = process.env.ETCD_RELEASES_URL || defaultReleasesUrl }) {
+export async function downloadEtcd({
+  bin,
+  release = pinnedEtcd,
+  releasesUrl = process.env.ETCD_RELEASES_URL || defaultReleasesUrl,
+}) {
   const architecture = process.arch === 'x64' ? 'amd64' : process.arch;
   const expected = process.platform === 'linux' ? release.sha256[architecture] : undefined;
-  if (expected === undefined) throw new SetupProblem(`no release archive is pinned for ${process.platform} on ${architecture}`);
+  if (expected === undefined)
+    throw new SetupProblem(`no release archive is pinned for ${process.platform} on ${architecture}`);
   const name = `etcd-v${release.version}-linux-${architecture}`;
   const url = `${releasesUrl}/v${release.version}/${name}.tar.gz`;
   mkdirSync(dirname(bin), { recursive: true });
@@ -76,8 +81,16 @@ export async function downloadEtcd({ bin, release = pinnedEtcd, releasesUrl = pr
     const archive = join(dir, 'etcd.tar.gz');
     await download(url, archive);
     const actual = createHash('sha256').update(readFileSync(archive)).digest('hex');
-    if (actual !== expected) throw new SetupProblem(`${name}.tar.gz has the SHA-256 ${actual}, but ${expected} was expected`);
-    const { status, stderr } = await capture('tar', ['--no-same-owner', '-xzf', archive, '-C', dir, ...etcdPrograms.map((program) => `${name}/${program}`)]);
+    if (actual !== expected)
+      throw new SetupProblem(`${name}.tar.gz has the SHA-256 ${actual}, but ${expected} was expected`);
+    const { status, stderr } = await capture('tar', [
+      '--no-same-owner',
+      '-xzf',
+      archive,
+      '-C',
+      dir,
+      ...etcdPrograms.map((program) => `${name}/${program}`),
+    ]);
     if (status !== 0) throw new SetupProblem(`${name}.tar.gz could not be unpacked`, { detail: stderr.trim() });
     rmSync(bin, { recursive: true, force: true });
     renameSync(join(dir, name), bin);

@@ -24,10 +24,17 @@ export async function ensureEtcdVersions({ say }) {
       await buildEtcd(version, bin);
     } catch (error) {
       if (!(error instanceof SetupProblem)) throw error;
-      const detail = [error.message, error.detail, `Alternatively, copy ${etcdPrograms.join(', ')} from etcd ${version} into ${bin}.`]
+      const detail = [
+        error.message,
+        error.detail,
+        `Alternatively, copy ${etcdPrograms.join(', ')} from etcd ${version} into ${bin}.`,
+      ]
         .filter(Boolean)
         .join('\n');
-      throw new SetupProblem(`etcd ${version} is missing and is required for the upgrade tests in "npm run test:all"`, { detail, cause: error });
+      throw new SetupProblem(`etcd ${version} is missing and is required for the upgrade tests in "npm run test:all"`, {
+        detail,
+        cause: error,
+      });
     }
   }
 }
@@ -39,20 +46,31 @@ export async function ensureEtcdVersions({ say }) {
  */
 export async function buildEtcd(version, bin) {
   const go = which('go', [process.env.PATH ?? '', '/usr/local/go/bin'].join(delimiter));
-  if (go === undefined) throw new SetupProblem('Go was not found', { detail: 'Install Go 1.24 or newer and add "go" to the PATH.' });
+  if (go === undefined)
+    throw new SetupProblem('Go was not found', { detail: 'Install Go 1.24 or newer and add "go" to the PATH.' });
   mkdirSync(etcdVersionsDir, { recursive: true });
   const dir = mkdtempSync(join(etcdVersionsDir, 'build-'));
   try {
     // "go install PACKAGE@VERSION" refuses modules that replace others.
     writeFileSync(join(dir, 'go.mod'), 'module build\n\ngo 1.24\n');
-    writeFileSync(join(dir, 'main.go'), 'package main\n\nimport _ "go.etcd.io/etcd/server/v3/etcdmain"\n\nfunc main() {}\n');
+    writeFileSync(
+      join(dir, 'main.go'),
+      'package main\n\nimport _ "go.etcd.io/etcd/server/v3/etcdmain"\n\nfunc main() {}\n',
+    );
     const sources = { etcd: 'server', etcdctl: 'etcdctl', etcdutl: 'etcdutl' };
     const modules = Object.values(sources).map((name) => `go.etcd.io/etcd/${name}/v3@v${version}`);
-    const builds = Object.entries(sources).map(([program, source]) => ['build', '-mod=mod', '-o', join(dir, 'bin', program), `go.etcd.io/etcd/${source}/v3`]);
+    const builds = Object.entries(sources).map(([program, source]) => [
+      'build',
+      '-mod=mod',
+      '-o',
+      join(dir, 'bin', program),
+      `go.etcd.io/etcd/${source}/v3`,
+    ]);
     for (const args of [['get', ...modules], ...builds]) {
       // Without cgo the programs are static, like the etcd project's releases, so they can be packaged for other hosts.
       const { status, stderr } = await capture(go, args, { cwd: dir, env: { ...process.env, CGO_ENABLED: '0' } });
-      if (status !== 0) throw new SetupProblem(`"go ${args[0]}" failed`, { detail: stderr.trim().split('\n').slice(-5).join('\n') });
+      if (status !== 0)
+        throw new SetupProblem(`"go ${args[0]}" failed`, { detail: stderr.trim().split('\n').slice(-5).join('\n') });
     }
     rmSync(bin, { recursive: true, force: true });
     renameSync(join(dir, 'bin'), bin);

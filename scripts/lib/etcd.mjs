@@ -60,7 +60,8 @@ async function fetchCopy({ say, pinned }) {
     say(`downloading etcd from Debian ${suite} into the project directory`);
     return unpackDebianPackages({ suite, packages: ['etcd-server', 'etcd-client'], dir, target });
   };
-  const fromRelease = async (_dir, target) => cpSync((await pinned({ say })).bin, join(target, 'usr', 'bin'), { recursive: true });
+  const fromRelease = async (_dir, target) =>
+    cpSync((await pinned({ say })).bin, join(target, 'usr', 'bin'), { recursive: true });
   const failures = [];
   for (const fill of [fromDebian, fromRelease]) {
     try {
@@ -70,7 +71,9 @@ async function fetchCopy({ say, pinned }) {
       failures.push(`${error.message}\n${error.detail}`.trim());
     }
   }
-  throw new SetupProblem(`etcd ${minimum} or newer is required and could not be downloaded`, { detail: [...failures, installAdvice].join('\n') });
+  throw new SetupProblem(`etcd ${minimum} or newer is required and could not be downloaded`, {
+    detail: [...failures, installAdvice].join('\n'),
+  });
 }
 
 const installAdvice = [
@@ -83,7 +86,8 @@ const installAdvice = [
 /** Unpacks beside the final place and renames, so an interrupted fetch is never mistaken for a finished one. An older copy is replaced. */
 async function replaceCopy(fill) {
   mkdirSync(toolsDir, { recursive: true });
-  for (const left of readdirSync(toolsDir).filter((name) => name.startsWith('fetch-'))) rmSync(join(toolsDir, left), { recursive: true, force: true });
+  for (const left of readdirSync(toolsDir).filter((name) => name.startsWith('fetch-')))
+    rmSync(join(toolsDir, left), { recursive: true, force: true });
   const dir = mkdtempSync(join(toolsDir, 'fetch-'));
   try {
     const target = join(dir, 'root');

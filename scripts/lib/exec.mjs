@@ -25,7 +25,9 @@ export function capture(file, args, { cwd = root, env = process.env, timeoutMs }
       stderr += text;
     });
     child.on('error', (error) => resolve({ status: 127, stdout, stderr: `${stderr}${error.message}\n` }));
-    child.on('close', (code, signal) => resolve({ status: code ?? 1, stdout, stderr: signal ? `${stderr}killed by ${signal}\n` : stderr }));
+    child.on('close', (code, signal) =>
+      resolve({ status: code ?? 1, stdout, stderr: signal ? `${stderr}killed by ${signal}\n` : stderr }),
+    );
   });
 }
 
@@ -47,7 +49,11 @@ const sameWishMs = 300;
  *   With `detached: false`, the program stays in this process group and must tolerate a repeated signal.
  * @returns {Promise<number>}
  */
-export function show(file, args, { cwd = root, env = process.env, stdin = 'ignore', output = 'inherit', detached = true } = {}) {
+export function show(
+  file,
+  args,
+  { cwd = root, env = process.env, stdin = 'ignore', output = 'inherit', detached = true } = {},
+) {
   return new Promise((resolve) => {
     const child = spawn(file, args, { cwd, env, stdio: [stdin, output, output], detached });
     let lastAt = Number.NEGATIVE_INFINITY;

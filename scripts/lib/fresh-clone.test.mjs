@@ -8,8 +8,13 @@ import { root } from './paths.mjs';
 const packagesOf = (file) =>
   parseSource(file, readFileSync(file, 'utf8'))
     .imports.filter(({ isDynamic, target }) => !isDynamic && !target.startsWith('node:'))
-    .flatMap(({ target }) => (target.startsWith('.') ? packagesOf(join(dirname(file), target)) : [`${target} in ${relative(root, file)}`]));
+    .flatMap(({ target }) =>
+      target.startsWith('.') ? packagesOf(join(dirname(file), target)) : [`${target} in ${relative(root, file)}`],
+    );
 
-it.each(readdirSync(join(root, 'scripts')).filter((name) => name.endsWith('.mjs')))('scripts/%s begins without any package installed', (name) => {
-  expect(packagesOf(join(root, 'scripts', name))).toEqual([]);
-});
+it.each(readdirSync(join(root, 'scripts')).filter((name) => name.endsWith('.mjs')))(
+  'scripts/%s begins without any package installed',
+  (name) => {
+    expect(packagesOf(join(root, 'scripts', name))).toEqual([]);
+  },
+);

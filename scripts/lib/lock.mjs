@@ -22,7 +22,9 @@ export async function withSetupLock({ say, work }) {
   for (let told = false; !take(file); told = true) {
     if (!told) say('waiting for another setup process in this checkout to finish');
     if (Date.now() > until)
-      throw new SetupProblem('another setup process has held the lock for 10 minutes', { detail: `If no other setup is running, delete ${file}.` });
+      throw new SetupProblem('another setup process has held the lock for 10 minutes', {
+        detail: `If no other setup is running, delete ${file}.`,
+      });
     await sleep(pollMs);
   }
   try {

@@ -31,12 +31,23 @@ export async function ensureNodeModules({ say }) {
       detail: (installed.stderr || installed.stdout).trim().split('\n').slice(-12).join('\n'),
     });
   const left = staleReason();
-  if (left !== undefined) throw new SetupProblem(`npm finished, but ${left}`, { detail: 'Remove node_modules and try again.' });
+  if (left !== undefined)
+    throw new SetupProblem(`npm finished, but ${left}`, { detail: 'Remove node_modules and try again.' });
 }
 
 function install(more) {
   const [file, ...first] = npmCommand();
-  return capture(file, [...first, 'install', '--no-save', '--ignore-scripts', '--include=dev', '--no-audit', '--no-fund', '--loglevel=error', ...more]);
+  return capture(file, [
+    ...first,
+    'install',
+    '--no-save',
+    '--ignore-scripts',
+    '--include=dev',
+    '--no-audit',
+    '--no-fund',
+    '--loglevel=error',
+    ...more,
+  ]);
 }
 
 /** npm records what it installed in node_modules/.package-lock.json; packages for other platforms are absent there, rightly. */
@@ -47,7 +58,11 @@ function staleReason() {
   for (const [path, entry] of Object.entries(wanted)) {
     if (path === '' || entry.link || !path.includes('node_modules/')) continue;
     const found = installed[path];
-    if (found === undefined ? !entry.optional && !entry.peer : found.version !== entry.version || found.integrity !== entry.integrity) {
+    if (
+      found === undefined
+        ? !entry.optional && !entry.peer
+        : found.version !== entry.version || found.integrity !== entry.integrity
+    ) {
       return `${path} does not match the lock file`;
     }
   }
@@ -58,8 +73,11 @@ function staleReason() {
 /** Whether a prebuilt program for this machine is absent. Those for musl are not looked at: most machines have no use for them. */
 function lacksProgram() {
   const installed = readPackages(recordFile);
-  const isForHere = ({ optional, os, cpu, libc }) => optional && os?.includes(process.platform) && cpu?.includes(process.arch) && !libc?.includes('musl');
-  return Object.entries(readPackages(lockFile)).some(([path, entry]) => isForHere(entry) && installed[path] === undefined);
+  const isForHere = ({ optional, os, cpu, libc }) =>
+    optional && os?.includes(process.platform) && cpu?.includes(process.arch) && !libc?.includes('musl');
+  return Object.entries(readPackages(lockFile)).some(
+    ([path, entry]) => isForHere(entry) && installed[path] === undefined,
+  );
 }
 
 function readPackages(file) {
@@ -75,6 +93,9 @@ function readPackages(file) {
 export function npmCommand() {
   const running = process.env.npm_execpath;
   if (running?.endsWith('npm-cli.js')) return [process.execPath, running];
-  if (which('npm') === undefined) throw new SetupProblem('npm was not found on the PATH', { detail: 'Install Node.js 20.19 or newer, which includes npm.' });
+  if (which('npm') === undefined)
+    throw new SetupProblem('npm was not found on the PATH', {
+      detail: 'Install Node.js 20.19 or newer, which includes npm.',
+    });
   return ['npm'];
 }

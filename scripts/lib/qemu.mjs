@@ -21,5 +21,7 @@ export async function ensureQemu({ say }) {
   await capture('apt-get', ['-q', 'update'], { env });
   const { stderr } = await capture('apt-get', ['-q', 'install', '-y', '--no-install-recommends', ...packages], { env });
   if (isInstalled()) return;
-  throw new SetupProblem('apt-get could not install QEMU', { detail: `${stderr.trim().split('\n').at(-1)}\n${advice}` });
+  throw new SetupProblem('apt-get could not install QEMU', {
+    detail: `${stderr.trim().split('\n').at(-1)}\n${advice}`,
+  });
 }

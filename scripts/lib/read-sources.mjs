@@ -1,8 +1,8 @@
 // Reads the TypeScript sources of the repository into memory.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { root } from './paths.mjs';
 import { sourceDirs } from './layers.mjs';
+import { root } from './paths.mjs';
 
 /** @returns {Map<string, string>} text by path relative to the repository, with slashes */
 export function readSources() {

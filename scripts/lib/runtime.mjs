@@ -52,7 +52,8 @@ export async function chooseEtcdToPack({ say, searchPath, pinned = ensurePinnedE
     etcd = await fallback({ say, pinned: () => Promise.reject(error) });
   }
   const unusable = await whyEtcdIsNotSelfContained(etcd.bin);
-  if (unusable !== undefined) throw new SetupProblem(`etcd ${etcd.version} cannot be packaged: ${unusable}`, { detail: howToGetEtcd });
+  if (unusable !== undefined)
+    throw new SetupProblem(`etcd ${etcd.version} cannot be packaged: ${unusable}`, { detail: howToGetEtcd });
   return withWarning(etcd);
 }
 
@@ -61,7 +62,10 @@ const howToGetEtcd = `Put ${etcdPrograms.join(', ')} from the etcd project's ${p
 function withWarning(etcd) {
   if (isOlder(etcd.version, wantedEtcd)) {
     const lacks = 'This version does not support standbys, and it cannot run in a cluster that already uses etcd 3.6.';
-    return { ...etcd, warning: `This build contains etcd ${etcd.version}, because etcd 3.6 was not available. ${lacks}\n${howToGetEtcd}` };
+    return {
+      ...etcd,
+      warning: `This build contains etcd ${etcd.version}, because etcd 3.6 was not available. ${lacks}\n${howToGetEtcd}`,
+    };
   }
   if (isOlder(etcd.version, '3.7.0')) return etcd;
   return {

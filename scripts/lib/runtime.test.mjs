@@ -48,8 +48,16 @@ describe('the check that a program is self-contained', () => {
     ['an official build', lddOutput(['libstdc++.so.6 => /usr/lib/x86_64-linux-gnu/libstdc++.so.6 (0x1)']), []],
     ["Debian's build", lddOutput(['libnode.so.115 => /lib/x86_64-linux-gnu/libnode.so.115 (0x1)']), ['libnode.so.115']],
     ['a library that is not found', lddOutput(['libatomic.so.1 => not found']), ['libatomic.so.1']],
-    ['a private copy of a system library', lddOutput(['libstdc++.so.6 => /opt/conda/lib/libstdc++.so.6 (0x1)']), ['/opt/conda/lib/libstdc++.so.6']],
-    ['a private loader', lddOutput(['/nix/ld-linux-x86-64.so.2 => /lib64/ld-linux-x86-64.so.2 (0x1)']), ['/nix/ld-linux-x86-64.so.2']],
+    [
+      'a private copy of a system library',
+      lddOutput(['libstdc++.so.6 => /opt/conda/lib/libstdc++.so.6 (0x1)']),
+      ['/opt/conda/lib/libstdc++.so.6'],
+    ],
+    [
+      'a private loader',
+      lddOutput(['/nix/ld-linux-x86-64.so.2 => /lib64/ld-linux-x86-64.so.2 (0x1)']),
+      ['/nix/ld-linux-x86-64.so.2'],
+    ],
     ['a build for a newer glibc', lddOutput([], '2.38'), ['glibc 2.38']],
   ])('lists what a minimal host lacks for %s', (_name, output, missing) => {
     expect(findMissingDependencies(output)).toEqual(missing);
@@ -71,7 +79,8 @@ it('warns about packaging a Node.js version other than the pinned one', () => {
 describe.skipIf(!isLinux)('the etcd that is packaged', () => {
   const unavailable = () => Promise.reject(new SetupProblem('offline'));
   const available = (version) => async () => ({ bin: createPrograms('elf', readFileSync('/bin/true')), version });
-  const choose = (options) => chooseEtcdToPack({ say: () => undefined, searchPath: '', pinned: unavailable, fallback: unavailable, ...options });
+  const choose = (options) =>
+    chooseEtcdToPack({ say: () => undefined, searchPath: '', pinned: unavailable, fallback: unavailable, ...options });
 
   it('is the 3.6 release that the upgrade tests use', () => {
     expect(pinnedEtcd.version).toBe(etcdVersions['3.6']);
@@ -83,12 +92,18 @@ describe.skipIf(!isLinux)('the etcd that is packaged', () => {
   ])('is the pinned release if the PATH has a script that reports %s', async (version, reason) => {
     const say = vi.fn();
     const searchPath = createPrograms(version, `#!/bin/sh\necho "etcd Version: ${version}"\n`);
-    expect(await choose({ say, searchPath, pinned: available('3.6.17') })).toEqual({ bin: expect.any(String), version: '3.6.17' });
+    expect(await choose({ say, searchPath, pinned: available('3.6.17') })).toEqual({
+      bin: expect.any(String),
+      version: '3.6.17',
+    });
     expect(say).toHaveBeenCalledWith(expect.stringContaining(reason));
   });
 
   it('falls back to the etcd of set-up, and says what that version lacks', async () => {
-    expect(await choose({ fallback: available('3.5.30') })).toMatchObject({ version: '3.5.30', warning: expect.stringContaining('does not support standbys') });
+    expect(await choose({ fallback: available('3.5.30') })).toMatchObject({
+      version: '3.5.30',
+      warning: expect.stringContaining('does not support standbys'),
+    });
   });
 });
 
@@ -102,7 +117,9 @@ describe.skipIf(!isLinux)('the download of an etcd release', () => {
     createPrograms(name, 'program');
     const archive = execFileSync('tar', ['-C', directory, '-cz', name]);
     sha256 = createHash('sha256').update(archive).digest('hex');
-    server = createServer((request, response) => (request.url === `/v3.6.0/${name}.tar.gz` ? response.end(archive) : response.writeHead(404).end()));
+    server = createServer((request, response) =>
+      request.url === `/v3.6.0/${name}.tar.gz` ? response.end(archive) : response.writeHead(404).end(),
+    );
     await once(server.listen(0, '127.0.0.1'), 'listening');
     releasesUrl = `http://127.0.0.1:${server.address().port}`;
     vi.stubEnv('no_proxy', '127.0.0.1');
@@ -111,7 +128,8 @@ describe.skipIf(!isLinux)('the download of an etcd release', () => {
     vi.unstubAllEnvs();
     server.close();
   });
-  const download = (bin, version, digest) => downloadEtcd({ bin, releasesUrl, release: { version, sha256: { [architecture]: digest } } });
+  const download = (bin, version, digest) =>
+    downloadEtcd({ bin, releasesUrl, release: { version, sha256: { [architecture]: digest } } });
 
   it('unpacks an archive that has the pinned checksum', async () => {
     const bin = join(directory, 'good/bin');
@@ -138,8 +156,15 @@ describe('the preinst script of quorate-runtime', () => {
   ])('on a host whose data is from etcd %s, installing %s exits with %i', (servedBy, version, status) => {
     const host = mkdtempSync(join(directory, 'host-'));
     mkdirSync(join(host, 'var/lib/quorate'), { recursive: true });
-    if (servedBy !== null) writeFileSync(join(host, 'var/lib/quorate/identity.json'), JSON.stringify({ servedBy }, null, 2));
-    const script = readFileSync(join(root, 'deploy/debian/quorate-runtime.preinst'), 'utf8').replace('@ETCD_VERSION@', version);
-    expect(spawnSync('sh', ['-c', script, 'preinst', 'upgrade'], { env: { PATH: process.env.PATH, DPKG_ROOT: host } }).status).toBe(status);
+    if (servedBy !== null)
+      writeFileSync(join(host, 'var/lib/quorate/identity.json'), JSON.stringify({ servedBy }, null, 2));
+    const script = readFileSync(join(root, 'deploy/debian/quorate-runtime.preinst'), 'utf8').replace(
+      '@ETCD_VERSION@',
+      version,
+    );
+    expect(
+      spawnSync('sh', ['-c', script, 'preinst', 'upgrade'], { env: { PATH: process.env.PATH, DPKG_ROOT: host } })
+        .status,
+    ).toBe(status);
   });
 });

@@ -6,7 +6,8 @@ import { capture } from './exec.mjs';
 import { SetupProblem } from './problem.mjs';
 
 /** What the Depends field in deploy/debian/quorate-runtime.control guarantees: libc6 2.34, libstdc++6 and its libgcc. */
-const guaranteedLibrary = /^(?:ld-linux[\w-]*|libc|libdl|libm|libpthread|libresolv|librt|libutil|libgcc_s|libstdc\+\+)\.so\.\d+$/;
+const guaranteedLibrary =
+  /^(?:ld-linux[\w-]*|libc|libdl|libm|libpthread|libresolv|librt|libutil|libgcc_s|libstdc\+\+)\.so\.\d+$/;
 const guaranteedGlibc = '2.34';
 const systemDirectory = /^(?:\/usr)?\/lib(?:64)?\//;
 
@@ -18,7 +19,9 @@ const systemDirectory = /^(?:\/usr)?\/lib(?:64)?\//;
 export async function whyNotSelfContained(program) {
   const file = realpathSync(program);
   if (!isElf(file)) return `${file} is not a Linux executable`;
-  const { status, stdout, stderr } = await capture('ldd', ['-v', file], { env: { PATH: process.env.PATH, LC_ALL: 'C' } });
+  const { status, stdout, stderr } = await capture('ldd', ['-v', file], {
+    env: { PATH: process.env.PATH, LC_ALL: 'C' },
+  });
   if (/not a dynamic executable|statically linked/.test(stdout + stderr)) return undefined;
   if (status !== 0) throw new SetupProblem(`ldd could not inspect ${file}`, { detail: stderr.trim() });
   const missing = findMissingDependencies(stdout);
@@ -46,7 +49,9 @@ export function findMissingDependencies(lddOutput) {
   }
   // The first block is about the program itself. The following blocks are about this host's libraries.
   const [, ownBlock = ''] = versions.split(/^\t\S.*:$/m);
-  const tooNew = [...ownBlock.matchAll(/\(GLIBC_(\d+\.\d+)/g)].map(([, version]) => version).filter((version) => isOlder(guaranteedGlibc, version));
+  const tooNew = [...ownBlock.matchAll(/\(GLIBC_(\d+\.\d+)/g)]
+    .map(([, version]) => version)
+    .filter((version) => isOlder(guaranteedGlibc, version));
   return tooNew.length === 0 ? missing : [...missing, `glibc ${tooNew.sort().at(-1)}`];
 }
 

@@ -27,7 +27,15 @@ const minimumNode = [20, 19];
  * @throws {SetupProblem} for the first thing that is missing; all of them are printed
  */
 export async function setup(
-  { etcd = true, etcdVersions = false, chromium = false, qemu = false, debianGuest = false, build = true, dashboard = true } = {},
+  {
+    etcd = true,
+    etcdVersions = false,
+    chromium = false,
+    qemu = false,
+    debianGuest = false,
+    build = true,
+    dashboard = true,
+  } = {},
   { require = 'none' } = {},
 ) {
   const startedAt = performance.now();
@@ -39,7 +47,9 @@ export async function setup(
       const tools = {};
       // Everything is tried even when one thing fails, so that one run tells all that is missing.
       const outcomes = await Promise.allSettled([
-        ensureNodeModules({ say }).then(() => (build ? ensureBuilt({ say, except: dashboard ? undefined : '@quorate/web' }) : undefined)),
+        ensureNodeModules({ say }).then(() =>
+          build ? ensureBuilt({ say, except: dashboard ? undefined : '@quorate/web' }) : undefined,
+        ),
         etcd ? ensureEtcd({ say }).then((found) => Object.assign(tools, { etcd: found })) : undefined,
         etcdVersions ? ensureEtcdVersions({ say }) : undefined,
         provideTestTools({ chromium, qemu, debianGuest, require, say }).then((found) => Object.assign(tools, found)),
@@ -72,14 +82,20 @@ function checkNode() {
 /** The tools are provided in sequence, because apt runs one installation at a time. */
 async function provideTestTools({ chromium, qemu, debianGuest, require, say }) {
   const isRequired = require === 'all' || (require === 'installable' && canInstallPackages());
-  const browser = chromium ? await provideTool(() => ensureChromium({ say }), { isRequired, skips: 'Browser tests' }) : {};
+  const browser = chromium
+    ? await provideTool(() => ensureChromium({ say }), { isRequired, skips: 'Browser tests' })
+    : {};
   const emulator = qemu ? await provideTool(() => ensureQemu({ say }), { isRequired, skips: 'VM tests' }) : {};
   // The guest is built from Debian's packages, so root alone is not enough to get it on another distribution.
   const guestOptions = { isRequired: require === 'all', skips: 'Tests with a Linux guest' };
-  const guest = qemu && emulator.skipReason === undefined ? await provideTool(() => ensureTinyLinux({ say }), guestOptions) : {};
+  const guest =
+    qemu && emulator.skipReason === undefined ? await provideTool(() => ensureTinyLinux({ say }), guestOptions) : {};
   // Like the other drills that need root, the cloud-init drill is skipped for other users.
   const debianOptions = { isRequired: require === 'all' && canInstallPackages(), skips: 'Tests with real cloud-init' };
-  const debian = debianGuest && emulator.skipReason === undefined ? await provideTool(() => ensureDebianGuest({ say }), debianOptions) : {};
+  const debian =
+    debianGuest && emulator.skipReason === undefined
+      ? await provideTool(() => ensureDebianGuest({ say }), debianOptions)
+      : {};
   const skipReasons = [browser, emulator, guest, debian].flatMap(({ skipReason }) => skipReason ?? []);
   for (const reason of skipReasons) say(reason);
   return { chromium: browser.value, skipReasons };

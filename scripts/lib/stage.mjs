@@ -1,5 +1,15 @@
 // Lays out Quorate's files as they are installed. The Debian packages and the container image share this layout.
-import { chmodSync, copyFileSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  copyFileSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { etcdPrograms } from './etcd-programs.mjs';
 import { root } from './paths.mjs';
@@ -15,7 +25,8 @@ const units = ['quorated.service', 'quorate-agent.service', 'quorate-install.ser
 export function stageProgram(dir, build) {
   mkdirSync(dir, { recursive: true });
   const built = join(root, 'apps/daemon/dist');
-  for (const file of readdirSync(built).filter((one) => !one.endsWith('.map'))) copyFileSync(join(built, file), join(dir, file));
+  for (const file of readdirSync(built).filter((one) => !one.endsWith('.map')))
+    copyFileSync(join(built, file), join(dir, file));
   copyFileSync(join(root, 'apps/cli/dist/quorate.mjs'), join(dir, 'quorate.mjs'));
   cpSync(join(root, 'apps/web/out'), join(dir, 'web'), { recursive: true });
   for (const file of [...units, 'launch.sh', 'install.sh']) copyFileSync(join(root, 'deploy', file), join(dir, file));
@@ -67,8 +78,12 @@ export function stageBundledNode(program, node) {
 function copyNode(node, { binDir, licenseDir }) {
   copyExecutable(node, join(binDir, 'node'));
   // The first path is that of the official archives, and the others are those of NodeSource's packages.
-  const licenses = ['LICENSE', 'share/doc/nodejs/LICENSE', 'share/doc/nodejs/copyright'].map((path) => join(realpathSync(node), '../..', path));
-  const license = licenses.find((file) => existsSync(file) && readFileSync(file, 'utf8').startsWith('Node.js is licensed'));
+  const licenses = ['LICENSE', 'share/doc/nodejs/LICENSE', 'share/doc/nodejs/copyright'].map((path) =>
+    join(realpathSync(node), '../..', path),
+  );
+  const license = licenses.find(
+    (file) => existsSync(file) && readFileSync(file, 'utf8').startsWith('Node.js is licensed'),
+  );
   if (license !== undefined) copyFileSync(license, join(licenseDir, 'LICENSE.node'));
 }
 

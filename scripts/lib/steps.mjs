@@ -23,5 +23,9 @@ export const projects = [
     needs: { etcd: true, etcdVersions: true, build: true },
     isLong: true,
   })),
-  { name: 'drills', needs: { etcd: true, etcdVersions: true, build: true, chromium: true, qemu: true, debianGuest: true }, isLong: true },
+  {
+    name: 'drills',
+    needs: { etcd: true, etcdVersions: true, build: true, chromium: true, qemu: true, debianGuest: true },
+    isLong: true,
+  },
 ];

@@ -68,12 +68,17 @@ export function passagesOfMarkdown(markdown) {
  */
 export function createTermFinder({ banned, allowed }) {
   const alternatives = [...allowed, ...banned.map(({ term }) => term)].toSorted((a, b) => b.length - a.length);
-  const pattern = new RegExp(`(?<![\\w/.=:"-])(?:${alternatives.join('|').replaceAll(' ', '\\s+')})(?![\\w/=-]|[.:]\\w)`, 'gi');
+  const pattern = new RegExp(
+    `(?<![\\w/.=:"-])(?:${alternatives.join('|').replaceAll(' ', '\\s+')})(?![\\w/=-]|[.:]\\w)`,
+    'gi',
+  );
   const replacements = new Map(banned.map(({ term, replacement }) => [term.toLowerCase(), replacement]));
   return ({ line, text }) =>
     [...text.matchAll(pattern)].flatMap(({ 0: match, index }) => {
       const term = match.toLowerCase().replaceAll(/\s+/g, ' ');
       const replacement = replacements.get(term);
-      return replacement === undefined ? [] : [{ line: line + text.slice(0, index).split('\n').length - 1, term, replacement }];
+      return replacement === undefined
+        ? []
+        : [{ line: line + text.slice(0, index).split('\n').length - 1, term, replacement }];
     });
 }

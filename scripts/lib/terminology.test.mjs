@@ -11,12 +11,22 @@ const checkMarkdown = (...lines) => report(passagesOfMarkdown(lines.join('\n')))
 
 describe('the terminology check', () => {
   it('reports banned terms in strings, templates, labels and JSX text', () => {
-    const found = checkSource("const a = 'the replica restarts by itself';", 'const b = `start the machine now`;', '<p title="Machines">Gone for good</p>;');
+    const found = checkSource(
+      "const a = 'the replica restarts by itself';",
+      'const b = `start the machine now`;',
+      '<p title="Machines">Gone for good</p>;',
+    );
     expect(found).toEqual(['1: by itself', '2: machine', '3: machines', '3: for good']);
   });
 
   it('ignores comments, identifiers, stored values and names', () => {
-    expect(checkSource('// the machine restarts by itself', "const machine = 'machines';", "run('qemu -machine q35 /etc/machine-id');")).toEqual([]);
+    expect(
+      checkSource(
+        '// the machine restarts by itself',
+        "const machine = 'machines';",
+        "run('qemu -machine q35 /etc/machine-id');",
+      ),
+    ).toEqual([]);
   });
 
   it('accepts allowed phrases', () => {
@@ -24,11 +34,15 @@ describe('the terminology check', () => {
   });
 
   it('skips only the line below an ignore comment', () => {
-    expect(checkSource('// terminology-ignore: etcd prints this text.', "is('begin anew');", "is('begin anew');")).toEqual(['3: anew']);
+    expect(
+      checkSource('// terminology-ignore: etcd prints this text.', "is('begin anew');", "is('begin anew');"),
+    ).toEqual(['3: anew']);
   });
 
   it('reports a term that a line break splits in Markdown, and ignores inline code and link targets', () => {
-    expect(checkMarkdown('The scope `all machines` and [VMs](machines).', '', 'The data is gone for', 'good.')).toEqual(['3: for good']);
+    expect(checkMarkdown('The scope `all machines` and [VMs](machines).', '', 'The data is gone for', 'good.')).toEqual(
+      ['3: for good'],
+    );
   });
 
   it('fails instead of passing everything when the word list is missing', () => {

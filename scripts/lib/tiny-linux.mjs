@@ -1,6 +1,17 @@
 // Builds the image `tiny-linux`, which the lab offers and one test boots: Debian's kernel for virtual machines, BusyBox and SYSLINUX. Takes no root.
 import { createHash } from 'node:crypto';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ownCodename, unpackDebianPackages } from './apt.mjs';
@@ -20,7 +31,17 @@ const packages = [
   'syslinux-common',
   'mtools',
 ];
-const modules = ['virtio_pci', 'virtio_blk', 'virtio_net', 'button', 'evdev', 'pvpanic-mmio', 'vfat', 'nls_cp437', 'nls_ascii'];
+const modules = [
+  'virtio_pci',
+  'virtio_blk',
+  'virtio_net',
+  'button',
+  'evdev',
+  'pvpanic-mmio',
+  'vfat',
+  'nls_cp437',
+  'nls_ascii',
+];
 
 /** In sectors of 512 bytes: what boots, and /home, which the guest formats. */
 const partitions = [
@@ -42,13 +63,15 @@ export async function ensureTinyLinux({ say }) {
   for (const name of readdirSync(guestFiles).sort()) hash.update(readFileSync(join(guestFiles, name)));
   const digest = hash.digest('hex');
   if (existsSync(tinyLinuxImage) && existsSync(stampFile) && readFileSync(stampFile, 'utf8') === digest) return;
-  if (process.arch !== 'x64' || which('qemu-img') === undefined) throw new SetupProblem('building tiny-linux requires an x86-64 host with qemu-img');
+  if (process.arch !== 'x64' || which('qemu-img') === undefined)
+    throw new SetupProblem('building tiny-linux requires an x86-64 host with qemu-img');
   say('building the tiny-linux image from Debian packages');
   for (const dir of [toolsDir, stampDir]) mkdirSync(dir, { recursive: true });
   // What a build has left that was ended.
   for (const name of readdirSync(toolsDir)) {
     const pid = /^tiny-linux-(\d+)-/.exec(name)?.[1];
-    if (pid !== undefined && !existsSync(`/proc/${pid}`)) rmSync(join(toolsDir, name), { recursive: true, force: true });
+    if (pid !== undefined && !existsSync(`/proc/${pid}`))
+      rmSync(join(toolsDir, name), { recursive: true, force: true });
   }
   const dir = mkdtempSync(join(toolsDir, `tiny-linux-${process.pid}-`));
   try {
@@ -65,7 +88,8 @@ export async function ensureTinyLinux({ say }) {
 
 async function run(file, args, options) {
   const { status, stderr } = await capture(file, args, options);
-  if (status !== 0) throw new SetupProblem(`${basename(file)} failed while building tiny-linux`, { detail: stderr.trim() });
+  if (status !== 0)
+    throw new SetupProblem(`${basename(file)} failed while building tiny-linux`, { detail: stderr.trim() });
 }
 
 /** Since Debian 13 packages have everything below /usr. */
@@ -82,7 +106,11 @@ async function packGuest({ dir, tree }) {
   cpSync(guestFiles, guest, { recursive: true });
   cpSync(busybox, join(guest, 'bin/busybox'));
   const nameOf = (file) => basename(file).split('.')[0].replaceAll('-', '_');
-  const files = new Map(readdirSync(shelf, { recursive: true }).flatMap((file) => (/\.ko(\.xz)?$/.test(file) ? [[nameOf(file), join(shelf, file)]] : [])));
+  const files = new Map(
+    readdirSync(shelf, { recursive: true }).flatMap((file) =>
+      /\.ko(\.xz)?$/.test(file) ? [[nameOf(file), join(shelf, file)]] : [],
+    ),
+  );
   const order = [];
   const take = async (name) => {
     const file = files.get(name);
@@ -90,13 +118,19 @@ async function packGuest({ dir, tree }) {
     if (file === undefined || order.includes(name)) return;
     if (file.endsWith('.xz')) await run(busybox, ['unxz', file]);
     const bytes = readFileSync(file.replace(/\.xz$/, ''));
-    for (const needed of /\0depends=([^\0]*)/.exec(bytes.toString('latin1'))?.[1].split(',') ?? []) await take(nameOf(needed));
+    for (const needed of /\0depends=([^\0]*)/.exec(bytes.toString('latin1'))?.[1].split(',') ?? [])
+      await take(nameOf(needed));
     writeFileSync(join(guest, 'modules', `${String(order.push(name)).padStart(2, '0')}-${name}.ko`), bytes);
   };
   for (const name of modules) await take(nameOf(name));
   await run(
     busybox,
-    ['sh', '-c', 'set -eo pipefail; chmod 755 init dhcp-script; "$0" find . | "$0" cpio -o -H newc -R 0:0 | "$0" gzip >../initrd.gz', busybox],
+    [
+      'sh',
+      '-c',
+      'set -eo pipefail; chmod 755 init dhcp-script; "$0" find . | "$0" cpio -o -H newc -R 0:0 | "$0" gzip >../initrd.gz',
+      busybox,
+    ],
     { cwd: guest },
   );
 }
@@ -117,10 +151,31 @@ async function writeDisk({ dir, tree }) {
   truncateSync(join(dir, 'disk.raw'), (home.first + home.count) * 512);
   const kernel = readdirSync(join(tree, 'boot')).find((name) => name.startsWith('vmlinuz'));
   cpSync(join(tree, 'boot', kernel), join(dir, 'vmlinuz'), { dereference: true });
-  writeFileSync(join(dir, 'syslinux.cfg'), `SERIAL 0 115200\nDEFAULT linux\nLABEL linux\nKERNEL vmlinuz\nINITRD initrd.gz\nAPPEND ${kernelOptions}\n`);
+  writeFileSync(
+    join(dir, 'syslinux.cfg'),
+    `SERIAL 0 115200\nDEFAULT linux\nLABEL linux\nKERNEL vmlinuz\nINITRD initrd.gz\nAPPEND ${kernelOptions}\n`,
+  );
   const here = { cwd: dir, env: { PATH: `${join(tree, 'usr/bin')}:${process.env.PATH}`, MTOOLS_SKIP_CHECK: '1' } };
   const offset = String(boot.first * 512);
-  await run('mformat', ['-i', `disk.raw@@${offset}`, '-T', String(boot.count), '-h', '64', '-s', '32', '-c', '8', '-H', String(boot.first), '::'], here);
+  await run(
+    'mformat',
+    [
+      '-i',
+      `disk.raw@@${offset}`,
+      '-T',
+      String(boot.count),
+      '-h',
+      '64',
+      '-s',
+      '32',
+      '-c',
+      '8',
+      '-H',
+      String(boot.first),
+      '::',
+    ],
+    here,
+  );
   await run('mcopy', ['-i', `disk.raw@@${offset}`, 'vmlinuz', 'initrd.gz', 'syslinux.cfg', '::'], here);
   await run('syslinux', ['--install', '--offset', offset, 'disk.raw'], here);
   await run('qemu-img', ['convert', '-f', 'raw', '-O', 'qcow2', 'disk.raw', 'disk.qcow2'], here);

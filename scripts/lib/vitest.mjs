@@ -21,11 +21,19 @@ const extendedTag = 'extended';
 export async function runVitestProject({ project, filters, env, extended, repeats = false }) {
   const first = await runOnce({ project, name: project, filters, env, extended });
   const files = failedFiles(first.report);
-  if (!repeats || !isWorthRepeating(first, files)) return { ...countResults(first), flaky: [], skippedFiles: skippedFiles(first.report) };
+  if (!repeats || !isWorthRepeating(first, files))
+    return { ...countResults(first), flaky: [], skippedFiles: skippedFiles(first.report) };
   process.stdout.write(`\n${project}: retrying the failed files one at a time: ${files.join(', ')}\n`);
   // The retry of a page test records a trace with DOM snapshots, which are too slow for every run.
   const retryEnv = { ...env, TRACE_SNAPSHOTS: '1' };
-  const second = await runOnce({ project, name: `${project}-again`, filters: files, env: retryEnv, extended, extra: ['--no-file-parallelism'] });
+  const second = await runOnce({
+    project,
+    name: `${project}-again`,
+    filters: files,
+    env: retryEnv,
+    extended,
+    extra: ['--no-file-parallelism'],
+  });
   const failedAgain = failedFiles(second.report);
   const flaky = second.report === undefined ? [] : files.filter((file) => !failedAgain.includes(file));
   return { ...countResults(afterRepeat(first.report, second)), flaky, skippedFiles: skippedFiles(first.report) };
@@ -38,10 +46,17 @@ async function runOnce({ project, name, filters, env, extended, extra = [] }) {
   const logFile = join(testDir, `${name}.log`);
   rmSync(reportFile, { force: true });
   const vitest = join(root, 'node_modules', 'vitest', 'vitest.mjs');
-  const selection = [`--project=${project}`, '--passWithNoTests', ...(extended ? [] : [`--tags-filter=!${extendedTag}`])];
+  const selection = [
+    `--project=${project}`,
+    '--passWithNoTests',
+    ...(extended ? [] : [`--tags-filter=!${extendedTag}`]),
+  ];
   const reporters = ['--reporter=minimal', '--reporter=json', `--outputFile.json=${reportFile}`];
   const output = openSync(logFile, 'w');
-  const status = await show(process.execPath, [vitest, 'run', ...selection, ...reporters, ...extra, ...filters], { env, output });
+  const status = await show(process.execPath, [vitest, 'run', ...selection, ...reporters, ...extra, ...filters], {
+    env,
+    output,
+  });
   closeSync(output);
   if (status !== 0) process.stdout.write(readFileSync(logFile));
   const report = readReport(reportFile);
@@ -74,7 +89,9 @@ export function failedFiles(report) {
 /** The files of a report that have skipped tests, each with the full titles of those tests. */
 export function skippedFiles(report) {
   return (report?.testResults ?? []).flatMap(({ name, assertionResults }) => {
-    const titles = assertionResults.filter(({ status }) => status !== 'passed' && status !== 'failed').map(({ fullName }) => fullName);
+    const titles = assertionResults
+      .filter(({ status }) => status !== 'passed' && status !== 'failed')
+      .map(({ fullName }) => fullName);
     return titles.length === 0 ? [] : [{ file: name, titles }];
   });
 }
@@ -87,7 +104,10 @@ export function isWorthRepeating({ status }, files) {
 /** The first report with the files that were run again as they went then; all else must have passed the first time. */
 export function afterRepeat(first, second) {
   const again = new Map((second.report?.testResults ?? []).map((file) => [file.name, file]));
-  return { report: { testResults: first.testResults.map((file) => again.get(file.name) ?? file) }, status: second.status };
+  return {
+    report: { testResults: first.testResults.map((file) => again.get(file.name) ?? file) },
+    status: second.status,
+  };
 }
 
 /**

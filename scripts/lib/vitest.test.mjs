@@ -11,15 +11,24 @@ describe('counting test results', () => {
   });
 
   it('counts a file that did not load as one failure', () => {
-    expect(countResults({ report: { testResults: [file('failed')] }, status: 1 })).toEqual({ passed: 0, failed: 1, skipped: 0 });
+    expect(countResults({ report: { testResults: [file('failed')] }, status: 1 })).toEqual({
+      passed: 0,
+      failed: 1,
+      skipped: 0,
+    });
   });
 
   it('counts a broken hook beside passing tests as one failure', () => {
-    expect(countResults({ report: { testResults: [file('failed', 'passed')] }, status: 1 })).toMatchObject({ passed: 1, failed: 1 });
+    expect(countResults({ report: { testResults: [file('failed', 'passed')] }, status: 1 })).toMatchObject({
+      passed: 1,
+      failed: 1,
+    });
   });
 
   it('counts one failure when the run ended badly although no test failed, or left no report', () => {
-    expect(countResults({ report: { testResults: [file('passed', 'passed')] }, status: 1 })).toMatchObject({ failed: 1 });
+    expect(countResults({ report: { testResults: [file('passed', 'passed')] }, status: 1 })).toMatchObject({
+      failed: 1,
+    });
     expect(countResults({ report: undefined, status: 137 })).toMatchObject({ failed: 1 });
   });
 });
@@ -70,6 +79,10 @@ describe('running failed files again', () => {
   });
 
   it('keeps the first failure when the second run left no report', () => {
-    expect(countResults(afterRepeat(first, { report: undefined, status: 137 }))).toEqual({ passed: 2, failed: 1, skipped: 1 });
+    expect(countResults(afterRepeat(first, { report: undefined, status: 137 }))).toEqual({
+      passed: 2,
+      failed: 1,
+      skipped: 1,
+    });
   });
 });

@@ -2,9 +2,9 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Logger } from '@quorate/kit/logger';
+import { z } from 'zod';
 
 const AgentStatusSchema = z.object({
   qemuVersion: z.string().nullable(),

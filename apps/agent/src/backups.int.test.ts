@@ -8,13 +8,13 @@ import { backupCalls } from '@quorate/core/compute/backup-calls';
 import { poolCalls } from '@quorate/core/compute/pool-calls';
 import type { Volume } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
-import { describe, expect, it, onTestFinished } from 'vitest';
 import { FILES } from '@quorate/qemu/arguments';
 import { BACKUP_SOCKET } from '@quorate/qemu/backup-server';
 import { openQmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
 import { launcherHere, qemuHere } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { openBackups } from './backups';
 import { openPools } from './pools/open';
 import { consoleOn, openTestNode, qemusBelow } from './testing/machines';
@@ -26,7 +26,9 @@ const launcher = await launcherHere();
 const arrange = async (filled: string) => {
   const path = mkdtempSync(join(tmpdir(), 'quorate-copies-'));
   onTestFinished(() => rmSync(path, { recursive: true, force: true }));
-  const node = await openTestNode({ launcher }, (here, machines) => openBackups(here, { qemu: qemuHere, launcher, pools: openPools(here), machines }));
+  const node = await openTestNode({ launcher }, (here, machines) =>
+    openBackups(here, { qemu: qemuHere, launcher, pools: openPools(here), machines }),
+  );
   const made = node.make();
   const second = made.spec.disks.map((disk) => ({ ...disk, volume: { ...disk.volume, name: 'second.qcow2' } }));
   execFileSync('qemu-img', ['create', '-q', '-f', 'qcow2', join(node.dir, 'local', 'second.qcow2'), '64G']);
@@ -37,15 +39,29 @@ const arrange = async (filled: string) => {
   await terminal.shows(TINY_GREETING);
   const pool = { name: 'copies', type: 'dir', path } as const;
   const volumes = ['a.qcow2', 'b.qcow2'].map((name): Volume => ({ pool, name, format: 'qcow2' }));
-  const take = (signal?: AbortSignal) => node.call(poolCalls.mark, { pool }).then(() => node.call(backupCalls.take, { id: vm.id, volumes }, signal));
+  const take = (signal?: AbortSignal) =>
+    node.call(poolCalls.mark, { pool }).then(() => node.call(backupCalls.take, { id: vm.id, volumes }, signal));
   const prove = (those: readonly Volume[]) => {
     const sumOf = ({ name }: Volume) =>
       createHash('sha256')
         .update(readFileSync(join(path, name)))
         .digest('hex');
-    return node.call(backupCalls.prove, { cpus: 1, memoryBytes: 16 * MIB, disks: those.map((volume) => ({ volume, sha256: sumOf(volume) })) });
+    return node.call(backupCalls.prove, {
+      cpus: 1,
+      memoryBytes: 16 * MIB,
+      disks: those.map((volume) => ({ volume, sha256: sumOf(volume) })),
+    });
   };
-  return { node, vm, terminal, path, volumes, take, prove, inPool: () => readdirSync(path).filter((name) => name !== '.quorate-pool') };
+  return {
+    node,
+    vm,
+    terminal,
+    path,
+    volumes,
+    take,
+    prove,
+    inPool: () => readdirSync(path).filter((name) => name !== '.quorate-pool'),
+  };
 };
 
 describe.skipIf(qemuHere === null)('a backup of a machine that runs', () => {
@@ -58,7 +74,10 @@ describe.skipIf(qemuHere === null)('a backup of a machine that runs', () => {
     const before = volumes.map(({ name }) => readFileSync(join(path, name)));
     expect(before[1]?.length).toBeLessThan(16 * MIB);
     expect(await prove(volumes)).toMatchObject({ isGood: true, consoleText: expect.stringContaining(TINY_GREETING) });
-    expect(await prove(volumes.slice(1))).toMatchObject({ isGood: false, words: expect.stringContaining('no bootable disk') });
+    expect(await prove(volumes.slice(1))).toMatchObject({
+      isGood: false,
+      words: expect.stringContaining('no bootable disk'),
+    });
     expect(volumes.every(({ name }, at) => before[at]?.equals(readFileSync(join(path, name))))).toBe(true);
     writeFileSync(join(path, 'a.qcow2'), before[0]?.subarray(0, 200_000) ?? '');
     expect(await prove(volumes)).toMatchObject({ isGood: false, words: expect.stringContaining('disk 0') });
@@ -70,7 +89,14 @@ describe.skipIf(qemuHere === null)('a backup of a machine that runs', () => {
     const qmp = openQmp(await connectSocket(join(vm.dir, FILES.spareMonitor)));
     onTestFinished(qmp.close);
     await qmp.run('blockdev-add', { driver: 'null-co', 'node-name': 'backup1', size: 64 * 2 ** 30 });
-    await qmp.run('blockdev-backup', { 'job-id': 'backup1', device: 'disk1', target: 'backup1', sync: 'full', speed: 1, 'auto-dismiss': false });
+    await qmp.run('blockdev-backup', {
+      'job-id': 'backup1',
+      device: 'disk1',
+      target: 'backup1',
+      sync: 'full',
+      speed: 1,
+      'auto-dismiss': false,
+    });
     await node.restart();
 
     await expect.poll(() => qmp.run('query-jobs')).toEqual([]);
@@ -94,9 +120,13 @@ describe.skipIf(qemuHere === null)('a backup of a machine that runs', () => {
 
   it('fails when its pool fills or it is cancelled, leaves nothing, and the guest goes on', async ({ skip }) => {
     const { inPool, node, path, take, terminal, vm } = await arrange('40M');
-    if (spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=20m', 'tmpfs', path]).status !== 0) skip('no tmpfs may be mounted');
+    if (spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=20m', 'tmpfs', path]).status !== 0)
+      skip('no tmpfs may be mounted');
     onTestFinished(() => void spawnSync('umount', ['-l', path]));
-    await expect(take()).rejects.toMatchObject({ code: 'POOL_FULL', message: expect.stringContaining('failed to copy a disk') });
+    await expect(take()).rejects.toMatchObject({
+      code: 'POOL_FULL',
+      message: expect.stringContaining('failed to copy a disk'),
+    });
     expect(inPool()).toEqual([]);
 
     execFileSync('mount', ['-o', 'remount,size=100m', path]);

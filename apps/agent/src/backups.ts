@@ -9,7 +9,6 @@ import { backupCalls, PROOF_TEXT_MAX } from '@quorate/core/compute/backup-calls'
 import type { VmDisk, VmSpec, Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
-import type { z } from 'zod';
 import { createOneAtATime } from '@quorate/kit/one-at-a-time';
 import { requireHarmless } from '@quorate/qemu/disk-header';
 import { heldDisks } from '@quorate/qemu/disks';
@@ -18,12 +17,18 @@ import { copyLive, endLeftOver } from '@quorate/qemu/live-backup';
 import type { Qemu } from '@quorate/qemu/probe';
 import { findQemu } from '@quorate/qemu/process';
 import { type Started, startOnTrial, trialRunOf } from '@quorate/qemu/trial-start';
+import type { z } from 'zod';
 import type { AgentHere, Run } from './here';
-import type { HeldMachine, Machines } from './vms/open';
 import type { Pools } from './pools/open';
 import { flawOfStandalone } from './pools/streams';
+import type { HeldMachine, Machines } from './vms/open';
 
-type Needs = { readonly qemu: Qemu | null; readonly launcher: Launcher; readonly pools: Pools; readonly machines: Machines };
+type Needs = {
+  readonly qemu: Qemu | null;
+  readonly launcher: Launcher;
+  readonly pools: Pools;
+  readonly machines: Machines;
+};
 type Deps = Needs & { readonly proofs: string };
 type Proving = z.output<typeof backupCalls.prove.input>;
 
@@ -36,9 +41,13 @@ export const openBackups = async (here: Pick<AgentHere, 'dir' | 'handle' | 'sign
     await rm(join(deps.proofs, id), { recursive: true, force: true });
   }
   for (const { id } of needs.machines.specs())
-    needs.machines.use({ id, fence: null }, here.signal, (held) => endLeftOver({ ...held, launcher: needs.launcher })).catch(() => undefined);
+    needs.machines
+      .use({ id, fence: null }, here.signal, (held) => endLeftOver({ ...held, launcher: needs.launcher }))
+      .catch(() => undefined);
   here.handle(backupCalls.take, ({ id, volumes }, { signal, progress }) =>
-    needs.machines.use({ id, fence: null }, signal, (machine, mine) => take(deps, { machine, volumes }, { signal: mine, progress })),
+    needs.machines.use({ id, fence: null }, signal, (machine, mine) =>
+      take(deps, { machine, volumes }, { signal: mine, progress }),
+    ),
   );
   // Each takes the memory of a machine that nobody has placed here.
   const inTurn = createOneAtATime();
@@ -63,7 +72,8 @@ const take = async (
 ) => {
   const { spec, qmp, runName } = machine;
   const { signal } = run;
-  if (volumes.length !== spec.disks.length) throw new AppError('CONFLICT', { message: `the disks of VM ${spec.name} changed while the backup was starting` });
+  if (volumes.length !== spec.disks.length)
+    throw new AppError('CONFLICT', { message: `the disks of VM ${spec.name} changed while the backup was starting` });
   const onPercent = (percent: number) => run.progress({ percent, words: `copying the disks of ${spec.name}` });
   const copy = async (targets: readonly string[]): Promise<void> => {
     const sizes = qmp && (await heldDisks(qmp, targets.length).look()).map((image) => image['virtual-size']);
@@ -71,7 +81,11 @@ const take = async (
       const to = { path: targets[index] ?? '', format: 'qcow2' } as const;
       if (sizes === null) await requireHarmless({ ...volume, path: pools.pathOf(volume) });
       if (sizes !== null) await pools.tool.create({ ...to, sizeBytes: sizes[index] ?? 0, base: null }, signal);
-      else await pools.tool.convert({ from: { path: pools.pathOf(volume), format: volume.format }, to, base: null }, { signal, onPercent });
+      else
+        await pools.tool.convert(
+          { from: { path: pools.pathOf(volume), format: volume.format }, to, base: null },
+          { signal, onPercent },
+        );
     }
     if (qmp === null || runName === null) return;
     if (qemu === null) throw new AppError('QEMU_MISSING', { message: 'QEMU is not installed on this node' });
@@ -82,23 +96,39 @@ const take = async (
     const volume = volumes[paths.length];
     const disk = spec.disks[paths.length];
     if (volume === undefined || disk === undefined) return copy(paths);
-    return pools.driverOf(volume.pool).make(volume.name, (path) => makeAll([...paths, path]), await roomFor(pools, disk));
+    return pools
+      .driverOf(volume.pool)
+      .make(volume.name, (path) => makeAll([...paths, path]), await roomFor(pools, disk));
   };
   await makeAll([]);
   const made = await Promise.all(volumes.map(({ pool, name }) => pools.driverOf(pool).describe(name)));
   return { wasRunning: qmp !== null, virtualBytes: made.map((one) => one?.virtualBytes ?? 0) };
 };
 
-const flawOf = async ({ pools }: Deps, { volume, sha256 }: Proving['disks'][number], signal: AbortSignal): Promise<string | null> => {
+const flawOf = async (
+  { pools }: Deps,
+  { volume, sha256 }: Proving['disks'][number],
+  signal: AbortSignal,
+): Promise<string | null> => {
   if ((await pools.driverOf(volume.pool).lengthOf(volume.name)) === null) return 'is missing';
   const hash = createHash('sha256');
-  for await (const piece of createReadStream(pools.pathOf(volume), { highWaterMark: 2 ** 20, signal })) hash.update(piece);
-  return hash.digest('hex') === sha256 ? flawOfStandalone(pools.tool, pools.pathOf(volume), signal) : 'does not match its SHA-256 checksum';
+  for await (const piece of createReadStream(pools.pathOf(volume), { highWaterMark: 2 ** 20, signal }))
+    hash.update(piece);
+  return hash.digest('hex') === sha256
+    ? flawOfStandalone(pools.tool, pools.pathOf(volume), signal)
+    : 'does not match its SHA-256 checksum';
 };
 
-const prove = async (deps: Deps, { cpus, memoryBytes, disks, seed }: Proving, { signal, progress }: Run): Promise<Started> => {
+const prove = async (
+  deps: Deps,
+  { cpus, memoryBytes, disks, seed }: Proving,
+  { signal, progress }: Run,
+): Promise<Started> => {
   const { qemu, launcher, pools, proofs } = deps;
-  if (qemu === null) throw new AppError('QEMU_MISSING', { message: 'cannot run the boot test because QEMU is not installed on this node' });
+  if (qemu === null)
+    throw new AppError('QEMU_MISSING', {
+      message: 'cannot run the boot test because QEMU is not installed on this node',
+    });
   progress({ percent: null, words: 'verifying disk checksums and integrity' });
   for (const [index, disk] of disks.entries()) {
     const flaw = await flawOf(deps, disk, signal);
@@ -124,7 +154,16 @@ const prove = async (deps: Deps, { cpus, memoryBytes, disks, seed }: Proving, { 
       await pools.tool.create({ path: pathOf(volume), format: 'qcow2', sizeBytes, base }, signal);
       overlays.push({ volume, sizeBytes, image: null });
     }
-    const nothing = { iso: null, seed: null, nics: [], ha: false, startOrder: 0, snapshots: [], createdAt: '', createdBy: '' };
+    const nothing = {
+      iso: null,
+      seed: null,
+      nics: [],
+      ha: false,
+      startOrder: 0,
+      snapshots: [],
+      createdAt: '',
+      createdBy: '',
+    };
     const spec: VmSpec = { ...nothing, id, name: 'proof', cpus, memoryBytes, disks: overlays };
     progress({ percent: null, words: 'running the boot test without a network' });
     const started = await startOnTrial({ qemu, launcher, spec, dir, pathOf }, signal);

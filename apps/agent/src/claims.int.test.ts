@@ -4,9 +4,9 @@ import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { claimAsks } from '@quorate/core/compute/claims';
 import type { VmSpec } from '@quorate/core/compute/vm';
-import { expect, it, onTestFinished } from 'vitest';
 import { processStartTime } from '@quorate/kit/process-info';
 import { detachedLauncher, type Launcher } from '@quorate/qemu/launcher';
+import { expect, it, onTestFinished } from 'vitest';
 import { openClaims } from './claims';
 import { linkInMemory } from './testing/link-in-memory';
 
@@ -35,7 +35,11 @@ it.runIf(process.platform === 'linux')(
       return guard;
     };
     const pid = child.pid ?? Number.NaN;
-    await openClaims(here, { ...real, helper }).hold(spec, { pid, startTime: (await processStartTime(pid)) ?? '', name: 'a-run', dir: here.dir }, here.signal);
+    await openClaims(here, { ...real, helper }).hold(
+      spec,
+      { pid, startTime: (await processStartTime(pid)) ?? '', name: 'a-run', dir: here.dir },
+      here.signal,
+    );
     await expect.poll(() => files.length, { timeout: 20_000 }).toBeGreaterThan(1);
     expect(new Set(files).size).toBe(1);
     process.kill(guard ?? Number.NaN, 'SIGKILL');

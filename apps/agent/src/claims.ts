@@ -16,7 +16,13 @@ import type { AgentHere } from './here';
 import type { ClaimedProcess, Claims } from './vms/needs';
 
 type Here = Pick<AgentHere, 'ask' | 'clock' | 'dir' | 'logger' | 'signal'>;
-type Holding = { readonly spec: VmSpec; readonly process: ClaimedProcess; readonly over: AbortController; dueMs: number; guard: QemuProcess | null };
+type Holding = {
+  readonly spec: VmSpec;
+  readonly process: ClaimedProcess;
+  readonly over: AbortController;
+  dueMs: number;
+  guard: QemuProcess | null;
+};
 
 const TAKE_MS = 10_000;
 /** The release of the run before, or of the node that the machine comes from, may be on its way. */
@@ -66,14 +72,21 @@ export const openClaims = (here: Here, launcher: Launcher): Claims => {
   };
 };
 
-const createKeeping = ({ ask, clock, logger }: Here, { launcher, files }: { readonly launcher: Launcher; readonly files: ReturnType<typeof openFiles> }) => {
+const createKeeping = (
+  { ask, clock, logger }: Here,
+  { launcher, files }: { readonly launcher: Launcher; readonly files: ReturnType<typeof openFiles> },
+) => {
   /** Resolves to when the next one is due. */
   const renew = async (holding: Holding, signal: AbortSignal): Promise<number> => {
     const { spec, process, dueMs, over } = holding;
     const isHeld = dueMs > 0;
     const askedMs = sinceBootMs();
     if (isHeld && askedMs >= dueMs) throw ranOut();
-    const { ttlSeconds } = await ask(claimAsks.hold, { id: spec.id, run: process.name, isHeld }, withTimeout(signal, isHeld ? dueMs - askedMs : TAKE_MS));
+    const { ttlSeconds } = await ask(
+      claimAsks.hold,
+      { id: spec.id, run: process.name, isHeld },
+      withTimeout(signal, isHeld ? dueMs - askedMs : TAKE_MS),
+    );
     over.signal.throwIfAborted();
     if (isHeld && sinceBootMs() >= dueMs) throw ranOut();
     const { holdsMs, renewEveryMs } = claimTimes(ttlSeconds);
@@ -84,10 +97,16 @@ const createKeeping = ({ ask, clock, logger }: Here, { launcher, files }: { read
   const requireGuard = async (holding: Holding): Promise<void> => {
     const { spec, process, guard, over } = holding;
     if (guard !== null && (await isAlive(guard))) return;
-    holding.guard = await startGuard(launcher, { process, file: files.pathOf(spec.id), logPath: join(process.dir, FILES.log) });
+    holding.guard = await startGuard(launcher, {
+      process,
+      file: files.pathOf(spec.id),
+      logPath: join(process.dir, FILES.log),
+    });
     over.signal.throwIfAborted();
     if (holding.guard === null)
-      throw new AppError('NODE_UNSCHEDULABLE', { message: `the self-fencing watchdog of VM ${spec.name} exited immediately after it started` });
+      throw new AppError('NODE_UNSCHEDULABLE', {
+        message: `the self-fencing watchdog of VM ${spec.name} exited immediately after it started`,
+      });
     files.write(holding);
   };
 
@@ -97,7 +116,10 @@ const createKeeping = ({ ask, clock, logger }: Here, { launcher, files }: { read
       await renew(holding, signal).catch((error: unknown) => {
         if (isAppError(error, 'VM_BUSY') && clock.monotonic() < untilMs) return clock.sleep(AGAIN_MS, signal);
         if (signal.aborted || !isTimeout(error)) throw error;
-        throw new AppError('NO_QUORUM', { message: `no replica granted the HA lease for VM ${holding.spec.name}`, cause: error });
+        throw new AppError('NO_QUORUM', {
+          message: `no replica granted the HA lease for VM ${holding.spec.name}`,
+          cause: error,
+        });
       });
     }
     try {
@@ -128,7 +150,10 @@ const createKeeping = ({ ask, clock, logger }: Here, { launcher, files }: { read
     }
     if (over.signal.aborted) return;
     logger.warn({ vm: spec.name, chain: errorChain(failure) }, 'HA lease expired; powering off the VM');
-    if (await isAlive(process)) await launcher.kill(process).catch((err: unknown) => logger.error({ vm: spec.name, err }, 'failed to kill the VM process'));
+    if (await isAlive(process))
+      await launcher
+        .kill(process)
+        .catch((err: unknown) => logger.error({ vm: spec.name, err }, 'failed to kill the VM process'));
   };
   return { take, keep };
 };
@@ -142,12 +167,17 @@ const openFiles = (dir: string) => {
     write: ({ spec, process, dueMs, guard }: Holding): void => {
       const line = `${dueWord(dueMs)} ${process.name} ${guard?.pid ?? 0} ${guard?.startTime ?? '-'}`;
       // In place: a renewal must need no room on a disk that guests may fill.
-      writeFileSync(pathOf(spec.id), `${line.padEnd(LINE_CHARS)}\n`, { mode: 0o600, flag: existsSync(pathOf(spec.id)) ? 'r+' : 'w' });
+      writeFileSync(pathOf(spec.id), `${line.padEnd(LINE_CHARS)}\n`, {
+        mode: 0o600,
+        flag: existsSync(pathOf(spec.id)) ? 'r+' : 'w',
+      });
     },
     read: (id: string) => {
       try {
         const [due = '', run = '', pid = '0', startTime = ''] = readFileSync(pathOf(id), 'utf8').trim().split(' ');
-        return run === '' ? null : { run, dueMs: dueMsOf(due), guard: pid === '0' ? null : { pid: Number(pid), startTime } };
+        return run === ''
+          ? null
+          : { run, dueMs: dueMsOf(due), guard: pid === '0' ? null : { pid: Number(pid), startTime } };
       } catch {
         return null;
       }

@@ -1,6 +1,13 @@
 /** Keeps a link with every replica that the agent knows of, and asks over them. A replica of an older generation than one that it has obeyed gets none. */
 import type { PeerCertificate } from 'node:tls';
-import { type Briefing, NODE_GENERATION_PATH, NODE_LINK_PATH, NODE_LINK_PROTOCOL, NodeGenerationSchema, nodeCalls } from '@quorate/core/compute/node-wire';
+import {
+  type Briefing,
+  NODE_GENERATION_PATH,
+  NODE_LINK_PATH,
+  NODE_LINK_PROTOCOL,
+  NodeGenerationSchema,
+  nodeCalls,
+} from '@quorate/core/compute/node-wire';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import { createReplicaClient, upgradeAt } from '@quorate/host/replica-client';
@@ -41,7 +48,13 @@ type Dialling = {
   readonly answer: (request: WireRequest, serving: Serving) => Promise<unknown>;
 };
 /** `told`: the replicas that this one knows. */
-type Link = { readonly url: string; readonly wire: Wire; readonly generation: number; readonly serial: string; told: readonly string[] | null };
+type Link = {
+  readonly url: string;
+  readonly wire: Wire;
+  readonly generation: number;
+  readonly serial: string;
+  told: readonly string[] | null;
+};
 
 const AGAIN = { baseMs: 100, maxMs: 1_000 };
 /** After so many attempts in vain it is no restart that it waits for. */
@@ -67,7 +80,10 @@ const PASSING: readonly ErrorCode[] = [
 ];
 
 /** `dial` adds addresses; those that no linked replica knows any more, and that do not answer, are dropped. `links` changes with each link. */
-export const createDialler = (here: Pick<AgentHere, 'clock' | 'logger' | 'signal'>, { membership, answer }: Dialling) => {
+export const createDialler = (
+  here: Pick<AgentHere, 'clock' | 'logger' | 'signal'>,
+  { membership, answer }: Dialling,
+) => {
   const { clock, logger, signal } = here;
   const links = createFeed<readonly Link[]>([]);
   const dialled = new Set<string>();
@@ -82,8 +98,16 @@ export const createDialler = (here: Pick<AgentHere, 'clock' | 'logger' | 'signal
   /** A newer generation that still answers is not left, whatever a replica of an older one says. */
   const returnIfUndone = async (url: string, credentials: Credentials): Promise<void> => {
     const { generation, undoneGeneration } = await askGeneration(url, credentials, signal);
-    if (undoneGeneration === null || undoneGeneration < Math.max(newest, credentials.generation) || links.get().length > 0) return;
-    logger.warn({ url, generation, undoneGeneration }, 'a cluster recovery was undone; this node is returning to the previous generation');
+    if (
+      undoneGeneration === null ||
+      undoneGeneration < Math.max(newest, credentials.generation) ||
+      links.get().length > 0
+    )
+      return;
+    logger.warn(
+      { url, generation, undoneGeneration },
+      'a cluster recovery was undone; this node is returning to the previous generation',
+    );
     newest = generation;
     await membership.returnTo(generation);
   };
@@ -93,7 +117,8 @@ export const createDialler = (here: Pick<AgentHere, 'clock' | 'logger' | 'signal
     const credentials = { ...own, endedSerials: [...ended, ...(own.endedSerials ?? [])] };
     const { socket, generation, serial } = await connect(url, credentials).catch(async (error: unknown) => {
       // Replicas before 0.4.0 do not answer this question.
-      if (isAppError(toAppError(error).cause, 'GENERATION_FENCED')) await returnIfUndone(url, credentials).catch(() => undefined);
+      if (isAppError(toAppError(error).cause, 'GENERATION_FENCED'))
+        await returnIfUndone(url, credentials).catch(() => undefined);
       throw error;
     });
     try {
@@ -112,8 +137,15 @@ export const createDialler = (here: Pick<AgentHere, 'clock' | 'logger' | 'signal
         await membership.hear({ ...briefing, replicaUrls: [...dialled].filter(isWanted) }, ask);
         return {};
       };
-      const broken = (cause: unknown) => new AppError('DAEMON_UNREACHABLE', { message: `the connection to ${url} was closed`, cause });
-      const link: Link = { url, generation, serial, told: null, wire: openWire(socket, { hasDialled: true, serve, broken }) };
+      const broken = (cause: unknown) =>
+        new AppError('DAEMON_UNREACHABLE', { message: `the connection to ${url} was closed`, cause });
+      const link: Link = {
+        url,
+        generation,
+        serial,
+        told: null,
+        wire: openWire(socket, { hasDialled: true, serve, broken }),
+      };
       links.set([...links.get(), link]);
       logger.info({ url }, 'connected to a replica');
       logger.info({ url, err: (await raceAbort(link.wire.closed, signal)).cause }, 'disconnected from a replica');
@@ -135,7 +167,8 @@ export const createDialler = (here: Pick<AgentHere, 'clock' | 'logger' | 'signal
       } catch (error) {
         inVain += 1;
         // The first ones are those of any start. A replica that is starting or joining reports that itself.
-        if (inVain > 10 && !signal.aborted && toAppError(error).code !== 'STARTING') failures.failed(error, inVain - 10);
+        if (inVain > 10 && !signal.aborted && toAppError(error).code !== 'STARTING')
+          failures.failed(error, inVain - 10);
       }
       await clock.sleep(inVain < EAGER_ATTEMPTS ? backoff.next() : PATIENT_MS, signal).catch(() => undefined);
     }
@@ -155,7 +188,8 @@ export const createDialler = (here: Pick<AgentHere, 'clock' | 'logger' | 'signal
 const tlsFor = (url: string, { certPem, keyPem, trustPem, endedSerials = [] }: Credentials) => {
   const pinned = pinnedTlsOptions(trustPem);
   const checkServerIdentity = (host: string, certificate: PeerCertificate): Error | undefined =>
-    pinned.checkServerIdentity(host, certificate) ?? (endedSerials.includes(serialOf(certificate)) ? removed(url) : undefined);
+    pinned.checkServerIdentity(host, certificate) ??
+    (endedSerials.includes(serialOf(certificate)) ? removed(url) : undefined);
   return { ...pinned, checkServerIdentity, cert: certPem, key: keyPem };
 };
 
@@ -176,7 +210,10 @@ const connect = async (url: string, credentials: Credentials) => {
   const checkServerIdentity = (host: string, certificate: PeerCertificate): Error | undefined => {
     generation = unitIn(String(certificate.subject.OU))?.generation ?? 0;
     serial = serialOf(certificate);
-    return tls.checkServerIdentity(host, certificate) ?? (generation < obeyed ? outdated(url, generation, obeyed) : undefined);
+    return (
+      tls.checkServerIdentity(host, certificate) ??
+      (generation < obeyed ? outdated(url, generation, obeyed) : undefined)
+    );
   };
   const socket = await upgradeAt(url, {
     path: NODE_LINK_PATH,
@@ -187,7 +224,8 @@ const connect = async (url: string, credentials: Credentials) => {
   return { socket, generation, serial };
 };
 
-const removed = (url: string): AppError => new AppError('CERTIFICATE_REVOKED', { message: `the replica at ${url} was removed from the cluster` });
+const removed = (url: string): AppError =>
+  new AppError('CERTIFICATE_REVOKED', { message: `the replica at ${url} was removed from the cluster` });
 
 const outdated = (url: string, its: number, obeyed: number): AppError =>
   new AppError('GENERATION_FENCED', {
@@ -196,7 +234,10 @@ const outdated = (url: string, its: number, obeyed: number): AppError =>
   });
 
 /** Asks the replica that answered last; the next one when that fails, and beside it when it is slow. */
-const createAsk = ({ clock, signal: life }: Pick<AgentHere, 'clock' | 'signal'>, links: { readonly get: () => readonly Link[] }): AgentHere['ask'] => {
+const createAsk = (
+  { clock, signal: life }: Pick<AgentHere, 'clock' | 'signal'>,
+  links: { readonly get: () => readonly Link[] },
+): AgentHere['ask'] => {
   let favourite: Link | null = null;
   return async ({ name, output }, input, signal) => {
     const over = new AbortController();

@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
 import { processStartTime } from '@quorate/kit/process-info';
 import { detachedLauncher } from '@quorate/qemu/launcher';
 import { isAlive } from '@quorate/qemu/process';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { dueWord, sinceBootMs, startGuard } from './guard';
 
 const SOON = { timeout: 20_000 };
@@ -30,7 +30,11 @@ const guarded = async (inMs: number, startTime?: string) => {
   };
   allow(inMs);
   const real = { pid: child.pid ?? 0, startTime: (await processStartTime(child.pid ?? 0)) ?? '' };
-  const guard = await startGuard(detachedLauncher('/usr/bin:/bin'), { process: { ...real, startTime: startTime ?? real.startTime }, file, logPath });
+  const guard = await startGuard(detachedLauncher('/usr/bin:/bin'), {
+    process: { ...real, startTime: startTime ?? real.startTime },
+    file,
+    logPath,
+  });
   const untilGone = () => expect.poll(() => guard !== null && isAlive(guard), SOON).toBe(false);
   return { real, guard, ended, allow, untilGone, said: () => readFileSync(logPath, 'utf8') };
 };
@@ -41,7 +45,11 @@ describe.runIf(process.platform === 'linux')('a guard', { timeout: 30_000 }, () 
     const dueMs = allow(500);
     const { signal, atMs } = await ended;
     await untilGone();
-    expect([signal, atMs >= dueMs, said()]).toEqual(['SIGKILL', true, expect.stringContaining('its guard has ended it')]);
+    expect([signal, atMs >= dueMs, said()]).toEqual([
+      'SIGKILL',
+      true,
+      expect.stringContaining('its guard has ended it'),
+    ]);
   });
 
   it('leaves another process with the same pid alone', async () => {

@@ -34,9 +34,19 @@ export const dueMsOf = (word: string): number => Number(word) * 10 || 0;
 type Guarding = { readonly process: QemuProcess; readonly file: string; readonly logPath: string };
 
 /** Null: it has ended at once. */
-export const startGuard = async (launcher: Launcher, { process: { pid, startTime }, file, logPath }: Guarding): Promise<QemuProcess | null> => {
+export const startGuard = async (
+  launcher: Launcher,
+  { process: { pid, startTime }, file, logPath }: Guarding,
+): Promise<QemuProcess | null> => {
   const args = ['-c', SCRIPT, 'quorate-guard', String(pid), startTime.slice(startTime.indexOf(':') + 1), file];
-  const guard = await launcher.helper({ name: 'guard', file: '/bin/sh', args, cwd: dirname(file), logPath, mayKill: true });
+  const guard = await launcher.helper({
+    name: 'guard',
+    file: '/bin/sh',
+    args,
+    cwd: dirname(file),
+    logPath,
+    mayKill: true,
+  });
   const began = await processStartTime(guard);
   return began === null ? null : { pid: guard, startTime: began };
 };

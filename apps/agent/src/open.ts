@@ -10,15 +10,23 @@ import { chooseLauncher } from '@quorate/qemu/unit-launcher';
 import { openBackups } from './backups';
 import { openClaims } from './claims';
 import type { AgentHere } from './here';
-import { openMachines } from './vms/open';
 import { openNetworks } from './networks/open';
 import { openPools } from './pools/open';
 import { openSeeds } from './seeds';
+import { openMachines } from './vms/open';
 
 /** Opens the parts, each given what it needs of those before it. No replica is dialled before this is done. Resolves to what the node says of its QEMU. */
-export const openParts = async (here: AgentHere, config: Config['node']): Promise<Pick<NodeFacts, 'accel' | 'qemuVersion' | 'hasUnexpectedSharedUser'>> => {
+export const openParts = async (
+  here: AgentHere,
+  config: Config['node'],
+): Promise<Pick<NodeFacts, 'accel' | 'qemuVersion' | 'hasUnexpectedSharedUser'>> => {
   const qemu = await probeQemu({ searchPath: here.searchPath, accel: config.accel, dir: here.dir }, here.signal);
-  const launcher = await chooseLauncher({ searchPath: here.searchPath, agentDir: here.dir, version: qemu?.version ?? '', signal: here.signal });
+  const launcher = await chooseLauncher({
+    searchPath: here.searchPath,
+    agentDir: here.dir,
+    version: qemu?.version ?? '',
+    signal: here.signal,
+  });
   const pools = openPools(here);
   const networks = await openNetworks(here, { qemuVersion: qemu?.version, forwarding: config, launcher });
   const seeds = await openSeeds(here, { img: qemu?.img ?? null, pools });

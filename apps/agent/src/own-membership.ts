@@ -5,7 +5,6 @@ import { ENDED_SERIALS_MAX, NODE_JOIN_PATH, NodeCertificateSchema, nodeAsks } fr
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { errorRow } from '@quorate/core/errors/codes';
 import type { Invitation } from '@quorate/core/join/invitation';
-import { z } from 'zod';
 import { createReplicaClient } from '@quorate/host/replica-client';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { type Loop, runLoop } from '@quorate/kit/loop';
@@ -16,6 +15,7 @@ import { createCsr } from '@quorate/pki/csr';
 import { generateKey } from '@quorate/pki/keys';
 import { leafKeyType } from '@quorate/pki/leaf';
 import { fetchPinnedCa, pinnedTlsOptions } from '@quorate/pki/pinned-tls';
+import { z } from 'zod';
 import type { Membership } from './dial';
 import type { AgentHere } from './here';
 import { hostFacts } from './run-agent';
@@ -37,7 +37,8 @@ export type Joined = z.infer<typeof JoinedSchema>;
 
 const LOOK_EVERY_MS = 3_600_000;
 const fileIn = (dir: string): string => join(dir, 'node.json');
-const save = (dir: string, joined: Joined): Promise<void> => writeFileAtomic(fileIn(dir), `${JSON.stringify(joined)}\n`);
+const save = (dir: string, joined: Joined): Promise<void> =>
+  writeFileAtomic(fileIn(dir), `${JSON.stringify(joined)}\n`);
 
 /** Null: this host is no node. Throws RECORD_UNREADABLE. */
 export const readJoined = async (dir: string): Promise<Joined | null> => {
@@ -96,17 +97,38 @@ const joinAt = async (url: string, { dir, name, invitation }: Joining, signal: A
   const client = createReplicaClient(pinnedTlsOptions(caCertPem));
   const ask = async (keyPem: string) => {
     const body = { token: invitation.token, name, csrPem: await createCsr(keyPem, name), facts: hostFacts() };
-    return { keyPem, ...(await client.call({ url, method: 'POST', path: NODE_JOIN_PATH, body, schema: NodeCertificateSchema, signal })) };
+    return {
+      keyPem,
+      ...(await client.call({
+        url,
+        method: 'POST',
+        path: NODE_JOIN_PATH,
+        body,
+        schema: NodeCertificateSchema,
+        signal,
+      })),
+    };
   };
   try {
     // The key of a node that was removed has ended with it.
-    const { keyPem, certPem } = await ask(before?.name === name ? before.keyPem : await pendingKey()).catch(async (error: unknown) => {
-      if (!isAppError(error, 'CERTIFICATE_REVOKED')) throw error;
-      if (before?.name !== name) await removeFile(pendingFile);
-      return ask(await pendingKey());
-    });
+    const { keyPem, certPem } = await ask(before?.name === name ? before.keyPem : await pendingKey()).catch(
+      async (error: unknown) => {
+        if (!isAppError(error, 'CERTIFICATE_REVOKED')) throw error;
+        if (before?.name !== name) await removeFile(pendingFile);
+        return ask(await pendingKey());
+      },
+    );
     const generation = identifyPeer(chainIn(certPem), caCertPem)?.generation ?? 1;
-    const joined: Joined = { v: 1, name, clusterId, generation, keyPem, certPem, trustPem: caCertPem, replicaUrls: invitation.urls };
+    const joined: Joined = {
+      v: 1,
+      name,
+      clusterId,
+      generation,
+      keyPem,
+      certPem,
+      trustPem: caCertPem,
+      replicaUrls: invitation.urls,
+    };
     await save(dir, joined);
     await removeFile(pendingFile);
     return joined;
@@ -116,7 +138,10 @@ const joinAt = async (url: string, { dir, name, invitation }: Joining, signal: A
 };
 
 /** Keeps what replicas tell, and has the certificate renewed when it is due, or not of the CA and the generation that it has heard of last. */
-export const ownMembership = (here: Pick<AgentHere, 'clock' | 'dir' | 'logger' | 'signal'>, first: Joined): Membership => {
+export const ownMembership = (
+  here: Pick<AgentHere, 'clock' | 'dir' | 'logger' | 'signal'>,
+  first: Joined,
+): Membership => {
   let joined = first;
   let caPem = '';
   let renewing: Loop | null = null;
@@ -130,10 +155,18 @@ export const ownMembership = (here: Pick<AgentHere, 'clock' | 'dir' | 'logger' |
   const renew = async (ask: AgentHere['ask'], signal: AbortSignal): Promise<void> => {
     const chain = chainIn(joined.certPem);
     const isFit = () => identifyPeer(chainIn(joined.certPem), caPem)?.generation === joined.generation;
-    if (chain[0] !== undefined && isFit() && here.clock.now() < renewsAtMs({ from: chain[0].validFrom, to: chain[0].validTo })) return;
+    if (
+      chain[0] !== undefined &&
+      isFit() &&
+      here.clock.now() < renewsAtMs({ from: chain[0].validFrom, to: chain[0].validTo })
+    )
+      return;
     const { certPem } = await ask(nodeAsks.renew, {}, signal);
     await change(() => ({ certPem }));
-    if (!isFit()) throw new AppError('CERT_INVALID', { message: 'the replica that renewed the certificate does not use the current CA yet' });
+    if (!isFit())
+      throw new AppError('CERT_INVALID', {
+        message: 'the replica that renewed the certificate does not use the current CA yet',
+      });
     here.logger.info('renewed the node certificate');
   };
   return {
@@ -141,11 +174,21 @@ export const ownMembership = (here: Pick<AgentHere, 'clock' | 'dir' | 'logger' |
     obey: (generation) => change(() => ({ generation: Math.max(generation, joined.generation) })),
     returnTo: (generation) => change(() => ({ generation })),
     hear: async (briefing, ask) => {
-      const endedSerials = () => [...new Set([...(joined.endedSerials ?? []), ...briefing.endedSerials])].slice(-ENDED_SERIALS_MAX);
-      await change(() => ({ trustPem: briefing.trustPem, replicaUrls: briefing.replicaUrls.toSorted(), endedSerials: endedSerials() }));
+      const endedSerials = () =>
+        [...new Set([...(joined.endedSerials ?? []), ...briefing.endedSerials])].slice(-ENDED_SERIALS_MAX);
+      await change(() => ({
+        trustPem: briefing.trustPem,
+        replicaUrls: briefing.replicaUrls.toSorted(),
+        endedSerials: endedSerials(),
+      }));
       ({ caPem } = briefing);
       renewing?.wake();
-      renewing ??= runLoop({ ...here, name: 'certificate', everyMs: LOOK_EVERY_MS, run: (signal) => renew(ask, signal) });
+      renewing ??= runLoop({
+        ...here,
+        name: 'certificate',
+        everyMs: LOOK_EVERY_MS,
+        run: (signal) => renew(ask, signal),
+      });
     },
   };
 };

@@ -46,7 +46,10 @@ type AgentSetup = {
 };
 
 /** Resolves once its machines are adopted, to what makes it dial these replica listeners. It runs until the signal aborts. */
-export const startAgent = async (given: Given, { config, membership, onHeartbeat }: AgentSetup): Promise<(urls: readonly string[]) => void> => {
+export const startAgent = async (
+  given: Given,
+  { config, membership, onHeartbeat }: AgentSetup,
+): Promise<(urls: readonly string[]) => void> => {
   const { clock, dir, logger, signal } = given;
   const { handle, serve, answer } = createSwitchboard(given);
   const { ask, dial, changes } = createDialler(given, { membership, answer });

@@ -4,12 +4,12 @@ import { PassThrough } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { nodeAsk, nodeCall, nodeStream } from '@quorate/core/compute/link';
 import { AppError } from '@quorate/core/errors/app-error';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { z } from 'zod';
 import { createLatch } from '@quorate/kit/abort';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
 import { openWire } from '@quorate/kit/wire';
 import { createWireStream } from '@quorate/kit/wire-stream';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { z } from 'zod';
 import type { Run } from './here';
 import { linkInMemory, socketPair } from './testing/link-in-memory';
 
@@ -29,7 +29,8 @@ const open = () => {
     run.progress({ percent: 50, words: 'half' });
     return { n: await finish.wait(run.signal) };
   });
-  const work = (how: Partial<Parameters<typeof link.links.call>[2]> = {}) => link.links.call({ node: link.node, call }, { n: 1 }, { signal, ...how });
+  const work = (how: Partial<Parameters<typeof link.links.call>[2]> = {}) =>
+    link.links.call({ node: link.node, call }, { n: 1 }, { signal, ...how });
   const begun = (count = 1) => vi.waitFor(() => expect(runs).toHaveLength(count));
   const bytes = async (far: PassThrough) => {
     link.here.serve(stream, async () => far);
@@ -42,9 +43,17 @@ describe('a call', () => {
   it('is refused with the code of the agent, for an input of another form, and by an agent that does not know it', async () => {
     const { here, links, node } = open();
     here.handle(call, () => Promise.reject(new AppError('POOL_FULL', { message: 'full', data: { isFinal: true } })));
-    await expect(links.call({ node, call }, { n: 1 }, { signal })).rejects.toMatchObject({ code: 'POOL_FULL', message: 'full', data: { isFinal: true } });
-    await expect(links.call({ node, call }, { n: Number.NaN }, { signal })).rejects.toMatchObject({ code: 'INVALID_INPUT' });
-    await expect(links.call({ node, call: { ...call, name: 'newer' } }, { n: 1 }, { signal })).rejects.toMatchObject({ code: 'NODE_UNSCHEDULABLE' });
+    await expect(links.call({ node, call }, { n: 1 }, { signal })).rejects.toMatchObject({
+      code: 'POOL_FULL',
+      message: 'full',
+      data: { isFinal: true },
+    });
+    await expect(links.call({ node, call }, { n: Number.NaN }, { signal })).rejects.toMatchObject({
+      code: 'INVALID_INPUT',
+    });
+    await expect(links.call({ node, call: { ...call, name: 'newer' } }, { n: 1 }, { signal })).rejects.toMatchObject({
+      code: 'NODE_UNSCHEDULABLE',
+    });
   });
 
   it('ends on the node when its link breaks', async () => {
@@ -88,7 +97,9 @@ describe('named work', () => {
     await begun();
     await Promise.all([cut(), first]);
     mend();
-    expect(await work({ operation: 'job/copy', onProgress: ({ percent }) => finish.resolve(percent ?? 0) })).toEqual({ n: 50 });
+    expect(await work({ operation: 'job/copy', onProgress: ({ percent }) => finish.resolve(percent ?? 0) })).toEqual({
+      n: 50,
+    });
     expect(runs).toHaveLength(1);
   });
 
@@ -134,9 +145,11 @@ describe('a stream', () => {
     const { bytes, cut } = open();
     const failing = new PassThrough();
     const closed = new PassThrough();
-    const read = [buffer(await bytes(failing)), buffer(await bytes(closed)), buffer(await bytes(new PassThrough()))].map((one) =>
-      one.catch(({ code }) => code),
-    );
+    const read = [
+      buffer(await bytes(failing)),
+      buffer(await bytes(closed)),
+      buffer(await bytes(new PassThrough())),
+    ].map((one) => one.catch(({ code }) => code));
     failing.destroy(new AppError('POOL_FULL', { message: 'full' }));
     closed.destroy();
     expect(await Promise.all(read.slice(0, 2))).toEqual(['POOL_FULL', 'CANCELLED']);

@@ -38,9 +38,12 @@ export const createSwitchboard = (here: Pick<AgentHere, 'clock' | 'logger' | 'si
         data: { isFinal: true },
       });
     try {
-      return await (operation === undefined ? work(input, serving) : attend(`${name} ${operation}`, (run) => work(input, run), serving));
+      return await (operation === undefined
+        ? work(input, serving)
+        : attend(`${name} ${operation}`, (run) => work(input, run), serving));
     } catch (error) {
-      if (toAppError(error).code === 'INTERNAL') here.logger.warn({ call: name, chain: errorChain(error) }, 'failed to handle a request from a replica');
+      if (toAppError(error).code === 'INTERNAL')
+        here.logger.warn({ call: name, chain: errorChain(error) }, 'failed to handle a request from a replica');
       throw error;
     }
   };
@@ -52,7 +55,8 @@ const createOperations = ({ clock, signal }: Pick<AgentHere, 'clock' | 'signal'>
   signal.addEventListener('abort', () => {
     for (const one of operations.values()) one.ending.abort(signal.reason);
   });
-  const forget = (key: string, operation: Operation): void => void (operations.get(key) === operation && operations.delete(key));
+  const forget = (key: string, operation: Operation): void =>
+    void (operations.get(key) === operation && operations.delete(key));
   const end = (key: string, operation: Operation, reason: unknown): void => {
     operation.ending.abort(reason);
     void operation.done.catch(() => undefined).then(() => forget(key, operation));
@@ -90,11 +94,19 @@ const createOperations = ({ clock, signal }: Pick<AgentHere, 'clock' | 'signal'>
     } finally {
       operation.callers.delete(caller);
       const isLeft = caller.signal.aborted && operation.callers.size === 0;
-      if (isLeft && (signal.aborted || isAppError(caller.signal.reason, 'CANCELLED'))) end(key, operation, caller.signal.reason);
+      if (isLeft && (signal.aborted || isAppError(caller.signal.reason, 'CANCELLED')))
+        end(key, operation, caller.signal.reason);
       else if (isLeft) {
         operation.unattended = new AbortController();
         clock.sleep(UNATTENDED_MS, AbortSignal.any([operation.unattended.signal, operation.ending.signal])).then(
-          () => end(key, operation, new AppError('CANCELLED', { message: 'the operation was canceled because no replica has polled it for a minute' })),
+          () =>
+            end(
+              key,
+              operation,
+              new AppError('CANCELLED', {
+                message: 'the operation was canceled because no replica has polled it for a minute',
+              }),
+            ),
           () => undefined,
         );
       }

@@ -1,12 +1,12 @@
 import { mkdir, mkdtemp, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { createPublicServer } from '@quorate/daemon/api/http-server';
 import { user } from '@quorate/daemon/api/testing/fake-access';
 import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type CommandOptions, runCommand } from './testing/run-command';
 import { sparkline } from './view/metrics';
 
@@ -24,12 +24,15 @@ afterEach(async () => {
   await socket.close({ graceMs: 100 });
   await rm(directory, { recursive: true, force: true });
 });
-const quorate = (args: readonly string[], options?: CommandOptions) => runCommand(['--socket', path.join(directory, 's'), ...args], options);
+const quorate = (args: readonly string[], options?: CommandOptions) =>
+  runCommand(['--socket', path.join(directory, 's'), ...args], options);
 const inputOf = (name: string) => fake.calls.find((one) => one.name === name)?.args[0];
 
 describe('quorate user', () => {
   it('lists, shows and finds by name or id', async () => {
-    expect((await quorate(['user', 'list'])).out).toMatch(/NAME +DISPLAY NAME +ROLE[\s\S]*ada +Ada +admin +active +no +no +never +u-ada/);
+    expect((await quorate(['user', 'list'])).out).toMatch(
+      /NAME +DISPLAY NAME +ROLE[\s\S]*ada +Ada +admin +active +no +no +never +u-ada/,
+    );
     expect((await quorate(['user', 'show', 'ada'])).out).toMatch(/role +admin[\s\S]*etag +7/);
     expect(JSON.parse((await quorate(['user', 'show', 'u-ada', '--json'])).out)).toEqual({ user: user() });
     expect((await quorate(['user', 'show', 'bob'])).status).toBe(65);
@@ -37,7 +40,9 @@ describe('quorate user', () => {
 
   it('creates one, and shows the password that was made this once', async () => {
     const { out } = await quorate(['user', 'create', 'grace', '--role', 'operator']);
-    expect(out).toBe('created grace (admin)\n\npassword  made-password\n\nThis password is shown only once and must be changed at next sign-in.\n');
+    expect(out).toBe(
+      'created grace (admin)\n\npassword  made-password\n\nThis password is shown only once and must be changed at next sign-in.\n',
+    );
     expect(inputOf('createUser')).toEqual({ userName: 'grace', role: 'operator' });
     expect((await quorate(['user', 'create', 'grace', '--role', 'god'])).status).toBe(64);
     expect((await quorate(['user', 'create', 'grace'])).status).toBe(64);
@@ -57,7 +62,9 @@ describe('quorate user', () => {
       expect((await quorate(['user', verb, 'ada'], { answer: 'bob' })).status).toBe(64);
     }
     expect([inputOf('removeUser'), inputOf('resetPassword')]).toEqual([undefined, undefined]);
-    expect((await quorate(['user', 'reset-password', 'ada', '--disable-2fa'], { answer: 'ada' })).out).toContain('made-password');
+    expect((await quorate(['user', 'reset-password', 'ada', '--disable-2fa'], { answer: 'ada' })).out).toContain(
+      'made-password',
+    );
     expect((await quorate(['user', 'delete', 'ada', '--yes'])).out).toBe('deleted user ada\n');
     expect([inputOf('removeUser'), inputOf('resetPassword')]).toEqual([
       { id: 'u-ada', ifMatch: '7' },
@@ -72,12 +79,18 @@ describe('pages', () => {
     const pages: unknown[] = [];
     const list: FakeServices['users']['list'] = async (page) => {
       pages.push(page);
-      return { users: [user({ userName: `u${pages.length}` })], nextCursor: pages.length % 3 === 0 ? null : `c${pages.length}` };
+      return {
+        users: [user({ userName: `u${pages.length}` })],
+        nextCursor: pages.length % 3 === 0 ? null : `c${pages.length}`,
+      };
     };
     fake = { ...fake, users: { ...fake.users, list } };
     expect((await quorate(['user', 'list', '--limit', '1'])).out).toContain('Next page: quorate user list --cursor c1');
     pages.length = 0;
-    const all = JSON.parse((await quorate(['user', 'list', '--all', '--json'])).out) as { users: { userName: string }[]; nextCursor: null };
+    const all = JSON.parse((await quorate(['user', 'list', '--all', '--json'])).out) as {
+      users: { userName: string }[];
+      nextCursor: null;
+    };
     expect([all.users.map(({ userName }) => userName), all.nextCursor]).toEqual([['u1', 'u2', 'u3'], null]);
     expect(pages).toEqual([{ limit: 200 }, { limit: 200, cursor: 'c1' }, { limit: 200, cursor: 'c2' }]);
   });
@@ -92,7 +105,10 @@ describe('pages', () => {
     };
     fake = { ...fake, users: { ...fake.users, list } };
     const { status, out } = await quorate(['user', 'list', '--watch', '--json'], { signal: stop.signal });
-    expect([status, out.trim().split('\n')]).toEqual([130, [expect.stringContaining('"etag":"1"'), expect.stringContaining('"etag":"2"')]]);
+    expect([status, out.trim().split('\n')]).toEqual([
+      130,
+      [expect.stringContaining('"etag":"1"'), expect.stringContaining('"etag":"2"')],
+    ]);
   });
 });
 
@@ -104,22 +120,38 @@ describe('a secret that is shown once', () => {
     { args: ['node', 'token', 'create'], advice: 'was revoked' },
     { args: ['user', 'create', 'grace', '--role', 'viewer'], advice: 'quorate user reset-password grace' },
     { args: ['user', 'reset-password', 'ada', '--yes'], advice: 'quorate user reset-password ada' },
-    { args: ['alert', 'channel', 'set', 'pager', '--kind', 'webhook', '--url', 'https://hooks.example.net'], advice: 'The channel was saved' },
+    {
+      args: ['alert', 'channel', 'set', 'pager', '--kind', 'webhook', '--url', 'https://hooks.example.net'],
+      advice: 'The channel was saved',
+    },
   ];
   const fail = () => Promise.reject(new Error('write EPIPE'));
 
   it.each(COMMANDS)('is not created by $args if standard output is unusable', async ({ args }) => {
-    expect(await quorate(args, { secretOut: { prepare: fail } })).toMatchObject({ status: 64, err: expect.stringContaining('nothing was created') });
+    expect(await quorate(args, { secretOut: { prepare: fail } })).toMatchObject({
+      status: 64,
+      err: expect.stringContaining('nothing was created'),
+    });
     expect(fake.calls.filter(({ name }) => /create|reset|put/i.test(name))).toEqual([]);
   });
 
   it.each(COMMANDS)('makes $args fail with advice if the write fails', async ({ args, advice }) => {
-    expect(await quorate(args, { secretOut: { write: fail } })).toMatchObject({ status: 73, err: expect.stringContaining(advice) });
+    expect(await quorate(args, { secretOut: { write: fail } })).toMatchObject({
+      status: 73,
+      err: expect.stringContaining(advice),
+    });
     expect(fake.calls.some(({ name }) => /revoke/i.test(name))).toBe(advice === 'was revoked');
   });
 
   it('is not created if its file cannot be written', async () => {
-    for (const to of [path.join(directory, 'missing', 'token'), directory, path.join(directory, 'new/'), path.join(directory, 's'), '/proc/token', ''])
+    for (const to of [
+      path.join(directory, 'missing', 'token'),
+      directory,
+      path.join(directory, 'new/'),
+      path.join(directory, 's'),
+      '/proc/token',
+      '',
+    ])
       expect((await quorate([...CREATE_TOKEN, '--to', to])).status, to).toBe(64);
     expect(inputOf('createApiToken')).toBeUndefined();
     expect(await readdir(directory)).toEqual(['s']);
@@ -129,19 +161,53 @@ describe('a secret that is shown once', () => {
     const to = path.join(directory, 'token');
     const { create } = fake.apiTokens;
     fake = { ...fake, apiTokens: { ...fake.apiTokens, create: (...given) => mkdir(to).then(() => create(...given)) } };
-    expect(await quorate([...CREATE_TOKEN, '--to', to])).toMatchObject({ status: 73, err: expect.stringContaining('was revoked') });
+    expect(await quorate([...CREATE_TOKEN, '--to', to])).toMatchObject({
+      status: 73,
+      err: expect.stringContaining('was revoked'),
+    });
     expect((await readdir(directory)).sort()).toEqual(['s', 'token']);
   });
 });
 
 describe('quorate token', () => {
   it('makes one, shown once or written to a file of its own', async () => {
-    const shown = await quorate(['token', 'create', '--name', 'CI', '--role', 'operator', '--scope', 'join-tokens, events', '--ttl', '30d']);
+    const shown = await quorate([
+      'token',
+      'create',
+      '--name',
+      'CI',
+      '--role',
+      'operator',
+      '--scope',
+      'join-tokens, events',
+      '--ttl',
+      '30d',
+    ]);
     expect(shown.out).toMatch(/token +qrt_api_secret\n\nSave the token now\. It cannot be shown again/);
-    expect(inputOf('createApiToken')).toEqual({ name: 'CI', role: 'operator', scopes: ['join-tokens', 'events'], ttl: 30 * 86_400_000 });
+    expect(inputOf('createApiToken')).toEqual({
+      name: 'CI',
+      role: 'operator',
+      scopes: ['join-tokens', 'events'],
+      ttl: 30 * 86_400_000,
+    });
     const to = path.join(directory, 'token');
-    const { out } = await quorate(['token', 'create', '--name', 'CI', '--role', 'viewer', '--no-expiry', '--to', to, '--json']);
-    expect([out.includes('secret'), await readFile(to, 'utf8'), (await stat(to)).mode & 0o777]).toEqual([false, 'qrt_api_secret\n', 0o600]);
+    const { out } = await quorate([
+      'token',
+      'create',
+      '--name',
+      'CI',
+      '--role',
+      'viewer',
+      '--no-expiry',
+      '--to',
+      to,
+      '--json',
+    ]);
+    expect([out.includes('secret'), await readFile(to, 'utf8'), (await stat(to)).mode & 0o777]).toEqual([
+      false,
+      'qrt_api_secret\n',
+      0o600,
+    ]);
     expect(fake.calls.at(-1)?.args[0]).toMatchObject({ ttl: null });
     expect((await quorate(['token', 'create', '--name', 'x', '--role', 'viewer', '--scope', 'all'])).status).toBe(64);
   });
@@ -150,7 +216,9 @@ describe('quorate token', () => {
     expect((await quorate(['token', 'list'])).out).toMatch(/k3v9x2m4qd +ci +active +operator +all +never +never +ada/);
     expect((await quorate(['session', 'list'])).out).toMatch(/s-ada .current. +ada +127\.0\.0\.1/);
     expect((await quorate(['token', 'revoke', 'k3v9x2m4qd'])).status).toBe(64);
-    expect((await quorate(['token', 'revoke', 'k3v9x2m4qd'], { answer: 'k3v9x2m4qd' })).out).toContain('revoked k3v9x2m4qd');
+    expect((await quorate(['token', 'revoke', 'k3v9x2m4qd'], { answer: 'k3v9x2m4qd' })).out).toContain(
+      'revoked k3v9x2m4qd',
+    );
     expect((await quorate(['session', 'revoke', 's-ada', '--yes'])).out).toBe('revoked session s-ada\n');
   });
 });
@@ -158,7 +226,13 @@ describe('quorate token', () => {
 describe('quorate account', () => {
   const HOST = '127.0.36.5';
   const account = async (args: readonly string[], options: CommandOptions) => {
-    const server = await createPublicServer({ services: () => fake, logger: silentLogger, certificate: null, dashboardDir: null, behindProxy: false });
+    const server = await createPublicServer({
+      services: () => fake,
+      logger: silentLogger,
+      certificate: null,
+      dashboardDir: null,
+      behindProxy: false,
+    });
     const { url } = await server.listen({ host: HOST, port: 0 });
     try {
       return await runCommand(['--endpoint', url, 'account', ...args], options);
@@ -169,11 +243,15 @@ describe('quorate account', () => {
   const PASSWORD = 'correct horse battery';
 
   it('changes the password with a session of its own, which ends with the command', async () => {
-    const { status, out } = await account(['password', '--user', 'ada', '--password-stdin'], { input: `${PASSWORD}\na much better one\n` });
+    const { status, out } = await account(['password', '--user', 'ada', '--password-stdin'], {
+      input: `${PASSWORD}\na much better one\n`,
+    });
     expect([status, out]).toEqual([0, 'changed the password of ada and revoked 2 other sessions\n']);
     expect(inputOf('changePassword')).toEqual({ current: PASSWORD, next: 'a much better one' });
     expect(fake.calls.map(({ name }) => name)).toEqual(['signIn', 'changePassword', 'end']);
-    expect((await account(['password', '--user', 'ada', '--password-stdin'], { input: PASSWORD })).err).toContain('the new password is missing');
+    expect((await account(['password', '--user', 'ada', '--password-stdin'], { input: PASSWORD })).err).toContain(
+      'the new password is missing',
+    );
   });
 
   it('adds a second factor and shows the recovery codes once', async () => {
@@ -182,27 +260,38 @@ describe('quorate account', () => {
     expect([enabled.status, enabled.err]).toEqual([64, expect.stringContaining('abcd efgh')]);
     const codes = await account(['2fa', 'recovery-codes', '--user', 'ada', '--password-stdin'], { input: PASSWORD });
     expect(codes.out).toContain('  aaaa-bbbb\n');
-    const disabled = await account(['2fa', 'disable', '--user', 'ada', '--password-stdin', '--yes'], { input: PASSWORD });
+    const disabled = await account(['2fa', 'disable', '--user', 'ada', '--password-stdin', '--yes'], {
+      input: PASSWORD,
+    });
     expect(disabled.out).toBe('disabled two-factor authentication for ada\n');
   });
 
   it('removes the link to the identity provider after the name was typed', async () => {
-    expect((await account(['unlink', '--user', 'ada', '--password-stdin'], { input: PASSWORD })).err).toContain('CONFIRMATION_REQUIRED');
-    const { status, out } = await account(['unlink', '--user', 'ada', '--password-stdin', '--yes'], { input: PASSWORD });
+    expect((await account(['unlink', '--user', 'ada', '--password-stdin'], { input: PASSWORD })).err).toContain(
+      'CONFIRMATION_REQUIRED',
+    );
+    const { status, out } = await account(['unlink', '--user', 'ada', '--password-stdin', '--yes'], {
+      input: PASSWORD,
+    });
     expect([status, out]).toEqual([0, 'unlinked ada from the identity provider and revoked 1 other session\n']);
     expect(inputOf('removeIdentityLink')).toEqual({ password: PASSWORD });
   });
 
   it('renames a passkey, and removes one after its id was typed', async () => {
-    const passkey = (...args: string[]) => account(['passkey', ...args, '--user', 'ada', '--password-stdin'], { input: PASSWORD });
-    expect((await passkey('rename', '5f1c09a2b7d4', 'old laptop')).out).toBe('renamed passkey 5f1c09a2b7d4 to old laptop\n');
+    const passkey = (...args: string[]) =>
+      account(['passkey', ...args, '--user', 'ada', '--password-stdin'], { input: PASSWORD });
+    expect((await passkey('rename', '5f1c09a2b7d4', 'old laptop')).out).toBe(
+      'renamed passkey 5f1c09a2b7d4 to old laptop\n',
+    );
     expect((await passkey('delete', '5f1c09a2b7d4')).err).toContain('CONFIRMATION_REQUIRED');
     expect((await passkey('delete', '5f1c09a2b7d4', '--yes')).status).toBe(0);
     expect(inputOf('removePasskey')).toEqual({ id: '5f1c09a2b7d4', password: PASSWORD.trim() });
   });
 
   it('does not sign in at an admin socket', async () => {
-    expect(await quorate(['account', 'password', '--user', 'ada', '--password-stdin'], { input: 'a\nb' })).toMatchObject({
+    expect(
+      await quorate(['account', 'password', '--user', 'ada', '--password-stdin'], { input: 'a\nb' }),
+    ).toMatchObject({
       status: 64,
       err: expect.stringContaining('cannot sign in over the admin socket'),
     });
@@ -211,7 +300,14 @@ describe('quorate account', () => {
 
 describe('what a replica runs with', () => {
   it('is shown: certificates by the time that is left', async () => {
-    const certificate = { subject: 'n1', issuer: 'ca', hosts: ['10.0.0.10'], fingerprint: 'sha256:00', notBefore: '2026-01-01T00:00:00.000Z', isRenewed: true };
+    const certificate = {
+      subject: 'n1',
+      issuer: 'ca',
+      hosts: ['10.0.0.10'],
+      fingerprint: 'sha256:00',
+      notBefore: '2026-01-01T00:00:00.000Z',
+      isRenewed: true,
+    };
     const certificates = [
       { ...certificate, use: 'cluster-ca' as const, notAfter: '2036-01-02T03:04:05.000Z', isRenewed: false },
       { ...certificate, use: 'peer' as const, notAfter: '2026-01-03T03:04:05.000Z' },
@@ -245,7 +341,13 @@ describe('what a replica runs with', () => {
       { ...point, writes: null },
       { ...point, writes: { count: 50, p50Ms: 1, p99Ms: 4 } },
     ];
-    fake = { ...fake, metrics: { ...fake.metrics, history: () => ({ replica: 'n1', stepSeconds: 5, quotaBytes: 2_147_483_648, points }) } };
+    fake = {
+      ...fake,
+      metrics: {
+        ...fake.metrics,
+        history: () => ({ replica: 'n1', stepSeconds: 5, quotaBytes: 2_147_483_648, points }),
+      },
+    };
     const { out } = await quorate(['metrics']);
     expect(out).toMatch(/writes per second +10\.0 +0\.0 +10\.0 +▁█\n/);
     expect(out).toMatch(/write latency \(p99\) +4\.0 ms +4\.0 ms +4\.0 ms +▁\n/);

@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { AuditEntry } from '@quorate/core/api/audit';
 import { createChainCheck, GENESIS, GENESIS_HASH, sealEntry } from '@quorate/core/audit/chain';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runCommand } from './testing/run-command';
 
 const sha256 = (text: string) => createHash('sha256').update(text).digest('hex');
@@ -15,9 +15,19 @@ const chain = (length: number): AuditEntry[] => {
   const entries: AuditEntry[] = [];
   for (let seq = 1; seq <= length; seq += 1) {
     const actor = { kind: 'session' as const, name: 'ada', id: 'u1', role: 'admin' };
-    const what = { action: 'joinTokens.create', target: `tok-${seq}`, input: '{}', before: null, after: null, result: 'done' as const, code: null };
+    const what = {
+      action: 'joinTokens.create',
+      target: `tok-${seq}`,
+      input: '{}',
+      before: null,
+      after: null,
+      result: 'done' as const,
+      code: null,
+    };
     const where = { at: '2026-01-02T03:04:05.000Z', from: '10.0.0.9', replica: 'n1', requestId: `r-${seq}` };
-    entries.push(sealEntry({ v: 1, seq, actor, ...what, ...where, prevHash: entries.at(-1)?.hash ?? GENESIS_HASH }, sha256));
+    entries.push(
+      sealEntry({ v: 1, seq, actor, ...what, ...where, prevHash: entries.at(-1)?.hash ?? GENESIS_HASH }, sha256),
+    );
   }
   return entries;
 };
@@ -42,7 +52,11 @@ const serve = async (entries: readonly AuditEntry[], audit: Partial<FakeServices
     return check.report();
   };
   const own: FakeServices['audit'] = {
-    list: async ({ limit }) => ({ entries: entries.toReversed().slice(0, limit), nextCursor: '1', searched: entries.length }),
+    list: async ({ limit }) => ({
+      entries: entries.toReversed().slice(0, limit),
+      nextCursor: '1',
+      searched: entries.length,
+    }),
     export: async function* () {
       yield* entries;
     },
@@ -82,7 +96,10 @@ describe('quorate audit export', () => {
     expect(JSON.parse(exported.out)).toMatchObject({ ok: true, entries: 2_000, lastHash: entries.at(-1)?.hash });
     expect((await stat(file)).mode & 0o777).toBe(0o600);
     const verified = await runCommand(['audit', 'verify', '--file', file]);
-    expect([verified.status, verified.out]).toEqual([0, `The audit log is intact (2000 entries, 1 to 2000).\nLatest hash: ${entries.at(-1)?.hash}\n`]);
+    expect([verified.status, verified.out]).toEqual([
+      0,
+      `The audit log is intact (2000 entries, 1 to 2000).\nLatest hash: ${entries.at(-1)?.hash}\n`,
+    ]);
   });
 
   it('leaves no file behind when the log breaks off on the way', async () => {
@@ -115,7 +132,10 @@ describe('quorate audit verify', () => {
     const file = inDirectory('copy');
     await quorate('audit', 'export', '--to', file);
     expect((await readFile(file, 'utf8')).split('\n')).toHaveLength(5);
-    expect(await quorate('audit', 'verify', '--file', file, '--json')).toMatchObject({ status: 65, err: expect.stringContaining('AUDIT_CHAIN_INVALID') });
+    expect(await quorate('audit', 'verify', '--file', file, '--json')).toMatchObject({
+      status: 65,
+      err: expect.stringContaining('AUDIT_CHAIN_INVALID'),
+    });
   });
 
   it('refuses what is no copy of a log', async () => {

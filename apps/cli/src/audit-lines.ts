@@ -24,7 +24,9 @@ export const createLinesCheck = () => {
     const lines = (rest + text).split('\n');
     rest = lines.pop() ?? '';
     if (rest.length > MAX_LINE_CHARS)
-      throw new AppError('INVALID_INPUT', { message: 'the file is not an audit log export: a line exceeds the maximum entry size' });
+      throw new AppError('INVALID_INPUT', {
+        message: 'the file is not an audit log export: a line exceeds the maximum entry size',
+      });
     lines.forEach(line);
   };
   return {

@@ -3,17 +3,24 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { RecordHead, SnapshotRecord } from '@quorate/core/api/browse';
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
-import { silentLogger } from '@quorate/kit/logger';
 import type { Browse } from '@quorate/daemon/modules/backup/browse/browse';
+import { silentLogger } from '@quorate/kit/logger';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runCommand } from './testing/run-command';
 
 const NAME = 'quorate-20260606T031500Z.db';
 const OTHER = 'quorate-20260607T031500Z.db';
 const side = (name: string) => ({ name, revision: '9' });
-const head = (at: string): RecordHead => ({ path: at, kind: 'schedules', sizeBytes: 3, createRevision: '1', modRevision: '2', isLeased: false });
+const head = (at: string): RecordHead => ({
+  path: at,
+  kind: 'schedules',
+  sizeBytes: 3,
+  createRevision: '1',
+  modRevision: '2',
+  isLeased: false,
+});
 const record = (part: Partial<SnapshotRecord> = {}): SnapshotRecord => ({
   ...head('schedules/a'),
   form: 'json',
@@ -27,17 +34,40 @@ let directory: string;
 let socket: AdminSocket;
 let asked: unknown[];
 const browse: Browse = {
-  kinds: async (name) => ({ snapshot: side(name), kinds: [{ kind: 'schedules', family: 'schedules', records: 2, bytes: 10, isInternal: false }] }),
+  kinds: async (name) => ({
+    snapshot: side(name),
+    kinds: [{ kind: 'schedules', family: 'schedules', records: 2, bytes: 10, isInternal: false }],
+  }),
   list: async (input) => {
     asked.push(input);
     const isFirst = input.cursor === undefined;
-    return { snapshot: side(input.name), records: [head(isFirst ? 'schedules/a' : 'schedules/b')], searched: 1, nextCursor: isFirst ? 'schedules/a' : null };
+    return {
+      snapshot: side(input.name),
+      records: [head(isFirst ? 'schedules/a' : 'schedules/b')],
+      searched: 1,
+      nextCursor: isFirst ? 'schedules/a' : null,
+    };
   },
-  show: async ({ name }, { secrets }) => ({ snapshot: side(name), record: secrets ? record({ value: { sha256: 'ab' }, isRedacted: false }) : record() }),
+  show: async ({ name }, { secrets }) => ({
+    snapshot: side(name),
+    record: secrets ? record({ value: { sha256: 'ab' }, isRedacted: false }) : record(),
+  }),
   diff: async (input) => {
     asked.push(input);
-    const difference = { path: 'schedules/a', kind: 'schedules', change: 'removed' as const, before: head('schedules/a'), after: null };
-    return { before: side(input.name), after: side(input.against), differences: [difference], searched: 3, nextCursor: null };
+    const difference = {
+      path: 'schedules/a',
+      kind: 'schedules',
+      change: 'removed' as const,
+      before: head('schedules/a'),
+      after: null,
+    };
+    return {
+      before: side(input.name),
+      after: side(input.against),
+      differences: [difference],
+      searched: 3,
+      nextCursor: null,
+    };
   },
   compare: async ({ name, against }) => ({
     before: side(name),
@@ -47,8 +77,13 @@ const browse: Browse = {
   }),
   lastSeen: async (input) => {
     asked.push(input);
-    if (input.name === OTHER) throw new AppError('SNAPSHOT_NOT_LOCAL', { message: 'this replica has no copy; n2 has one' });
-    return { found: { name: input.name, record: head(input.path) }, searched: [{ name: input.name, outcome: 'there' }], nextName: null };
+    if (input.name === OTHER)
+      throw new AppError('SNAPSHOT_NOT_LOCAL', { message: 'this replica has no copy; n2 has one' });
+    return {
+      found: { name: input.name, record: head(input.path) },
+      searched: [{ name: input.name, outcome: 'there' }],
+      nextName: null,
+    };
   },
 };
 
@@ -56,7 +91,11 @@ beforeEach(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
   asked = [];
   const services = fakeServices({ browse });
-  socket = await createAdminSocket({ services: () => services, local: { restart: () => undefined, state: () => ({}) as never }, logger: silentLogger });
+  socket = await createAdminSocket({
+    services: () => services,
+    local: { restart: () => undefined, state: () => ({}) as never },
+    logger: silentLogger,
+  });
   await socket.listen(path.join(directory, 's'));
 });
 afterEach(async () => {
@@ -85,7 +124,10 @@ describe('quorate backup browse', () => {
   });
 
   it('names a snapshot that cannot be one', async () => {
-    expect(await backup('browse', 'yesterday')).toMatchObject({ status: 64, err: expect.stringContaining('quorate-<UTC time>-<digits>.db') });
+    expect(await backup('browse', 'yesterday')).toMatchObject({
+      status: 64,
+      err: expect.stringContaining('quorate-<UTC time>-<digits>.db'),
+    });
   });
 });
 
@@ -107,7 +149,13 @@ describe('quorate backup find', () => {
     const found = await backup('find', NAME, 'schedules/a', '--limit', '9');
     expect(found.out).toContain(`quorate backup browse ${NAME} --record schedules/a`);
     expect(asked).toEqual([{ name: NAME, path: 'schedules/a', limit: 9 }]);
-    expect(await backup('find', NAME, 'schedules/a', '--limit', '99')).toMatchObject({ status: 64, err: expect.stringContaining('--limit') });
-    expect(await backup('find', OTHER, 'schedules/a')).toMatchObject({ status: 65, err: expect.stringContaining('n2 has one') });
+    expect(await backup('find', NAME, 'schedules/a', '--limit', '99')).toMatchObject({
+      status: 64,
+      err: expect.stringContaining('--limit'),
+    });
+    expect(await backup('find', OTHER, 'schedules/a')).toMatchObject({
+      status: 65,
+      err: expect.stringContaining('n2 has one'),
+    });
   });
 });

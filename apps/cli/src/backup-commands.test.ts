@@ -5,12 +5,12 @@ import path from 'node:path';
 import { Readable } from 'node:stream';
 import type { BackupStatus, Snapshot } from '@quorate/core/api/backups';
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
-import type { ApiServices } from '@quorate/daemon/platform/rpc/services';
 import { fakeJobs } from '@quorate/daemon/api/testing/fake-jobs';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
+import type { ApiServices } from '@quorate/daemon/platform/rpc/services';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type CommandOptions, runCommand } from './testing/run-command';
 import { backupStatusView, deletedView } from './view/backups';
 
@@ -30,7 +30,12 @@ const snapshot = (part: Partial<Snapshot> = {}): Snapshot => ({
   generation: 1,
   durationMs: 12,
   copies: [
-    { replica: 'n1', copiedFrom: null, isReachable: true, verification: { state: 'verified', at: '2026-01-02T03:04:05.000Z', checks: [], restoreMs: 800 } },
+    {
+      replica: 'n1',
+      copiedFrom: null,
+      isReachable: true,
+      verification: { state: 'verified', at: '2026-01-02T03:04:05.000Z', checks: [], restoreMs: 800 },
+    },
     {
       replica: 'n2',
       copiedFrom: 'n1',
@@ -83,7 +88,8 @@ afterEach(async () => {
   await socket.close({ graceMs: 100 });
   await rm(directory, { recursive: true, force: true });
 });
-const quorate = (args: readonly string[], options?: CommandOptions) => runCommand(['--socket', path.join(directory, 's'), 'backup', ...args], options);
+const quorate = (args: readonly string[], options?: CommandOptions) =>
+  runCommand(['--socket', path.join(directory, 's'), 'backup', ...args], options);
 
 const portOf = (found: Snapshot): ApiServices['backups'] => ({
   list: async (input) => {
@@ -140,7 +146,10 @@ describe('quorate backup', () => {
         '',
       ].join('\n'),
     );
-    expect(JSON.parse((await quorate(['list', '--limit', '3', '--json'])).out)).toMatchObject({ snapshots: [{ name: NAME }], nextCursor: null });
+    expect(JSON.parse((await quorate(['list', '--limit', '3', '--json'])).out)).toMatchObject({
+      snapshots: [{ name: NAME }],
+      nextCursor: null,
+    });
     expect(asked.at(-1)).toEqual({ limit: 3 });
   });
 
@@ -164,26 +173,46 @@ describe('quorate backup', () => {
       plainSha256: 'ab'.repeat(32),
     } as const;
     port = portOf(snapshot({ encoding }));
-    expect((await quorate(['show', NAME])).out).toMatch(/encoding +gzip, AES-256-GCM with cluster key 0123456789abcdef; 4\.0 MiB when decoded/);
-    expect(await quorate(['show', 'quorate-20260102T030401Z.db'])).toMatchObject({ status: 65, err: expect.stringContaining('no replica has a snapshot') });
+    expect((await quorate(['show', NAME])).out).toMatch(
+      /encoding +gzip, AES-256-GCM with cluster key 0123456789abcdef; 4\.0 MiB when decoded/,
+    );
+    expect(await quorate(['show', 'quorate-20260102T030401Z.db'])).toMatchObject({
+      status: 65,
+      err: expect.stringContaining('no replica has a snapshot'),
+    });
     expect((await quorate(['show', 'other.db'])).status).toBe(64);
   });
 
   it('tells how backups stand, and that they are late', async () => {
     const { out } = await quorate(['status']);
-    for (const part of ['(OVERDUE)', 'latest off-host copy  none', 'every 6h', '7 latest, 14 daily', '5.0 GiB', 'DISK_FULL: the disk of /backups is full'])
+    for (const part of [
+      '(OVERDUE)',
+      'latest off-host copy  none',
+      'every 6h',
+      '7 latest, 14 daily',
+      '5.0 GiB',
+      'DISK_FULL: the disk of /backups is full',
+    ])
       expect(out).toContain(part);
   });
 
   it('takes and verifies, and waits for the job when it is asked to', async () => {
     expect((await quorate(['create', '--replica', 'n2'])).out).toContain('quorate job wait jobone01');
-    expect(JSON.parse((await quorate(['verify', NAME, '--json'])).out)).toEqual({ jobId: 'jobone01', links: { self: '/v1/jobs/jobone01' } });
+    expect(JSON.parse((await quorate(['verify', NAME, '--json'])).out)).toEqual({
+      jobId: 'jobone01',
+      links: { self: '/v1/jobs/jobone01' },
+    });
     expect(asked).toEqual([{ replica: 'n2' }, { name: NAME, replica: null }]);
   });
 
   it('brings one back from the object store', async () => {
-    expect((await quorate(['fetch', NAME, '--replica', 'n2'])).out).toBe('Started download job jobone02. To wait for it, run: quorate job wait jobone02\n');
-    expect(JSON.parse((await quorate(['fetch', NAME, '--json'])).out)).toEqual({ jobId: 'jobone02', links: { self: '/v1/jobs/jobone02' } });
+    expect((await quorate(['fetch', NAME, '--replica', 'n2'])).out).toBe(
+      'Started download job jobone02. To wait for it, run: quorate job wait jobone02\n',
+    );
+    expect(JSON.parse((await quorate(['fetch', NAME, '--json'])).out)).toEqual({
+      jobId: 'jobone02',
+      links: { self: '/v1/jobs/jobone02' },
+    });
     expect(asked).toEqual([
       { name: NAME, replica: 'n2' },
       { name: NAME, replica: null },
@@ -208,7 +237,9 @@ describe('quorate backup', () => {
       },
       Date.parse('2026-01-02T03:04:15.000Z'),
     );
-    expect(told).toContain('n1 → s3:backups: last upload 15 s ago; FAILED 5 s ago: OBJECT_STORE_DENIED: the key is not known\n');
+    expect(told).toContain(
+      'n1 → s3:backups: last upload 15 s ago; FAILED 5 s ago: OBJECT_STORE_DENIED: the key is not known\n',
+    );
     expect(told).toContain('n1 → ping_url: last ping never\n');
   });
 
@@ -230,7 +261,10 @@ describe('quorate backup', () => {
 describe('quorate backup download', () => {
   it('writes the file, private, when it is the one that was recorded', async () => {
     const to = path.join(directory, 'copy.db');
-    expect(await quorate(['download', NAME, '--to', to])).toMatchObject({ status: 0, out: expect.stringContaining('checksum verified') });
+    expect(await quorate(['download', NAME, '--to', to])).toMatchObject({
+      status: 0,
+      out: expect.stringContaining('checksum verified'),
+    });
     expect([await readFile(to, 'utf8'), (await stat(to)).mode & 0o777]).toEqual([CONTENT, 0o600]);
   });
 
@@ -246,7 +280,10 @@ describe('quorate backup download', () => {
       data: { name: NAME, replicas: [{ name: 'n2', publicUrl: 'https://n2:8080' }] },
     });
     port = { ...port, download: async () => Promise.reject(elsewhere) };
-    expect(await quorate(['download', NAME, '--to', path.join(directory, 'copy.db')])).toMatchObject({ status: 65, err: expect.stringContaining('n2') });
+    expect(await quorate(['download', NAME, '--to', path.join(directory, 'copy.db')])).toMatchObject({
+      status: 65,
+      err: expect.stringContaining('n2'),
+    });
   });
 });
 
@@ -256,11 +293,18 @@ describe('quorate backup import', () => {
     const foreign = path.join(directory, 'etcd.snapshot');
     for (const file of [own, foreign]) await writeFile(file, CONTENT);
     await utimes(foreign, 0, 1_767_323_040);
-    expect(await quorate(['import', own])).toMatchObject({ status: 0, out: expect.stringContaining(`Imported ${NAME} (31 B) to n1`) });
+    expect(await quorate(['import', own])).toMatchObject({
+      status: 0,
+      out: expect.stringContaining(`Imported ${NAME} (31 B) to n1`),
+    });
     await quorate(['import', foreign]);
     await quorate(['import', foreign, '--name', 'quorate-20200101T000000Z.db']);
     expect(asked).toEqual(
-      [NAME, 'quorate-20260102T030400Z.db', 'quorate-20200101T000000Z.db'].map((name) => ({ name, sizeBytes: CONTENT.length, text: CONTENT })),
+      [NAME, 'quorate-20260102T030400Z.db', 'quorate-20200101T000000Z.db'].map((name) => ({
+        name,
+        sizeBytes: CONTENT.length,
+        text: CONTENT,
+      })),
     );
     expect((await quorate(['import', path.join(directory, 'none')])).status).toBe(64);
   });
@@ -276,7 +320,10 @@ describe('quorate backup import', () => {
     };
     const file = path.join(directory, NAME);
     await writeFile(file, CONTENT);
-    expect(await quorate(['import', file])).toMatchObject({ status: 13, err: expect.stringContaining(`quorate backup show ${NAME}`) });
+    expect(await quorate(['import', file])).toMatchObject({
+      status: 13,
+      err: expect.stringContaining(`quorate backup show ${NAME}`),
+    });
   });
 
   it('tells why a file was refused, although it was not read to its end', async () => {
@@ -288,6 +335,9 @@ describe('quorate backup import', () => {
     };
     const large = path.join(directory, 'large.db');
     await writeFile(large, Buffer.alloc(8 * 1024 * 1024));
-    expect(await quorate(['import', large])).toMatchObject({ status: 65, err: expect.stringContaining('not a complete etcd snapshot') });
+    expect(await quorate(['import', large])).toMatchObject({
+      status: 65,
+      err: expect.stringContaining('not a complete etcd snapshot'),
+    });
   });
 });

@@ -4,10 +4,10 @@ import path from 'node:path';
 import type { BackupPolicy, BackupPolicyPreview } from '@quorate/core/api/backup-policy';
 import { rulesTextOf } from '@quorate/core/backup/rules-text';
 import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
-import { afterEach, beforeEach, expect, it } from 'vitest';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterEach, beforeEach, expect, it } from 'vitest';
 import { type CommandOptions, runCommand } from './testing/run-command';
 
 const policy: BackupPolicy = {
@@ -18,7 +18,12 @@ const policy: BackupPolicy = {
   setAt: null,
   setBy: null,
   replicas: [
-    { replica: 'n1', dir: '/backups', overrides: [{ key: 'dir', source: '/etc/quorate/quorate.yaml:7' }], isFollowing: true },
+    {
+      replica: 'n1',
+      dir: '/backups',
+      overrides: [{ key: 'dir', source: '/etc/quorate/quorate.yaml:7' }],
+      isFollowing: true,
+    },
     { replica: 'n2', dir: null, overrides: [], isFollowing: true },
   ],
   isUnconfirmed: false,
@@ -36,7 +41,14 @@ beforeEach(async () => {
   preview = nothing;
   const changed = async (input: object) => {
     asked.push(input);
-    const after: BackupPolicy = { ...policy, source: 'cluster', differing: [], setBy: 'ada', setAt: '2026-01-02T03:04:00.000Z', etag: '7' };
+    const after: BackupPolicy = {
+      ...policy,
+      source: 'cluster',
+      differing: [],
+      setBy: 'ada',
+      setAt: '2026-01-02T03:04:00.000Z',
+      etag: '7',
+    };
     return { before: null, after };
   };
   const backupPolicy = { get: async () => policy, preview: async () => preview, set: changed, reset: changed };
@@ -53,7 +65,12 @@ const quorate = (args: readonly string[], options?: CommandOptions) =>
 
 it('shows what holds, where the files differ, and what the configuration of a replica says itself', async () => {
   const { out } = await quorate(['show']);
-  for (const part of ['configuration file of each replica', 'keep_daily    14', 'configuration files: retention', 'n1: dir (/etc/quorate/quorate.yaml:7)'])
+  for (const part of [
+    'configuration file of each replica',
+    'keep_daily    14',
+    'configuration files: retention',
+    'n1: dir (/etc/quorate/quorate.yaml:7)',
+  ])
     expect(out).toContain(part);
   expect(JSON.parse((await quorate(['show', '--json'])).out)).toEqual({ policy });
 });
@@ -61,7 +78,9 @@ it('shows what holds, where the files differ, and what the configuration of a re
 it('changes what is given, keeps the rest, and only what was shown', async () => {
   const { out } = await quorate(['set', '--retention', '3', '--copies', 'no', '--interval', '90m']);
   expect(out).toContain('cluster-wide policy, set by ada');
-  expect(asked).toMatchObject([{ retention: 3, copies: false, interval: 5_400_000, keep_daily: 14, enabled: true, ifMatch: '0' }]);
+  expect(asked).toMatchObject([
+    { retention: 3, copies: false, interval: 5_400_000, keep_daily: 14, enabled: true, ifMatch: '0' },
+  ]);
 });
 
 it('sets the place, with secrets from standard input alone', async () => {
@@ -71,7 +90,15 @@ it('sets the place, with secrets from standard input alone', async () => {
   expect(await quorate(['set', '--no-s3'])).toMatchObject({ status: 0 });
   expect(asked).toMatchObject([
     { dir: '/mnt/backups', ping_url: null },
-    { s3: { endpoint: 'https://s3.example.com', bucket: 'acme', access_key_id: 'AK', secret_access_key: 'geheim', region: 'us-east-1' } },
+    {
+      s3: {
+        endpoint: 'https://s3.example.com',
+        bucket: 'acme',
+        access_key_id: 'AK',
+        secret_access_key: 'geheim',
+        region: 'us-east-1',
+      },
+    },
     { s3: null },
   ]);
   expect(asked[1]).not.toHaveProperty('dir');

@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { PlannedRecord, RecordRestore, RecordRestorePlan } from '@quorate/core/api/record-restore';
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
-import { silentLogger } from '@quorate/kit/logger';
 import type { RecordRestores } from '@quorate/daemon/modules/backup/record-restore/record-restore';
+import { silentLogger } from '@quorate/kit/logger';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runCommand } from './testing/run-command';
 import { recordRestorePlanView, recordRestoresView } from './view/record-restore';
 
@@ -61,7 +61,11 @@ const port: RecordRestores = {
   },
   undo: async (input) => {
     asked.push(['undo', input]);
-    if (!input.skipChanged) throw new AppError('STALE_EDIT', { message: 'schedules/a changed since', hint: 'Undo the others: --skip-changed' });
+    if (!input.skipChanged)
+      throw new AppError('STALE_EDIT', {
+        message: 'schedules/a changed since',
+        hint: 'Undo the others: --skip-changed',
+      });
     return { restore: { ...restore, undone: 1, undoUntil: null }, skipped: ['schedules/a'] };
   },
   list: async () => ({ restores: [restore] }),
@@ -71,7 +75,11 @@ beforeEach(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
   asked = [];
   const services = fakeServices({ recordRestore: port });
-  socket = await createAdminSocket({ services: () => services, local: { restart: () => undefined, state: () => ({}) as never }, logger: silentLogger });
+  socket = await createAdminSocket({
+    services: () => services,
+    local: { restart: () => undefined, state: () => ({}) as never },
+    logger: silentLogger,
+  });
   await socket.listen(path.join(directory, 's'));
 });
 afterEach(async () => {
@@ -105,24 +113,36 @@ describe('quorate backup restore-records', () => {
   it('shows what it would do, and does nothing in a dry run', async () => {
     const { out } = await backup('restore-records', NAME, '--prefix', 'schedules/', '--dry-run');
     expect(out).toBe(recordRestorePlanView(plan));
-    expect(out).toContain('+ schedules/gone\n~ schedules/a  timing.cron, isPaused\n! schedules/ b  is not in the snapshot\n');
+    expect(out).toContain(
+      '+ schedules/gone\n~ schedules/a  timing.cron, isPaused\n! schedules/ b  is not in the snapshot\n',
+    );
     expect(out).toContain('! access/sessions: 2 records cannot be restored: never\n');
     expect(out).toContain('1 to create (+), 1 to update (~), 4 unchanged, 1 rejected (!), 3 not in the backup (kept)');
     expect(asked).toEqual([['plan', { name: NAME, prefix: 'schedules/' }]]);
-    expect(JSON.parse((await backup('restore-records', NAME, '--path', 'a', 'b', '--dry-run', '--json')).out)).toEqual(plan);
+    expect(JSON.parse((await backup('restore-records', NAME, '--path', 'a', 'b', '--dry-run', '--json')).out)).toEqual(
+      plan,
+    );
     expect(asked.at(-1)).toEqual(['plan', { name: NAME, paths: ['a', 'b'] }]);
   });
 
   it('asks before it writes, and writes at the revision of the plan', async () => {
-    expect(await backup('restore-records', NAME, '--path', 'schedules/gone')).toMatchObject({ status: 64, err: expect.stringContaining('--yes') });
+    expect(await backup('restore-records', NAME, '--path', 'schedules/gone')).toMatchObject({
+      status: 64,
+      err: expect.stringContaining('--yes'),
+    });
     expect(asked).toEqual([['plan', { name: NAME, paths: ['schedules/gone'] }]]);
     const { out } = await backup('restore-records', NAME, '--path', 'schedules/gone', '--yes');
-    expect(out).toContain(`Restored 2 records (4 unchanged, 1 rejected).\nTo undo this within 24 hours, run: quorate backup undo-records ${ID}\n`);
+    expect(out).toContain(
+      `Restored 2 records (4 unchanged, 1 rejected).\nTo undo this within 24 hours, run: quorate backup undo-records ${ID}\n`,
+    );
     expect(asked.at(-1)).toEqual(['apply', { name: NAME, paths: ['schedules/gone'], revision: '12' }]);
   });
 
   it('wants either paths or a prefix', async () => {
-    expect(await backup('restore-records', NAME)).toMatchObject({ status: 64, err: expect.stringContaining('one of --path and --prefix') });
+    expect(await backup('restore-records', NAME)).toMatchObject({
+      status: 64,
+      err: expect.stringContaining('one of --path and --prefix'),
+    });
     expect((await backup('restore-records', NAME, '--path', 'a', '--prefix', 'b')).status).toBe(64);
     expect(asked).toEqual([]);
   });
@@ -131,15 +151,22 @@ describe('quorate backup restore-records', () => {
 describe('quorate backup undo-records', () => {
   it('lists what can be undone', async () => {
     expect((await backup('undo-records')).out).toMatch(/schedules\/\* +quorate-20260606T031500Z\.db +ada/);
-    expect(recordRestoresView([{ ...restore, written: 1, undoUntil: null }], Date.parse(restore.at) + 60_000)).toMatch(/1 of 2 +0 +no/);
+    expect(recordRestoresView([{ ...restore, written: 1, undoUntil: null }], Date.parse(restore.at) + 60_000)).toMatch(
+      /1 of 2 +0 +no/,
+    );
     expect(recordRestoresView([restore], Date.parse(restore.at) + 60_000)).toContain('expires in 23 h 59 min');
     expect(recordRestoresView([], 0)).toContain('No records were restored');
   });
 
   it('undoes one, and leaves alone what changed since when it is told to', async () => {
-    expect(await backup('undo-records', ID)).toMatchObject({ status: 75, err: expect.stringContaining('--skip-changed') });
+    expect(await backup('undo-records', ID)).toMatchObject({
+      status: 75,
+      err: expect.stringContaining('--skip-changed'),
+    });
     const { out } = await backup('undo-records', ID, '--skip-changed');
-    expect(out).toBe(`Reverted 1 of 2 records restored from ${NAME}.\n! schedules/a  skipped (modified after the restore)\n`);
+    expect(out).toBe(
+      `Reverted 1 of 2 records restored from ${NAME}.\n! schedules/a  skipped (modified after the restore)\n`,
+    );
     expect(asked).toEqual([
       ['undo', { id: ID, skipChanged: false }],
       ['undo', { id: ID, skipChanged: true }],

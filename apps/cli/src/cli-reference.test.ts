@@ -1,7 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
-import { expect, it } from 'vitest';
 import { readEnvironment } from '@quorate/kit/environment';
+import { expect, it } from 'vitest';
 import { renderCliReference } from './cli-reference';
 
 it('docs/reference/cli.md is what the commands say (UPDATE_DOCS=1 writes it)', async () => {

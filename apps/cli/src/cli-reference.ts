@@ -11,7 +11,16 @@ export const renderCliReference = (): string => {
   const program = createProgram(() => async () => undefined, { out: () => undefined });
   const sections = allOf(program)
     .filter(isLeaf)
-    .map((command) => [`## ${pathOf(command).join(' ')}`, '', '```text', helpOf(command).replace(GLOBAL_OPTIONS_NOTE, '').trim(), '```', ''].join('\n'));
+    .map((command) =>
+      [
+        `## ${pathOf(command).join(' ')}`,
+        '',
+        '```text',
+        helpOf(command).replace(GLOBAL_OPTIONS_NOTE, '').trim(),
+        '```',
+        '',
+      ].join('\n'),
+    );
   return [INTRODUCTION, '```text', helpOf(program), '```', '', ...sections].join('\n');
 };
 

@@ -1,17 +1,17 @@
 /** What the commands ask of a cluster, over the shared client. Every method throws AppError only, and answers of a form that this version knows. */
 
 import type { Readable } from 'node:stream';
-import { type ListAuditOutput, ListAuditOutputSchema } from '@quorate/core/api/audit';
-import { type ClusterStatus, ClusterStatusSchema, type MemberList, MemberListSchema } from '@quorate/core/api/cluster';
-import type { VmConsole } from '@quorate/core/api/vm-console';
 import { toClientError } from '@quorate/client/client-error';
 import { createQuorateClient, type QuorateClient as SharedClient } from '@quorate/client/quorate-client';
 import { isOutcomeUnknown, type OutcomeCheck } from '@quorate/client/unknown-outcome';
+import { type ListAuditOutput, ListAuditOutputSchema } from '@quorate/core/api/audit';
+import { type ClusterStatus, ClusterStatusSchema, type MemberList, MemberListSchema } from '@quorate/core/api/cluster';
+import type { VmConsole } from '@quorate/core/api/vm-console';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withCurrentResponseNames } from '@quorate/core/versions/legacy-names';
-import type { z } from 'zod';
 import type { AppRouter } from '@quorate/daemon/router';
 import { toOutcomeUnknown } from '@quorate/kit/terminal/unknown-outcome';
+import type { z } from 'zod';
 import type { Connection } from './context/connection';
 import { type StreamObserver, streamOf } from './stream';
 import { type ConsoleEnds, holdConsole } from './transport/console';
@@ -26,7 +26,10 @@ type At = { readonly signal: AbortSignal; readonly context: { readonly checkOutc
 
 export type QuorateClient = {
   /** The answer to one question, parsed. */
-  readonly ask: <S extends z.ZodType>(schema: S, question: (api: Api, at: At) => Promise<unknown>) => Promise<z.output<S>>;
+  readonly ask: <S extends z.ZodType>(
+    schema: S,
+    question: (api: Api, at: At) => Promise<unknown>,
+  ) => Promise<z.output<S>>;
   readonly status: () => Promise<ClusterStatus>;
   readonly members: () => Promise<MemberList>;
   /** What a subscription brings, parsed, over lost replicas too, until the command is interrupted or `until` aborts. */
@@ -73,13 +76,16 @@ export const createClient = ({ targets, known, trust, token, signal, checkOutcom
     learns: socket === undefined,
   });
   const ask: QuorateClient['ask'] = async (schema, question) => {
-    const answer = await question(api, { signal, context: checkOutcome === undefined ? {} : { checkOutcome } }).catch((thrown: unknown) => {
-      signal.throwIfAborted();
-      throw explain(toClientError(thrown));
-    });
+    const answer = await question(api, { signal, context: checkOutcome === undefined ? {} : { checkOutcome } }).catch(
+      (thrown: unknown) => {
+        signal.throwIfAborted();
+        throw explain(toClientError(thrown));
+      },
+    );
     return parseAnswer(schema, answer);
   };
-  const listAudit = (): Promise<ListAuditOutput> => ask(ListAuditOutputSchema, (to, at) => to.audit.list.query({ limit: 1 }, at));
+  const listAudit = (): Promise<ListAuditOutput> =>
+    ask(ListAuditOutputSchema, (to, at) => to.audit.list.query({ limit: 1 }, at));
   return Object.freeze({
     ask,
     status: () => ask(ClusterStatusSchema, (to, at) => to.cluster.status.query(undefined, at)),
@@ -101,9 +107,14 @@ export const createClient = ({ targets, known, trust, token, signal, checkOutcom
       yield* download(fetch, { url: serving.state().url, path: '/v1/audit/export', token: tokenNow(), signal });
     },
     getFile: (path, first = 0) => download(fetch, { url: serving.state().url, path, first, token: tokenNow(), signal }),
-    putFile: async (schema, file) => parseAnswer(schema, await upload(fetch, { url: serving.state().url, ...file, token: tokenNow(), signal })),
+    putFile: async (schema, file) =>
+      parseAnswer(schema, await upload(fetch, { url: serving.state().url, ...file, token: tokenNow(), signal })),
     holdConsole: async ({ path, protocols }, ends) =>
-      holdConsole(await routeTo(trusting, socketPath, { address: serving.state().url + path, signal: ends.signal }), protocols, ends),
+      holdConsole(
+        await routeTo(trusting, socketPath, { address: serving.state().url + path, signal: ends.signal }),
+        protocols,
+        ends,
+      ),
     knownUrls: () => (socket === undefined ? serving.state().endpoints.map(({ url }) => url) : []),
   });
 };

@@ -4,10 +4,17 @@ import path from 'node:path';
 import { previewLeadership } from '@quorate/core/cluster/leadership';
 import { AppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
-import { clusterStatus, type FakeServices, fakeServices, joinToken, member, quorum } from '@quorate/daemon/api/testing/fake-services';
+import {
+  clusterStatus,
+  type FakeServices,
+  fakeServices,
+  joinToken,
+  member,
+  quorum,
+} from '@quorate/daemon/api/testing/fake-services';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type CommandOptions, runCommand } from './testing/run-command';
 
 let directory: string;
@@ -31,8 +38,12 @@ const serve = async (services: FakeServices = fake): Promise<AdminSocket> => {
   await socket.listen(socketPath);
   return socket;
 };
-const quorate = (args: readonly string[], options?: CommandOptions) => runCommand(['--socket', socketPath, ...args], options);
-const withCluster = (part: Partial<FakeServices['cluster']>): FakeServices => ({ ...fake, cluster: { ...fake.cluster, ...part } });
+const quorate = (args: readonly string[], options?: CommandOptions) =>
+  runCommand(['--socket', socketPath, ...args], options);
+const withCluster = (part: Partial<FakeServices['cluster']>): FakeServices => ({
+  ...fake,
+  cluster: { ...fake.cluster, ...part },
+});
 const n2 = member('n2').id;
 const joining = {
   joinId: 'b'.repeat(32),
@@ -51,8 +62,14 @@ const joining = {
 describe('quorate cluster status', () => {
   it('says who leads and what the cluster survives, joins and conditions with what to do', async () => {
     const status = clusterStatus({
-      members: [...clusterStatus().members, member('n4', { id: '4d', role: 'learner', phase: 'catching-up', lagEntries: 37, join: joining })],
-      joins: [joining, { ...joining, name: 'n5', phase: 'reserved', queuePosition: 1, percent: null, etaSeconds: null }],
+      members: [
+        ...clusterStatus().members,
+        member('n4', { id: '4d', role: 'learner', phase: 'catching-up', lagEntries: 37, join: joining }),
+      ],
+      joins: [
+        joining,
+        { ...joining, name: 'n5', phase: 'reserved', queuePosition: 1, percent: null, etaSeconds: null },
+      ],
       healthChecks: [
         {
           code: 'EVEN_VOTERS',
@@ -96,7 +113,13 @@ health checks
   it('works without quorum, summary  that say so', async () => {
     const words = 'cannot write: 2 of 3 voters are down';
     await serve(
-      withCluster({ status: () => clusterStatus({ leaderId: null, quorum: { ...quorum, reachable: 1, hasQuorum: false, toleranceNow: 0, summary: words } }) }),
+      withCluster({
+        status: () =>
+          clusterStatus({
+            leaderId: null,
+            quorum: { ...quorum, reachable: 1, hasQuorum: false, toleranceNow: 0, summary: words },
+          }),
+      }),
     );
     const { status, out } = await quorate(['cluster', 'status']);
     expect(status).toBe(0);
@@ -105,9 +128,16 @@ health checks
   });
 
   it('says so when no member is known yet', async () => {
-    await serve(withCluster({ status: () => clusterStatus({ members: [], leaderId: null }), members: () => ({ members: [], quorum }) }));
+    await serve(
+      withCluster({
+        status: () => clusterStatus({ members: [], leaderId: null }),
+        members: () => ({ members: [], quorum }),
+      }),
+    );
     expect((await quorate(['cluster', 'status'])).out).not.toContain('NAME');
-    expect((await quorate(['cluster', 'member', 'list'])).out).toMatch(/^No members have been reported yet\.\n\nquorum: /);
+    expect((await quorate(['cluster', 'member', 'list'])).out).toMatch(
+      /^No members have been reported yet\.\n\nquorum: /,
+    );
   });
 
   it('says the same with and without colours', async () => {
@@ -146,7 +176,9 @@ health checks
 describe('quorate cluster member list', () => {
   it('prints the members, and with --json the very answer of the API', async () => {
     await serve();
-    expect((await quorate(['cluster', 'member', 'list'])).out).toMatch(/6e31 {2}n1 \(connected\) {2}voter, leader {2}ready[\s\S]*quorum: 3 of 3/);
+    expect((await quorate(['cluster', 'member', 'list'])).out).toMatch(
+      /6e31 {2}n1 \(connected\) {2}voter, leader {2}ready[\s\S]*quorum: 3 of 3/,
+    );
     const json = await quorate(['cluster', 'member', 'list', '--json']);
     expect(JSON.parse(json.out)).toEqual({ members: clusterStatus().members, quorum });
   });
@@ -222,10 +254,16 @@ Revoked 3 certificates.
     await serve(withCluster({ previewRemoval: () => preview('unsafe') }));
     const refused = await quorate(['cluster', 'member', 'remove', 'n2', '--yes']);
     expect([refused.status, removed()]).toEqual([75, []]);
-    expect(refused.err).toContain('error MEMBER_REMOVE_UNSAFE: removing n2 is not safe: One more failure stops all writes.');
+    expect(refused.err).toContain(
+      'error MEMBER_REMOVE_UNSAFE: removing n2 is not safe: One more failure stops all writes.',
+    );
     expect(refused.err).toContain('--force');
     const forced = await quorate(['cluster', 'member', 'remove', 'n2', '--yes', '--force', '--json']);
-    expect([forced.status, removed(), JSON.parse(forced.out)]).toMatchObject([0, [{ id: n2, force: true }], { removedId: n2 }]);
+    expect([forced.status, removed(), JSON.parse(forced.out)]).toMatchObject([
+      0,
+      [{ id: n2, force: true }],
+      { removedId: n2 },
+    ]);
   });
 
   it('never does what is refused, forced or not', async () => {
@@ -240,7 +278,10 @@ Revoked 3 certificates.
     const nobody = await quorate(['cluster', 'member', 'remove', 'n9', '--yes']);
     expect([nobody.status, nobody.err]).toEqual([65, expect.stringContaining('no member has the ID or name "n9"')]);
     const several = await quorate(['cluster', 'member', 'remove', '6e31', '--yes']);
-    expect([several.status, several.err]).toEqual([64, expect.stringContaining('matches more than one member: n1 (6e31), 6e31 (ff)')]);
+    expect([several.status, several.err]).toEqual([
+      64,
+      expect.stringContaining('matches more than one member: n1 (6e31), 6e31 (ff)'),
+    ]);
     expect((await quorate(['cluster', 'member', 'remove', '', '--yes'])).status).toBe(65);
   });
 });
@@ -261,7 +302,11 @@ ID    NAME  LAG  CAN LEAD
 quorum: 3 of 3 voters reachable, 2 required; survives 1 more failure
 `);
     const json = await quorate(['cluster', 'leader', '--json']);
-    expect(JSON.parse(json.out)).toMatchObject({ leader: { name: 'n1' }, successor: { name: 'n2' }, candidates: [{ name: 'n2' }, { name: 'n3' }] });
+    expect(JSON.parse(json.out)).toMatchObject({
+      leader: { name: 'n1' },
+      successor: { name: 'n2' },
+      candidates: [{ name: 'n2' }, { name: 'n3' }],
+    });
     expect((await quorate(['cluster', 'leader', 'show'])).out).toBe(out);
   });
 
@@ -294,13 +339,19 @@ quorum: 3 of 3 voters reachable, 2 required; survives 1 more failure
 
   it('has nothing to do where the wanted one leads, and says why where it cannot lead', async () => {
     await serve();
-    expect(await quorate(['cluster', 'leader', 'transfer', 'n1', '--yes'])).toMatchObject({ status: 0, out: 'n1 (6e31) is already the leader\n' });
+    expect(await quorate(['cluster', 'leader', 'transfer', 'n1', '--yes'])).toMatchObject({
+      status: 0,
+      out: 'n1 (6e31) is already the leader\n',
+    });
     expect((await quorate(['cluster', 'leader', 'transfer', 'n9', '--yes'])).status).toBe(65);
     const alone = [member('n1', { isLeader: true })];
     await open.pop()?.close({ graceMs: 100 });
     await serve(withCluster({ previewLeadership: (to) => previewLeadership(alone, to) }));
     const refused = await quorate(['cluster', 'leader', 'transfer', '--yes']);
-    expect([refused.status, refused.err]).toEqual([75, expect.stringContaining('There is no other voter that could become the leader.')]);
+    expect([refused.status, refused.err]).toEqual([
+      75,
+      expect.stringContaining('There is no other voter that could become the leader.'),
+    ]);
     expect(moved()).toEqual([]);
   });
 });
@@ -330,12 +381,18 @@ describe('a command whose result is unknown', () => {
   it('exits with its own status if the result stays unknown', async () => {
     await serve(unconfirmed(Number.POSITIVE_INFINITY));
     const { status, err } = await quorate([...remove, '--json']);
-    expect(JSON.parse(err.trim().split('\n').at(-1) ?? '')).toMatchObject({ code: 'OUTCOME_UNKNOWN', data: { lastCode: 'NO_QUORUM' } });
+    expect(JSON.parse(err.trim().split('\n').at(-1) ?? '')).toMatchObject({
+      code: 'OUTCOME_UNKNOWN',
+      data: { lastCode: 'NO_QUORUM' },
+    });
     expect(status).toBe(13);
   });
 
   it('keeps the uploaded file of an image that may have been added', async () => {
-    const add = () => Promise.reject(new AppError('NO_QUORUM', { message: 'too few voters are reachable', data: { outcome: 'unknown' } }));
+    const add = () =>
+      Promise.reject(
+        new AppError('NO_QUORUM', { message: 'too few voters are reachable', data: { outcome: 'unknown' } }),
+      );
     await serve({ ...fake, images: { ...fake.images, add } });
     const file = path.join(directory, 'disk.qcow2');
     await writeFile(file, 'disk');
@@ -353,14 +410,17 @@ describe('a command whose result is unknown', () => {
 
 describe('quorate cluster member promote', () => {
   const learner = (part: object = {}) => member('n4', { id: '4d', role: 'learner', phase: 'catching-up', ...part });
-  const withMember = (one: ReturnType<typeof member>) => withCluster({ members: () => ({ quorum, members: [...clusterStatus().members, one] }) });
+  const withMember = (one: ReturnType<typeof member>) =>
+    withCluster({ members: () => ({ quorum, members: [...clusterStatus().members, one] }) });
   const promoted = () => fake.calls.filter((one) => one.name === 'promoteMember').map((one) => one.args[0]);
 
   it('shows what the vote changes, asks for the name, and promotes', async () => {
     await serve(withMember(learner()));
     const { status, out, questions } = await quorate(['cluster', 'member', 'promote', 'n4'], { answer: 'n4' });
     expect(status).toBe(0);
-    expect(out).toMatch(/^promote n4 \(4d\): learner, catching-up\n[\s\S]*voters +3 +4\n[\s\S]*n4 \(4d\) is now a voter: survives 1 more failure\n$/);
+    expect(out).toMatch(
+      /^promote n4 \(4d\): learner, catching-up\n[\s\S]*voters +3 +4\n[\s\S]*n4 \(4d\) is now a voter: survives 1 more failure\n$/,
+    );
     expect([questions, promoted()]).toEqual([['\nType "n4" to promote this member: '], [{ id: '4d' }]]);
   });
 
@@ -385,17 +445,32 @@ describe('quorate cluster member actions', () => {
     expect(status).toBe(0);
     expect(out).toMatch(/^n1 \(6e31\): voter, leader, ready\n/);
     expect(out).toMatch(/transfer +no +This member is already the leader\. Choose another voter\./);
-    expect(out).toMatch(/remove +with --force +The cluster currently tolerates 1 failure, and would tolerate none afterward\./);
+    expect(out).toMatch(
+      /remove +with --force +The cluster currently tolerates 1 failure, and would tolerate none afterward\./,
+    );
     expect(out).toMatch(/demote +no +Standby replicas require etcd 3.6 or newer/);
     const json = await quorate(['cluster', 'member', 'actions', 'n2', '--json']);
-    expect(JSON.parse(json.out)).toMatchObject({ id: n2, actions: { transfer: { allowed: true }, promote: { allowed: false } } });
+    expect(JSON.parse(json.out)).toMatchObject({
+      id: n2,
+      actions: { transfer: { allowed: true }, promote: { allowed: false } },
+    });
   });
 });
 
 describe('quorate cluster join-token', () => {
   it('creates one and shows its plaintext with the command for the new host', async () => {
     await serve();
-    const { status, out } = await quorate(['cluster', 'join-token', 'create', '--ttl', '15m', '--max-uses', '2', '--name', 'rack 4']);
+    const { status, out } = await quorate([
+      'cluster',
+      'join-token',
+      'create',
+      '--ttl',
+      '15m',
+      '--max-uses',
+      '2',
+      '--name',
+      'rack 4',
+    ]);
     expect(status).toBe(0);
     expect(out).toMatch(/token +qrt_join_secret\ninvitation +qrt_invite_secret\n/);
     expect(out).toContain('quorated join --invite qrt_invite_secret');
@@ -406,7 +481,11 @@ describe('quorate cluster join-token', () => {
   it('gives programs the whole answer with --output json', async () => {
     await serve();
     const { out } = await quorate(['cluster', 'join-token', 'create', '--output', 'json']);
-    expect(JSON.parse(out)).toMatchObject({ plaintext: 'qrt_join_secret', token: { id: 'tok-1' }, replicaUrls: ['https://n1.example:8443'] });
+    expect(JSON.parse(out)).toMatchObject({
+      plaintext: 'qrt_join_secret',
+      token: { id: 'tok-1' },
+      replicaUrls: ['https://n1.example:8443'],
+    });
   });
 
   it.each([
@@ -424,7 +503,10 @@ describe('quorate cluster join-token', () => {
 
   it('lists tokens with who used them, and revokes one', async () => {
     const use = { joinId: 'c'.repeat(32), memberName: 'n2', at: '2026-01-02T03:04:06.000Z', from: '10.0.0.11' };
-    await serve({ ...fake, tokens: { ...fake.tokens, list: async () => [joinToken({ state: 'exhausted', uses: [use] })] } });
+    await serve({
+      ...fake,
+      tokens: { ...fake.tokens, list: async () => [joinToken({ state: 'exhausted', uses: [use] })] },
+    });
     const { out } = await quorate(['cluster', 'join-token', 'list']);
     expect(out).toMatch(/tok-1 {2}replica {2}exhausted {2}1 of 1 {2}in 59 min 50 s/);
     expect(out).toMatch(/tok-1 {2}n2 {7}10\.0\.0\.11/);
@@ -440,7 +522,17 @@ describe('quorate', () => {
       events: {
         ...fake.events,
         list: async () => ({
-          events: [{ v: 1, id: 'e1', type: 'member.promoted', event_src_id: 'n1', at: '2026-01-02T03:04:05.000Z', subject: 'n2', detail: 'after 0.4 s' }],
+          events: [
+            {
+              v: 1,
+              id: 'e1',
+              type: 'member.promoted',
+              event_src_id: 'n1',
+              at: '2026-01-02T03:04:05.000Z',
+              subject: 'n2',
+              detail: 'after 0.4 s',
+            },
+          ],
           nextCursor: 'e1',
         }),
       },
@@ -474,7 +566,12 @@ describe('quorate', () => {
       'error NO_QUORUM: 1 of 3 voters answers\n  to fix: Start the replicas that are down. The cluster cannot accept writes until a majority of voters is available.\n',
     );
     const json = await quorate(['cluster', 'member', 'list', '--json']);
-    expect(JSON.parse(json.err)).toMatchObject({ code: 'NO_QUORUM', status: 503, requestId: expect.stringMatching(/^[0-9a-f]{16}$/), data: {} });
+    expect(JSON.parse(json.err)).toMatchObject({
+      code: 'NO_QUORUM',
+      status: 503,
+      requestId: expect.stringMatching(/^[0-9a-f]{16}$/),
+      data: {},
+    });
   });
 
   it('names the request of a defect', async () => {
@@ -502,7 +599,11 @@ describe('quorate', () => {
 
   it('shows what there is when nothing was asked for, and below a noun beside the error', async () => {
     const { status, out, err } = await quorate([]);
-    expect([status, err, out]).toEqual([0, '', expect.stringMatching(/Usage: quorate [\s\S]*cluster +Manage the cluster/)]);
+    expect([status, err, out]).toEqual([
+      0,
+      '',
+      expect.stringMatching(/Usage: quorate [\s\S]*cluster +Manage the cluster/),
+    ]);
     expect((await quorate(['cluster'])).err).toMatch(/Usage: quorate cluster[\s\S]*error INVALID_INPUT/);
   });
 

@@ -6,16 +6,16 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { isAppError } from '@quorate/core/errors/app-error';
-import { type Command, CommanderError } from 'commander';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { blocksOf, proseOf, readDocuments } from '../../../scripts/lib/documents.mjs';
+import { createProgram as createDaemon } from '@quorate/daemon/cli/program';
 import { listConfigKeys } from '@quorate/daemon/config/config-keys';
 import { loadConfig } from '@quorate/daemon/config/load-config';
 import { overlayEnvironment, overlayFlags } from '@quorate/daemon/config/overlay';
+import { type Command, CommanderError } from 'commander';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { blocksOf, proseOf, readDocuments } from '../../../scripts/lib/documents.mjs';
 import { createProgram as createClient } from './program';
-import { allOf, childOf } from './usage/tree';
-import { createProgram as createDaemon } from '@quorate/daemon/cli/program';
 import { type ShellCommand, shellCommandsOf } from './testing/shell-commands';
+import { allOf, childOf } from './usage/tree';
 
 const documents = [...readDocuments()].map(([file, text]) => ({ file, text }));
 const known = listConfigKeys();
@@ -23,7 +23,9 @@ const known = listConfigKeys();
 /** The program with its actions taken out: it only parses. */
 const onlyParsing = (program: Command): Command => {
   for (const one of allOf(program)) {
-    one.exitOverride().configureOutput({ writeOut: () => undefined, writeErr: () => undefined, outputError: () => undefined });
+    one
+      .exitOverride()
+      .configureOutput({ writeOut: () => undefined, writeErr: () => undefined, outputError: () => undefined });
     if (Reflect.get(one, '_actionHandler') !== null) one.action(() => undefined);
   }
   return program;
@@ -40,7 +42,10 @@ const refusalOf = async ({ variables, words: [name = '', ...args] }: ShellComman
   if (wrong.length > 0) return wrong.join('; ');
   if (!isOurs(name)) return null;
   const set = args.flatMap((word, index) => (args[index - 1] === '--set' ? [word.split('=')] : []));
-  const unknown = overlayFlags(Object.fromEntries(set.map(([key = '', ...value]) => [key, value.join('=')])), known.keys).problems;
+  const unknown = overlayFlags(
+    Object.fromEntries(set.map(([key = '', ...value]) => [key, value.join('=')])),
+    known.keys,
+  ).problems;
   if (unknown.length > 0) return unknown.map(({ where, rule }) => `${where}: ${rule}`).join('; ');
   try {
     await programs[name].parseAsync(args, { from: 'user' });
@@ -60,7 +65,9 @@ const unknownIn = ({ words: [name = '', ...args] }: ShellCommand): string | null
   for (const word of args) {
     if (word === '--help' || word === '--version') continue;
     if (word.startsWith('--')) {
-      const isThere = (isCut ? allOf(program) : [at, program]).some(({ options }) => options.some(({ long }) => long === word.split('=')[0]));
+      const isThere = (isCut ? allOf(program) : [at, program]).some(({ options }) =>
+        options.some(({ long }) => long === word.split('=')[0]),
+      );
       if (!isThere) return `${name} has no ${word} here`;
       continue;
     }
@@ -73,7 +80,10 @@ const unknownIn = ({ words: [name = '', ...args] }: ShellCommand): string | null
   return null;
 };
 
-const refusals = async (commands: readonly ShellCommand[], judge: (command: ShellCommand) => string | null | Promise<string | null>) => {
+const refusals = async (
+  commands: readonly ShellCommand[],
+  judge: (command: ShellCommand) => string | null | Promise<string | null>,
+) => {
   const found: { readonly typed: string; readonly refusal: string }[] = [];
   for (const command of commands) {
     const refusal = await judge(command);
@@ -101,7 +111,9 @@ describe('what the documents tell people to type', () => {
   });
 
   it('has some', () => {
-    const all = documents.flatMap(({ text }) => blocksOf(text).flatMap((block) => (block.language === 'sh' ? shellCommandsOf(block.text) : [])));
+    const all = documents.flatMap(({ text }) =>
+      blocksOf(text).flatMap((block) => (block.language === 'sh' ? shellCommandsOf(block.text) : [])),
+    );
     expect(all.filter(({ words }) => /^quorated?$/.test(words[0] ?? '')).length).toBeGreaterThan(150);
   });
 });
@@ -109,7 +121,8 @@ describe('what the documents tell people to type', () => {
 describe('the examples of the help', () => {
   it.each(['quorate', 'quorated'] as const)('%s: are taken as they stand', async (name) => {
     const shown: string[] = [];
-    for (const one of allOf(programs[name])) one.configureOutput({ writeOut: (text) => void shown.push(text) }).outputHelp();
+    for (const one of allOf(programs[name]))
+      one.configureOutput({ writeOut: (text) => void shown.push(text) }).outputHelp();
     const examples = shown
       .join('\n')
       .replaceAll(/\\\n +/g, '')
@@ -130,9 +143,12 @@ describe('configuration in the documents', () => {
   });
   afterAll(() => rm(directory, { recursive: true, force: true }));
 
-  const isConfiguration = (text: string): boolean => known.groups.some(({ key }) => new RegExp(`^${key}:`, 'm').test(text));
+  const isConfiguration = (text: string): boolean =>
+    known.groups.some(({ key }) => new RegExp(`^${key}:`, 'm').test(text));
   const blocks = documents.flatMap(({ file, text }) =>
-    blocksOf(text).flatMap((block) => (block.language === 'yaml' && isConfiguration(block.text) ? [{ ...block, file }] : [])),
+    blocksOf(text).flatMap((block) =>
+      block.language === 'yaml' && isConfiguration(block.text) ? [{ ...block, file }] : [],
+    ),
   );
 
   it.each(blocks)('$file:$line is accepted', async ({ text }) => {
@@ -168,7 +184,16 @@ describe('a command line', () => {
   });
 
   it('is split as by a shell', () => {
-    const line = 'until curl -f x > out 2>&1; do quorate job enqueue a --payload \'{"b": "c d"}\' \\\n  --wait # e\ndone';
-    expect(shellCommandsOf(line).map(({ words }) => words)).toContainEqual(['quorate', 'job', 'enqueue', 'a', '--payload', '{"b": "c d"}', '--wait']);
+    const line =
+      'until curl -f x > out 2>&1; do quorate job enqueue a --payload \'{"b": "c d"}\' \\\n  --wait # e\ndone';
+    expect(shellCommandsOf(line).map(({ words }) => words)).toContainEqual([
+      'quorate',
+      'job',
+      'enqueue',
+      'a',
+      '--payload',
+      '{"b": "c d"}',
+      '--wait',
+    ]);
   });
 });

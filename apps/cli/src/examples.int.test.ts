@@ -5,9 +5,9 @@ import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { createHost, type Host, openQuorated, type Quorated } from '@quorate/daemon/cli/testing/quorated';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { createHost, type Host, openQuorated, type Quorated } from '@quorate/daemon/cli/testing/quorated';
 
 const here = dirname(fileURLToPath(import.meta.url));
 const examples = join(here, '../../../docs/examples');
@@ -29,7 +29,16 @@ beforeAll(async () => {
   await writeFile(join(bin, 'quorate'), `#!/bin/sh\nexec "${process.execPath}" "${quorated.quorate}" "$@"\n`);
   await chmod(join(bin, 'quorate'), 0o755);
   await quorated.serve(host.configFile).ready();
-  const made = await quorated.run('init', '--user', 'ada', '--api-token', join(directory, 'token'), '--json', '--config', host.configFile);
+  const made = await quorated.run(
+    'init',
+    '--user',
+    'ada',
+    '--api-token',
+    join(directory, 'token'),
+    '--json',
+    '--config',
+    host.configFile,
+  );
   password = (JSON.parse(made.stdout) as { password: string }).password;
   const ca = join(host.dataDir, 'ca/cluster-ca.crt');
   env = {
@@ -48,7 +57,9 @@ const bundle = {
   platform: 'node',
   format: 'esm',
   target: 'node20',
-  banner: { js: "import { createRequire as __createRequire } from 'node:module';\nconst require = __createRequire(import.meta.url);" },
+  banner: {
+    js: "import { createRequire as __createRequire } from 'node:module';\nconst require = __createRequire(import.meta.url);",
+  },
 } as const;
 const token = async () => (await readFile(join(quorated.directory, 'token'), 'utf8')).trim();
 const shell = (line: string, more: Record<string, string> = {}) =>
@@ -57,9 +68,14 @@ const withToken = async (line: string) => (await shell(line, { QUORATE_TOKEN: aw
 
 describe('a fresh administrator', () => {
   it('changes the password that was made, signs in, works from the context, and signs out', async () => {
-    const early = await shell(`printf '%s\\n' "$P" | quorate login --user ada --password-stdin`, { P: password }).catch((error: { stderr: string }) => error);
+    const early = await shell(`printf '%s\\n' "$P" | quorate login --user ada --password-stdin`, { P: password }).catch(
+      (error: { stderr: string }) => error,
+    );
     expect(early.stderr).toContain('PASSWORD_CHANGE_REQUIRED');
-    const changed = await shell(`printf '%s\\n%s\\n' "$P" "$N" | quorate account password --user ada --password-stdin`, { P: password, N: NEW_PASSWORD });
+    const changed = await shell(
+      `printf '%s\\n%s\\n' "$P" "$N" | quorate account password --user ada --password-stdin`,
+      { P: password, N: NEW_PASSWORD },
+    );
     expect(changed.stdout).toContain('changed the password of ada');
     await shell(`printf '%s\\n' "$N" | quorate login --user ada --password-stdin --context lab`, { N: NEW_PASSWORD });
     const alone = { QUORATE_ENDPOINTS: '', QUORATE_CA_FINGERPRINT: '' };
@@ -68,35 +84,50 @@ describe('a fresh administrator', () => {
     );
     expect((await shell('quorate session list --json', alone)).stdout).toContain('"sessions":[]');
     expect(
-      (await shell('source <(quorate completion bash); COMP_WORDS=(quorate cluster member remove n); COMP_CWORD=4; _quorate; echo "${COMPREPLY[@]}"', alone))
-        .stdout,
+      (
+        await shell(
+          'source <(quorate completion bash); COMP_WORDS=(quorate cluster member remove n); COMP_CWORD=4; _quorate; echo "${COMPREPLY[@]}"',
+          alone,
+        )
+      ).stdout,
     ).toBe('n1\n');
     expect((await shell('quorate logout', alone)).stdout).toBe('signed out of lab and revoked the token\n');
     await expect(shell('quorate whoami', alone)).rejects.toMatchObject({ code: 77 });
   });
 
   it('reads what the replica runs with, and what was done', async () => {
-    const out = await withToken('quorate certificate list && quorate settings show && quorate metrics && quorate audit list --limit 3 && quorate audit verify');
+    const out = await withToken(
+      'quorate certificate list && quorate settings show && quorate metrics && quorate audit list --limit 3 && quorate audit verify',
+    );
     expect(out).toMatch(/cluster-ca +in [\s\S]*quorate \d+\.\d+\.\d+, etcd 3\.[\s\S]*audit log is intact/);
   });
 });
 
 describe('the examples', () => {
   it('status.sh prints the state of the cluster', async () => {
-    expect(JSON.parse(await withToken('./status.sh'))).toMatchObject({ quorum: { voters: 1 }, members: [{ name: 'n1' }] });
+    expect(JSON.parse(await withToken('./status.sh'))).toMatchObject({
+      quorum: { voters: 1 },
+      members: [{ name: 'n1' }],
+    });
   });
 
   it('join-token.sh and join-token.ts mint a token, and the same one again for the same run', async () => {
     const script = await withToken('export RUN_ID=one; ./join-token.sh; ./join-token.sh');
     expect(script).toMatch(/^(qrt_invite_\S+|\S+)\n\1\n$/);
-    await build({ entryPoints: [join(examples, 'join-token.ts')], outfile: join(quorated.directory, 'join-token.mjs'), ...bundle });
+    await build({
+      entryPoints: [join(examples, 'join-token.ts')],
+      outfile: join(quorated.directory, 'join-token.mjs'),
+      ...bundle,
+    });
     const typed = `export RUN_ID=two; node="${process.execPath}"; "$node" "${quorated.directory}/join-token.mjs"; "$node" "${quorated.directory}/join-token.mjs"`;
     expect(await withToken(typed)).toMatch(/^(\S+)\n\1\n$/);
     expect(JSON.parse(await withToken('quorate cluster join-token list --json')).tokens).toHaveLength(2);
   });
 
   it('watch-events.mjs and the command print what happens', async () => {
-    const event = JSON.parse((await withToken(`"${process.execPath}" watch-events.mjs 1`)).split('\n')[0] ?? '') as { type: string };
+    const event = JSON.parse((await withToken(`"${process.execPath}" watch-events.mjs 1`)).split('\n')[0] ?? '') as {
+      type: string;
+    };
     expect(event.type).toMatch(/^[a-z]+\.[a-z.]+$/);
     expect(await withToken('timeout 5 quorate cluster events --follow --limit 3 || true')).toContain('token.created');
   });
@@ -110,7 +141,11 @@ describe('the examples', () => {
     const id = await enqueue('hello');
     expect(await withToken('./worker.sh')).toBe(`${id} succeeded HELLO\n`);
 
-    await build({ entryPoints: [join(examples, 'worker.ts')], outfile: join(quorated.directory, 'worker.mjs'), ...bundle });
+    await build({
+      entryPoints: [join(examples, 'worker.ts')],
+      outfile: join(quorated.directory, 'worker.mjs'),
+      ...bundle,
+    });
     const other = await enqueue('there');
     const shown = `curl -sS https://127.0.36.10:8080/v1/jobs/${other} -H "authorization: Bearer $QUORATE_TOKEN"`;
     const line = `"${process.execPath}" "${quorated.directory}/worker.mjs" & worker=$!

@@ -2,10 +2,10 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { QuorateEvent } from '@quorate/core/events/event';
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { type CommandOptions, runCommand } from './testing/run-command';
 
 let directory: string;
@@ -20,14 +20,19 @@ beforeEach(async () => {
     probes += 1;
     return {} as never;
   };
-  socket = await createAdminSocket({ services: () => fake, local: { restart: () => undefined, state }, logger: silentLogger });
+  socket = await createAdminSocket({
+    services: () => fake,
+    local: { restart: () => undefined, state },
+    logger: silentLogger,
+  });
   await socket.listen(path.join(directory, 's'));
 });
 afterEach(async () => {
   await socket.close({ graceMs: 100 });
   await rm(directory, { recursive: true, force: true });
 });
-const quorate = (args: readonly string[], options?: CommandOptions) => runCommand(['--socket', path.join(directory, 's'), ...args], options);
+const quorate = (args: readonly string[], options?: CommandOptions) =>
+  runCommand(['--socket', path.join(directory, 's'), ...args], options);
 const event = (id: string, subject = 'n2'): QuorateEvent => ({
   v: 1,
   id,
@@ -67,7 +72,10 @@ it('events are followed: the latest ones, oldest first, then each new one once, 
   const untilSixth = (all: string) => {
     if (all.includes('e6')) stop.abort();
   };
-  const all = await quorate(['cluster', 'events', '--follow', '--limit', '2', '--json'], { signal: stop.signal, onOut: untilSixth });
+  const all = await quorate(['cluster', 'events', '--follow', '--limit', '2', '--json'], {
+    signal: stop.signal,
+    onOut: untilSixth,
+  });
   expect(
     all.out
       .trim()
@@ -83,14 +91,22 @@ it('events of one subject alone are followed', async () => {
     yield { id: '1', message: { kind: 'reset', events: [event('e2', 'n3'), event('e1')] } };
   };
   fake = { ...fake, events: { ...fake.events, follow } };
-  const { out } = await quorate(['cluster', 'events', '--follow', '--subject', 'n3'], { signal: stop.signal, onOut: () => stop.abort() });
+  const { out } = await quorate(['cluster', 'events', '--follow', '--subject', 'n3'], {
+    signal: stop.signal,
+    onOut: () => stop.abort(),
+  });
   expect(out).toBe('2026-01-02 03:04:05 UTC  member.promoted  n3  the e2  (n1)\n');
 });
 
 it('events are filtered alike in the list, which the replica does, and in what is followed', async () => {
   const options = ['--type', 'leader, member.promoted', '--subject', 'n2', '--replica', 'n1', '--text', 'THE e'];
   await quorate(['cluster', 'events', ...options]);
-  expect(fake.calls).toMatchObject([{ name: 'events', args: [{ limit: 50, type: 'leader,member.promoted', subject: 'n2', replica: 'n1', text: 'THE e' }] }]);
+  expect(fake.calls).toMatchObject([
+    {
+      name: 'events',
+      args: [{ limit: 50, type: 'leader,member.promoted', subject: 'n2', replica: 'n1', text: 'THE e' }],
+    },
+  ]);
   const stop = new AbortController();
   const follow: FakeServices['events']['follow'] = async function* () {
     const others = [
@@ -102,13 +118,19 @@ it('events are filtered alike in the list, which the replica does, and in what i
     yield { id: '1', message: { kind: 'reset', events: [...others, event('e2')] } };
   };
   fake = { ...fake, events: { ...fake.events, follow } };
-  const { out } = await quorate(['cluster', 'events', '--follow', '--json', ...options], { signal: stop.signal, onOut: () => stop.abort() });
+  const { out } = await quorate(['cluster', 'events', '--follow', '--json', ...options], {
+    signal: stop.signal,
+    onOut: () => stop.abort(),
+  });
   expect(out.trim().split('\n')).toHaveLength(1);
   expect(JSON.parse(out)).toEqual(event('e2'));
 });
 
 it('a type that no event has is refused: it would look like a quiet cluster', async () => {
   for (const type of ['leadr', 'member.', 'leader,,member', '']) {
-    expect(await quorate(['cluster', 'events', '--type', type])).toMatchObject({ status: 64, err: expect.stringContaining('unknown event type') });
+    expect(await quorate(['cluster', 'events', '--type', type])).toMatchObject({
+      status: 64,
+      err: expect.stringContaining('unknown event type'),
+    });
   }
 });

@@ -4,7 +4,8 @@ import { runCommand } from './testing/run-command';
 import { allOf } from './usage/tree';
 
 const program = createProgram(() => async () => undefined, { out: () => undefined });
-const pathOf = (command: (typeof program)['commands'][number]): string[] => (command.parent === null ? [] : [...pathOf(command.parent), command.name()]);
+const pathOf = (command: (typeof program)['commands'][number]): string[] =>
+  command.parent === null ? [] : [...pathOf(command.parent), command.name()];
 const commands = allOf(program).filter((command) => command.commands.length === 0);
 
 describe('the help', () => {
@@ -20,7 +21,11 @@ describe('the help', () => {
   );
 
   it('is what the program alone prints, and that is no error', async () => {
-    expect(await runCommand([])).toMatchObject({ status: 0, err: '', out: expect.stringMatching(/Compute:\n {2}vm +Manage/) });
+    expect(await runCommand([])).toMatchObject({
+      status: 0,
+      err: '',
+      out: expect.stringMatching(/Compute:\n {2}vm +Manage/),
+    });
   });
 
   it('of the program lists its nouns', async () => {

@@ -5,8 +5,8 @@ import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import type { Job } from '@quorate/core/api/jobs';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createHost, type Host, openQuorated, type Quorated } from '@quorate/daemon/cli/testing/quorated';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { runCommand } from './testing/run-command';
 
 const ADDRESS = '127.0.51.10';
@@ -40,7 +40,8 @@ afterAll(async () => {
   await quorated?.remove();
 });
 
-const quorate = (...args: readonly string[]) => runCommand(['--socket', join(host.dataDir, 's'), ...args], { now: Date.now });
+const quorate = (...args: readonly string[]) =>
+  runCommand(['--socket', join(host.dataDir, 's'), ...args], { now: Date.now });
 const json = async <T>(...args: readonly string[]): Promise<T> => {
   const { status, out, err } = await quorate(...args, '--json');
   if (status !== 0) throw new Error(`quorate ${args.join(' ')} ended with ${status}: ${err}`);
@@ -60,13 +61,26 @@ describe('quorate job', () => {
       /kind +http\.request\nqueue +hooks, priority 5\nphase +succeeded\nattempts +1 of [\s\S]*ATTEMPT +REPLICA[\s\S]*1 +n1 .*succeeded/,
     );
     expect((await quorate('job', 'logs', id, '--follow')).status).toBe(0);
-    expect((await json<{ jobs: Job[] }>('job', 'list', '--phase', 'succeeded', '--queue', 'hooks')).jobs.map((one) => one.id)).toEqual([id]);
+    expect(
+      (await json<{ jobs: Job[] }>('job', 'list', '--phase', 'succeeded', '--queue', 'hooks')).jobs.map(
+        (one) => one.id,
+      ),
+    ).toEqual([id]);
     expect((await quorate('queue', 'list')).out).toMatch(/hooks +active/);
   });
 
   it('ends with 10 for a job that failed, which a retry lets succeed, and deletes its record', async () => {
     answer = 500;
-    const failed = await quorate('job', 'enqueue', 'http.request', '--payload', JSON.stringify({ url }), '--attempts', '1', '--wait');
+    const failed = await quorate(
+      'job',
+      'enqueue',
+      'http.request',
+      '--payload',
+      JSON.stringify({ url }),
+      '--attempts',
+      '1',
+      '--wait',
+    );
     expect([failed.status, failed.err]).toEqual([10, expect.stringContaining('error JOB_FAILED')]);
     const id = failed.out.split(' ')[0] ?? '';
     answer = 200;
@@ -79,22 +93,33 @@ describe('quorate job', () => {
 
   it('cancels what waits and what runs, and refuses what is over', async () => {
     const later = await enqueue('--delay', '1h');
-    expect((await quorate('job', 'list', '--phase', 'scheduled')).out).toMatch(new RegExp(`${later} .* in (1 h|59 min)`));
+    expect((await quorate('job', 'list', '--phase', 'scheduled')).out).toMatch(
+      new RegExp(`${later} .* in (1 h|59 min)`),
+    );
     holds = true;
     const running = await enqueue();
     await expect.poll(() => held.length, { timeout: 20_000 }).toBe(1);
     holds = false;
-    expect(await quorate('job', 'cancel', later, running)).toMatchObject({ status: 0, out: expect.stringContaining(`${later} is cancelled`) });
+    expect(await quorate('job', 'cancel', later, running)).toMatchObject({
+      status: 0,
+      out: expect.stringContaining(`${later} is cancelled`),
+    });
     expect((await quorate('job', 'wait', running, later)).status).toBe(11);
     expect((await quorate('job', 'cancel', later)).err).toContain('JOB_NOT_ALLOWED');
   });
 
   it('enqueues a file once, however often it is told to with the same key', async () => {
     const file = join(quorated.directory, 'jobs.jsonl');
-    const lines = Array.from({ length: 1_500 }, (_, n) => JSON.stringify({ kind: 'http.request', queue: 'bulk', delay: '1h', payload: { url: `${url}${n}` } }));
+    const lines = Array.from({ length: 1_500 }, (_, n) =>
+      JSON.stringify({ kind: 'http.request', queue: 'bulk', delay: '1h', payload: { url: `${url}${n}` } }),
+    );
     await writeFile(file, lines.join('\n'));
-    expect((await quorate('job', 'enqueue', '--file', file, '--idempotency-key', 'import')).out).toBe('enqueued 1500 jobs\n');
-    expect((await quorate('job', 'enqueue', '--file', file, '--idempotency-key', 'import')).out).toBe('enqueued 0 jobs; skipped 1500 duplicates\n');
+    expect((await quorate('job', 'enqueue', '--file', file, '--idempotency-key', 'import')).out).toBe(
+      'enqueued 1500 jobs\n',
+    );
+    expect((await quorate('job', 'enqueue', '--file', file, '--idempotency-key', 'import')).out).toBe(
+      'enqueued 0 jobs; skipped 1500 duplicates\n',
+    );
     const all = await json<{ jobs: Job[] }>('job', 'list', '--queue', 'bulk', '--all');
     expect(new Set(all.jobs.map((one) => one.id)).size).toBe(1_500);
   });
@@ -112,7 +137,19 @@ describe('quorate queue and schedule', () => {
   });
 
   it('a schedule makes jobs by itself and when it is told to, until it is paused and removed', async () => {
-    const made = await quorate('schedule', 'set', 'often', '--every', '1s', '--kind', 'http.request', '--payload', JSON.stringify({ url }), '--queue', 'ticks');
+    const made = await quorate(
+      'schedule',
+      'set',
+      'often',
+      '--every',
+      '1s',
+      '--kind',
+      'http.request',
+      '--payload',
+      JSON.stringify({ url }),
+      '--queue',
+      'ticks',
+    );
     expect([made.status, made.err]).toEqual([0, '']);
     const ticked = async () => (await json<{ jobs: Job[] }>('job', 'list', '--queue', 'ticks')).jobs.length;
     await expect.poll(ticked, { timeout: 30_000 }).toBeGreaterThan(0);
@@ -126,7 +163,15 @@ describe('quorate queue and schedule', () => {
 
 describe('/v1/tasks', () => {
   it('is /v1/jobs under another name: enqueue, list, show, log, cancel', async () => {
-    const made = await quorated.run('init', '--user', 'ada', '--api-token', join(quorated.directory, 'token'), '--config', host.configFile);
+    const made = await quorated.run(
+      'init',
+      '--user',
+      'ada',
+      '--api-token',
+      join(quorated.directory, 'token'),
+      '--config',
+      host.configFile,
+    );
     expect(made.code).toBe(0);
     const authorization = `Bearer ${(await readFile(join(quorated.directory, 'token'), 'utf8')).trim()}`;
     const call = (method: string, path: string, body?: object) =>
@@ -135,10 +180,21 @@ describe('/v1/tasks', () => {
         headers: { authorization, 'content-type': 'application/json' },
         ...(body === undefined ? {} : { body: JSON.stringify(body) }),
       });
-    const response = await call('POST', '/v1/tasks', { kind: 'http.request', queue: 'tasks', delay: '1h', payload: { url } });
+    const response = await call('POST', '/v1/tasks', {
+      kind: 'http.request',
+      queue: 'tasks',
+      delay: '1h',
+      payload: { url },
+    });
     const { job, links } = (await response.json()) as { job: Job; links: { self: string } };
-    expect([response.status, response.headers.get('location'), links.self]).toEqual([202, `/v1/jobs/${job.id}`, `/v1/jobs/${job.id}`]);
-    expect(await (await call('GET', `/v1/tasks/${job.id}`)).json()).toEqual(await (await call('GET', links.self)).json());
+    expect([response.status, response.headers.get('location'), links.self]).toEqual([
+      202,
+      `/v1/jobs/${job.id}`,
+      `/v1/jobs/${job.id}`,
+    ]);
+    expect(await (await call('GET', `/v1/tasks/${job.id}`)).json()).toEqual(
+      await (await call('GET', links.self)).json(),
+    );
     const listed = (await (await call('GET', '/v1/tasks?phase=scheduled&limit=1')).json()) as { jobs: Job[] };
     expect(listed.jobs).toHaveLength(1);
     expect(listed).toEqual(await (await call('GET', '/v1/jobs?phase=scheduled&limit=1')).json());

@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { Job } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { fakeJobs, job, queue } from '@quorate/daemon/api/testing/fake-jobs';
 import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type CommandOptions, runCommand } from './testing/run-command';
 
 let directory: string;
@@ -29,9 +29,17 @@ afterEach(async () => {
 });
 const have = (jobs: readonly Job[], part: Partial<FakeServices['jobs']> = {}) => {
   const services = fakeServices();
-  fake = { ...services, jobs: { ...services.jobs, ...fakeJobs({ jobs, queues: [queue(), queue({ name: 'mail', isPaused: true })], record }), ...part } };
+  fake = {
+    ...services,
+    jobs: {
+      ...services.jobs,
+      ...fakeJobs({ jobs, queues: [queue(), queue({ name: 'mail', isPaused: true })], record }),
+      ...part,
+    },
+  };
 };
-const quorate = (args: readonly string[], options?: CommandOptions) => runCommand(['--socket', path.join(directory, 's'), ...args], options);
+const quorate = (args: readonly string[], options?: CommandOptions) =>
+  runCommand(['--socket', path.join(directory, 's'), ...args], options);
 const enqueued = () => calls.filter(([name]) => name === 'enqueue').map(([, jobs]) => jobs as object[]);
 const defaults = { payload: {}, queue: 'default', priority: 5, after: [] };
 const file = async (name: string, text: string) => {
@@ -41,9 +49,38 @@ const file = async (name: string, text: string) => {
 
 describe('quorate job enqueue', () => {
   it('sends what the options say, and no more', async () => {
-    expect(await quorate(['job', 'enqueue', 'http.request'])).toMatchObject({ status: 0, out: 'jobnew00  queued\n', err: '' });
-    const all = ['--queue', 'mail', '--priority', '0', '--delay', '10m', '--unique-key', 'daily', '--replica', 'n1', '--attempts', '3', '--timeout', '30s'];
-    await quorate(['job', 'enqueue', 'report.make', '--payload', '{"of": "today"}', ...all, '--after', 'jobone01,jobtwo02', 'jobthr03']);
+    expect(await quorate(['job', 'enqueue', 'http.request'])).toMatchObject({
+      status: 0,
+      out: 'jobnew00  queued\n',
+      err: '',
+    });
+    const all = [
+      '--queue',
+      'mail',
+      '--priority',
+      '0',
+      '--delay',
+      '10m',
+      '--unique-key',
+      'daily',
+      '--replica',
+      'n1',
+      '--attempts',
+      '3',
+      '--timeout',
+      '30s',
+    ];
+    await quorate([
+      'job',
+      'enqueue',
+      'report.make',
+      '--payload',
+      '{"of": "today"}',
+      ...all,
+      '--after',
+      'jobone01,jobtwo02',
+      'jobthr03',
+    ]);
     await quorate(['job', 'enqueue', 'report.make', '--run-at', '2026-01-02T04:04:05+01:00']);
     expect(enqueued()).toEqual([
       [{ kind: 'http.request', ...defaults }],
@@ -81,7 +118,9 @@ describe('quorate job enqueue', () => {
   it('names the option that is wrong before anything is sent', async () => {
     const wrong = async (...args: string[]) => (await quorate(['job', 'enqueue', 'a.b', ...args])).err.split('\n')[0];
     expect(await wrong('--priority', '11')).toMatch(/^error INVALID_INPUT: --priority must /);
-    expect(await wrong('--priority', 'high')).toBe('error INVALID_INPUT: --priority must be a whole number, but is "high"');
+    expect(await wrong('--priority', 'high')).toBe(
+      'error INVALID_INPUT: --priority must be a whole number, but is "high"',
+    );
     expect(await wrong('--delay', 'soon')).toMatch(/--delay must be a duration such as/);
     expect(await wrong('--run-at', 'tomorrow')).toMatch(/--run-at must /);
     expect(await wrong('--queue', 'Mail!')).toMatch(/--queue must be 1 to 63 lowercase letters/);
@@ -96,11 +135,19 @@ describe('quorate job enqueue', () => {
     expect(out).toBe('jobnew00  queued  already exists; no new job was enqueued\n');
     expect(calls[0]?.[2]).toBe('k1');
     const json = JSON.parse((await quorate(['job', 'enqueue', 'a.b', '--json'])).out) as object;
-    expect(json).toEqual({ job: job({ id: 'jobnew00', kind: 'a.b', payload: {} }), isNew: true, links: { self: '/v1/jobs/jobnew00' } });
+    expect(json).toEqual({
+      job: job({ id: 'jobnew00', kind: 'a.b', payload: {} }),
+      isNew: true,
+      links: { self: '/v1/jobs/jobnew00' },
+    });
   });
 
-  it('enqueues the lines of a file, a thousand a call, each call under a key of its own', { timeout: 40_000 }, async () => {
-    const lines = Array.from({ length: 1_203 }, (_, n) => JSON.stringify({ kind: 'a.b', payload: { n }, ...(n === 7 ? { uniqueKey: 'known' } : {}) }));
+  it('enqueues the lines of a file, a thousand a call, each call under a key of its own', {
+    timeout: 40_000,
+  }, async () => {
+    const lines = Array.from({ length: 1_203 }, (_, n) =>
+      JSON.stringify({ kind: 'a.b', payload: { n }, ...(n === 7 ? { uniqueKey: 'known' } : {}) }),
+    );
     const jobs = await file('jobs.jsonl', `${lines.slice(0, 9).join('\n')}\n\n${lines.slice(9).join('\r\n')}`);
     expect(await quorate(['job', 'enqueue', '--file', jobs, '--idempotency-key', 'import'])).toMatchObject({
       status: 0,
@@ -115,18 +162,30 @@ describe('quorate job enqueue', () => {
 
   it('names the line of a file that is wrong, and what went before', { timeout: 40_000 }, async () => {
     const good = Array.from({ length: 1_000 }, () => '{"kind": "a.b"}').join('\n');
-    const late = await quorate(['job', 'enqueue', '--file', await file('late.jsonl', `${good}\n{"kind": "a.b"}\n{"kind": "a.b", "delay": "x"}\n`)]);
+    const late = await quorate([
+      'job',
+      'enqueue',
+      '--file',
+      await file('late.jsonl', `${good}\n{"kind": "a.b"}\n{"kind": "a.b", "delay": "x"}\n`),
+    ]);
     expect(late).toMatchObject({
       status: 64,
-      err: expect.stringMatching(/enqueued 1000 jobs before this error:\nerror INVALID_INPUT: line 1002: delay must be a duration/),
+      err: expect.stringMatching(
+        /enqueued 1000 jobs before this error:\nerror INVALID_INPUT: line 1002: delay must be a duration/,
+      ),
     });
-    const wrong = async (text: string) => (await quorate(['job', 'enqueue', '--file', await file('wrong.jsonl', text)])).err;
+    const wrong = async (text: string) =>
+      (await quorate(['job', 'enqueue', '--file', await file('wrong.jsonl', text)])).err;
     expect(await wrong('nonsense')).toContain('line 1 is not valid JSON');
     expect(await wrong('{"kind": "a.b", "colour": "red"}')).toMatch(/line 1: .*colour/);
     expect(await wrong('\n\n')).toContain('no jobs found in');
     expect((await quorate(['job', 'enqueue', '--file', `${directory}/none`])).err).toContain('cannot read');
-    expect((await quorate(['job', 'enqueue', 'a.b', '--file', 'x'])).err).toContain('"kind" cannot be combined with --file');
-    expect((await quorate(['job', 'enqueue', '--file', 'x', '--delay', '5s'])).err).toContain('"delay" cannot be combined with --file');
+    expect((await quorate(['job', 'enqueue', 'a.b', '--file', 'x'])).err).toContain(
+      '"kind" cannot be combined with --file',
+    );
+    expect((await quorate(['job', 'enqueue', '--file', 'x', '--delay', '5s'])).err).toContain(
+      '"delay" cannot be combined with --file',
+    );
   });
 
   it('waits while the cluster takes in as much as it can', async () => {
@@ -139,7 +198,9 @@ describe('quorate job enqueue', () => {
         return enqueue(...given);
       },
     });
-    expect((await quorate(['job', 'enqueue', '--file', await file('one.jsonl', '{"kind": "a.b"}')])).out).toBe('enqueued 1 job\n');
+    expect((await quorate(['job', 'enqueue', '--file', await file('one.jsonl', '{"kind": "a.b"}')])).out).toBe(
+      'enqueued 1 job\n',
+    );
     expect(tries).toBe(2);
   });
 });
@@ -161,7 +222,15 @@ describe('quorate job list and show', () => {
         outcome: 'failed',
         error: { code: 'HTTP_503', message: 'not \u001b[31mnow' },
       },
-      { number: 2, replica: 'n1', worker: 'w2', startedAt: '2026-01-02T03:04:10.000Z', endedAt: null, outcome: 'running', error: null },
+      {
+        number: 2,
+        replica: 'n1',
+        worker: 'w2',
+        startedAt: '2026-01-02T03:04:10.000Z',
+        endedAt: null,
+        outcome: 'running',
+        error: null,
+      },
     ],
   });
 
@@ -175,7 +244,9 @@ describe('quorate job list and show', () => {
       job({ id: 'jobfai01', phase: 'failed', endedAt: '2026-01-02T03:04:05.000Z', ...waiting }),
       job({ id: 'jobpin01', replica: 'n3' }),
     ]);
-    expect((await quorate(['job', 'list'])).out).toBe(`ID        KIND          QUEUE    PHASE      ENQUEUED  ATTEMPTS  REPLICA       STATUS
+    expect(
+      (await quorate(['job', 'list'])).out,
+    ).toBe(`ID        KIND          QUEUE    PHASE      ENQUEUED  ATTEMPTS  REPLICA       STATUS
 jobrun01  http.request  default  running    10 s ago      2/25  n1            40%, 12 of 30 files
 jobsch01  http.request  default  scheduled  10 s ago      0/25                in 1 min
 jobdep01  http.request  default  scheduled  10 s ago      0/25                after jobrun01
@@ -190,7 +261,20 @@ jobpin01  http.request  default  queued     10 s ago      0/25  pinned to n3
     const { out } = await quorate(['job', 'list', '--phase', 'queued', '--queue', 'mail', '--kind', 'a.b']);
     expect(out).toContain('Next page: quorate job list --phase queued --queue mail --kind a.b --cursor c1');
     have([job()]);
-    await quorate(['job', 'list', '--phase', 'failed', '--queue', 'mail', '--kind', 'a.b', '--limit', '3', '--cursor', 'c1']);
+    await quorate([
+      'job',
+      'list',
+      '--phase',
+      'failed',
+      '--queue',
+      'mail',
+      '--kind',
+      'a.b',
+      '--limit',
+      '3',
+      '--cursor',
+      'c1',
+    ]);
     expect(calls).toMatchObject([['list', { phase: 'failed', queue: 'mail', kind: 'a.b', limit: 3, cursor: 'c1' }]]);
     expect((await quorate(['job', 'list', '--phase', 'sleeping'])).status).toBe(64);
     expect((await quorate(['job', 'list', '--phase', 'failed'])).out).toBe('No jobs found.\n');
@@ -201,7 +285,9 @@ jobpin01  http.request  default  queued     10 s ago      0/25  pinned to n3
     have([], {
       list: async ({ cursor }) => {
         cursors.push(cursor);
-        return cursors.length < 3 ? { jobs: [], nextCursor: `c${cursors.length}` } : { jobs: [job()], nextCursor: null };
+        return cursors.length < 3
+          ? { jobs: [], nextCursor: `c${cursors.length}` }
+          : { jobs: [job()], nextCursor: null };
       },
     });
     expect((await quorate(['job', 'list', '--queue', 'default'])).out).toContain('jobone01');
@@ -211,8 +297,12 @@ jobpin01  http.request  default  queued     10 s ago      0/25  pinned to n3
   it('shows all of one job, its attempts below, and lets no control character through', async () => {
     have([running]);
     const { out } = await quorate(['job', 'show', 'jobrun01']);
-    expect(out).toMatch(/phase +running\nprogress +40%, 12 of 30 files\nattempts +2 of 25\nenqueued +2026-01-0\d \d\d:\d\d:05 \S+ \(10 s ago\) by ada/);
-    expect(out).toMatch(/ATTEMPT +REPLICA[\s\S]*1 +n2 .* 250 ms +failed +HTTP_503: not {2}\[31mnow\n +2 +n1 .* 5 s +running/);
+    expect(out).toMatch(
+      /phase +running\nprogress +40%, 12 of 30 files\nattempts +2 of 25\nenqueued +2026-01-0\d \d\d:\d\d:05 \S+ \(10 s ago\) by ada/,
+    );
+    expect(out).toMatch(
+      /ATTEMPT +REPLICA[\s\S]*1 +n2 .* 250 ms +failed +HTTP_503: not {2}\[31mnow\n +2 +n1 .* 5 s +running/,
+    );
     expect(JSON.parse((await quorate(['job', 'show', 'jobrun01', '--json'])).out)).toEqual(running);
     expect((await quorate(['job', 'show', 'nojob001'])).status).toBe(65);
   });
@@ -223,7 +313,9 @@ jobpin01  http.request  default  queued     10 s ago      0/25  pinned to n3
     const { status, out } = await quorate(['job', 'show', 'jobrun01', '--watch', '--json']);
     const lines = out.trim().split('\n');
     expect([status, lines.map((line) => (JSON.parse(line) as Job).phase)]).toEqual([0, ['running', 'succeeded']]);
-    expect((await quorate(['job', 'show', 'jobrun01', '--watch'])).out).toMatch(/phase +running[\s\S]*phase +succeeded[\s\S]*result +\{"ok":true\}/);
+    expect((await quorate(['job', 'show', 'jobrun01', '--watch'])).out).toMatch(
+      /phase +running[\s\S]*phase +succeeded[\s\S]*result +\{"ok":true\}/,
+    );
   });
 });
 
@@ -238,13 +330,20 @@ describe('quorate job wait', () => {
     const ended = await quorate(['job', 'wait', 'jobone01', '--json']);
     expect(ended.status).toBe(status);
     expect((JSON.parse(ended.out) as Job).phase).toBe(phase);
-    if (status !== 0) expect(JSON.parse(ended.err)).toMatchObject({ code: `JOB_${phase.toUpperCase()}`, data: { id: 'jobone01', phase } });
+    if (status !== 0)
+      expect(JSON.parse(ended.err)).toMatchObject({
+        code: `JOB_${phase.toUpperCase()}`,
+        data: { id: 'jobone01', phase },
+      });
   });
 
   it('waits for several, tells people what happens, and gives up when it takes too long', async () => {
     have([job({ phase: 'succeeded' }), job({ id: 'jobtwo02', phase: 'failed', error: { code: 'E', message: 'no' } })]);
     const both = await quorate(['job', 'wait', 'jobone01', 'jobtwo02']);
-    expect(both).toMatchObject({ status: 10, out: expect.stringMatching(/^jobone01 {2}succeeded[\s\S]*jobtwo02 {2}failed {2}E: no/) });
+    expect(both).toMatchObject({
+      status: 10,
+      out: expect.stringMatching(/^jobone01 {2}succeeded[\s\S]*jobtwo02 {2}failed {2}E: no/),
+    });
     have([job({ phase: 'running' })]);
     const late = await quorate(['job', 'wait', 'jobone01', '--timeout', '150ms']);
     expect([late.status, late.out]).toEqual([75, '']);
@@ -281,11 +380,20 @@ describe('quorate job logs', () => {
       ['note', 'the worker of n1 was lost'],
       ['out', 'again'],
     ] as const
-  ).map(([stream, text], at) => ({ seq: at + 1, at: '2026-01-02T03:04:05.000Z', attempt: at < 4 ? 1 : 2, stream, text }));
+  ).map(([stream, text], at) => ({
+    seq: at + 1,
+    at: '2026-01-02T03:04:05.000Z',
+    attempt: at < 4 ? 1 : 2,
+    stream,
+    text,
+  }));
   const said = 'begins\nhm  [31mred\n\n-- the worker of n1 was lost\nagain\n';
   const havingSaid = () => {
     const services = fakeServices();
-    fake = { ...services, jobs: { ...services.jobs, ...fakeJobs({ jobs: [job({ phase: 'running' })], lines, record }) } };
+    fake = {
+      ...services,
+      jobs: { ...services.jobs, ...fakeJobs({ jobs: [job({ phase: 'running' })], lines, record }) },
+    };
   };
 
   it('prints every line, page by page, as it was said', async () => {
@@ -302,7 +410,11 @@ describe('quorate job logs', () => {
 
   it('follows until the job is over, from where it is told to, and says what is not kept', async () => {
     havingSaid();
-    expect(await quorate(['job', 'logs', 'jobone01', '--follow'])).toMatchObject({ status: 0, out: said, err: '(3 older lines discarded)\n' });
+    expect(await quorate(['job', 'logs', 'jobone01', '--follow'])).toMatchObject({
+      status: 0,
+      out: said,
+      err: '(3 older lines discarded)\n',
+    });
     expect((await quorate(['job', 'logs', 'jobone01', '--follow', '--after', '4'])).out).toBe('again\n');
     expect(calls).toEqual([
       ['watchLog', 'jobone01', 0],
@@ -321,7 +433,12 @@ describe('quorate job cancel, retry, delete', () => {
     expect((await quorate(['job', 'retry', 'jobthr03'])).out).toBe('jobthr03 is queued\n');
     const json = (await quorate(['job', 'retry', 'jobthr03', '--json'])).out;
     expect(JSON.parse(json)).toMatchObject({ id: 'jobthr03', phase: 'queued' });
-    expect(calls.map(([name, id]) => `${name} ${id}`)).toEqual(['cancel jobone01', 'cancel jobtwo02', 'retry jobthr03', 'retry jobthr03']);
+    expect(calls.map(([name, id]) => `${name} ${id}`)).toEqual([
+      'cancel jobone01',
+      'cancel jobtwo02',
+      'retry jobthr03',
+      'retry jobthr03',
+    ]);
   });
 
   it('delete after the word was typed, and not without', async () => {
@@ -338,14 +455,22 @@ describe('quorate job cancel, retry, delete', () => {
 
 describe('quorate queue', () => {
   it('lists and shows counts and limits', async () => {
-    have([], { queues: async () => [queue(), queue({ name: 'mail', isPaused: true, concurrency: { cluster: 10, replica: 2 } })] });
+    have([], {
+      queues: async () => [queue(), queue({ name: 'mail', isPaused: true, concurrency: { cluster: 10, replica: 2 } })],
+    });
     const { out } = await quorate(['queue', 'list']);
-    expect(out).toMatch(/NAME +STATE +SCHEDULED +QUEUED +RUNNING.*LIMITS\ndefault +active +0 +2 +1 .*\nmail +paused .* 10 per cluster, 2 per replica\n/);
-    expect((await quorate(['queue', 'show', 'mail'])).out).toMatch(/state +paused\ncluster concurrency +10\nreplica concurrency +2[\s\S]*queued +2/);
+    expect(out).toMatch(
+      /NAME +STATE +SCHEDULED +QUEUED +RUNNING.*LIMITS\ndefault +active +0 +2 +1 .*\nmail +paused .* 10 per cluster, 2 per replica\n/,
+    );
+    expect((await quorate(['queue', 'show', 'mail'])).out).toMatch(
+      /state +paused\ncluster concurrency +10\nreplica concurrency +2[\s\S]*queued +2/,
+    );
     expect(JSON.parse((await quorate(['queue', 'show', 'default', '--json'])).out)).toEqual(queue());
     expect((await quorate(['queue', 'show', 'none'])).err).toContain('queue "none" does not exist');
     have([], { queues: async () => [] });
-    expect((await quorate(['queue', 'list'])).out).toBe('No queues found. A queue is created when its first job is enqueued.\n');
+    expect((await quorate(['queue', 'list'])).out).toBe(
+      'No queues found. A queue is created when its first job is enqueued.\n',
+    );
   });
 
   it('changes limits, pauses, resumes and drains', async () => {
@@ -365,7 +490,9 @@ describe('quorate queue', () => {
       },
     };
     fake = { ...fake, queues };
-    expect((await quorate(['queue', 'set', 'mail', '--cluster-limit', '10', '--replica-limit', 'none'])).out).toMatch(/name +mail\nstate +paused/);
+    expect((await quorate(['queue', 'set', 'mail', '--cluster-limit', '10', '--replica-limit', 'none'])).out).toMatch(
+      /name +mail\nstate +paused/,
+    );
     expect((await quorate(['queue', 'set', 'mail'])).err).toContain('no changes were specified');
     expect((await quorate(['queue', 'set', 'mail', '--cluster-limit', '0'])).status).toBe(64);
     expect((await quorate(['queue', 'set', 'mail', '--cluster-limit', 'few'])).status).toBe(64);

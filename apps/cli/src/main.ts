@@ -13,4 +13,8 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code === 'EPIPE') process.exit(0);
   throw error;
 });
-process.exitCode = await runQuorate(process.argv.slice(2), { terminal: processTerminal(env), env, signal: interrupted.signal });
+process.exitCode = await runQuorate(process.argv.slice(2), {
+  terminal: processTerminal(env),
+  env,
+  signal: interrupted.signal,
+});

@@ -13,4 +13,6 @@ export const formatOf = ({ json, output = 'text' }: OutputOptions): OutputFormat
  * of a watch is a valid YAML stream. Strings such as "no" are quoted, because YAML 1.1 parsers read them as booleans.
  */
 export const serialize = (format: OutputFormat, value: unknown): string =>
-  format === 'yaml' ? stringify(value, { directives: true, compat: 'yaml-1.1', aliasDuplicateObjects: false, lineWidth: 0 }) : `${JSON.stringify(value)}\n`;
+  format === 'yaml'
+    ? stringify(value, { directives: true, compat: 'yaml-1.1', aliasDuplicateObjects: false, lineWidth: 0 })
+    : `${JSON.stringify(value)}\n`;

@@ -88,7 +88,8 @@ const takesOne = ({ variadic, required, optional }: Option): boolean => !variadi
 const oneOf =
   ({ long, defaultValue, parseArg }: Option) =>
   (value: string, before: unknown): unknown => {
-    if (before !== undefined && before !== defaultValue && !Array.isArray(before)) throw new InvalidArgumentError(`${long} can be specified only once.`);
+    if (before !== undefined && before !== defaultValue && !Array.isArray(before))
+      throw new InvalidArgumentError(`${long} can be specified only once.`);
     return parseArg === undefined ? value : parseArg(value, before);
   };
 
@@ -126,12 +127,17 @@ Exit status:
 
 const withGlobalOptions = (command: Command): Command =>
   command
-    .addOption(new Option('-o, --output <format>', 'output format; "wide" adds columns to tables').choices(OUTPUT_FORMATS))
+    .addOption(
+      new Option('-o, --output <format>', 'output format; "wide" adds columns to tables').choices(OUTPUT_FORMATS),
+    )
     .option('--json', 'print results and errors as JSON (same as --output json)')
     .option('--endpoint <urls>', 'comma-separated API URLs of replicas (https://HOST:8080), tried in order')
     .option('--token <token>', 'API token; prefer --token-file, because other local users can see command lines')
     .option('--token-file <file>', 'file that contains the API token')
-    .option('--socket <path>', 'path of the admin socket of a local replica (default: the socket of the installed replica)')
+    .option(
+      '--socket <path>',
+      'path of the admin socket of a local replica (default: the socket of the installed replica)',
+    )
     .option('--ca-file <file>', 'PEM file with the CA certificate used to verify the endpoints')
     .option('--ca-fingerprint <sha256:…>', 'fingerprint of the cluster CA, used to verify the endpoints')
     .option('--context <name>', 'context to use instead of the current context (see "quorate config list")');

@@ -4,12 +4,12 @@ import path from 'node:path';
 import type { RecoveryStatus } from '@quorate/core/api/recovery';
 import { AppError } from '@quorate/core/errors/app-error';
 import { errorRow } from '@quorate/core/errors/codes';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
-import type { ApiServices } from '@quorate/daemon/platform/rpc/services';
 import { recovered, recoveryPlan, recoveryReport, recoveryStatus } from '@quorate/daemon/api/testing/fake-recovery';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
+import type { ApiServices } from '@quorate/daemon/platform/rpc/services';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type CommandOptions, runCommand } from './testing/run-command';
 
 let directory: string;
@@ -27,7 +27,8 @@ beforeEach(async () => {
   const recovery: ApiServices['recovery'] = {
     status: async () => {
       const next = statuses.length > 1 ? statuses.shift() : statuses[0];
-      if (next === undefined || next instanceof AppError) throw next ?? new AppError('STARTING', { message: 'it starts' });
+      if (next === undefined || next instanceof AppError)
+        throw next ?? new AppError('STARTING', { message: 'it starts' });
       return next;
     },
     report: async () => recoveryReport(),
@@ -49,7 +50,8 @@ afterEach(async () => {
   await socket.close({ graceMs: 100 });
   await rm(directory, { recursive: true, force: true });
 });
-const recover = (args: readonly string[], options?: CommandOptions) => runCommand(['--socket', path.join(directory, 's'), 'recover', ...args], options);
+const recover = (args: readonly string[], options?: CommandOptions) =>
+  runCommand(['--socket', path.join(directory, 's'), 'recover', ...args], options);
 
 const done = recoveryStatus({
   generation: 2,
@@ -88,7 +90,9 @@ describe('quorate recover report and plan', () => {
 
 describe('quorate recover status', () => {
   it('says whether it may go on alone, and how far the newest recovery is', async () => {
-    expect((await recover(['status'])).out).toMatch(/lost for 45 s[\s\S]+yes: quorate recover plan[\s\S]+No recovery has been run/);
+    expect((await recover(['status'])).out).toMatch(
+      /lost for 45 s[\s\S]+yes: quorate recover plan[\s\S]+No recovery has been run/,
+    );
     statuses = [done];
     const { out } = await recover(['status']);
     expect(out).toMatch(/no: there is a quorum/);
@@ -104,7 +108,9 @@ describe('quorate recover apply', () => {
     const { out, status } = await recover(['apply', '--confirm', 'n1-g2']);
     expect(status).toBe(0);
     expect(asked).toEqual([['apply', { confirm: 'n1-g2', acceptLoss: false }, 'admin-socket', 'admin']]);
-    expect(out).toMatch(/only replica of cluster \w+ \(generation 1 → 2\)[\s\S]+requested by ada[\s\S]+recovery +done\n/);
+    expect(out).toMatch(
+      /only replica of cluster \w+ \(generation 1 → 2\)[\s\S]+requested by ada[\s\S]+recovery +done\n/,
+    );
   });
 
   it('asks at a terminal, and changes nothing for another word', async () => {
@@ -115,9 +121,14 @@ describe('quorate recover apply', () => {
   });
 
   it('stops at what is in the way; what can be accepted is accepted by --accept-loss', async () => {
-    plan = recoveryPlan({ blockers: [{ text: 'n2 has a more recent Raft log', fix: 'Run the recovery on n2 instead.', canAccept: true }] });
+    plan = recoveryPlan({
+      blockers: [{ text: 'n2 has a more recent Raft log', fix: 'Run the recovery on n2 instead.', canAccept: true }],
+    });
     const refused = await recover(['apply', '--confirm', 'n1-g2']);
-    expect([refused.status, refused.err]).toEqual([errorRow('RECOVERY_REFUSED').exit, expect.stringContaining('Run the recovery on n2 instead.')]);
+    expect([refused.status, refused.err]).toEqual([
+      errorRow('RECOVERY_REFUSED').exit,
+      expect.stringContaining('Run the recovery on n2 instead.'),
+    ]);
     statuses = [done];
     expect((await recover(['apply', '--confirm', 'n1-g2', '--accept-loss', '--json'])).status).toBe(0);
     expect(asked).toEqual([['apply', { confirm: 'n1-g2', acceptLoss: true }, 'admin-socket', 'admin']]);
@@ -126,7 +137,10 @@ describe('quorate recover apply', () => {
   it('says why it was given up', async () => {
     statuses = [recoveryStatus({ recovery: recovered({ outcome: 'failed', problem: 'no room' }) })];
     const { status, err } = await recover(['apply', '--confirm', 'n1-g2']);
-    expect([status, err]).toEqual([errorRow('RECOVERY_REFUSED').exit, expect.stringContaining('the recovery was aborted: no room')]);
+    expect([status, err]).toEqual([
+      errorRow('RECOVERY_REFUSED').exit,
+      expect.stringContaining('the recovery was aborted: no room'),
+    ]);
   });
 });
 
@@ -139,6 +153,10 @@ describe('quorate recover undo', () => {
 
   it('is refused where there is nothing to take back', async () => {
     const { status, err } = await recover(['undo', '--confirm', 'n1-g2']);
-    expect([status, err, asked]).toEqual([errorRow('RECOVERY_REFUSED').exit, expect.stringContaining('there is no recovery to undo'), []]);
+    expect([status, err, asked]).toEqual([
+      errorRow('RECOVERY_REFUSED').exit,
+      expect.stringContaining('there is no recovery to undo'),
+      [],
+    ]);
   });
 });

@@ -2,12 +2,12 @@ import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promise
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { RecoveryKitState } from '@quorate/core/api/recovery-kit';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { recoveryKit } from '@quorate/daemon/api/testing/fake-recovery-kit';
 import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { servePublic } from '@quorate/daemon/api/testing/serve-public';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type CommandOptions, runCommand } from './testing/run-command';
 
 const PASSPHRASE = 'five grey herons and a cat';
@@ -30,7 +30,8 @@ afterEach(async () => {
   await socket.close({ graceMs: 100 });
   await rm(directory, { recursive: true, force: true });
 });
-const quorate = (args: readonly string[], options?: CommandOptions) => runCommand(['--socket', path.join(directory, 's'), 'recovery-kit', ...args], options);
+const quorate = (args: readonly string[], options?: CommandOptions) =>
+  runCommand(['--socket', path.join(directory, 's'), 'recovery-kit', ...args], options);
 const asked = () => fake.calls.filter(({ name }) => name === 'recoveryKit').map(({ args }) => args[0]);
 const filesHere = async () => (await readdir(directory)).filter((name) => name !== 's').sort();
 
@@ -46,19 +47,33 @@ describe('quorate recovery-kit create', () => {
 
   it('takes the passphrase from a file or from standard input, for programs', async () => {
     await writeFile(path.join(directory, 'p'), `${PASSPHRASE}\nmore\n`);
-    expect((await quorate(['create', '--to', file, '--passphrase-file', path.join(directory, 'p'), '--json'])).status).toBe(0);
-    const { out } = await quorate(['create', '--to', `${file}2`, '--passphrase-stdin', '--json'], { input: `${PASSPHRASE}\n` });
+    expect(
+      (await quorate(['create', '--to', file, '--passphrase-file', path.join(directory, 'p'), '--json'])).status,
+    ).toBe(0);
+    const { out } = await quorate(['create', '--to', `${file}2`, '--passphrase-stdin', '--json'], {
+      input: `${PASSPHRASE}\n`,
+    });
     expect(JSON.parse(out)).toMatchObject({ file: `${file}2`, clusterId: 'c0ffee00c0ffee00' });
     expect(asked()).toEqual([{ passphrase: PASSPHRASE }, { passphrase: PASSPHRASE }]);
   });
 
   it('makes nothing when the file is there, when nobody can be asked, when the passphrase is too short', async () => {
     await writeFile(file, 'an older kit');
-    expect(await quorate(['create', '--to', file], { answer: PASSPHRASE })).toMatchObject({ status: 64, err: expect.stringContaining('already exists') });
+    expect(await quorate(['create', '--to', file], { answer: PASSPHRASE })).toMatchObject({
+      status: 64,
+      err: expect.stringContaining('already exists'),
+    });
     expect(await readFile(file, 'utf8')).toBe('an older kit');
-    expect(await quorate(['create', '--to', `${file}2`])).toMatchObject({ status: 64, err: expect.stringContaining('--passphrase-file') });
-    expect((await quorate(['create', '--to', `${file}2`, '--passphrase-file', '/nowhere'])).err).toContain('cannot read the passphrase');
-    expect((await quorate(['create', '--to', `${file}.d/kit`], { answer: PASSPHRASE })).err).toContain('does not exist');
+    expect(await quorate(['create', '--to', `${file}2`])).toMatchObject({
+      status: 64,
+      err: expect.stringContaining('--passphrase-file'),
+    });
+    expect((await quorate(['create', '--to', `${file}2`, '--passphrase-file', '/nowhere'])).err).toContain(
+      'cannot read the passphrase',
+    );
+    expect((await quorate(['create', '--to', `${file}.d/kit`], { answer: PASSPHRASE })).err).toContain(
+      'does not exist',
+    );
     expect((await quorate(['create', '--to', `${file}2`], { answer: 'short' })).status).toBe(64);
     expect([asked(), await filesHere()]).toEqual([[], ['kit.json']]);
   });
@@ -66,9 +81,23 @@ describe('quorate recovery-kit create', () => {
   it('over the network signs in for this alone, and proves the password; a wrong one makes nothing', async () => {
     const served = await servePublic({ fake });
     const over = (password: string) =>
-      runCommand(['--endpoint', served.url, 'recovery-kit', 'create', '--to', file, '--user', 'ada', '--password-stdin', '--passphrase-stdin'], {
-        input: `${password}\n${PASSPHRASE}\n`,
-      });
+      runCommand(
+        [
+          '--endpoint',
+          served.url,
+          'recovery-kit',
+          'create',
+          '--to',
+          file,
+          '--user',
+          'ada',
+          '--password-stdin',
+          '--passphrase-stdin',
+        ],
+        {
+          input: `${password}\n${PASSPHRASE}\n`,
+        },
+      );
     try {
       expect((await over('a wrong password')).err).toContain('SIGN_IN_REFUSED');
       expect(await over('correct horse battery')).toMatchObject({ status: 0, err: '' });
@@ -82,7 +111,13 @@ describe('quorate recovery-kit create', () => {
 describe('quorate recovery-kit show', () => {
   it('says what is known of the newest, and what is wrong with it', async () => {
     expect((await quorate(['show'])).out).toMatch(/^No recovery kit has been created/);
-    const last = { createdAt: '2026-01-02T03:04:05.000Z', createdBy: 'ada', caFingerprint: 'sha256:aa', clusterKeyId: 'beef', generation: 1 };
+    const last = {
+      createdAt: '2026-01-02T03:04:05.000Z',
+      createdBy: 'ada',
+      caFingerprint: 'sha256:aa',
+      clusterKeyId: 'beef',
+      generation: 1,
+    };
     state = { last, problem: 'older-ca' };
     expect((await quorate(['show'])).out).toMatch(
       /created +2026-01-02 03:04:05 UTC by ada[\s\S]*sha256:aa[\s\S]*CA has changed since this kit was created\. Create a new kit/,

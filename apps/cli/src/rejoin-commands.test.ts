@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { Rejoin } from '@quorate/core/api/rejoins';
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { rejoin } from '@quorate/daemon/api/testing/fake-rejoins';
 import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runCommand } from './testing/run-command';
 
 let directory: string;
@@ -19,7 +19,8 @@ beforeEach(async () => {
   asking = [rejoin(), rejoin({ name: 'n4', reason: 'fenced', state: 'refused', by: 'ada' })];
   const all = fakeServices();
   const decide: FakeServices['rejoins']['decide'] = async (name, wish, signal) => {
-    if (!asking.some((one) => one.name === name)) throw new AppError('NOT_FOUND', { message: `no replica ${name} asks to come back` });
+    if (!asking.some((one) => one.name === name))
+      throw new AppError('NOT_FOUND', { message: `no replica ${name} asks to come back` });
     return all.rejoins.decide(name, wish, signal);
   };
   fake = { ...all, rejoins: { list: async () => asking, decide } };
@@ -31,7 +32,8 @@ afterEach(async () => {
   await socket.close({ graceMs: 100 });
   await rm(directory, { recursive: true, force: true });
 });
-const quorate = (...args: readonly string[]) => runCommand(['--socket', path.join(directory, 's'), 'cluster', 'rejoin', ...args]);
+const quorate = (...args: readonly string[]) =>
+  runCommand(['--socket', path.join(directory, 's'), 'cluster', 'rejoin', ...args]);
 
 describe('quorate cluster rejoin', () => {
   it('lists who asks to come back, why, and what was decided', async () => {

@@ -1,11 +1,11 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { RESTORE_ID, restoreStatus } from '@quorate/daemon/api/testing/fake-restore';
 import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterEach, beforeEach, expect, it } from 'vitest';
 import { type CommandOptions, runCommand } from './testing/run-command';
 
 let directory: string;
@@ -26,8 +26,15 @@ afterEach(async () => {
 it('"quorate restore undo" asks for the id, and follows what begins to its end', async () => {
   const id = 'ffeeddccbbaa0011';
   const replicas = [{ name: 'n1', isReachable: true, phase: 'done' as const }];
-  fake = { ...fake, restore: { ...fake.restore, status: async () => ({ restore: restoreStatus({ kind: 'undo', replicas }), refused: null }) } };
-  const undo = (options?: CommandOptions) => runCommand(['--socket', path.join(directory, 's'), 'restore', 'undo', id], options);
+  fake = {
+    ...fake,
+    restore: {
+      ...fake.restore,
+      status: async () => ({ restore: restoreStatus({ kind: 'undo', replicas }), refused: null }),
+    },
+  };
+  const undo = (options?: CommandOptions) =>
+    runCommand(['--socket', path.join(directory, 's'), 'restore', 'undo', id], options);
   const asked = () => fake.calls.filter(({ name }) => name === 'restoreUndo').map(({ args }) => args[0]);
   expect((await undo()).err).toContain('CONFIRMATION_REQUIRED');
   expect(asked()).toEqual([]);

@@ -2,11 +2,11 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { caRotation, keyRotation } from '@quorate/daemon/api/testing/fake-ca';
 import { clusterStatus, type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type CommandOptions, runCommand } from './testing/run-command';
 
 let directory: string;
@@ -23,7 +23,8 @@ afterEach(async () => {
   await socket.close({ graceMs: 100 });
   await rm(directory, { recursive: true, force: true });
 });
-const quorate = (args: readonly string[], options?: CommandOptions) => runCommand(['--socket', path.join(directory, 's'), ...args], options);
+const quorate = (args: readonly string[], options?: CommandOptions) =>
+  runCommand(['--socket', path.join(directory, 's'), ...args], options);
 const inputOf = (name: string) => fake.calls.find((one) => one.name === name)?.args[0];
 
 describe('quorate ca rotate', () => {
@@ -60,7 +61,10 @@ describe('quorate ca rotate', () => {
     const held = caRotation({ phase: 'trust-both', isHeld: true, now: 'it is held', replicas: there });
     fake = { ...fake, ca: { ...fake.ca, rotation: async () => ({ rotation: held }) } };
     const { out } = await quorate(['ca', 'rotate', 'start', '--pause', '--yes']);
-    expect([inputOf('caRotationStart'), out]).toEqual([expect.objectContaining({ hold: true }), expect.stringContaining('quorate ca rotate resume')]);
+    expect([inputOf('caRotationStart'), out]).toEqual([
+      expect.objectContaining({ hold: true }),
+      expect.stringContaining('quorate ca rotate resume'),
+    ]);
     expect((await quorate(['ca', 'bundle'])).out.match(/BEGIN CERTIFICATE/g)).toHaveLength(2);
     expect((await quorate(['ca', 'rotate', 'resume'])).status).toBe(0);
     expect(inputOf('caRotationResume')).toBe('local administrator');

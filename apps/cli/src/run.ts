@@ -55,7 +55,9 @@ export const runQuorate = async (args: readonly string[], deps: SessionDeps): Pr
 /** As in kubectl, `get` without a name lists the resources. Returns the arguments of that `list` command, or null. */
 const asListCommand = (error: CommanderError, program: Command, args: readonly string[]): readonly string[] | null => {
   const { command, rest } = descend(program, program.args);
-  const lacksName = error.code === 'commander.missingArgument' || (error.code === 'commander.unknownOption' && rest[0]?.startsWith('-'));
+  const lacksName =
+    error.code === 'commander.missingArgument' ||
+    (error.code === 'commander.unknownOption' && rest[0]?.startsWith('-'));
   const typedVerb = program.args.at(-rest.length - 1);
   if (!lacksName || typedVerb !== 'get' || command.name() !== 'show' || command.parent === null) return null;
   return childOf(command.parent, 'list') === undefined ? null : args.with(args.indexOf('get'), 'list');

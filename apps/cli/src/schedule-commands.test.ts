@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { Schedule } from '@quorate/core/api/schedules';
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { fakeJobs, job } from '@quorate/daemon/api/testing/fake-jobs';
 import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type CommandOptions, runCommand } from './testing/run-command';
 
 let directory: string;
@@ -26,7 +26,8 @@ afterEach(async () => {
   await socket.close({ graceMs: 100 });
   await rm(directory, { recursive: true, force: true });
 });
-const quorate = (args: readonly string[], options?: CommandOptions) => runCommand(['--socket', path.join(directory, 's'), ...args], options);
+const quorate = (args: readonly string[], options?: CommandOptions) =>
+  runCommand(['--socket', path.join(directory, 's'), ...args], options);
 
 const schedule = (part: Partial<Schedule> = {}): Schedule => ({
   name: 'nightly',
@@ -75,7 +76,8 @@ const have = (schedules: readonly Schedule[], unreadable: readonly string[] = []
         return { before: null, after: schedule({ name: input.name }) };
       },
       get: async (name) => find(name),
-      list: async (input) => note('list', input, { schedules: [...schedules], unreadable: [...unreadable], nextCursor: null }),
+      list: async (input) =>
+        note('list', input, { schedules: [...schedules], unreadable: [...unreadable], nextCursor: null }),
       pause: async (input) => note('pause', input, { before: find(input.name), after: schedule({ isPaused: true }) }),
       resume: async (input) => note('resume', input, { before: find(input.name), after: schedule() }),
       remove: async (input) => note('remove', input, find(input.name)),
@@ -87,15 +89,25 @@ const have = (schedules: readonly Schedule[], unreadable: readonly string[] = []
 describe('quorate schedule list and show', () => {
   it('tell when each ticks next, what the last tick made, and what is wrong', async () => {
     const problem = { code: 'INVALID_INPUT', message: 'no such kind', at: '2026-01-02T03:04:10.000Z' };
-    have([schedule(), schedule({ name: 'often', timing: { everyMs: 90_000 }, isPaused: true, next: [], last: null, problem })], ['broken']);
-    expect((await quorate(['schedule', 'list'])).out).toBe(`NAME     SCHEDULE                   KIND  NEXT RUN  LAST RUN            PROBLEM
+    have(
+      [
+        schedule(),
+        schedule({ name: 'often', timing: { everyMs: 90_000 }, isPaused: true, next: [], last: null, problem }),
+      ],
+      ['broken'],
+    );
+    expect(
+      (await quorate(['schedule', 'list'])).out,
+    ).toBe(`NAME     SCHEDULE                   KIND  NEXT RUN  LAST RUN            PROBLEM
 nightly  0 3 * * * (Europe/Berlin)  a.b   in 1 min  10 s ago: jobone01
 often    every 90s                  a.b   paused    never               INVALID_INPUT
 
 These schedules cannot be read and are not running: broken. Recreate or delete them.
 `);
     have([]);
-    expect((await quorate(['schedule', 'list'])).out).toMatch(/^No schedules found\. Create one with "quorate schedule set/);
+    expect((await quorate(['schedule', 'list'])).out).toMatch(
+      /^No schedules found\. Create one with "quorate schedule set/,
+    );
   });
 
   it('show all of one, the next ticks below', async () => {
@@ -103,8 +115,12 @@ These schedules cannot be read and are not running: broken. Recreate or delete t
     expect(out).toMatch(
       /schedule +0 3 \* \* \* \(Europe\/Berlin\)\nstate +active[\s\S]*attempts +3\ntimeout +1m\nmissed runs +run all \(2 skipped so far\)\noverlap +skip a run while/,
     );
-    expect(out).toMatch(/next runs\n {2}2026-01-0\d \d\d:\d\d:15 \S+ \(in 1 min\)\n {2}2026-01-0\d \d\d:\d\d:15 \S+ \(in 1 d\)\n$/);
-    expect(JSON.parse((await quorate(['schedule', 'show', 'nightly', '--json'])).out)).toEqual({ schedule: schedule() });
+    expect(out).toMatch(
+      /next runs\n {2}2026-01-0\d \d\d:\d\d:15 \S+ \(in 1 min\)\n {2}2026-01-0\d \d\d:\d\d:15 \S+ \(in 1 d\)\n$/,
+    );
+    expect(JSON.parse((await quorate(['schedule', 'show', 'nightly', '--json'])).out)).toEqual({
+      schedule: schedule(),
+    });
     expect((await quorate(['schedule', 'show', 'none'])).status).toBe(65);
   });
 });
@@ -112,7 +128,21 @@ These schedules cannot be read and are not running: broken. Recreate or delete t
 describe('quorate schedule set', () => {
   it('makes one of what the options say', async () => {
     have([]);
-    await quorate(['schedule', 'set', 'ping', '--every', '5m', '--kind', 'http.request', '--payload', '{"url": "u"}', '--missed', 'skip', '--overlap', 'skip']);
+    await quorate([
+      'schedule',
+      'set',
+      'ping',
+      '--every',
+      '5m',
+      '--kind',
+      'http.request',
+      '--payload',
+      '{"url": "u"}',
+      '--missed',
+      'skip',
+      '--overlap',
+      'skip',
+    ]);
     await quorate([
       'schedule',
       'set',
@@ -179,10 +209,16 @@ describe('quorate schedule set', () => {
 
   it('says what is missing or contradicts itself', async () => {
     have([]);
-    expect((await quorate(['schedule', 'set', 'new', '--kind', 'a.b'])).err).toContain('it requires --kind and either --cron or --every');
+    expect((await quorate(['schedule', 'set', 'new', '--kind', 'a.b'])).err).toContain(
+      'it requires --kind and either --cron or --every',
+    );
     expect((await quorate(['schedule', 'set', 'new', '--every', '1m'])).err).toContain('it requires --kind');
-    expect((await quorate(['schedule', 'set', 'new', '--every', '1m', '--cron', '* * * * *', '--kind', 'a.b'])).status).toBe(64);
-    expect((await quorate(['schedule', 'set', 'New!', '--every', '1m', '--kind', 'a.b'])).err).toContain('must be 1 to 63 lowercase letters');
+    expect(
+      (await quorate(['schedule', 'set', 'new', '--every', '1m', '--cron', '* * * * *', '--kind', 'a.b'])).status,
+    ).toBe(64);
+    expect((await quorate(['schedule', 'set', 'New!', '--every', '1m', '--kind', 'a.b'])).err).toContain(
+      'must be 1 to 63 lowercase letters',
+    );
     expect((await quorate(['schedule', 'set', 'new', '--every', 'often', '--kind', 'a.b'])).status).toBe(64);
     expect(puts).toEqual([]);
   });
@@ -191,9 +227,14 @@ describe('quorate schedule set', () => {
 describe('quorate schedule pause, resume, run, remove', () => {
   it('do so, and say what is now', async () => {
     expect((await quorate(['schedule', 'pause', 'nightly'])).out).toBe('nightly  0 3 * * * (Europe/Berlin)  paused\n');
-    expect((await quorate(['schedule', 'resume', 'nightly'])).out).toBe('nightly  0 3 * * * (Europe/Berlin)  in 1 min\n');
+    expect((await quorate(['schedule', 'resume', 'nightly'])).out).toBe(
+      'nightly  0 3 * * * (Europe/Berlin)  in 1 min\n',
+    );
     expect((await quorate(['schedule', 'run', 'nightly'])).out).toBe('jobone01  queued\n');
-    expect(await quorate(['schedule', 'run', 'nightly', '--wait'])).toMatchObject({ status: 10, out: 'jobone01  failed  E: no\n' });
+    expect(await quorate(['schedule', 'run', 'nightly', '--wait'])).toMatchObject({
+      status: 10,
+      out: 'jobone01  failed  E: no\n',
+    });
     expect((await quorate(['schedule', 'run', 'none'])).status).toBe(65);
     expect(asked).toEqual([
       ['pause', { name: 'nightly' }],
@@ -206,7 +247,9 @@ describe('quorate schedule pause, resume, run, remove', () => {
   it('remove after the name was typed, and only what was seen', async () => {
     expect((await quorate(['schedule', 'delete', 'nightly'])).err).toContain('CONFIRMATION_REQUIRED');
     expect((await quorate(['schedule', 'delete', 'nightly'], { answer: 'daily' })).status).toBe(64);
-    expect((await quorate(['schedule', 'delete', 'nightly'], { answer: 'nightly' })).out).toBe('deleted schedule nightly\n');
+    expect((await quorate(['schedule', 'delete', 'nightly'], { answer: 'nightly' })).out).toBe(
+      'deleted schedule nightly\n',
+    );
     expect((await quorate(['schedule', 'delete', 'nightly', '--yes', '--json'])).out).toBe('{"name":"nightly"}\n');
     expect(asked).toEqual([
       ['remove', { name: 'nightly', ifMatch: '7' }],

@@ -78,7 +78,8 @@ export const createSession = (deps: SessionDeps, options: GlobalOptions): Sessio
       if (connected !== null) await keepPins(contexts, connected.contextName, fingerprints).catch(() => undefined);
     },
     keepLearnt: async () => {
-      if (connected !== null) await keepKnown(contexts, connected.contextName, connected.client.knownUrls()).catch(() => undefined);
+      if (connected !== null)
+        await keepKnown(contexts, connected.contextName, connected.client.knownUrls()).catch(() => undefined);
     },
   };
 };
@@ -88,7 +89,8 @@ const keepPins = async (file: ContextsFile, name: string, fingerprints: readonly
   const context = contextNamed(all, name);
   const isPinned = splitPins(context.caFingerprint ?? '').some((pin) => fingerprints.includes(pin));
   const caFingerprint = fingerprints.join(',');
-  if (isPinned && caFingerprint !== context.caFingerprint) await file.write(withContext(all, name, { ...context, caFingerprint }));
+  if (isPinned && caFingerprint !== context.caFingerprint)
+    await file.write(withContext(all, name, { ...context, caFingerprint }));
 };
 
 /** Nothing is lost when this fails: the endpoints that were named are still there. */
@@ -96,5 +98,6 @@ const keepKnown = async (file: ContextsFile, name: string, urls: readonly string
   const all = await file.read();
   const context = contextNamed(all, name);
   const known = urls.filter((url) => !context.endpoints.includes(url));
-  if (JSON.stringify(known) !== JSON.stringify(context.known)) await file.write(withContext(all, name, { ...context, known }));
+  if (JSON.stringify(known) !== JSON.stringify(context.known))
+    await file.write(withContext(all, name, { ...context, known }));
 };

@@ -1,8 +1,8 @@
 import { Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { readPasswordFromInput } from '@quorate/daemon/cli/read-password';
 import { afterEach, expect, it, vi } from 'vitest';
 import { processTerminal } from './terminal';
-import { readPasswordFromInput } from '@quorate/daemon/cli/read-password';
 
 const TEXT = 'Grüße 10 €';
 
@@ -18,6 +18,8 @@ it.each([
   ['quorate', () => processTerminal({}).readInput()],
   ['quorated', readPasswordFromInput],
 ])('%s reads characters whole that a pipe has cut in pieces', async (_program, read) => {
-  vi.spyOn(process, 'stdin', 'get').mockReturnValue(Readable.from(byteByByte(), { objectMode: false }) as typeof process.stdin);
+  vi.spyOn(process, 'stdin', 'get').mockReturnValue(
+    Readable.from(byteByByte(), { objectMode: false }) as typeof process.stdin,
+  );
   expect(await read()).toBe(TEXT);
 });

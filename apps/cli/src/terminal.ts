@@ -77,7 +77,8 @@ const readInput = async (maxChars = MAX_INPUT_CHARS): Promise<string> => {
   // A character may be cut between two pieces.
   for await (const chunk of process.stdin.setEncoding('utf8')) {
     text += String(chunk);
-    if (text.length > maxChars) throw new AppError('INVALID_INPUT', { message: `standard input exceeds the limit of ${maxChars} characters` });
+    if (text.length > maxChars)
+      throw new AppError('INVALID_INPUT', { message: `standard input exceeds the limit of ${maxChars} characters` });
   }
   return text;
 };

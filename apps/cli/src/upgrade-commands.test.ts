@@ -2,11 +2,11 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { upgradePlan, upgradeStatus } from '@quorate/daemon/api/testing/fake-upgrade';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type CommandOptions, runCommand } from './testing/run-command';
 
 let directory: string;
@@ -23,7 +23,8 @@ afterEach(async () => {
   await socket.close({ graceMs: 100 });
   await rm(directory, { recursive: true, force: true });
 });
-const quorate = (args: readonly string[], options?: CommandOptions) => runCommand(['--socket', path.join(directory, 's'), 'upgrade', ...args], options);
+const quorate = (args: readonly string[], options?: CommandOptions) =>
+  runCommand(['--socket', path.join(directory, 's'), 'upgrade', ...args], options);
 const inputOf = (name: string) => fake.calls.find((one) => one.name === name)?.args[0];
 const answer = (part: Partial<FakeServices['upgrade']>) => {
   fake = { ...fake, upgrade: { ...fake.upgrade, ...part } };
@@ -40,7 +41,9 @@ describe('quorate upgrade plan', () => {
 
   it('says what is missing, and that red refuses it', async () => {
     const red = { gate: 'members', outcome: 'red', detail: 'n3 does not answer' } as const;
-    answer({ plan: async () => upgradePlan({ gates: [red], missing: ['Put etcd 3.6 on every host.'], confirm: null }) });
+    answer({
+      plan: async () => upgradePlan({ gates: [red], missing: ['Put etcd 3.6 on every host.'], confirm: null }),
+    });
     const { out } = await quorate(['plan']);
     expect(out).toMatch(/members +FAILED +n3 does not answer/);
     expect(out).toContain('- Put etcd 3.6 on every host.\n');
@@ -61,12 +64,16 @@ describe('quorate upgrade start', () => {
     expect(inputOf('upgradeStart')).toBeUndefined();
     const { status: code, out } = await quorate(['start', '--no-snapshot'], { answer: 'upgrade' });
     expect(inputOf('upgradeStart')).toEqual({ etcd: [], downgrade: false, snapshot: false, confirm: 'etcd 3.6.17' });
-    expect(out).toMatch(/1 of 1, etcd 3\.6\.17: creating the pre-upgrade backup\nround 1 of 1, etcd 3\.6\.17: n3 is restarting with etcd 3\.6\.17\ndone\n/);
+    expect(out).toMatch(
+      /1 of 1, etcd 3\.6\.17: creating the pre-upgrade backup\nround 1 of 1, etcd 3\.6\.17: n3 is restarting with etcd 3\.6\.17\ndone\n/,
+    );
     expect(code).toBe(0);
   });
 
   it('ends with what is wrong when the upgrade stops', async () => {
-    answer({ status: async () => ({ upgrade: upgradeStatus({ state: 'stopped', now: 'etcd 3.6.17 failed to start on n2' }) }) });
+    answer({
+      status: async () => ({ upgrade: upgradeStatus({ state: 'stopped', now: 'etcd 3.6.17 failed to start on n2' }) }),
+    });
     const { status, err } = await quorate(['start', '--yes']);
     expect(err).toContain('the upgrade stopped: etcd 3.6.17 failed to start on n2');
     expect(status).not.toBe(0);

@@ -1,16 +1,16 @@
 /** Machines from the command line down to QEMU, on one real replica that is a node. */
 import { appendFile, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { killQemusBelow, qemusBelow } from '@quorate/agent/testing/machines';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import type { Vm, VmTask } from '@quorate/core/api/vms';
 import { numberOf } from '@quorate/core/compute/network';
 import type { AddressRange, GuestFilter } from '@quorate/core/compute/network-rules';
 import type { QuorateEvent } from '@quorate/core/events/event';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { killQemusBelow, qemusBelow } from '@quorate/agent/testing/machines';
+import { createHost, type Daemon, type Host, openQuorated, type Quorated } from '@quorate/daemon/cli/testing/quorated';
 import { qemuHere } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING, tinyGuestImage } from '@quorate/qemu/tiny-guest';
-import { createHost, type Daemon, type Host, openQuorated, type Quorated } from '@quorate/daemon/cli/testing/quorated';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { runCommand } from './testing/run-command';
 
 let quorated: Quorated;
@@ -18,7 +18,8 @@ let host: Host;
 let daemon: Daemon;
 let token: string;
 
-const quorate = (line: string, input = '') => runCommand(['--socket', join(host.dataDir, 's'), ...line.split(' ')], { now: Date.now, input });
+const quorate = (line: string, input = '') =>
+  runCommand(['--socket', join(host.dataDir, 's'), ...line.split(' ')], { now: Date.now, input });
 const said = async (line: string, input = ''): Promise<string> => {
   const { status, out, err } = await quorate(line, input);
   if (status !== 0) throw new Error(`quorate ${line} ended with ${status}: ${err}`);
@@ -28,17 +29,28 @@ const refused = async (line: string): Promise<string> => (await quorate(line)).e
 const shown = async (name: string): Promise<Vm> => JSON.parse(await said(`vm show ${name} --json`));
 const names = async (): Promise<string[]> => JSON.parse(await said('vm list --json')).vms.map(({ name }: Vm) => name);
 const volumes = async (name: string) =>
-  (await readdir(host.dataDir, { recursive: true })).filter((file) => new RegExp(`/${name}-[0-9a-f]{8}-`).test(file)).length;
+  (await readdir(host.dataDir, { recursive: true })).filter((file) => new RegExp(`/${name}-[0-9a-f]{8}-`).test(file))
+    .length;
 const eventsOf = async (subject: string) =>
   ((await host.call('query', 'events.list', { subject })) as { events: QuorateEvent[] }).events.map(({ type }) => type);
-const greetings = async (name: string) => ((await host.call('query', 'vms.consoleLog', { name })) as { text: string }).text.split(TINY_GREETING).length - 1;
-const rest = (method: string, path: string, { body, key, as = token }: { body?: object; key?: string; as?: string } = {}) =>
+const greetings = async (name: string) =>
+  ((await host.call('query', 'vms.consoleLog', { name })) as { text: string }).text.split(TINY_GREETING).length - 1;
+const rest = (
+  method: string,
+  path: string,
+  { body, key, as = token }: { body?: object; key?: string; as?: string } = {},
+) =>
   fetch(`http://${host.address}:8080${path}`, {
     method,
-    headers: { authorization: `Bearer ${as}`, ...(body && { 'content-type': 'application/json' }), ...(key && { 'idempotency-key': key }) },
+    headers: {
+      authorization: `Bearer ${as}`,
+      ...(body && { 'content-type': 'application/json' }),
+      ...(key && { 'idempotency-key': key }),
+    },
     ...(body && { body: JSON.stringify(body) }),
   });
-const tokenFor = async (role: string) => CreateApiTokenOutputSchema.parse(await host.call('mutation', 'access.tokens.create', { name: role, role })).plaintext;
+const tokenFor = async (role: string) =>
+  CreateApiTokenOutputSchema.parse(await host.call('mutation', 'access.tokens.create', { name: role, role })).plaintext;
 
 /** The least that firmware boots: ISO 9660's first descriptor, El Torito's record and catalogue, and the tiny guest, in sectors of 2 KiB. */
 const bootableIso = (): Buffer => {
@@ -70,11 +82,20 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
 
   it('makes a machine whose process runs and speaks, and keeps its password nowhere', async () => {
     await expect.poll(() => said('node list')).toMatch(/n1 +ready/);
-    expect(await said(`vm create web ${SMALL} --user ada --password-stdin`, 'correct-horse\n')).toContain('VM web is running on node n1');
-    expect(await shown('web')).toMatchObject({ state: 'running', pid: qemusBelow(host.dataDir)[0], task: null, failure: null });
+    expect(await said(`vm create web ${SMALL} --user ada --password-stdin`, 'correct-horse\n')).toContain(
+      'VM web is running on node n1',
+    );
+    expect(await shown('web')).toMatchObject({
+      state: 'running',
+      pid: qemusBelow(host.dataDir)[0],
+      task: null,
+      failure: null,
+    });
     await expect.poll(() => greetings('web')).toBe(1);
     expect(await said('vm list')).toMatch(/web +running +n1/);
-    expect((await said('job list --json')) + (await said('audit list --json')) + daemon.stderr()).not.toMatch(/correct-horse|\$6\$/);
+    expect((await said('job list --json')) + (await said('audit list --json')) + daemon.stderr()).not.toMatch(
+      /correct-horse|\$6\$/,
+    );
     expect(await said('vm list --search nothing')).toContain('No results match');
   });
 
@@ -110,18 +131,28 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
     await said('vm resize web 8M');
     await said('vm snapshot create web clean');
     await said('vm stop web');
-    expect(await shown('web')).toMatchObject({ state: 'stopped', pid: null, snapshots: [{ name: 'clean', hasMemory: true }] });
+    expect(await shown('web')).toMatchObject({
+      state: 'stopped',
+      pid: null,
+      snapshots: [{ name: 'clean', hasMemory: true }],
+    });
     expect(await refused('vm pause web')).toContain('error VM_STATE');
     expect((await shown('web')).failure).toMatchObject({ kind: 'vm.pause', code: 'VM_STATE' });
     await said('vm snapshot revert web clean --yes');
     await said('vm set web --memory 32M');
-    expect(await shown('web')).toMatchObject({ state: 'running', isRestartNeeded: true, disks: [{ sizeBytes: 8 * 2 ** 20 }], failure: null });
+    expect(await shown('web')).toMatchObject({
+      state: 'running',
+      isRestartNeeded: true,
+      disks: [{ sizeBytes: 8 * 2 ** 20 }],
+      failure: null,
+    });
     expect(await greetings('web')).toBe(2);
     // The hint comes from the node and passes through the job record.
     const hint = /to fix:? +Change the VM to/i;
     expect(await refused('vm snapshot revert web clean --yes')).toMatch(hint);
     const jobId = (await shown('web')).failure?.jobId;
-    for (const text of [await refused(`job wait ${jobId}`), await said(`job show ${jobId}`), await said('vm show web')]) expect(text).toMatch(hint);
+    for (const text of [await refused(`job wait ${jobId}`), await said(`job show ${jobId}`), await said('vm show web')])
+      expect(text).toMatch(hint);
     expect(await (await rest('GET', `/v1/jobs/${jobId}`)).json()).toMatchObject({
       error: { code: 'VM_STATE', hint: expect.stringContaining('Change the VM') },
     });
@@ -155,15 +186,22 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
 
   it('creates one VM, one job and one audit entry for concurrent requests with the same idempotency key', async () => {
     const create = async (name: string, key?: string) => {
-      const answer = await rest('POST', '/v1/vms', { body: { name, memoryBytes: 2 ** 24, start: false, nics: [] }, ...(key && { key }) });
+      const answer = await rest('POST', '/v1/vms', {
+        body: { name, memoryBytes: 2 ** 24, start: false, nics: [] },
+        ...(key && { key }),
+      });
       return { status: answer.status, task: (await answer.json()) as VmTask };
     };
     const same = await Promise.all([create('twin', 'a-click'), create('twin', 'a-click')]);
     expect([same[0].status, same[1], await create('twin', 'a-click')]).toEqual([202, same[0], same[0]]);
     const rivals = await Promise.all([create('rival'), create('rival')]);
     expect(rivals.map(({ status }) => status).sort()).toEqual([202, 409]);
-    const { entries } = (await host.call('query', 'audit.list', { action: 'vms.create' })) as { entries: { target: string; result: string }[] };
-    const told = entries.flatMap(({ target, result }) => (['twin', 'rival'].includes(target) ? [`${target} ${result}`] : []));
+    const { entries } = (await host.call('query', 'audit.list', { action: 'vms.create' })) as {
+      entries: { target: string; result: string }[];
+    };
+    const told = entries.flatMap(({ target, result }) =>
+      ['twin', 'rival'].includes(target) ? [`${target} ${result}`] : [],
+    );
     expect(told.sort()).toEqual(['rival done', 'rival refused', 'twin done']);
     for (const { task } of [same[0], ...rivals.filter(({ status }) => status === 202)]) {
       await said(`job wait ${task.jobId}`);
@@ -197,13 +235,19 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
   });
 
   it("sends the replica's ports and the rules of a network to the node", async () => {
-    const filter = async (): Promise<GuestFilter> => JSON.parse(await readFile(join(host.dataDir, 'node/networks/filter.json'), 'utf8'));
+    const filter = async (): Promise<GuestFilter> =>
+      JSON.parse(await readFile(join(host.dataDir, 'node/networks/filter.json'), 'utf8'));
     const isReplica = ({ first, last }: AddressRange) => first === numberOf('127.0.52.10') && last === first;
-    const blockedPorts = async () => new Set((await filter()).blocked.filter(({ ranges }) => ranges.some(isReplica)).flatMap(({ ports }) => ports));
+    const blockedPorts = async () =>
+      new Set((await filter()).blocked.filter(({ ranges }) => ranges.some(isReplica)).flatMap(({ ports }) => ports));
     await expect.poll(async () => (await blockedPorts()).size).toBe(4);
     expect(await refused('network set-rules default')).toContain('--clear');
-    expect(await said('network set-rules default --allow api --deny 192.0.2.0/24')).toContain('allow: api\ndeny: 192.0.2.0/24');
-    await expect.poll(async () => (await filter()).networks[0]?.rules.at(-1)).toMatchObject({ first: numberOf('192.0.2.0'), isAllowed: false });
+    expect(await said('network set-rules default --allow api --deny 192.0.2.0/24')).toContain(
+      'allow: api\ndeny: 192.0.2.0/24',
+    );
+    await expect
+      .poll(async () => (await filter()).networks[0]?.rules.at(-1))
+      .toMatchObject({ first: numberOf('192.0.2.0'), isAllowed: false });
     await said('network set-rules default --clear');
     await expect.poll(async () => (await filter()).networks[0]?.rules).toEqual([]);
   });
@@ -221,7 +265,9 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
     await expect.poll(names).toEqual(['web']);
   });
 
-  it('finds the same process after the daemon was killed, tells when that dies, and leaves nothing when it is deleted', { tags: ['extended'] }, async () => {
+  it('finds the same process after the daemon was killed, tells when that dies, and leaves nothing when it is deleted', {
+    tags: ['extended'],
+  }, async () => {
     const { pid } = await shown('web');
     daemon.signal('SIGKILL');
     await daemon.ended;
@@ -234,7 +280,9 @@ describe.skipIf(qemuHere === null)('quorate vm', () => {
     await said('vm start web');
     const metrics = async () => (await rest('GET', '/metrics')).text();
     await expect.poll(metrics).toMatch(/quorate_vm_memory_bytes\{vm="web",node="n1"\} [1-9]/);
-    await expect.poll(metrics, { timeout: 30_000, interval: 500 }).toMatch(/quorate_vm_disk_read_bytes_total\{vm="web",node="n1"\} [1-9]/);
+    await expect
+      .poll(metrics, { timeout: 30_000, interval: 500 })
+      .toMatch(/quorate_vm_disk_read_bytes_total\{vm="web",node="n1"\} [1-9]/);
     expect(await metrics()).toMatch(/quorate_vm_cpu_seconds_total\{vm="web",node="n1"\} [\d.]*[1-9]/);
     await said('vm delete web --yes');
     expect([await names(), await volumes('web'), qemusBelow(host.dataDir)]).toEqual([[], 0, []]);

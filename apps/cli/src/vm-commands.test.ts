@@ -1,11 +1,11 @@
 /** The commands that users of kubectl, virsh, qm and incus try first, against an API with fake VMs. */
 import type { Vm } from '@quorate/core/api/vms';
-import { describe, expect, it, onTestFinished } from 'vitest';
-import { parse } from 'yaml';
 import { OPERATOR_TOKEN } from '@quorate/daemon/api/testing/fake-access';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { fakeVms } from '@quorate/daemon/api/testing/fake-vms';
 import { servePublic } from '@quorate/daemon/api/testing/serve-public';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { parse } from 'yaml';
 import { runCommand } from './testing/run-command';
 
 const GIB = 2 ** 30;
@@ -13,7 +13,8 @@ const GIB = 2 ** 30;
 const connect = async () => {
   const { url, close } = await servePublic({ fake: fakeServices({ vms: fakeVms(true) }) });
   onTestFinished(close);
-  const quorate = (line: string) => runCommand([...line.split(' '), '--endpoint', url], { env: { QUORATE_TOKEN: OPERATOR_TOKEN }, columns: 80 });
+  const quorate = (line: string) =>
+    runCommand([...line.split(' '), '--endpoint', url], { env: { QUORATE_TOKEN: OPERATOR_TOKEN }, columns: 80 });
   const outputOf = async (line: string): Promise<string> => {
     const { status, out, err } = await quorate(line);
     expect([status, err]).toEqual([0, '']);
@@ -57,15 +58,21 @@ describe('familiar commands', () => {
     expect(await outputOf(line)).toMatch(/^NAME +STATE/);
   });
 
-  it.each(['migrate web1 n7', 'migrate web1 --node n7', 'migrate web1 --target n7', 'move web1 --to n7'])('migrates with "vm %s"', async (line) => {
-    const { outputOf, getVm } = await connect();
-    await outputOf(`vm ${line} --no-wait`);
-    expect((await getVm('web1')).node).toBe('n7');
-  });
+  it.each(['migrate web1 n7', 'migrate web1 --node n7', 'migrate web1 --target n7', 'move web1 --to n7'])(
+    'migrates with "vm %s"',
+    async (line) => {
+      const { outputOf, getVm } = await connect();
+      await outputOf(`vm ${line} --no-wait`);
+      expect((await getVm('web1')).node).toBe('n7');
+    },
+  );
 
   it('rejects two different target nodes', async () => {
     const { quorate } = await connect();
-    expect(await quorate('vm migrate web1 n7 --to n8')).toMatchObject({ status: 64, err: expect.stringContaining('more than one target node') });
+    expect(await quorate('vm migrate web1 n7 --to n8')).toMatchObject({
+      status: 64,
+      err: expect.stringContaining('more than one target node'),
+    });
   });
 
   it('resizes a disk to an absolute or a relative size', async () => {
@@ -93,6 +100,9 @@ describe('familiar commands', () => {
   it('summarizes nodes and VMs in "quorate status"', async () => {
     const { outputOf } = await connect();
     expect(await outputOf('status')).toMatch(/Nodes +3 \(3 ready\)\nVMs +\d+ \(.*running/);
-    expect(JSON.parse(await outputOf('status --json'))).toMatchObject({ cluster: { quorum: { hasQuorum: true } }, nodes: { total: 3, states: { ready: 3 } } });
+    expect(JSON.parse(await outputOf('status --json'))).toMatchObject({
+      cluster: { quorum: { hasQuorum: true } },
+      nodes: { total: 3, states: { ready: 3 } },
+    });
   });
 });

@@ -1,7 +1,6 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { ACCESS_TOKEN, OPERATOR_TOKEN } from '@quorate/daemon/api/testing/fake-access';
 import { fakeConsoles } from '@quorate/daemon/api/testing/fake-consoles';
@@ -9,6 +8,7 @@ import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { fakeVms } from '@quorate/daemon/api/testing/fake-vms';
 import { servePublic } from '@quorate/daemon/api/testing/serve-public';
 import { silentLogger } from '@quorate/kit/logger';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { runCommand } from './testing/run-command';
 
 const ESCAPE = '\u001d';
@@ -31,7 +31,14 @@ const sit = (args: readonly string[], token = OPERATOR_TOKEN) => {
     };
   };
   const sees = (text: RegExp) => vi.waitFor(() => expect(seat.shown).toMatch(text), { timeout: 10_000 });
-  return { seat, sees, ended: runCommand(['vm', 'console', ...args], { env: args.includes('--socket') ? {} : { QUORATE_TOKEN: token }, raw }) };
+  return {
+    seat,
+    sees,
+    ended: runCommand(['vm', 'console', ...args], {
+      env: args.includes('--socket') ? {} : { QUORATE_TOKEN: token },
+      raw,
+    }),
+  };
 };
 
 describe('quorate vm console', () => {
@@ -61,7 +68,10 @@ describe('quorate vm console', () => {
   it('works for root, over the admin socket', async () => {
     const dir = await mkdtemp(path.join(tmpdir(), 'console-'));
     const services = fakeServices();
-    const local = { restart: () => undefined, state: () => ({ pid: 1, stage: 'serving' as const, memberName: 'n1', dataDir: dir, log: [], error: null }) };
+    const local = {
+      restart: () => undefined,
+      state: () => ({ pid: 1, stage: 'serving' as const, memberName: 'n1', dataDir: dir, log: [], error: null }),
+    };
     const socket = await createAdminSocket({ services: () => services, local, logger: silentLogger });
     onTestFinished(() => socket.close().then(() => rm(dir, { recursive: true })));
     await socket.listen(path.join(dir, 'admin.sock'));
@@ -77,7 +87,9 @@ describe('quorate vm console', () => {
       status: 69,
       err: expect.stringContaining('node n9, which hosts VM far, is not responding'),
     });
-    expect(await runCommand(['vm', 'logs', 'web1', '--endpoint', url], { env: { QUORATE_TOKEN: OPERATOR_TOKEN } })).toMatchObject({
+    expect(
+      await runCommand(['vm', 'logs', 'web1', '--endpoint', url], { env: { QUORATE_TOKEN: OPERATOR_TOKEN } }),
+    ).toMatchObject({
       status: 0,
       out: 'web1 login: ',
     });
@@ -91,7 +103,11 @@ describe('quorate vm logs -f', () => {
     const interrupt = new AbortController();
     const output = { text: '' };
     const onOut = (text: string) => void Object.assign(output, { text });
-    const ended = runCommand(['vm', 'logs', 'web1', '-f', '--endpoint', url], { env: { QUORATE_TOKEN: OPERATOR_TOKEN }, signal: interrupt.signal, onOut });
+    const ended = runCommand(['vm', 'logs', 'web1', '-f', '--endpoint', url], {
+      env: { QUORATE_TOKEN: OPERATOR_TOKEN },
+      signal: interrupt.signal,
+      onOut,
+    });
     await expect.poll(() => output.text, { timeout: 10_000 }).toMatch(/web1 login: $/);
     guests[0]?.push('kernel panic');
     await expect.poll(() => output.text, { timeout: 10_000 }).toMatch(/kernel panic$/);

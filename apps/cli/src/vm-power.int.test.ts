@@ -2,14 +2,14 @@
 // @module-tag extended
 import { appendFile, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { killQemusBelow, qemusBelow } from '@quorate/agent/testing/machines';
 import type { Vm } from '@quorate/core/api/vms';
 import type { QuorateEvent } from '@quorate/core/events/event';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { parse } from 'yaml';
-import { killQemusBelow, qemusBelow } from '@quorate/agent/testing/machines';
+import { createHost, type Daemon, type Host, openQuorated, type Quorated } from '@quorate/daemon/cli/testing/quorated';
 import { qemuHere } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
-import { createHost, type Daemon, type Host, openQuorated, type Quorated } from '@quorate/daemon/cli/testing/quorated';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { parse } from 'yaml';
 import { runCommand } from './testing/run-command';
 
 const PATIENT = { timeout: 45_000 };
@@ -19,20 +19,22 @@ let quorated: Quorated;
 let host: Host;
 let daemon: Daemon;
 
-const quorate = (line: string) => runCommand(['--socket', join(host.dataDir, 's'), ...line.split(' ')], { now: Date.now });
+const quorate = (line: string) =>
+  runCommand(['--socket', join(host.dataDir, 's'), ...line.split(' ')], { now: Date.now });
 const outputOf = async (line: string): Promise<string> => {
   const { status, out, err } = await quorate(line);
   if (status !== 0) throw new Error(`quorate ${line} exited with ${status}: ${err}`);
   return out;
 };
 const getVm = async (name: string): Promise<Vm> => parse(await outputOf(`vm get ${name} -o yaml`));
-const bootCount = async (name: string): Promise<number> => (await outputOf(`vm logs ${name}`)).split(TINY_GREETING).length - 1;
+const bootCount = async (name: string): Promise<number> =>
+  (await outputOf(`vm logs ${name}`)).split(TINY_GREETING).length - 1;
 const eventTypes = async (subject: string) =>
   ((await host.call('query', 'events.list', { subject })) as { events: QuorateEvent[] }).events.map(({ type }) => type);
 const auditResults = async (action: string) =>
-  ((await host.call('query', 'audit.list', { action })) as { entries: { target: string; result: string }[] }).entries.map(
-    ({ target, result }) => `${target} ${result}`,
-  );
+  (
+    (await host.call('query', 'audit.list', { action })) as { entries: { target: string; result: string }[] }
+  ).entries.map(({ target, result }) => `${target} ${result}`);
 
 const startDaemon = async (env: Record<string, string> = {}): Promise<void> => {
   daemon = quorated.serve(host.configFile, env);
@@ -72,14 +74,19 @@ describe.skipIf(qemuHere === null)('VM power commands', () => {
     await outputOf('vm create stuck --memory 16M --network none --disk 1M');
     const { pid } = await getVm('stuck');
     for (const verb of ['reboot', 'shutdown']) {
-      expect(await quorate(`vm ${verb} stuck --timeout 100ms`)).toMatchObject({ status: 65, err: expect.stringContaining('error VM_SHUTDOWN_TIMEOUT') });
+      expect(await quorate(`vm ${verb} stuck --timeout 100ms`)).toMatchObject({
+        status: 65,
+        err: expect.stringContaining('error VM_SHUTDOWN_TIMEOUT'),
+      });
       expect(await getVm('stuck')).toMatchObject({ state: 'running', pid });
     }
     const jobId = (await outputOf('vm restart stuck --no-wait')).trim();
     await outputOf('vm poweroff stuck');
     await quorate(`job wait ${jobId}`);
     expect(await getVm('stuck')).toMatchObject({ state: 'stopped', task: null });
-    expect((await quorate('vm reboot stuck')).err).toContain('error VM_STATE: VM stuck cannot be rebooted because it is not running');
+    expect((await quorate('vm reboot stuck')).err).toContain(
+      'error VM_STATE: VM stuck cannot be rebooted because it is not running',
+    );
     await outputOf('vm rm stuck --force');
   });
 
@@ -111,19 +118,28 @@ describe.skipIf(qemuHere === null)('VM power commands', () => {
     expect(await auditResults('nodes.cordon')).toEqual(['n1 done']);
   });
 
-  it.each(['reboot.stopped', 'reboot.started'])('finishes a reboot exactly once if the replica is killed at %s', { timeout: 120_000 }, async (failpoint) => {
-    const boots = await bootCount('web');
-    daemon.signal('SIGKILL');
-    await daemon.ended;
-    await startDaemon({ QUORATE_FAILPOINT: failpoint });
-    await expect.poll(() => getVm('web'), PATIENT).toMatchObject({ state: 'running' });
-    const jobId = (await outputOf('vm reboot web --no-wait')).trim();
-    expect(await daemon.ended).toBe('SIGKILL');
-    const survivors = qemusBelow(host.dataDir);
-    expect(survivors).toHaveLength(failpoint === 'reboot.started' ? 1 : 0);
-    await startDaemon();
-    await outputOf(`job wait ${jobId}`);
-    expect(await getVm('web')).toMatchObject({ state: 'running', pid: survivors[0] ?? expect.any(Number), task: null, failure: null });
-    await expect.poll(() => bootCount('web'), PATIENT).toBe(boots + 1);
-  });
+  it.each(['reboot.stopped', 'reboot.started'])(
+    'finishes a reboot exactly once if the replica is killed at %s',
+    { timeout: 120_000 },
+    async (failpoint) => {
+      const boots = await bootCount('web');
+      daemon.signal('SIGKILL');
+      await daemon.ended;
+      await startDaemon({ QUORATE_FAILPOINT: failpoint });
+      await expect.poll(() => getVm('web'), PATIENT).toMatchObject({ state: 'running' });
+      const jobId = (await outputOf('vm reboot web --no-wait')).trim();
+      expect(await daemon.ended).toBe('SIGKILL');
+      const survivors = qemusBelow(host.dataDir);
+      expect(survivors).toHaveLength(failpoint === 'reboot.started' ? 1 : 0);
+      await startDaemon();
+      await outputOf(`job wait ${jobId}`);
+      expect(await getVm('web')).toMatchObject({
+        state: 'running',
+        pid: survivors[0] ?? expect.any(Number),
+        task: null,
+        failure: null,
+      });
+      await expect.poll(() => bootCount('web'), PATIENT).toBe(boots + 1);
+    },
+  );
 });

@@ -85,5 +85,8 @@ function withContents(html) {
     return `<li><a href="#${id}">${heading.replace(/<\/?a[^>]*>/g, '')}</a></li>`;
   });
   if (items.length < MIN_HEADINGS_FOR_CONTENTS) return html;
-  return html.replace('</h1>\n', () => `</h1>\n<nav class="contents" aria-label="On this page"><ul>${items.join('')}</ul></nav>\n`);
+  return html.replace(
+    '</h1>\n',
+    () => `</h1>\n<nav class="contents" aria-label="On this page"><ul>${items.join('')}</ul></nav>\n`,
+  );
 }

@@ -53,7 +53,8 @@ function element(tag, properties, children = []) {
 /** Returns the part of `text` around the first word that matched. */
 function snippetOf(text, terms) {
   const matchIndex = [...text.matchAll(WORD)].find(([word]) => terms.includes(word.toLowerCase()))?.index ?? 0;
-  const start = matchIndex > SNIPPET_CHARS_BEFORE_MATCH ? text.lastIndexOf(' ', matchIndex - SNIPPET_CHARS_BEFORE_MATCH) + 1 : 0;
+  const start =
+    matchIndex > SNIPPET_CHARS_BEFORE_MATCH ? text.lastIndexOf(' ', matchIndex - SNIPPET_CHARS_BEFORE_MATCH) + 1 : 0;
   const end = text.indexOf(' ', start + SNIPPET_LENGTH);
   const prefix = start > 0 ? '… ' : '';
   return end === -1 ? prefix + text.slice(start) : `${prefix}${text.slice(start, end)} …`;
@@ -61,7 +62,9 @@ function snippetOf(text, terms) {
 
 /** Returns `text` as DOM content, with the words that matched in `<mark>` elements. */
 function highlight(text, terms) {
-  return text.split(/([\p{L}\p{N}]+)/u).map((part) => (terms.includes(part.toLowerCase()) ? element('mark', {}, [part]) : part));
+  return text
+    .split(/([\p{L}\p{N}]+)/u)
+    .map((part) => (terms.includes(part.toLowerCase()) ? element('mark', {}, [part]) : part));
 }
 
 function renderResult({ url, page, heading, text, terms }) {
@@ -84,7 +87,10 @@ async function showResults() {
   const query = input.value.trim();
   const results = index?.search(query) ?? [];
   panel.hidden = query === '' || !form.contains(document.activeElement);
-  status.textContent = index === null ? 'Failed to load the search index. Check your connection to this replica.' : describeResults(results.length, query);
+  status.textContent =
+    index === null
+      ? 'Failed to load the search index. Check your connection to this replica.'
+      : describeResults(results.length, query);
   list.replaceChildren(...results.slice(0, MAX_RESULTS).map(renderResult));
 }
 

@@ -16,14 +16,21 @@ try {
 // Who is signed in, and how the cluster is: asked while the code of the page is still under way. `src/lib/session/early-answers.ts` takes the answers;
 // where there are none, the page asks by itself. A fragment may hold a secret that comes first.
 const askEarly = async () => {
-  if (localStorage.getItem('quorate.had-session') === null || sessionStorage.getItem('quorate.api-token') !== null || location.hash !== '') return null;
+  if (
+    localStorage.getItem('quorate.had-session') === null ||
+    sessionStorage.getItem('quorate.api-token') !== null ||
+    location.hash !== ''
+  )
+    return null;
   const ask = async (path, init) => {
     const answer = await fetch(window.quorateBelow + path, { ...init, signal: AbortSignal.timeout(1_000) });
     return answer.ok ? answer.json() : null;
   };
   const session = await ask('/v1/session/refresh', { method: 'POST' });
   if (session === null) return null;
-  const status = await ask('/v1/cluster', { headers: { authorization: `Bearer ${session.accessToken}` } }).catch(() => null);
+  const status = await ask('/v1/cluster', { headers: { authorization: `Bearer ${session.accessToken}` } }).catch(
+    () => null,
+  );
   return { session, status };
 };
 // The documents need the theme alone.

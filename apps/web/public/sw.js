@@ -30,7 +30,11 @@ self.addEventListener('activate', (event) => {
     caches
       .keys()
       .then((names) =>
-        Promise.all(names.filter((name) => (name.startsWith(OWN) || name.startsWith('quorate-shell-')) && name !== CACHE).map((name) => caches.delete(name))),
+        Promise.all(
+          names
+            .filter((name) => (name.startsWith(OWN) || name.startsWith('quorate-shell-')) && name !== CACHE)
+            .map((name) => caches.delete(name)),
+        ),
       )
       .then(() => self.clients.claim()),
   );

@@ -24,7 +24,12 @@ export type BadDay = Row & {
 };
 
 /** `broken`: the promise was not kept. */
-export type Seen = { readonly row: Row; readonly outcome: 'kept' | 'broken'; readonly seen: string; readonly seconds: number };
+export type Seen = {
+  readonly row: Row;
+  readonly outcome: 'kept' | 'broken';
+  readonly seen: string;
+  readonly seconds: number;
+};
 
 /** `onInterrupt`: what has to be taken away when somebody ends the program in the middle. */
 export type TopicRun = {

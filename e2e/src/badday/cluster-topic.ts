@@ -18,7 +18,8 @@ export const clusterTopic = (topic: {
   name: topic.name,
   about: topic.about,
   rows: topic.days,
-  obstacle: async () => ((await hasNamespaces()) ? (topic.needs?.() ?? null) : 'these scenarios require root and network namespaces'),
+  obstacle: async () =>
+    (await hasNamespaces()) ? (topic.needs?.() ?? null) : 'these scenarios require root and network namespaces',
   run: async function* ({ isAsked, dir, say, onInterrupt }): AsyncIterable<Seen> {
     let stage: Stage | null = null;
     const close = async (keepFiles = false) => {
@@ -29,7 +30,12 @@ export const clusterTopic = (topic: {
     try {
       for (const day of topic.days.filter(isAsked)) {
         const startedAt = performance.now();
-        const result = (outcome: Seen['outcome'], seen: string): Seen => ({ row: day, outcome, seen, seconds: (performance.now() - startedAt) / 1_000 });
+        const result = (outcome: Seen['outcome'], seen: string): Seen => ({
+          row: day,
+          outcome,
+          seen,
+          seconds: (performance.now() - startedAt) / 1_000,
+        });
         try {
           if (stage === null) {
             stage = await openStage(topic.cluster, { dir, say });
@@ -41,7 +47,9 @@ export const clusterTopic = (topic: {
           yield result('kept', seen);
           if (day.usesUp) await close();
         } catch (error) {
-          say(`${stage?.cluster.logs(LOG_LINES) ?? ''}\n${error instanceof Error ? (error.stack ?? error.message) : String(error)}`);
+          say(
+            `${stage?.cluster.logs(LOG_LINES) ?? ''}\n${error instanceof Error ? (error.stack ?? error.message) : String(error)}`,
+          );
           yield result('broken', error instanceof Error ? error.message.slice(0, 300) : String(error));
           await close(true);
           rmSync(`${dir}-${day.name}`, { recursive: true, force: true });

@@ -28,17 +28,31 @@ export type Stage = {
 
 const SETTLE_MS = 60_000;
 
-export const openStage = async (options: TopicCluster, { dir, say }: { readonly dir: string; readonly say: (line: string) => void }): Promise<Stage> => {
+export const openStage = async (
+  options: TopicCluster,
+  { dir, say }: { readonly dir: string; readonly say: (line: string) => void },
+): Promise<Stage> => {
   const { count = 3, founders = count } = options;
   options.prepare?.();
-  const cluster = await createCluster({ ...options, count, founders, dir, isolated: true, wholeLoopback: await hasWholeLoopback() });
+  const cluster = await createCluster({
+    ...options,
+    count,
+    founders,
+    dir,
+    isolated: true,
+    wholeLoopback: await hasWholeLoopback(),
+  });
   const writes = createWriteLog(cluster.adminToken);
   const settle = async (timeoutMs = SETTLE_MS): Promise<void> => {
     const names = cluster.replicas.map(({ name }) => name);
     for (const replica of cluster.replicas) {
       if (!replica.isRunning()) throw new Error(`${replica.name} has ended: ${replica.output().slice(-1_500)}`);
       await cluster.waitVoters(replica, names, timeoutMs);
-      await waitFor(async () => (await writes.write(replica)).kind === 'acknowledged', { timeoutMs, what: `a write through ${replica.name}`, everyMs: 500 });
+      await waitFor(async () => (await writes.write(replica)).kind === 'acknowledged', {
+        timeoutMs,
+        what: `a write through ${replica.name}`,
+        everyMs: 500,
+      });
     }
     for (const replica of cluster.replicas) {
       const missing = writes.missingFrom(await cluster.tokens(replica));

@@ -4,7 +4,10 @@ const cell = (text: string): string => text.replaceAll('|', '\\|').replaceAll('<
 
 /** Messages show commands in double quotes. This converts those commands to Markdown code spans. */
 export const formatCommands = (text: string): string =>
-  text.replaceAll(/"((?:sudo|quorated?|journalctl|systemctl|timedatectl|chronyc|dmesg|date|ip address)\b[^"]*)"/g, '`$1`');
+  text.replaceAll(
+    /"((?:sudo|quorated?|journalctl|systemctl|timedatectl|chronyc|dmesg|date|ip address)\b[^"]*)"/g,
+    '`$1`',
+  );
 
 const renderRow = ({ name, injected, promised, by }: Row): string => {
   const action = by === 'nobody' ? 'None' : formatCommands(by);

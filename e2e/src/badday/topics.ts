@@ -10,4 +10,14 @@ import { systemd } from './days/systemd';
 import { upgrades } from './days/upgrades';
 
 /** In the order in which they are played and listed. */
-export const TOPICS: readonly Topic[] = [processes, generations, addresses, clocks, disks, pages, etcdVersions, upgrades, systemd];
+export const TOPICS: readonly Topic[] = [
+  processes,
+  generations,
+  addresses,
+  clocks,
+  disks,
+  pages,
+  etcdVersions,
+  upgrades,
+  systemd,
+];

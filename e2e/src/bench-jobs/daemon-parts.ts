@@ -3,8 +3,15 @@ import { pathToFileURL } from 'node:url';
 import type { Contender, Handler } from './contender';
 import { benchJobsDir } from './places';
 
-export type EtcdAccess = { readonly url: string; readonly certs: Readonly<Record<'caPem' | 'certPem' | 'keyPem', string>> };
-export type BenchEtcd = { readonly urls: readonly string[]; readonly certs: EtcdAccess['certs']; readonly stop: () => Promise<void> };
+export type EtcdAccess = {
+  readonly url: string;
+  readonly certs: Readonly<Record<'caPem' | 'certPem' | 'keyPem', string>>;
+};
+export type BenchEtcd = {
+  readonly urls: readonly string[];
+  readonly certs: EtcdAccess['certs'];
+  readonly stop: () => Promise<void>;
+};
 type OursOptions = EtcdAccess & { readonly replica: string; readonly concurrency: number; readonly work: boolean };
 
 export type DaemonParts = {
@@ -15,7 +22,10 @@ export type DaemonParts = {
     readonly close: () => Promise<void>;
   };
   /** Builds before 0.3.0 do not say whether they are ready, but how many shards are owned. */
-  readonly connectOurs: (options: OursOptions, handler: Handler) => Promise<Contender & { isReady?: () => Promise<boolean>; owned?: () => Promise<number> }>;
+  readonly connectOurs: (
+    options: OursOptions,
+    handler: Handler,
+  ) => Promise<Contender & { isReady?: () => Promise<boolean>; owned?: () => Promise<number> }>;
 };
 
 /** This checkout, or the one that it is measured beside. */

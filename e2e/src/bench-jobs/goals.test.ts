@@ -18,7 +18,10 @@ const measured = (endToEndPerSecond: number | null, part: Partial<Measured> = {}
   ...part,
 });
 const results: Results = new Map([
-  ['ours-1', { single: measured(3_400), 'bulk enqueue': measured(null, { peakRssBytes: 200 * MIB }), 'pick-up': measured(50) }],
+  [
+    'ours-1',
+    { single: measured(3_400), 'bulk enqueue': measured(null, { peakRssBytes: 200 * MIB }), 'pick-up': measured(50) },
+  ],
   ['beside-1', { single: measured(900, { cpuMicrosPerJob: 15, serverMicrosPerJob: 5 }) }],
   ['raw-1', { 'pick-up': measured(50, { pickUpP50Ms: 0.5 }) }],
   ['bullmq-always', { single: measured(1_000) }],
@@ -36,7 +39,11 @@ describe('the goals of the job queue', () => {
   });
 
   it('are held against the median of each figure', () => {
-    const rounds = [measured(9, { cpuMicrosPerJob: 2 }), measured(1, { cpuMicrosPerJob: 1 }), measured(4, { cpuMicrosPerJob: 7 })];
+    const rounds = [
+      measured(9, { cpuMicrosPerJob: 2 }),
+      measured(1, { cpuMicrosPerJob: 1 }),
+      measured(4, { cpuMicrosPerJob: 7 }),
+    ];
     expect(medianResult(rounds.map((single) => ({ single, 'bulk enqueue': measured(null) })))).toEqual({
       single: measured(4, { cpuMicrosPerJob: 2 }),
       'bulk enqueue': measured(null),

@@ -25,10 +25,26 @@ export const goalsOf = (results: Results): readonly Figure[] => {
     cheaper(results, { replicas: 3, workload: 'single' }, 0.25),
     cheaper(results, { replicas: 1, workload: 'one caller' }, 1),
     atLeast('job throughput, 1 replica, relative to BullMQ with fsync always', [ours(1, 'single'), always], 3),
-    atLeast('job throughput, 3 replicas, relative to BullMQ with fsync always on one node', [ours(3, 'single'), always], 1.5),
-    atLeast('job throughput, 3 replicas, relative to graphile-worker with a synchronous standby', [ours(3, 'single'), graphile('single')], 10),
-    atLeast('job throughput, 3 replicas, relative to pg-boss with a synchronous standby', [ours(3, 'single'), pgBoss], 10),
-    atLeast('bulk job throughput, 3 replicas, relative to graphile-worker with a synchronous standby', [ours(3, 'bulk steady'), graphile('bulk steady')], 1),
+    atLeast(
+      'job throughput, 3 replicas, relative to BullMQ with fsync always on one node',
+      [ours(3, 'single'), always],
+      1.5,
+    ),
+    atLeast(
+      'job throughput, 3 replicas, relative to graphile-worker with a synchronous standby',
+      [ours(3, 'single'), graphile('single')],
+      10,
+    ),
+    atLeast(
+      'job throughput, 3 replicas, relative to pg-boss with a synchronous standby',
+      [ours(3, 'single'), pgBoss],
+      10,
+    ),
+    atLeast(
+      'bulk job throughput, 3 replicas, relative to graphile-worker with a synchronous standby',
+      [ours(3, 'bulk steady'), graphile('bulk steady')],
+      1,
+    ),
     ...([1, 3] as const).map((replicas) => pickUp(results, replicas)),
     ...([1, 3] as const).map((replicas) => memory(results, replicas)),
   ].filter((figure) => figure !== null);
@@ -47,7 +63,11 @@ const atLeast = (what: string, [value, base]: readonly [number | null, number | 
 };
 
 /** Processor time for a job, that of etcd included, against the build beside. */
-const cheaper = (results: Results, { replicas, workload }: { replicas: 1 | 3; workload: Workload }, goal: number): Figure | null => {
+const cheaper = (
+  results: Results,
+  { replicas, workload }: { replicas: 1 | 3; workload: Workload },
+  goal: number,
+): Figure | null => {
   const [ours, beside] = ['ours', 'beside']
     .map((build) => results.get(`${build}-${replicas}`)?.[workload])
     .map((one) => one && one.cpuMicrosPerJob + one.serverMicrosPerJob);
@@ -77,5 +97,10 @@ const memory = (results: Results, replicas: 1 | 3): Figure | null => {
   if (all.length === 0) return null;
   const rss = Math.max(...all.map(({ peakRssBytes }) => peakRssBytes)) / MIB;
   const what = `peak memory of the largest job engine process, ${replicas} replica${replicas > 1 ? 's' : ''}`;
-  return { what, measured: `${Math.round(rss)} MiB`, against: `≤ ${RSS_MAX_MIB} MiB`, verdict: rss <= RSS_MAX_MIB ? 'met' : 'missed' };
+  return {
+    what,
+    measured: `${Math.round(rss)} MiB`,
+    against: `≤ ${RSS_MAX_MIB} MiB`,
+    verdict: rss <= RSS_MAX_MIB ? 'met' : 'missed',
+  };
 };

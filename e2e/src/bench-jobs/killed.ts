@@ -35,7 +35,9 @@ export const measureKilled = ({ say }: How): Promise<readonly Figure[]> =>
       const doneBy = async (): Promise<number> => (await others.look()).reduce((sum, { done }) => sum + done, 0);
       await until(async () => (await doneBy()) >= JOBS);
       const took = Math.max(...(await others.look()).map(({ lastAt }) => lastAt)) - killedAt;
-      say(`bench:jobs    a worker was killed with ${JOBS} jobs: the last ran elsewhere after ${(took / 1_000).toFixed(2)} s`);
+      say(
+        `bench:jobs    a worker was killed with ${JOBS} jobs: the last ran elsewhere after ${(took / 1_000).toFixed(2)} s`,
+      );
       return [
         {
           what: `worker killed with ${JOBS} jobs, lease ${LEASE_SECONDS} s: time until all jobs have run on another worker`,

@@ -9,7 +9,11 @@ export type Load =
   | { readonly kind: 'pick-up'; readonly jobs: number; readonly everyMs: number; readonly afterMs: number };
 
 /** Runs a load to its end; `sent` hears how many jobs were taken for good. */
-export const runLoad = async (queue: Pick<Contender, 'one' | 'many'>, load: Load, sent: (jobs: number) => void): Promise<void> => {
+export const runLoad = async (
+  queue: Pick<Contender, 'one' | 'many'>,
+  load: Load,
+  sent: (jobs: number) => void,
+): Promise<void> => {
   if (load.kind === 'pick-up') {
     await sleep(load.afterMs);
     for (let at = 0; at < load.jobs; at += 1) {

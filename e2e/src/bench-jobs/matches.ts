@@ -26,7 +26,12 @@ export type Match = {
   readonly run: (loads: readonly Workload[], how: How) => Promise<Result>;
 };
 /** `jobs`: of the deep queue, and before the database is weighed. `hasBeside`: there is another build to measure. */
-export type How = { readonly seconds: number; readonly jobs: number; readonly hasBeside: boolean; readonly say: (text: string) => void };
+export type How = {
+  readonly seconds: number;
+  readonly jobs: number;
+  readonly hasBeside: boolean;
+  readonly say: (text: string) => void;
+};
 
 const CALLERS = 256;
 const BULK = 1_000;
@@ -43,7 +48,11 @@ const loadOf = (workload: Workload, ms: number): Load => {
   return { kind: 'single', callers: workload === 'one caller' ? 1 : CALLERS, ms };
 };
 
-type Contest = { readonly contender: Role['contender']; readonly targets: readonly Role['target'][]; readonly loads: readonly Workload[] };
+type Contest = {
+  readonly contender: Role['contender'];
+  readonly targets: readonly Role['target'][];
+  readonly loads: readonly Workload[];
+};
 
 /** Each load runs for a while before it counts. */
 const runContest = async ({ contender, targets, loads }: Contest, { seconds, say }: How): Promise<Result> => {
@@ -52,7 +61,12 @@ const runContest = async ({ contender, targets, loads }: Contest, { seconds, say
     const first = shift[0];
     const wanted = shift.filter((one) => loads.includes(one));
     if (wanted.length === 0) continue;
-    const part = { contender, work: first !== 'bulk enqueue', concurrency: CONCURRENCY[contender], jobMs: first === 'single, 5 ms jobs' ? 5 : 0 };
+    const part = {
+      contender,
+      work: first !== 'bulk enqueue',
+      concurrency: CONCURRENCY[contender],
+      jobMs: first === 'single, 5 ms jobs' ? 5 : 0,
+    };
     const team = await startTeam(targets.map((target) => ({ ...part, target })));
     const wakes = contender === 'ours' || contender === 'beside' ? wanted.find((one) => one !== 'pick-up') : null;
     try {
@@ -95,7 +109,11 @@ export const medianResult = (rounds: readonly Result[]): Result => {
 };
 
 /** Runs with etcd on as many members as there are replicas, as that build starts it. */
-export const withEtcd = async <T>(replicas: number, use: (etcd: BenchEtcd) => Promise<T>, build: Build = 'ours'): Promise<T> => {
+export const withEtcd = async <T>(
+  replicas: number,
+  use: (etcd: BenchEtcd) => Promise<T>,
+  build: Build = 'ours',
+): Promise<T> => {
   const { startBenchEtcd } = await loadDaemonParts(build);
   const addresses = Array.from({ length: replicas }, (_, at) => `127.0.50.${(build === 'ours' ? 11 : 41) + at}`);
   const etcd = await startBenchEtcd({ dir: benchJobsDir('data', build), addresses });
@@ -116,7 +134,8 @@ const onEtcd = (contender: keyof typeof TITLES, replicas: number, needed: readon
   run: (loads, how) =>
     withEtcd(
       replicas,
-      ({ urls, certs }) => runContest({ contender, loads, targets: urls.map((url, at) => ({ url, certs, replica: `n${at + 1}` })) }, how),
+      ({ urls, certs }) =>
+        runContest({ contender, loads, targets: urls.map((url, at) => ({ url, certs, replica: `n${at + 1}` })) }, how),
       contender === 'beside' ? contender : 'ours',
     ),
 });
@@ -132,7 +151,11 @@ const withServer =
     }
   };
 
-const postgres = (contender: 'graphile-worker' | 'pg-boss', isReplicated: boolean, loads: readonly Workload[]): Match => ({
+const postgres = (
+  contender: 'graphile-worker' | 'pg-boss',
+  isReplicated: boolean,
+  loads: readonly Workload[],
+): Match => ({
   name: isReplicated ? `${contender}-sync` : contender,
   title: isReplicated ? `${contender}, PostgreSQL with a synchronous standby` : `${contender}, PostgreSQL alone`,
   needs: 'postgres',

@@ -10,7 +10,11 @@ const SLOWER_MAX = 0.25;
 const RSS_MAX_MIB = 250;
 const MIB = 1_048_576;
 
-type Round = { readonly single: Measured; readonly bulk: Measured; readonly claimed: { donePerSecond: number; peakRssBytes: number } };
+type Round = {
+  readonly single: Measured;
+  readonly bulk: Measured;
+  readonly claimed: { donePerSecond: number; peakRssBytes: number };
+};
 
 export const measureMillion = ({ seconds, jobs: depth, say }: How): Promise<readonly Figure[]> =>
   withEtcd(1, async (etcd) => {

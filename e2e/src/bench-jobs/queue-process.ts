@@ -16,7 +16,11 @@ const OPEN = {
   'pg-boss': openPgBoss,
 } satisfies Record<Role['contender'], Open>;
 
-export type Ask = { readonly kind: 'load'; readonly load: Load } | { readonly kind: 'look' } | { readonly kind: 'forget' } | { readonly kind: 'close' };
+export type Ask =
+  | { readonly kind: 'load'; readonly load: Load }
+  | { readonly kind: 'look' }
+  | { readonly kind: 'forget' }
+  | { readonly kind: 'close' };
 export type Seen = {
   readonly sent: number;
   readonly startedAt: number;

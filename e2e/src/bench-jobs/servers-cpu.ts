@@ -8,7 +8,9 @@ const TICK_MS = 10;
 export const serversCpuMs = (): number => {
   const all = readdirSync('/proc').flatMap((pid) => (/^\d+$/.test(pid) ? statOf(pid) : []));
   const below = (parent: string): number =>
-    all.filter((one) => one.parent === parent).reduce((sum, { pid, name, ticks }) => sum + (name === 'node' ? 0 : ticks) + below(pid), 0);
+    all
+      .filter((one) => one.parent === parent)
+      .reduce((sum, { pid, name, ticks }) => sum + (name === 'node' ? 0 : ticks) + below(pid), 0);
   return below(String(process.pid)) * TICK_MS;
 };
 

@@ -11,7 +11,9 @@ const sizeAfter = (contender: Build, jobs: number) =>
   withEtcd(
     1,
     async ({ urls: [url = ''], certs }) => {
-      const team = await startTeam([{ contender, work: true, concurrency: 500, jobMs: 0, target: { url, certs, replica: 'n1' } }]);
+      const team = await startTeam([
+        { contender, work: true, concurrency: 500, jobMs: 0, target: { url, certs, replica: 'n1' } },
+      ]);
       await team.measure({ kind: 'count', callers: 2, each: 100, jobs }).finally(team.close);
       const raw = (await loadDaemonParts()).connectRaw({ url, certs });
       return raw.size().finally(raw.close);

@@ -30,8 +30,10 @@ export const figuresTables = ({ results, others, seconds, rounds, at, left }: Re
     ...goals([...goalsOf(results), ...others]),
   ].join('\n');
 
-const rate = ({ endToEndPerSecond, enqueuedPerSecond }: Measured): string => (endToEndPerSecond ?? enqueuedPerSecond).toFixed(0);
-const cost = ({ cpuMicrosPerJob, serverMicrosPerJob }: Measured): string => `${cpuMicrosPerJob.toFixed(0)} + ${serverMicrosPerJob.toFixed(0)}`;
+const rate = ({ endToEndPerSecond, enqueuedPerSecond }: Measured): string =>
+  (endToEndPerSecond ?? enqueuedPerSecond).toFixed(0);
+const cost = ({ cpuMicrosPerJob, serverMicrosPerJob }: Measured): string =>
+  `${cpuMicrosPerJob.toFixed(0)} + ${serverMicrosPerJob.toFixed(0)}`;
 const COLUMNS: readonly (readonly [title: string, load: Workload, cell: (measured: Measured) => string])[] = [
   ['Jobs/s', 'single', rate],
   ['CPU µs per job (queue + database)', 'single', cost],
@@ -40,7 +42,11 @@ const COLUMNS: readonly (readonly [title: string, load: Workload, cell: (measure
   ['Jobs/s, 5 ms jobs', 'single, 5 ms jobs', rate],
   ['Bulk jobs/s', 'bulk steady', rate],
   ['bulk enqueues/s', 'bulk enqueue', rate],
-  ['Start latency p50 / p99, ms', 'pick-up', ({ pickUpP50Ms, pickUpP99Ms }) => `${pickUpP50Ms.toFixed(1)} / ${pickUpP99Ms.toFixed(1)}`],
+  [
+    'Start latency p50 / p99, ms',
+    'pick-up',
+    ({ pickUpP50Ms, pickUpP99Ms }) => `${pickUpP50Ms.toFixed(1)} / ${pickUpP99Ms.toFixed(1)}`,
+  ],
 ];
 
 const comparison = (results: Results): readonly string[] => {
@@ -49,7 +55,9 @@ const comparison = (results: Results): readonly string[] => {
   const rows = MATCHES.flatMap(({ name, title }) => {
     const result = results.get(name);
     if (result === undefined) return [];
-    return [`| ${[title, ...columns.map(([, load, cell]) => (result[load] === undefined ? '–' : cell(result[load])))].join(' | ')} |`];
+    return [
+      `| ${[title, ...columns.map(([, load, cell]) => (result[load] === undefined ? '–' : cell(result[load])))].join(' | ')} |`,
+    ];
   });
   return [`| | ${columns.map(([title]) => title).join(' | ')} |`, `|---|${'--:|'.repeat(columns.length)}`, ...rows, ''];
 };
@@ -75,7 +83,11 @@ const versions = (): string => {
 
 const said = (program: string, args: readonly string[], pattern: RegExp): string => {
   try {
-    return pattern.exec(execFileSync(program, args, { encoding: 'utf8', env: childEnv(), stdio: ['ignore', 'pipe', 'ignore'] }))?.[1] ?? 'unknown';
+    return (
+      pattern.exec(
+        execFileSync(program, args, { encoding: 'utf8', env: childEnv(), stdio: ['ignore', 'pipe', 'ignore'] }),
+      )?.[1] ?? 'unknown'
+    );
   } catch {
     return 'absent';
   }

@@ -52,7 +52,9 @@ export const startTeam = async (roles: readonly Role[]): Promise<Team> => {
     measure: async (load) => {
       await all({ kind: 'forget' });
       const serversMs = serversCpuMs();
-      let seen: readonly Seen[] = await Promise.all(members.map(({ ask }, at) => ask({ kind: 'load', load: shareOf(load, members.length, at) })));
+      let seen: readonly Seen[] = await Promise.all(
+        members.map(({ ask }, at) => ask({ kind: 'load', load: shareOf(load, members.length, at) })),
+      );
       const deadline = performance.now() + DRAIN_MS;
       const left = (): number => sum(seen, ({ sent, done }) => sent - done);
       while (isWorking && left() > 0) {
@@ -82,12 +84,19 @@ export const startTeam = async (roles: readonly Role[]): Promise<Team> => {
 
 const shareOf = (load: Load, members: number, at: number): Load => {
   // In turn, not all at the same moment.
-  if (load.kind === 'pick-up') return { ...load, jobs: Math.ceil(load.jobs / members), everyMs: load.everyMs * members, afterMs: load.everyMs * at };
+  if (load.kind === 'pick-up')
+    return {
+      ...load,
+      jobs: Math.ceil(load.jobs / members),
+      everyMs: load.everyMs * members,
+      afterMs: load.everyMs * at,
+    };
   const callers = Math.max(1, Math.round(load.callers / members));
   return load.kind === 'count' ? { ...load, callers, jobs: Math.ceil(load.jobs / members) } : { ...load, callers };
 };
 
-const sum = <T>(items: readonly T[], of: (item: T) => number): number => items.reduce((total, item) => total + of(item), 0);
+const sum = <T>(items: readonly T[], of: (item: T) => number): number =>
+  items.reduce((total, item) => total + of(item), 0);
 
 const measuredOf = (seen: readonly Seen[], isWorking: boolean, serversMs: number): Measured => {
   const startedAt = Math.min(...seen.map((one) => one.startedAt));
@@ -106,10 +115,17 @@ const measuredOf = (seen: readonly Seen[], isWorking: boolean, serversMs: number
   };
 };
 
-type Member = { readonly ready: Promise<Seen>; readonly ask: (ask: Ask) => Promise<Seen>; readonly kill: () => void; readonly end: () => Promise<void> };
+type Member = {
+  readonly ready: Promise<Seen>;
+  readonly ask: (ask: Ask) => Promise<Seen>;
+  readonly kill: () => void;
+  readonly end: () => Promise<void>;
+};
 
 const startMember = (role: Role): Member => {
-  const child = fork(fileURLToPath(new URL('./bench-jobs-process.mjs', import.meta.url)), [JSON.stringify(role)], { env: childEnv() });
+  const child = fork(fileURLToPath(new URL('./bench-jobs-process.mjs', import.meta.url)), [JSON.stringify(role)], {
+    env: childEnv(),
+  });
   child.setMaxListeners(0);
   const exited = new Promise<void>((resolve) => child.once('exit', () => resolve()));
   return {

@@ -47,7 +47,10 @@ export const backupsBesideUpstream: BenchPart = {
       const peak = memory.stop();
       return [
         ...besideUpstream(rounds),
-        figureBelow(`a look into a snapshot of ${MEGABYTES} MB, the first one`, openMs, { limit: LIMITS.openMs, format: formatMs }),
+        figureBelow(`a look into a snapshot of ${MEGABYTES} MB, the first one`, openMs, {
+          limit: LIMITS.openMs,
+          format: formatMs,
+        }),
         aboveIdle(peak - idle),
       ];
     });
@@ -102,11 +105,18 @@ const watchMemory = (replica: Replica) => {
 };
 
 const aboveIdle = (bytes: number): Figure =>
-  figureBelow('resident memory of the daemon meanwhile, above idle', bytes / MIB, { limit: LIMITS.aboveIdleMib, format: (size) => `${size.toFixed(0)} MiB` });
+  figureBelow('resident memory of the daemon meanwhile, above idle', bytes / MIB, {
+    limit: LIMITS.aboveIdleMib,
+    format: (size) => `${size.toFixed(0)} MiB`,
+  });
 
 const besideUpstream = (rounds: readonly Round[]): readonly Figure[] => {
   const of = (pick: (round: Round) => number): number => median(rounds.map(pick));
-  const row = (what: string, [ours, theirs]: readonly [number, number], beside: { readonly limit: number; readonly name: string }): Figure => ({
+  const row = (
+    what: string,
+    [ours, theirs]: readonly [number, number],
+    beside: { readonly limit: number; readonly name: string },
+  ): Figure => ({
     what,
     measured: formatMs(ours),
     against: `${beside.name} ${formatMs(theirs)}, ratio ${(ours / theirs).toFixed(2)} (≤ ${beside.limit})`,
@@ -122,17 +132,27 @@ const besideUpstream = (rounds: readonly Round[]): readonly Figure[] => {
   const verifyMs = [of(({ ours }) => ours.verifyMs), of(({ upstream }) => upstream.verifyMs)] as const;
   const size = `${MEGABYTES} MB`;
   return [
-    row(`snapshot of ${size} to disk beside ${WRITES_PER_SECOND} writes a second, median of ${rounds.length}`, snapshotMs, {
-      limit: LIMITS.snapshot,
-      name: '"etcdctl snapshot save"',
+    row(
+      `snapshot of ${size} to disk beside ${WRITES_PER_SECOND} writes a second, median of ${rounds.length}`,
+      snapshotMs,
+      {
+        limit: LIMITS.snapshot,
+        name: '"etcdctl snapshot save"',
+      },
+    ),
+    row('writes meanwhile, p99 of all', [p99Of('ours'), p99Of('quiet')], {
+      limit: LIMITS.writes,
+      name: 'without a snapshot',
     }),
-    row('writes meanwhile, p99 of all', [p99Of('ours'), p99Of('quiet')], { limit: LIMITS.writes, name: 'without a snapshot' }),
     {
       what: 'writes while "etcdctl snapshot save" takes one, p99',
       measured: formatMs(p99Of('upstream')),
       against: 'to compare',
       verdict: 'informs',
     },
-    row(`verification of ${size}, median of ${rounds.length}`, verifyMs, { limit: LIMITS.verify, name: '"etcdutl snapshot restore" and a start' }),
+    row(`verification of ${size}, median of ${rounds.length}`, verifyMs, {
+      limit: LIMITS.verify,
+      name: '"etcdutl snapshot restore" and a start',
+    }),
   ];
 };

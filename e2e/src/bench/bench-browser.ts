@@ -18,7 +18,8 @@ export const withBenchPage = async (
   measure: (given: BenchPage) => Promise<readonly Figure[]>,
 ): Promise<readonly Figure[]> => {
   const executablePath = chromiumPath();
-  if (executablePath === null) return [{ what, measured: 'not measured', against: 'needs Chromium, see CHROME_PATH', verdict: 'informs' }];
+  if (executablePath === null)
+    return [{ what, measured: 'not measured', against: 'needs Chromium, see CHROME_PATH', verdict: 'informs' }];
   return withBenchCluster(context, { voters: 3 }, async (cluster) => {
     const browser = await launchBrowser(executablePath);
     try {
@@ -30,7 +31,10 @@ export const withBenchPage = async (
 };
 
 /** Signs the administrator in on a replica's page and waits for the overview. */
-export const signIn = async (page: Page, { cluster, at }: { readonly cluster: Cluster; readonly at: string }): Promise<void> => {
+export const signIn = async (
+  page: Page,
+  { cluster, at }: { readonly cluster: Cluster; readonly at: string },
+): Promise<void> => {
   await createSignInPage(page).signIn(at, { name: ADMINISTRATOR, password: readPassword(cluster.replica(0)) });
   await overviewStands(page);
 };

@@ -19,7 +19,14 @@ export const withBenchCluster = async <T>(
   measure: (cluster: Cluster) => Promise<T>,
 ): Promise<T> => {
   const { voters, count = voters, ...rest } = options;
-  const cluster = await createCluster({ dir: scene.dir, block: BLOCK, wholeLoopback: scene.wholeLoopback, programs: scene.build.programs, count, ...rest });
+  const cluster = await createCluster({
+    dir: scene.dir,
+    block: BLOCK,
+    wholeLoopback: scene.wholeLoopback,
+    programs: scene.build.programs,
+    count,
+    ...rest,
+  });
   try {
     if (voters > 0) await cluster.found();
     for (let index = rest.founders ?? 1; index < voters; index += 1) await cluster.grow(cluster.replica(index));

@@ -26,7 +26,10 @@ export const prepareBuild = async (commit: string, say: (text: string) => void):
   say(`setting up ${id.slice(0, 7)} in ${path.relative(repoRoot(), root)}, unless it is`);
   // Every program of a checkout prepares it first; this one then has nothing to do but to print its help.
   const setUp = [process.execPath, path.join(root, 'scripts/bench.mjs'), '--help'];
-  expectSuccess(`the set-up of ${commit}`, await runCommand(setUp, { env: { ...process.env, PATH: outerPath() }, timeoutMs: SET_UP_WITHIN_MS }));
+  expectSuccess(
+    `the set-up of ${commit}`,
+    await runCommand(setUp, { env: { ...process.env, PATH: outerPath() }, timeoutMs: SET_UP_WITHIN_MS }),
+  );
   return { name: id.slice(0, 7), root, programs: programsOf(root) };
 };
 

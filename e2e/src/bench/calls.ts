@@ -25,7 +25,11 @@ export const calls = partInTurn({
   name: 'calls',
   needsLinux: true,
   figures: {
-    each: { what: `${TOKENS} join tokens from ${CALLERS} callers, each`, format: formatEach, wanted: { ratio: 0.3, beside: BESIDE } },
+    each: {
+      what: `${TOKENS} join tokens from ${CALLERS} callers, each`,
+      format: formatEach,
+      wanted: { ratio: 0.3, beside: BESIDE },
+    },
     transactions: { what: '… transactions of etcd for each', format: formatRatio, limit: 1.2 },
     busyEach: { what: '… on a busy disk, each', format: formatEach },
     busyTransactions: { what: '… on a busy disk, transactions for each', format: formatRatio, limit: 1.2 },
@@ -41,14 +45,27 @@ export const calls = partInTurn({
       const calm = await countedTokens(cluster);
       const busy = await onBusyDisk(scene.dir, () => countedTokens(cluster));
       const timedOut = calm.timedOut + busy.timedOut;
-      return { ...calm, busyEach: busy.each, busyTransactions: busy.transactions, timedOut, call: await processorMsOfCall(cluster) };
+      return {
+        ...calm,
+        busyEach: busy.each,
+        busyTransactions: busy.transactions,
+        timedOut,
+        call: await processorMsOfCall(cluster),
+      };
     }),
 });
 
 /** Makes join tokens at the first replica, 64 at once: milliseconds of the whole by their number, and how many were given up (504, 503). Throws at any other refusal. */
-export const makeTokens = async (cluster: Cluster, count: number): Promise<{ readonly eachMs: number; readonly timedOut: number }> => {
+export const makeTokens = async (
+  cluster: Cluster,
+  count: number,
+): Promise<{ readonly eachMs: number; readonly timedOut: number }> => {
   const startedAt = performance.now();
-  const timedOut = await callAtOnce(cluster, { path: '/v1/nodes/join-tokens', body: { kind: 'cluster' } }, (begun) => begun < count);
+  const timedOut = await callAtOnce(
+    cluster,
+    { path: '/v1/nodes/join-tokens', body: { kind: 'cluster' } },
+    (begun) => begun < count,
+  );
   return { eachMs: (performance.now() - startedAt) / count, timedOut };
 };
 

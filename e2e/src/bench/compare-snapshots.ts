@@ -27,10 +27,18 @@ export const compareSnapshots: BenchPart = {
       const startedAt = performance.now();
       const { searched } = DiffSnapshotOutputSchema.parse(await get(cluster, replica, `/v1/backups/${name}/diff`));
       const tookMs = performance.now() - startedAt;
-      const { kinds } = ListRecordKindsOutputSchema.parse(await get(cluster, replica, `/v1/backups/${name}/records/kinds`));
+      const { kinds } = ListRecordKindsOutputSchema.parse(
+        await get(cluster, replica, `/v1/backups/${name}/records/kinds`),
+      );
       const keys = kinds.reduce((sum, { records }) => sum + records, 0);
       const note = `${searched.toLocaleString('en')} records compared by then`;
-      return [figureBelow(`first page of a comparison, ${keys.toLocaleString('en')} keys`, tookMs, { limit: LIMIT_MS, format: formatMs, note })];
+      return [
+        figureBelow(`first page of a comparison, ${keys.toLocaleString('en')} keys`, tookMs, {
+          limit: LIMIT_MS,
+          format: formatMs,
+          note,
+        }),
+      ];
     });
   },
 };
@@ -43,7 +51,11 @@ const fillWithJobs = async (cluster: Cluster, replica: Replica): Promise<void> =
   const call = async (): Promise<void> => {
     while (left > 0) {
       left -= 1;
-      expectStatus('enqueueing jobs', await replica.call({ method: 'POST', path: '/v1/jobs/bulk', body: { jobs }, token, timeoutMs: 30_000 }), 202);
+      expectStatus(
+        'enqueueing jobs',
+        await replica.call({ method: 'POST', path: '/v1/jobs/bulk', body: { jobs }, token, timeoutMs: 30_000 }),
+        202,
+      );
     }
   };
   await Promise.all(Array.from({ length: CALLERS }, call));

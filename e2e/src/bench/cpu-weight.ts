@@ -11,13 +11,23 @@ const USUAL = { weight: 100, shares: 1_024 };
 const placeOf = (weight: number) => {
   const own = readFileSync('/proc/self/cgroup', 'utf8');
   const [, first] = /^\d+:(?:.*,)?cpu(?:,.*)?:(.*)$/m.exec(own) ?? [];
-  if (first === undefined) return { home: path.join(ROOT, /^0::(.*)$/m.exec(own)?.[1] ?? ''), parent: ROOT, file: 'cpu.weight', value: weight };
+  if (first === undefined)
+    return {
+      home: path.join(ROOT, /^0::(.*)$/m.exec(own)?.[1] ?? ''),
+      parent: ROOT,
+      file: 'cpu.weight',
+      value: weight,
+    };
   const home = path.join(ROOT, 'cpu', first);
   return { home, parent: home, file: 'cpu.shares', value: (weight * USUAL.shares) / USUAL.weight };
 };
 
 /** Runs `act` while each of these processes, with its children, has that weight. Null: this host does not allow it; it takes root on Linux. */
-export const withWeight = async <T>(pids: readonly number[], weight: number, act: () => Promise<T>): Promise<T | null> => {
+export const withWeight = async <T>(
+  pids: readonly number[],
+  weight: number,
+  act: () => Promise<T>,
+): Promise<T | null> => {
   if (process.platform !== 'linux') return null;
   const { home, parent, file, value } = placeOf(weight);
   const groups = pids.map((pid) => ({ pid, dir: path.join(parent, `quorate-bench-${pid}`) }));

@@ -24,24 +24,37 @@ export const dashboards = partInTurn({
   name: 'dashboards',
   needsLinux: true,
   figures: {
-    processor: { what: `${DASHBOARDS} dashboards: processor time of their replica with its etcd, a minute, above idle`, format: formatMs, wanted: WANTED },
+    processor: {
+      what: `${DASHBOARDS} dashboards: processor time of their replica with its etcd, a minute, above idle`,
+      format: formatMs,
+      wanted: WANTED,
+    },
     memory: {
       what: `${DASHBOARDS} dashboards: resident memory of their daemon, above idle`,
       format: (mebibytes) => `${mebibytes.toFixed(0)} MiB`,
       wanted: WANTED,
     },
-    pages: { what: '… processor time when each also makes sure that its replica is there, as pages do', format: formatMs },
+    pages: {
+      what: '… processor time when each also makes sure that its replica is there, as pages do',
+      format: formatMs,
+    },
   },
   measure: (scene) =>
     withBenchCluster(scene, { voters: 3, founders: 3 }, async (cluster) => {
       const { members } = await cluster.status(cluster.replica(0));
-      const follower = cluster.replica(members.find(({ isLeader }) => isLeader)?.name === cluster.replica(1).name ? 2 : 1);
+      const follower = cluster.replica(
+        members.find(({ isLeader }) => isLeader)?.name === cluster.replica(1).name ? 2 : 1,
+      );
       await sleep(SETTLE_MS);
       const idle = await costOf(follower, WINDOW_MS.idle);
       const token = readApiToken(cluster.replica(0));
       const streams = await withDashboards({ follower, token, isWatchful: false }, WINDOW_MS.streams);
       const pages = await withDashboards({ follower, token, isWatchful: true }, WINDOW_MS.pages);
-      return { processor: streams.processorMs - idle.processorMs, memory: streams.mebibytes - idle.mebibytes, pages: pages.processorMs - idle.processorMs };
+      return {
+        processor: streams.processorMs - idle.processorMs,
+        memory: streams.mebibytes - idle.mebibytes,
+        pages: pages.processorMs - idle.processorMs,
+      };
     }),
 });
 
@@ -56,13 +69,21 @@ const withDashboards = async ({ follower, token, isWatchful }: Audience, windowM
   const failures: unknown[] = [];
   try {
     for (let opened = 0; opened < DASHBOARDS; opened += 1) {
-      const [status, events] = await Promise.all([follow(`cluster.watch${isWatchful ? '?pulse' : ''}`), follow('events.watch'), sleep(APART_MS)]);
+      const [status, events] = await Promise.all([
+        follow(`cluster.watch${isWatchful ? '?pulse' : ''}`),
+        follow('events.watch'),
+        sleep(APART_MS),
+      ]);
       streams.push(status, events);
-      if (isWatchful) probeInSilence(follower, [status, events], closing.signal).catch((error: unknown) => failures.push(error));
+      if (isWatchful)
+        probeInSilence(follower, [status, events], closing.signal).catch((error: unknown) => failures.push(error));
     }
     const cost = await costOf(follower, windowMs);
-    const dead = streams.filter((stream) => stream.isOver() || performance.now() - stream.heardAtMs() > WINDOW_MS.streams).length;
-    if (dead + failures.length > 0) throw new Error(`${dead} streams ended or fell silent, ${failures.length} probes failed`, { cause: failures[0] });
+    const dead = streams.filter(
+      (stream) => stream.isOver() || performance.now() - stream.heardAtMs() > WINDOW_MS.streams,
+    ).length;
+    if (dead + failures.length > 0)
+      throw new Error(`${dead} streams ended or fell silent, ${failures.length} probes failed`, { cause: failures[0] });
     return cost;
   } finally {
     closing.abort();
@@ -71,7 +92,8 @@ const withDashboards = async ({ follower, token, isWatchful }: Audience, windowM
 
 const probeInSilence = async (replica: Replica, streams: readonly Stream[], signal: AbortSignal): Promise<void> => {
   for (let answeredAtMs = 0; ; ) {
-    const restMs = Math.max(answeredAtMs, ...streams.map((stream) => stream.heardAtMs())) + PROBE_EVERY_MS - performance.now();
+    const restMs =
+      Math.max(answeredAtMs, ...streams.map((stream) => stream.heardAtMs())) + PROBE_EVERY_MS - performance.now();
     await sleep(Math.max(0, restMs), undefined, { signal });
     if (restMs <= 0) answeredAtMs = await replica.call({ path: '/healthz' }).then(() => performance.now());
   }
@@ -82,7 +104,10 @@ const costOf = async (replica: Replica, windowMs: number) => {
   const pid = replica.pid() ?? -1;
   const beforeMs = processorMs(pid);
   await sleep(windowMs);
-  return { processorMs: ((processorMs(pid) - beforeMs) * 60_000) / windowMs, mebibytes: (residentBytes(pid) ?? Number.NaN) / 1_048_576 };
+  return {
+    processorMs: ((processorMs(pid) - beforeMs) * 60_000) / windowMs,
+    mebibytes: (residentBytes(pid) ?? Number.NaN) / 1_048_576,
+  };
 };
 
 type Stream = { readonly heardAtMs: () => number; readonly isOver: () => boolean };
@@ -90,12 +115,18 @@ type Stream = { readonly heardAtMs: () => number; readonly isOver: () => boolean
 /** Resolves with the first event that has an id; rejects when the stream ends without one. */
 const open = (url: string, token: string, signal: AbortSignal): Promise<Stream> =>
   new Promise((resolve, reject) => {
-    get(url, { agent: false, signal, headers: { accept: 'text/event-stream', authorization: `Bearer ${token}` } }, (answer) => {
-      let heardAtMs = 0;
-      answer.on('data', (chunk: Buffer) => {
-        heardAtMs = performance.now();
-        if (chunk.includes('id: ')) resolve({ heardAtMs: () => heardAtMs, isOver: () => answer.closed });
-      });
-      answer.on('error', reject).on('close', () => reject(new Error(`${url} ended with status ${answer.statusCode} before its first event`)));
-    }).on('error', reject);
+    get(
+      url,
+      { agent: false, signal, headers: { accept: 'text/event-stream', authorization: `Bearer ${token}` } },
+      (answer) => {
+        let heardAtMs = 0;
+        answer.on('data', (chunk: Buffer) => {
+          heardAtMs = performance.now();
+          if (chunk.includes('id: ')) resolve({ heardAtMs: () => heardAtMs, isOver: () => answer.closed });
+        });
+        answer
+          .on('error', reject)
+          .on('close', () => reject(new Error(`${url} ended with status ${answer.statusCode} before its first event`)));
+      },
+    ).on('error', reject);
   });

@@ -32,7 +32,10 @@ export const etcdUpgrade = partInTurn({
       const writes = startClientWrites(cluster);
       await writes.warmUp();
       const startedAt = performance.now();
-      expectSuccess('upgrade start', await cluster.replica(1).quorate(['upgrade', 'start', '--etcd', ...way, '--yes', '--no-wait', '--json']));
+      expectSuccess(
+        'upgrade start',
+        await cluster.replica(1).quorate(['upgrade', 'start', '--etcd', ...way, '--yes', '--no-wait', '--json']),
+      );
       const steps: { readonly atMs: number; readonly now: string | null }[] = [];
       const isOver = async () => {
         const now = await statusAt(cluster.replicas);
@@ -43,7 +46,9 @@ export const etcdUpgrade = partInTurn({
       const durationMs = performance.now() - startedAt;
       const { acknowledged, failed, longestStalls } = await writes.stop();
       const during = (atMs: number) => steps.findLast((step) => step.atMs <= atMs)?.now ?? 'planning';
-      scene.say(`of ${acknowledged} writes the slowest:${longestStalls.map(({ ms, atMs }) => `\n  ${ms} ms at ${formatMs(atMs)}: ${during(atMs)}`).join('')}`);
+      scene.say(
+        `of ${acknowledged} writes the slowest:${longestStalls.map(({ ms, atMs }) => `\n  ${ms} ms at ${formatMs(atMs)}: ${during(atMs)}`).join('')}`,
+      );
       if (end.state !== 'done') throw new Error(`the upgrade stopped: ${end.now}`);
       return { failed: failed.length, stall: longestStalls[0]?.ms ?? Number.NaN, round: durationMs / VERSIONS.length };
     });

@@ -34,8 +34,11 @@ export const eventToPage: BenchPart = {
           .waitFor();
         await watchTexts(page);
         const times: number[] = [];
-        for (let round = 1; round <= rounds && times.filter((time) => time >= GIVEN_UP_MS).length < 3; round += 1) times.push(await mintAndSee(page, cluster));
-        context.say(`events on ${path}: median ${formatMs(median(times))}, p90 ${formatMs(percentile(times, 0.9))}, worst ${formatMs(Math.max(...times))}`);
+        for (let round = 1; round <= rounds && times.filter((time) => time >= GIVEN_UP_MS).length < 3; round += 1)
+          times.push(await mintAndSee(page, cluster));
+        context.say(
+          `events on ${path}: median ${formatMs(median(times))}, p90 ${formatMs(percentile(times, 0.9))}, worst ${formatMs(Math.max(...times))}`,
+        );
         figures.push(
           figureBelow(`event through another replica → on the page ${path}, median of ${times.length}`, median(times), {
             limit: LIMIT_MS,
@@ -60,8 +63,17 @@ const watchTexts = (page: Page): Promise<void> =>
       });
     };
     new MutationObserver((records) => {
-      note(records.flatMap((record) => [record.target.textContent ?? '', ...[...record.addedNodes].map((node) => node.textContent ?? '')]));
-    }).observe(document.querySelector('main') ?? document.body, { childList: true, subtree: true, characterData: true });
+      note(
+        records.flatMap((record) => [
+          record.target.textContent ?? '',
+          ...[...record.addedNodes].map((node) => node.textContent ?? ''),
+        ]),
+      );
+    }).observe(document.querySelector('main') ?? document.body, {
+      childList: true,
+      subtree: true,
+      characterData: true,
+    });
   });
 
 const mintAndSee = async (page: Page, cluster: Cluster): Promise<number> => {
@@ -79,7 +91,9 @@ const mintAndSee = async (page: Page, cluster: Cluster): Promise<number> => {
     { timeoutMs: GIVEN_UP_MS, what: `the event of token ${token.id} on the page` },
   ).catch(() => null);
   if (shownMs === null) return GIVEN_UP_MS;
-  const event = (await cluster.events(other)).find(({ type, subject }) => type === 'token.created' && subject === token.id);
+  const event = (await cluster.events(other)).find(
+    ({ type, subject }) => type === 'token.created' && subject === token.id,
+  );
   if (!event) throw new Error(`no event tells of token ${token.id}`);
   return shownMs - Date.parse(event.at);
 };

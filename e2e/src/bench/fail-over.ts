@@ -33,20 +33,45 @@ export const failOver: BenchPart = {
         const afterElection: number[] = [];
         const kills = KILLS_A_ROUND * context.rounds;
         for (let kill = 1; kill <= kills; kill += 1) {
-          times.quorate.push(await killLeader(quorateEndpoints(cluster), async (seen) => afterElection.push(await sinceElection(cluster, seen))));
+          times.quorate.push(
+            await killLeader(quorateEndpoints(cluster), async (seen) =>
+              afterElection.push(await sinceElection(cluster, seen)),
+            ),
+          );
           times.etcd.push(await killLeader(plain.endpoints));
-          const [ours, after, theirs] = [times.quorate, afterElection, times.etcd].map((all) => formatMs(all.at(-1) ?? 0));
-          context.say(`failover ${kill}/${kills}: quorate ${ours}, of that ${after} after the election; plain etcd ${theirs}`);
+          const [ours, after, theirs] = [times.quorate, afterElection, times.etcd].map((all) =>
+            formatMs(all.at(-1) ?? 0),
+          );
+          context.say(
+            `failover ${kill}/${kills}: quorate ${ours}, of that ${after} after the election; plain etcd ${theirs}`,
+          );
         }
-        const bound = { limit: AFTER_ELECTION_LIMIT_MS, format: formatMs, note: `worst ${formatMs(Math.max(...afterElection))}` };
-        return [...figures(times), figureBelow(`new etcd leader → first write through the API, median of ${kills} kills`, median(afterElection), bound)];
+        const bound = {
+          limit: AFTER_ELECTION_LIMIT_MS,
+          format: formatMs,
+          note: `worst ${formatMs(Math.max(...afterElection))}`,
+        };
+        return [
+          ...figures(times),
+          figureBelow(
+            `new etcd leader → first write through the API, median of ${kills} kills`,
+            median(afterElection),
+            bound,
+          ),
+        ];
       } finally {
         await plain.close();
       }
     }),
 };
 
-const figures = ({ quorate, etcd }: { readonly quorate: readonly number[]; readonly etcd: readonly number[] }): readonly Figure[] =>
+const figures = ({
+  quorate,
+  etcd,
+}: {
+  readonly quorate: readonly number[];
+  readonly etcd: readonly number[];
+}): readonly Figure[] =>
   [
     { name: 'p50', share: 0.5, limit: P50_LIMIT_MS },
     { name: 'p99', share: 0.99, limit: P99_LIMIT_MS },
@@ -69,21 +94,32 @@ const sinceElection = async (cluster: Cluster, { killedAtMs, acknowledgedAtMs }:
   const logs = cluster.replicas
     .filter((replica) => replica.isRunning())
     .map(async (replica) => {
-      const answer = await replica.call({ path: `/v1/diagnostics/logs/${replica.name}?source=etcd&limit=1000`, token: cluster.adminToken() });
+      const answer = await replica.call({
+        path: `/v1/diagnostics/logs/${replica.name}?source=etcd&limit=1000`,
+        token: cluster.adminToken(),
+      });
       return ReadLogOutputSchema.parse(expectStatus(`the log of the etcd of ${replica.name}`, answer, 200)).lines;
     });
-  const won = (await Promise.all(logs)).flat().filter(({ at, message }) => message.includes('became leader at term') && Date.parse(at) >= killedAtMs);
+  const won = (await Promise.all(logs))
+    .flat()
+    .filter(({ at, message }) => message.includes('became leader at term') && Date.parse(at) >= killedAtMs);
   if (won.length === 0) throw new Error('no etcd says that it became leader');
   return acknowledgedAtMs - Math.min(...won.map(({ at }) => Date.parse(at)));
 };
 
 /** Kills whoever leads; resolves to the milliseconds until another endpoint has acknowledged a write. The killed one is started again, after `look`. */
-export const killLeader = async (endpoints: readonly WriteEndpoint[], look?: (seen: Seen) => Promise<unknown>): Promise<number> => {
+export const killLeader = async (
+  endpoints: readonly WriteEndpoint[],
+  look?: (seen: Seen) => Promise<unknown>,
+): Promise<number> => {
   await settled(endpoints);
-  const leader = await waitFor(async () => (await Promise.all(endpoints.map(async (one) => ((await one.isLeader()) ? [one] : [])))).flat()[0], {
-    timeoutMs: 10_000,
-    what: 'a leader',
-  });
+  const leader = await waitFor(
+    async () => (await Promise.all(endpoints.map(async (one) => ((await one.isLeader()) ? [one] : [])))).flat()[0],
+    {
+      timeoutMs: 10_000,
+      what: 'a leader',
+    },
+  );
   const others = endpoints.filter((one) => one !== leader);
   const killedAt = performance.now();
   const killedAtMs = Date.now();

@@ -11,12 +11,17 @@ const MEGABYTE = 1_000_000;
 /** What records look like: the same names again and again, with values of their own. */
 const records = (): string => {
   let text = '';
-  while (text.length < MEGABYTE) text += `${JSON.stringify({ v: 1, id: randomBytes(15).toString('base64url'), phase: 'queued', createdAtMs: Date.now() })}\n`;
+  while (text.length < MEGABYTE)
+    text += `${JSON.stringify({ v: 1, id: randomBytes(15).toString('base64url'), phase: 'queued', createdAtMs: Date.now() })}\n`;
   return text;
 };
 
 /** Puts this much data into a replica's etcd, one megabyte a key, below a prefix that Quorate does not use: incompressible, or like records. */
-export const fillDatabase = async (replica: Replica, megabytes: number, content: 'random' | 'records' = 'random'): Promise<void> => {
+export const fillDatabase = async (
+  replica: Replica,
+  megabytes: number,
+  content: 'random' | 'records' = 'random',
+): Promise<void> => {
   const chunk = path.join(replica.dir, 'chunk');
   writeFileSync(chunk, content === 'random' ? randomBytes(MEGABYTE) : records());
   const put = `etcdctl ${etcdctlFlags(replica).join(' ')} put /bench/{} < ${chunk} > /dev/null`;

@@ -14,7 +14,11 @@ export const growthEffort = partInTurn({
   needsLinux: true,
   figures: {
     start: { what: 'processor time of a first start', format: formatMs, wanted: { ratio: 0.45, beside: RSA_BUILD } },
-    join: { what: 'processor time of a join, on the new host', format: formatMs, wanted: { ratio: 0.75, beside: RSA_BUILD } },
+    join: {
+      what: 'processor time of a join, on the new host',
+      format: formatMs,
+      wanted: { ratio: 0.75, beside: RSA_BUILD },
+    },
     joinCluster: { what: 'processor time of a join, on the host that lets it in', format: formatMs },
   },
   measure: (scene) =>

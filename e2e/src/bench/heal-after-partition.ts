@@ -15,7 +15,8 @@ const WATCH_MS = 6_000;
 export const healAfterPartition: BenchPart = {
   name: 'partition',
   run: async (context) => {
-    if (!(await hasNamespaces())) return [notMeasured('second outage when a partition heals', 'needs root and network namespaces')];
+    if (!(await hasNamespaces()))
+      return [notMeasured('second outage when a partition heals', 'needs root and network namespaces')];
     return withBenchCluster(context, { voters: 3, isolated: true }, async (cluster) => {
       const figures: Figure[] = [];
       for (const who of ['follower', 'leader'] as const) {
@@ -32,14 +33,20 @@ export const healAfterPartition: BenchPart = {
         await cluster.namespaces?.heal(index);
         await sleep(WATCH_MS);
         const healed = await after.stop();
-        context.say(`partition of the ${who}: longest stall ${formatMs(cut.longestStallMs)} while cut, ${formatMs(healed.longestStallMs)} after the heal`);
+        context.say(
+          `partition of the ${who}: longest stall ${formatMs(cut.longestStallMs)} while cut, ${formatMs(healed.longestStallMs)} after the heal`,
+        );
         const note = `while cut: ${formatMs(cut.longestStallMs)}; failed writes after: ${healed.failed}`;
         figures.push(
-          figureBelow(`longest stall after a ${CUT_MS / 1_000} s partition of the ${who} heals`, healed.longestStallMs, {
-            limit: OUTAGE_MS,
-            format: formatMs,
-            note,
-          }),
+          figureBelow(
+            `longest stall after a ${CUT_MS / 1_000} s partition of the ${who} heals`,
+            healed.longestStallMs,
+            {
+              limit: OUTAGE_MS,
+              format: formatMs,
+              note,
+            },
+          ),
         );
         await cluster.waitVoters(
           victim,

@@ -69,7 +69,8 @@ const timeChecks = async (leader: Replica): Promise<Timed[]> => {
 
 const answers = (checks: readonly Timed[]): number[] => checks.map(({ answerMs }) => answerMs);
 const late = (checks: readonly Timed[]): number =>
-  checks.filter(({ handshakeMs, answerMs, isRight }) => !isRight || answerMs > LIMIT_MS || handshakeMs > CONNECT_MS).length;
+  checks.filter(({ handshakeMs, answerMs, isRight }) => !isRight || answerMs > LIMIT_MS || handshakeMs > CONNECT_MS)
+    .length;
 const figure = (what: string, limit = LIMIT_MS) => ({ what, format: formatMs, limit });
 
 export const healthChecks = partInTurn({
@@ -79,7 +80,9 @@ export const healthChecks = partInTurn({
     writes: figure(`… beside ${WRITERS} writers at that replica, p50`),
     writesWorst: figure('… the slowest'),
     rate: { what: '… writes a second meanwhile', format: (count: number) => count.toFixed(0) },
-    crowded: figure(`… and ${SPINNERS_EACH} spinning processes for each processor, with the weight of the unit where root can give it, p50`),
+    crowded: figure(
+      `… and ${SPINNERS_EACH} spinning processes for each processor, with the weight of the unit where root can give it, p50`,
+    ),
     crowdedWorst: figure('… the slowest'),
     handshake: figure('… the slowest TLS handshake before one', CONNECT_MS),
     late: { what: `… checks of ${3 * CHECKS} that failed or took longer`, format: String, limit: 0 },
@@ -88,40 +91,56 @@ export const healthChecks = partInTurn({
     plainLate: { what: `… checks of ${CHECKS} that failed or took longer`, format: String },
   },
   measure: (scene) =>
-    withBenchCluster(scene, { voters: 0, count: 3, founders: 3, config: { advertiseUrl: 'https://quorate.example.net:443' } }, async (cluster) => {
-      await cluster.found();
-      const leader = await cluster.leader(cluster.replicas);
-      const group = createProcessGroup();
-      const start = (...command: string[]) => group.start({ command, env: childEnv(), logFile: path.join(scene.dir, 'load.log'), deathSignal: 'SIGKILL' });
-      try {
-        const rest = await timeChecks(leader);
-        const load = start(process.execPath, '--eval', LOAD, leader.address.host, String(leader.address.publicPort), cluster.adminToken());
-        await waitFor(() => load.output().includes('writing'), { timeoutMs: 30_000, what: 'writes to be acknowledged' });
-        const hundreds = () => load.output().split('writing').length;
-        const before = hundreds();
-        const writes = await timeChecks(leader);
-        const rate = (100_000 * (hundreds() - before)) / (CHECKS * EVERY_MS);
-        for (let count = 0; count < SPINNERS_EACH * availableParallelism(); count += 1) start('sh', '-c', 'while :; do :; done');
-        const pids = cluster.replicas.flatMap((one) => one.pid() ?? []);
-        const weighted = await withWeight(pids, UNIT_WEIGHT, () => timeChecks(leader));
-        const plain = await timeChecks(leader);
-        const crowded = weighted ?? plain;
-        const all = [...rest, ...writes, ...crowded];
-        return {
-          rate,
-          rest: median(answers(rest)),
-          writes: median(answers(writes)),
-          writesWorst: Math.max(...answers(writes)),
-          crowded: median(answers(crowded)),
-          crowdedWorst: Math.max(...answers(crowded)),
-          handshake: Math.max(...all.map(({ handshakeMs }) => handshakeMs)),
-          late: late(all),
-          plain: median(answers(plain)),
-          plainWorst: Math.max(...answers(plain)),
-          plainLate: late(plain),
-        };
-      } finally {
-        await group.killAll();
-      }
-    }),
+    withBenchCluster(
+      scene,
+      { voters: 0, count: 3, founders: 3, config: { advertiseUrl: 'https://quorate.example.net:443' } },
+      async (cluster) => {
+        await cluster.found();
+        const leader = await cluster.leader(cluster.replicas);
+        const group = createProcessGroup();
+        const start = (...command: string[]) =>
+          group.start({ command, env: childEnv(), logFile: path.join(scene.dir, 'load.log'), deathSignal: 'SIGKILL' });
+        try {
+          const rest = await timeChecks(leader);
+          const load = start(
+            process.execPath,
+            '--eval',
+            LOAD,
+            leader.address.host,
+            String(leader.address.publicPort),
+            cluster.adminToken(),
+          );
+          await waitFor(() => load.output().includes('writing'), {
+            timeoutMs: 30_000,
+            what: 'writes to be acknowledged',
+          });
+          const hundreds = () => load.output().split('writing').length;
+          const before = hundreds();
+          const writes = await timeChecks(leader);
+          const rate = (100_000 * (hundreds() - before)) / (CHECKS * EVERY_MS);
+          for (let count = 0; count < SPINNERS_EACH * availableParallelism(); count += 1)
+            start('sh', '-c', 'while :; do :; done');
+          const pids = cluster.replicas.flatMap((one) => one.pid() ?? []);
+          const weighted = await withWeight(pids, UNIT_WEIGHT, () => timeChecks(leader));
+          const plain = await timeChecks(leader);
+          const crowded = weighted ?? plain;
+          const all = [...rest, ...writes, ...crowded];
+          return {
+            rate,
+            rest: median(answers(rest)),
+            writes: median(answers(writes)),
+            writesWorst: Math.max(...answers(writes)),
+            crowded: median(answers(crowded)),
+            crowdedWorst: Math.max(...answers(crowded)),
+            handshake: Math.max(...all.map(({ handshakeMs }) => handshakeMs)),
+            late: late(all),
+            plain: median(answers(plain)),
+            plainWorst: Math.max(...answers(plain)),
+            plainLate: late(plain),
+          };
+        } finally {
+          await group.killAll();
+        }
+      },
+    ),
 });

@@ -21,13 +21,23 @@ describe('two builds in turn', () => {
   });
 
   it('judges nothing beside another build than the promised one, or alone', () => {
-    expect(figureInTurn(figure, own, { name: '1234567', values: [10] })).toMatchObject({ against: '1234567 10 ms, ratio 5.00', verdict: 'informs' });
-    expect(figureInTurn(figure, own, null)).toMatchObject({ measured: '50 ms', against: '≤ 0.5 × that of abcdef0', verdict: 'informs' });
+    expect(figureInTurn(figure, own, { name: '1234567', values: [10] })).toMatchObject({
+      against: '1234567 10 ms, ratio 5.00',
+      verdict: 'informs',
+    });
+    expect(figureInTurn(figure, own, null)).toMatchObject({
+      measured: '50 ms',
+      against: '≤ 0.5 × that of abcdef0',
+      verdict: 'informs',
+    });
   });
 
   it('judges what has a limit of its own beside any build', () => {
     const limited = { what: 'a start', format: String, limit: 50 };
     expect(figureInTurn(limited, own, null)).toMatchObject({ against: '≤ 50', verdict: 'met' });
-    expect(figureInTurn({ ...limited, limit: 49 }, own, { name: '1234567', values: [10] })).toMatchObject({ against: '≤ 49, 1234567 10', verdict: 'missed' });
+    expect(figureInTurn({ ...limited, limit: 49 }, own, { name: '1234567', values: [10] })).toMatchObject({
+      against: '≤ 49, 1234567 10',
+      verdict: 'missed',
+    });
   });
 });

@@ -33,13 +33,17 @@ export const partInTurn = <Key extends string>(part: {
     for (const build of turns(builds, Math.min(rounds, part.maxRounds ?? rounds))) {
       const values = await part.measure({ ...scene, build });
       measured.push({ build, values });
-      scene.say(`${part.name}, ${build.name}: ${keys.map((key) => `${key} ${part.figures[key].format(values[key])}`).join(', ')}`);
+      scene.say(
+        `${part.name}, ${build.name}: ${keys.map((key) => `${key} ${part.figures[key].format(values[key])}`).join(', ')}`,
+      );
     }
     const samplesOf = (build: Build, key: Key): Samples => ({
       name: build.name,
       values: measured.filter((one) => one.build === build).map(({ values }) => values[key]),
     });
-    return keys.map((key) => figureInTurn(part.figures[key], samplesOf(scene.build, key), beside && samplesOf(beside, key)));
+    return keys.map((key) =>
+      figureInTurn(part.figures[key], samplesOf(scene.build, key), beside && samplesOf(beside, key)),
+    );
   },
 });
 
@@ -48,7 +52,11 @@ export const turns = <T>(sides: readonly T[], rounds: number): readonly T[] =>
   Array.from({ length: rounds }, (_, round) => (round % 2 === 0 ? sides : sides.toReversed())).flat();
 
 /** The row of one figure: its median alone, or with the ratio to the median of the other build. */
-export const figureInTurn = ({ what, format, wanted, limit }: FigureInTurn, own: Samples, other: Samples | null): Figure => {
+export const figureInTurn = (
+  { what, format, wanted, limit }: FigureInTurn,
+  own: Samples,
+  other: Samples | null,
+): Figure => {
   const row = { what: `${what}, median of ${own.values.length}`, measured: format(median(own.values)) };
   if (limit !== undefined) {
     const beside = other === null ? '' : `, ${other.name} ${format(median(other.values))}`;

@@ -14,7 +14,12 @@ export const labGrowth: BenchPart = {
     const times: number[] = [];
     for (let round = 1; round <= Math.min(context.rounds, 3); round += 1) {
       const startedAt = performance.now();
-      const cluster = await createCluster({ dir: context.dir, block: BLOCK, count: 3, wholeLoopback: context.wholeLoopback });
+      const cluster = await createCluster({
+        dir: context.dir,
+        block: BLOCK,
+        count: 3,
+        wholeLoopback: context.wholeLoopback,
+      });
       try {
         await bringUp({ cluster, progress: createProgress(() => {}, { color: false }) });
         times.push(performance.now() - startedAt);
@@ -23,6 +28,11 @@ export const labGrowth: BenchPart = {
       }
       context.say(`lab 1 → 3, ${round}: ${formatMs(times.at(-1) ?? 0)}`);
     }
-    return [figureBelow(`lab from nothing to three voters, median of ${times.length}`, median(times), { limit: LIMIT_MS, format: formatMs })];
+    return [
+      figureBelow(`lab from nothing to three voters, median of ${times.length}`, median(times), {
+        limit: LIMIT_MS,
+        format: formatMs,
+      }),
+    ];
   },
 };

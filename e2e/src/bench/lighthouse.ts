@@ -27,8 +27,14 @@ type Scores = Readonly<Record<Category, number>>;
 
 const ReportSchema = z.object({
   runtimeError: z.object({ message: z.string() }).optional(),
-  audits: z.record(z.string(), z.object({ score: z.number().nullable(), displayValue: z.string().optional(), details: z.unknown().optional() })),
-  categories: z.record(z.string(), z.object({ score: z.number().nullable(), auditRefs: z.array(z.object({ id: z.string(), weight: z.number() })) })),
+  audits: z.record(
+    z.string(),
+    z.object({ score: z.number().nullable(), displayValue: z.string().optional(), details: z.unknown().optional() }),
+  ),
+  categories: z.record(
+    z.string(),
+    z.object({ score: z.number().nullable(), auditRefs: z.array(z.object({ id: z.string(), weight: z.number() })) }),
+  ),
 });
 
 export const lighthousePart: BenchPart = {
@@ -38,9 +44,18 @@ export const lighthousePart: BenchPart = {
       const { address } = cluster.replica(0);
       const home = mkdtempSync(path.join(tmpdir(), 'quorate-lighthouse-'));
       const port = await freePort();
-      const args = [...CHROMIUM_FLAGS, `--remote-debugging-port=${port}`, `--host-resolver-rules=MAP ${HOST} ${address.host}`];
+      const args = [
+        ...CHROMIUM_FLAGS,
+        `--remote-debugging-port=${port}`,
+        `--host-resolver-rules=MAP ${HOST} ${address.host}`,
+      ];
       const env = { ...process.env, HOME: home } as Record<string, string>;
-      const browser = await chromium.launchPersistentContext(path.join(home, 'profile'), { executablePath, headless: true, args, env });
+      const browser = await chromium.launchPersistentContext(path.join(home, 'profile'), {
+        executablePath,
+        headless: true,
+        args,
+        env,
+      });
       try {
         const url = `http://${HOST}:${address.publicPort}/`;
         const page = await browser.newPage();
@@ -67,12 +82,17 @@ const freePort = (): Promise<number> =>
     });
   });
 
-const audit = async (context: BenchContext, asked: { url: string; port: number; what: string; isSignedIn: boolean }): Promise<readonly Figure[]> => {
+const audit = async (
+  context: BenchContext,
+  asked: { url: string; port: number; what: string; isSignedIn: boolean },
+): Promise<readonly Figure[]> => {
   const runs: Scores[] = [];
   const rounds = Math.min(context.rounds, MOST_ROUNDS);
   for (let round = 1; round <= rounds; round += 1) {
     runs.push(await runLighthouse(context, asked));
-    context.say(`lighthouse, ${asked.what}, ${round}/${rounds}: ${CATEGORIES.map((name) => `${name} ${runs.at(-1)?.[name]}`).join(', ')}`);
+    context.say(
+      `lighthouse, ${asked.what}, ${round}/${rounds}: ${CATEGORIES.map((name) => `${name} ${runs.at(-1)?.[name]}`).join(', ')}`,
+    );
   }
   return CATEGORIES.map((name) => {
     const score = median(runs.map((run) => run[name]));
@@ -90,8 +110,25 @@ const runLighthouse = async (
   { url, port, isSignedIn }: { readonly url: string; readonly port: number; readonly isSignedIn: boolean },
 ): Promise<Scores> => {
   const look = async () => {
-    const flags = [`--port=${port}`, '--preset=desktop', `--only-categories=${CATEGORIES.join(',')}`, '--disable-storage-reset', '--no-enable-error-reporting'];
-    const command = ['npm', 'exec', '--yes', `--package=${LIGHTHOUSE}`, '--', 'lighthouse', url, ...flags, '--output=json', '--quiet'];
+    const flags = [
+      `--port=${port}`,
+      '--preset=desktop',
+      `--only-categories=${CATEGORIES.join(',')}`,
+      '--disable-storage-reset',
+      '--no-enable-error-reporting',
+    ];
+    const command = [
+      'npm',
+      'exec',
+      '--yes',
+      `--package=${LIGHTHOUSE}`,
+      '--',
+      'lighthouse',
+      url,
+      ...flags,
+      '--output=json',
+      '--quiet',
+    ];
     const result = await runCommand(command, { env: childEnv(), timeoutMs: 300_000 });
     // It ends with a failure after a report that tells of one.
     if (!result.stdout.startsWith('{')) expectSuccess('Lighthouse', result);
@@ -101,13 +138,22 @@ const runLighthouse = async (
   // It misses the beginning of a trace now and then, and says itself to run it again.
   const lhr = first.runtimeError === undefined ? first : await look();
   const requested = JSON.stringify(lhr.audits['network-requests']?.details ?? {});
-  if (requested.includes('/trpc/cluster.watch') !== isSignedIn) throw new Error('Lighthouse looked at another page than it was to');
+  if (requested.includes('/trpc/cluster.watch') !== isSignedIn)
+    throw new Error('Lighthouse looked at another page than it was to');
   if (lhr.runtimeError) throw new Error(`Lighthouse failed: ${lhr.runtimeError.message}`);
   const scoreOf = (name: Category) => Math.round((lhr.categories[name]?.score ?? 0) * 100);
   for (const name of CATEGORIES) {
     if (scoreOf(name) >= LIMIT) continue;
-    const lost = (lhr.categories[name]?.auditRefs ?? []).filter(({ id, weight }) => weight > 0 && (lhr.audits[id]?.score ?? 1) < 0.9);
-    context.say(`  ${name} lost: ${lost.map(({ id }) => `${id} (${lhr.audits[id]?.displayValue ?? lhr.audits[id]?.score})`).join(', ')}`);
+    const lost = (lhr.categories[name]?.auditRefs ?? []).filter(
+      ({ id, weight }) => weight > 0 && (lhr.audits[id]?.score ?? 1) < 0.9,
+    );
+    context.say(
+      `  ${name} lost: ${lost.map(({ id }) => `${id} (${lhr.audits[id]?.displayValue ?? lhr.audits[id]?.score})`).join(', ')}`,
+    );
   }
-  return { performance: scoreOf('performance'), accessibility: scoreOf('accessibility'), 'best-practices': scoreOf('best-practices') };
+  return {
+    performance: scoreOf('performance'),
+    accessibility: scoreOf('accessibility'),
+    'best-practices': scoreOf('best-practices'),
+  };
 };

@@ -30,18 +30,27 @@ const IDLE_MS = 30_000;
 const CLOSELY = { timeoutMs: 60_000, everyMs: 2 };
 const run = promisify(execFile);
 
-const partOnNodes = (name: string, measure: (cluster: Cluster, context: BenchContext) => Promise<Figure[]>): BenchPart => ({
+const partOnNodes = (
+  name: string,
+  measure: (cluster: Cluster, context: BenchContext) => Promise<Figure[]>,
+): BenchPart => ({
   name,
   run: async (context) => {
     if (!hasQemu()) return [notMeasured(name, 'needs QEMU')];
-    return withBenchCluster(context, { voters: 3, config: { node: { enabled: true, accel: 'tcg' } } }, async (cluster) => {
-      const home = cluster.replica(0);
-      const isNode = async () => ListNodesOutputSchema.parse(await home.ask('nodes.list', {})).nodes.filter(({ state }) => state === 'ready').length === 3;
-      await waitFor(isNode, { timeoutMs: 60_000, what: 'the replicas to register as nodes' });
-      // The first one brings the image to the node.
-      await done(home, await home.tell('vms.create', wishFor(home, 'first')));
-      return measure(cluster, context);
-    });
+    return withBenchCluster(
+      context,
+      { voters: 3, config: { node: { enabled: true, accel: 'tcg' } } },
+      async (cluster) => {
+        const home = cluster.replica(0);
+        const isNode = async () =>
+          ListNodesOutputSchema.parse(await home.ask('nodes.list', {})).nodes.filter(({ state }) => state === 'ready')
+            .length === 3;
+        await waitFor(isNode, { timeoutMs: 60_000, what: 'the replicas to register as nodes' });
+        // The first one brings the image to the node.
+        await done(home, await home.tell('vms.create', wishFor(home, 'first')));
+        return measure(cluster, context);
+      },
+    );
   },
 });
 
@@ -63,9 +72,11 @@ const done = async (home: Replica, answer: unknown, everyMs = 50): Promise<unkno
     if (job.phase === 'failed') throw new GaveUp(`${job.kind} failed: ${JSON.stringify(job)}`);
     return job.phase === 'succeeded' && { result: job.result };
   };
-  return ((await waitFor(over, { timeoutMs: 120_000, everyMs, what: `the job ${id}` })) as { readonly result: unknown }).result;
+  return ((await waitFor(over, { timeoutMs: 120_000, everyMs, what: `the job ${id}` })) as { readonly result: unknown })
+    .result;
 };
-const remove = async (home: Replica, name: string) => done(home, await home.tell('vms.delete', { name, confirm: name }));
+const remove = async (home: Replica, name: string) =>
+  done(home, await home.tell('vms.delete', { name, confirm: name }));
 
 const beside = (
   what: string,
@@ -88,7 +99,10 @@ const watchStart = async (sinceMs: number, dirOf: () => string | undefined): Pro
   const dir = await waitFor(dirOf, { ...CLOSELY, what: 'the directory of the machine' });
   await waitFor(async () => (await askMachine(dir)) === 'running', { ...CLOSELY, what: 'QEMU to run its guest' });
   const runsMs = performance.now() - sinceMs;
-  await waitFor(() => readFileSync(path.join(dir, 'console.log'), 'utf8').includes('\n'), { ...CLOSELY, what: 'the first line of the guest' });
+  await waitFor(() => readFileSync(path.join(dir, 'console.log'), 'utf8').includes('\n'), {
+    ...CLOSELY,
+    what: 'the first line of the guest',
+  });
   return { runsMs, greetsMs: performance.now() - sinceMs };
 };
 
@@ -98,13 +112,19 @@ const starts = async (home: Replica, { rounds, dir, say }: BenchContext): Promis
     .split('\0')
     .slice(0, -1);
   const disk = /"filename":"([^"]+)"/.exec(args.join(' '))?.[1] ?? '';
-  const info = JSON.parse((await run('qemu-img', ['info', '-U', '--output=json', disk])).stdout) as Record<string, string>;
+  const info = JSON.parse((await run('qemu-img', ['info', '-U', '--output=json', disk])).stdout) as Record<
+    string,
+    string
+  >;
   const machinesDir = path.join(home.dataDir, 'node/machines');
 
   const byQuorate = async (round: number): Promise<Start> => {
     const before = readdirSync(machinesDir);
     const isNew = (name: string) => !before.includes(name);
-    const watched = watchStart(performance.now(), () => readdirSync(machinesDir).flatMap((name) => (isNew(name) ? [path.join(machinesDir, name)] : []))[0]);
+    const watched = watchStart(
+      performance.now(),
+      () => readdirSync(machinesDir).flatMap((name) => (isNew(name) ? [path.join(machinesDir, name)] : []))[0],
+    );
     const [start, answer] = await Promise.all([watched, home.tell('vms.create', wishFor(home, `timed-${round}`))]);
     await done(home, answer);
     await remove(home, `timed-${round}`);
@@ -113,11 +133,26 @@ const starts = async (home: Replica, { rounds, dir, say }: BenchContext): Promis
   const byHand = async (round: number): Promise<Start> => {
     const cwd = path.join(dir, `by-hand-${round}`);
     mkdirSync(cwd);
-    const own = args.flatMap((arg) => (arg === '-S' ? [] : [arg.endsWith('qemu.pid') ? 'qemu.pid' : arg.replace(disk, 'disk.qcow2')]));
+    const own = args.flatMap((arg) =>
+      arg === '-S' ? [] : [arg.endsWith('qemu.pid') ? 'qemu.pid' : arg.replace(disk, 'disk.qcow2')],
+    );
     const sinceMs = performance.now();
-    await run('qemu-img', ['create', '-f', 'qcow2', '-F', info['backing-filename-format'] ?? '', '-b', info['full-backing-filename'] ?? '', 'disk.qcow2'], {
-      cwd,
-    });
+    await run(
+      'qemu-img',
+      [
+        'create',
+        '-f',
+        'qcow2',
+        '-F',
+        info['backing-filename-format'] ?? '',
+        '-b',
+        info['full-backing-filename'] ?? '',
+        'disk.qcow2',
+      ],
+      {
+        cwd,
+      },
+    );
     const qemu = spawn(system, own, { cwd, stdio: 'ignore' });
     const ended = once(qemu, 'exit');
     return watchStart(sinceMs, () => cwd).finally(() => qemu.kill('SIGKILL') && ended);
@@ -128,11 +163,19 @@ const starts = async (home: Replica, { rounds, dir, say }: BenchContext): Promis
     await sleep(300);
     const start = await (side === own ? byQuorate : byHand)(round);
     side.push(start);
-    say(`machine, ${side === own ? 'Quorate' : 'manual'}: runs after ${formatMs(start.runsMs)}, first line after ${formatMs(start.greetsMs)}`);
+    say(
+      `machine, ${side === own ? 'Quorate' : 'manual'}: runs after ${formatMs(start.runsMs)}, first line after ${formatMs(start.greetsMs)}`,
+    );
   }
   const figureOf = (what: string, key: keyof Start) =>
-    beside(what, [own.map((one) => one[key]), other.map((one) => one[key])], { words: '"qemu-img create" and the same QEMU by hand', most: 1.25 });
-  return [figureOf('call that creates a machine → its QEMU says that it runs', 'runsMs'), figureOf('the same call → first line of the guest', 'greetsMs')];
+    beside(what, [own.map((one) => one[key]), other.map((one) => one[key])], {
+      words: '"qemu-img create" and the same QEMU by hand',
+      most: 1.25,
+    });
+  return [
+    figureOf('call that creates a machine → its QEMU says that it runs', 'runsMs'),
+    figureOf('the same call → first line of the guest', 'greetsMs'),
+  ];
 };
 
 /** Each round has a pool of its own, so that every image is new to it. */
@@ -156,7 +199,10 @@ const scan = async (home: Replica, { rounds, dir, say }: BenchContext): Promise<
     if (volumes !== IMAGES) throw new Error(`the scan found ${volumes} of ${IMAGES} images`);
     say(`scan: ${formatMs(own.at(-1) ?? 0)}, by hand ${formatMs(other.at(-1) ?? 0)}`);
   }
-  return beside(`scan of ${IMAGES} images, from the call to the end of its job`, [own, other], { words: '"qemu-img info" on each, four at a time', most: 1.5 });
+  return beside(`scan of ${IMAGES} images, from the call to the end of its job`, [own, other], {
+    words: '"qemu-img info" on each, four at a time',
+    most: 1.5,
+  });
 };
 
 /** Against the same daemon with one machine. */
@@ -170,10 +216,15 @@ const idle = async (home: Replica, { say }: BenchContext): Promise<Figure[]> => 
     return { percent: (100 * (ownProcessorMs(pid) - beforeMs)) / IDLE_MS, mib: mibOf(pid) };
   };
   const one = await rest();
-  for (let count = 1; count < IDLE; count += 1) await done(home, await home.tell('vms.create', wishFor(home, `idle-${count}`)));
+  for (let count = 1; count < IDLE; count += 1)
+    await done(home, await home.tell('vms.create', wishFor(home, `idle-${count}`)));
   const many = await rest();
-  if ((await listed(home)).filter(({ state }) => state === 'running').length !== IDLE) throw new Error(`not all ${IDLE} machines run`);
-  const helpersMib = nodeProcessesBelow(home.dataDir).reduce((sum, { pid: helper, isMachine }) => sum + (isMachine ? 0 : mibOf(helper)), 0);
+  if ((await listed(home)).filter(({ state }) => state === 'running').length !== IDLE)
+    throw new Error(`not all ${IDLE} machines run`);
+  const helpersMib = nodeProcessesBelow(home.dataDir).reduce(
+    (sum, { pid: helper, isMachine }) => sum + (isMachine ? 0 : mibOf(helper)),
+    0,
+  );
   say(`daemon with one machine: ${JSON.stringify(one)}, with ${IDLE}: ${JSON.stringify(many)}`);
   return [
     figureBelow('resident memory of the daemon for each running machine', (many.mib - one.mib) / (IDLE - 1), {
@@ -208,7 +259,14 @@ const adoption = async (cluster: Cluster, { rounds, say }: BenchContext): Promis
     await sleep(2_000);
   }
   for (const other of cluster.replicas.slice(1)) other.start();
-  await waitFor(async () => (await pids()) === before, { timeoutMs: 60_000, what: 'the same processes to be listed as running' });
+  await waitFor(async () => (await pids()) === before, {
+    timeoutMs: 60_000,
+    what: 'the same processes to be listed as running',
+  });
   const what = `daemon started after kill -9, without a quorum → ${ADOPTED} machines adopted, slowest of ${times.length}`;
-  return figureBelow(what, Math.max(...times), { limit: 2_000, format: formatMs, note: `median ${formatMs(median(times))}` });
+  return figureBelow(what, Math.max(...times), {
+    limit: 2_000,
+    format: formatMs,
+    note: `median ${formatMs(median(times))}`,
+  });
 };

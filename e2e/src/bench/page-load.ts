@@ -32,7 +32,9 @@ export const pageLoad: BenchPart = {
         if (scripts === null || seen.scripts.first.length < scripts.first.length) scripts = seen.scripts;
         storageState = await page.context().storageState();
         await page.context().close();
-        context.say(`page ${round}/${context.rounds}: largest contentful paint ${formatMs(seen.paintMs)}, ${seen.scripts.first.length} scripts`);
+        context.say(
+          `page ${round}/${context.rounds}: largest contentful paint ${formatMs(seen.paintMs)}, ${seen.scripts.first.length} scripts`,
+        );
       }
       if (scripts === null) throw new Error('no round was run');
       const all = (await weigh(first, scripts.all, 'br')).toFixed(0);
@@ -75,7 +77,9 @@ const paintFigure = (paints: readonly number[]): Figure =>
 /** The scripts, and when the largest element was painted. */
 const load = async (page: Page, url: string): Promise<{ readonly scripts: Scripts; readonly paintMs: number }> => {
   await page.addInitScript(() => {
-    const observer = new PerformanceObserver((list) => Object.assign(window, { largestPaintMs: list.getEntries().at(-1)?.startTime }));
+    const observer = new PerformanceObserver((list) =>
+      Object.assign(window, { largestPaintMs: list.getEntries().at(-1)?.startTime }),
+    );
     observer.observe({ type: 'largest-contentful-paint', buffered: true });
   });
   const scripts = new Set<string>();
@@ -86,7 +90,9 @@ const load = async (page: Page, url: string): Promise<{ readonly scripts: Script
   await overviewStands(page);
   const first = [...scripts];
   // Two frames: what stands has been painted, and the observer was told.
-  await page.evaluate(() => new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(() => setTimeout(resolve)))));
+  await page.evaluate(
+    () => new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(() => setTimeout(resolve)))),
+  );
   const paintMs = await page.evaluate(() => (window as unknown as { largestPaintMs?: number }).largestPaintMs);
   if (paintMs === undefined) throw new Error('the browser told of no contentful paint');
   // An earlier build, measured beside this one, has its charts unfolded.
@@ -105,7 +111,8 @@ const weigh = async (replica: Replica, scripts: readonly string[], encoding: 'br
   for (const path of scripts) {
     const answer = await replica.call({ path, headers: { 'accept-encoding': encoding } });
     const length = Number(answer.headers['content-length']);
-    if (answer.status !== 200 || !Number.isInteger(length)) throw new Error(`${path} answered ${answer.status} without a length`);
+    if (answer.status !== 200 || !Number.isInteger(length))
+      throw new Error(`${path} answered ${answer.status} without a length`);
     sizes.push(length);
   }
   return sizes.reduce((sum, size) => sum + size, 0) / 1024;

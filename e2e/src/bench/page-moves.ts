@@ -46,13 +46,20 @@ export const pageMoves: BenchPart = {
 
 /** Held against the slowest: the promise is for every time. */
 const row = (what: string, times: readonly number[]): Figure =>
-  figureBelow(`${what}, slowest of ${times.length}`, Math.max(...times), { limit: LIMIT_MS, format: formatMs, note: `median ${formatMs(median(times))}` });
+  figureBelow(`${what}, slowest of ${times.length}`, Math.max(...times), {
+    limit: LIMIT_MS,
+    format: formatMs,
+    note: `median ${formatMs(median(times))}`,
+  });
 
 const oneMove = async (page: Page, cluster: Cluster, fault: Fault): Promise<Move> => {
   const left = await servingReplica(page, cluster);
   const answered = page.waitForResponse(
     (response) =>
-      response.status() === 200 && response.url().includes('/trpc/') && !response.url().includes('watch') && !response.url().startsWith(left.publicUrl),
+      response.status() === 200 &&
+      response.url().includes('/trpc/') &&
+      !response.url().includes('watch') &&
+      !response.url().startsWith(left.publicUrl),
   );
   const answeredAt = answered.then(() => Date.now());
   const liveAt = watchLive(page, left.name);

@@ -27,9 +27,18 @@ export type BenchContext = BenchScene & {
   readonly beside: Build | null;
 };
 
-export type BenchPart = { readonly name: string; readonly takesTurns?: true; readonly run: (context: BenchContext) => Promise<readonly Figure[]> };
+export type BenchPart = {
+  readonly name: string;
+  readonly takesTurns?: true;
+  readonly run: (context: BenchContext) => Promise<readonly Figure[]>;
+};
 
-export const notMeasured = (what: string, why: string): Figure => ({ what, measured: 'not measured', against: why, verdict: 'informs' });
+export const notMeasured = (what: string, why: string): Figure => ({
+  what,
+  measured: 'not measured',
+  against: why,
+  verdict: 'informs',
+});
 
 /** Returns a row for a measurement that has no target. `measured` is the formatted value with its unit. */
 export const figureWithoutTarget = (what: string, measured: string): Figure => ({

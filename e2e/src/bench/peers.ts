@@ -40,7 +40,10 @@ const FIGURES = {
   threeMs: { what: 'nothing → three voters, set-up done', format: formatMs, ...atMost(0.4) },
   threeCpuMs: { what: '… processor time of all', format: formatMs },
   idleCpuMs: { what: 'idle member, with its etcd: processor time a minute', format: formatMs, ...atMost(0.4) },
-  idleMib: { what: '… resident, the largest of three; of Quorate the daemon', format: (mib) => `${mib.toFixed(0)} MiB` },
+  idleMib: {
+    what: '… resident, the largest of three; of Quorate the daemon',
+    format: (mib) => `${mib.toFixed(0)} MiB`,
+  },
   writeMs: { what: `${WRITES} writes from ${CALLERS} callers, each`, format: formatShort, ...atMost(0.3) },
   writeCpuMs: { what: '… processor time of all members, each', format: formatShort },
   failed: { what: '… not acknowledged', format: String, limit: 0 },
@@ -74,9 +77,14 @@ export const peers: BenchPart = {
       );
     }
     const rows = (Object.keys(FIGURES) as Key[]).map((key) => {
-      const samplesOf = (who: Contender) => ({ name: who.name, values: measured.flatMap(({ of, values }) => (of === who ? (values[key] ?? []) : [])) });
+      const samplesOf = (who: Contender) => ({
+        name: who.name,
+        values: measured.flatMap(({ of, values }) => (of === who ? (values[key] ?? []) : [])),
+      });
       const row = figureInTurn(FIGURES[key], samplesOf(own), other && samplesOf(other));
-      const theirs = others.map(samplesOf).flatMap(({ name, values }) => (values.length === 0 ? [] : [`${name} ${FIGURES[key].format(median(values))}`]));
+      const theirs = others
+        .map(samplesOf)
+        .flatMap(({ name, values }) => (values.length === 0 ? [] : [`${name} ${FIGURES[key].format(median(values))}`]));
       return { ...row, against: [row.against, ...theirs].join('; ') };
     });
     return hasNats ? rows : [...rows, notMeasured('NATS JetStream', 'needs nats-server on the PATH')];
@@ -96,12 +104,19 @@ const quorate = (scene: BenchScene): Contender => ({
       const sinceMs = performance.now();
       const commandsMs = endedCommandsMs();
       home.start();
-      await waitFor(() => home.output().includes('"msg":"ready"'), { timeoutMs: 60_000, everyMs: 10, what: 'the first replica' });
+      await waitFor(() => home.output().includes('"msg":"ready"'), {
+        timeoutMs: 60_000,
+        everyMs: 10,
+        what: 'the first replica',
+      });
       const readyCpuMs = spentBy(pidsNow());
       await makeAdministrator(home);
       const first = { readyCpuMs, firstMs: performance.now() - sinceMs, firstCpuMs: spentBy(pidsNow()) };
       await cluster.growTogether(cluster.replicas.slice(1));
-      const three = { threeMs: performance.now() - sinceMs, threeCpuMs: spentBy(pidsNow()) + endedCommandsMs() - commandsMs };
+      const three = {
+        threeMs: performance.now() - sinceMs,
+        threeCpuMs: spentBy(pidsNow()) + endedCommandsMs() - commandsMs,
+      };
       const agent = new Agent({ keepAlive: true });
       const call = {
         method: 'POST',
@@ -112,7 +127,11 @@ const quorate = (scene: BenchScene): Contender => ({
         agent,
       } as const;
       const write = async () => (await home.call(call)).status === 201;
-      return { ...first, ...three, ...(await atRestAndAtWork({ pids: pidsNow(), write }, SETTLE_MS).finally(() => agent.destroy())) };
+      return {
+        ...first,
+        ...three,
+        ...(await atRestAndAtWork({ pids: pidsNow(), write }, SETTLE_MS).finally(() => agent.destroy())),
+      };
     }),
 });
 
@@ -133,7 +152,10 @@ const etcdAlone = ({ dir, wholeLoopback, build }: BenchScene): Contender => ({
   },
 });
 
-const nats = (scene: BenchScene): Contender => ({ name: 'NATS JetStream', measure: () => ofThree(() => startPlainNats(scene)) });
+const nats = (scene: BenchScene): Contender => ({
+  name: 'NATS JetStream',
+  measure: () => ofThree(() => startPlainNats(scene)),
+});
 
 const ofThree = async (start: () => Promise<Members & { readonly close: () => Promise<void> }>): Promise<Values> => {
   const sinceMs = performance.now();
@@ -159,5 +181,11 @@ const atRestAndAtWork = async ({ pids, write }: Members, settleMs: number): Prom
     }
   };
   await Promise.all(Array.from({ length: CALLERS }, caller));
-  return { idleCpuMs, idleMib, writeMs: (performance.now() - sinceMs) / WRITES, writeCpuMs: (spentBy(pids) - beforeMs) / WRITES, failed };
+  return {
+    idleCpuMs,
+    idleMib,
+    writeMs: (performance.now() - sinceMs) / WRITES,
+    writeCpuMs: (spentBy(pids) - beforeMs) / WRITES,
+    failed,
+  };
 };

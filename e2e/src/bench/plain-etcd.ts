@@ -14,9 +14,18 @@ const KEY = Buffer.from('bench').toString('base64');
 /** As large as the record that a minted join token leaves. */
 const VALUE = Buffer.alloc(400, 'x').toString('base64');
 
-export type PlainEtcd = { readonly endpoints: readonly WriteEndpoint[]; readonly pids: () => readonly number[]; readonly close: () => Promise<void> };
+export type PlainEtcd = {
+  readonly endpoints: readonly WriteEndpoint[];
+  readonly pids: () => readonly number[];
+  readonly close: () => Promise<void>;
+};
 /** Defaults: three members, of the etcd that set-up chose. */
-type Options = { readonly dir: string; readonly wholeLoopback: boolean; readonly count?: number; readonly env?: NodeJS.ProcessEnv };
+type Options = {
+  readonly dir: string;
+  readonly wholeLoopback: boolean;
+  readonly count?: number;
+  readonly env?: NodeJS.ProcessEnv;
+};
 
 export const startPlainEtcd = async ({ count = 3, env = childEnv(), ...options }: Options): Promise<PlainEtcd> => {
   rmSync(options.dir, { recursive: true, force: true });
@@ -59,11 +68,15 @@ type MemberSpec = {
   readonly env: NodeJS.ProcessEnv;
 };
 
-const etcdEndpoint = (group: ProcessGroup, spec: MemberSpec): WriteEndpoint & { readonly start: () => void; readonly pid: () => number | undefined } => {
+const etcdEndpoint = (
+  group: ProcessGroup,
+  spec: MemberSpec,
+): WriteEndpoint & { readonly start: () => void; readonly pid: () => number | undefined } => {
   const target = { host: spec.host, port: spec.clientPort };
   const clientUrl = `http://${spec.host}:${spec.clientPort}`;
   const agent = new Agent({ keepAlive: true });
-  const post = (where: string, body: unknown, timeoutMs: number) => httpCall(target, { method: 'POST', path: where, body, timeoutMs, agent }).catch(() => null);
+  const post = (where: string, body: unknown, timeoutMs: number) =>
+    httpCall(target, { method: 'POST', path: where, body, timeoutMs, agent }).catch(() => null);
   let child: Child | null = null;
   const start = () => {
     const urls = [
@@ -76,10 +89,20 @@ const etcdEndpoint = (group: ProcessGroup, spec: MemberSpec): WriteEndpoint & { 
       '--advertise-client-urls',
       clientUrl,
     ];
-    const command = ['etcd', '--name', spec.name, '--data-dir', path.join(spec.dir, 'data'), ...urls, '--initial-cluster', spec.initialCluster];
+    const command = [
+      'etcd',
+      '--name',
+      spec.name,
+      '--data-dir',
+      path.join(spec.dir, 'data'),
+      ...urls,
+      '--initial-cluster',
+      spec.initialCluster,
+    ];
     child = group.start({ command, env: spec.env, logFile: path.join(spec.dir, 'etcd.log'), deathSignal: 'SIGKILL' });
   };
-  const write = async (timeoutMs: number) => (await post('/v3/kv/put', { key: KEY, value: VALUE }, timeoutMs))?.status === 200;
+  const write = async (timeoutMs: number) =>
+    (await post('/v3/kv/put', { key: KEY, value: VALUE }, timeoutMs))?.status === 200;
   return {
     name: spec.name,
     start,

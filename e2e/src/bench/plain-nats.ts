@@ -17,7 +17,13 @@ const VALUE = 'x'.repeat(400);
 const CLOSELY = { timeoutMs: 30_000, everyMs: 10 };
 
 /** Resolves when a write was acknowledged. */
-export const startPlainNats = async ({ dir, wholeLoopback }: { readonly dir: string; readonly wholeLoopback: boolean }) => {
+export const startPlainNats = async ({
+  dir,
+  wholeLoopback,
+}: {
+  readonly dir: string;
+  readonly wholeLoopback: boolean;
+}) => {
   rmSync(dir, { recursive: true, force: true });
   const group = createProcessGroup();
   const addressOf = (index: number) => replicaAddress({ block: BLOCK, first: FIRST_HOST, wholeLoopback }, index);
@@ -25,9 +31,32 @@ export const startPlainNats = async ({ dir, wholeLoopback }: { readonly dir: str
   const pids = [0, 1, 2].map((index) => {
     const { host, clientPort } = addressOf(index);
     const name = `n${index}`;
-    const together = ['--cluster_name', 'bench', '--cluster', routeOf(index), '--routes', [0, 1, 2].map(routeOf).join(',')];
-    const command = ['nats-server', '--name', name, '--addr', host, '--port', String(clientPort), '--jetstream', '--store_dir', path.join(dir, name)];
-    return group.start({ command: [...command, ...together], env: childEnv(), logFile: path.join(dir, `${name}.log`), deathSignal: 'SIGKILL' }).pid;
+    const together = [
+      '--cluster_name',
+      'bench',
+      '--cluster',
+      routeOf(index),
+      '--routes',
+      [0, 1, 2].map(routeOf).join(','),
+    ];
+    const command = [
+      'nats-server',
+      '--name',
+      name,
+      '--addr',
+      host,
+      '--port',
+      String(clientPort),
+      '--jetstream',
+      '--store_dir',
+      path.join(dir, name),
+    ];
+    return group.start({
+      command: [...command, ...together],
+      env: childEnv(),
+      logFile: path.join(dir, `${name}.log`),
+      deathSignal: 'SIGKILL',
+    }).pid;
   });
   const client = await waitFor(() => dial(addressOf(0)), { ...CLOSELY, what: 'NATS to listen' });
   const ask = (subject: string, body: string) => Promise.race([client.request(subject, body), sleep(100, false)]);

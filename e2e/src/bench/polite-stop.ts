@@ -50,16 +50,28 @@ export const politeStop: BenchPart = {
         );
       }
       return [
-        figureBelow(`polite stop of the leader: failed writes of ${acknowledged + failed}, ${context.rounds} stops`, failed, { limit: 0, format: String }),
-        figureBelow(`polite stop of the leader: longest stall of a write, median of ${context.rounds}`, median(stalls), {
-          limit: STALL_LIMIT_MS,
-          format: formatMs,
-          note: `worst ${formatMs(Math.max(...stalls))}; without a stop ${formatMs(median(usual))}, worst ${formatMs(Math.max(...usual))}`,
-        }),
-        figureBelow('polite stop of the leader: that, by the longest in as long a time without a stop', median(stalls) / median(usual), {
-          limit: RATIO_LIMIT,
-          format: (ratio) => `${ratio.toFixed(2)} ×`,
-        }),
+        figureBelow(
+          `polite stop of the leader: failed writes of ${acknowledged + failed}, ${context.rounds} stops`,
+          failed,
+          { limit: 0, format: String },
+        ),
+        figureBelow(
+          `polite stop of the leader: longest stall of a write, median of ${context.rounds}`,
+          median(stalls),
+          {
+            limit: STALL_LIMIT_MS,
+            format: formatMs,
+            note: `worst ${formatMs(Math.max(...stalls))}; without a stop ${formatMs(median(usual))}, worst ${formatMs(Math.max(...usual))}`,
+          },
+        ),
+        figureBelow(
+          'polite stop of the leader: that, by the longest in as long a time without a stop',
+          median(stalls) / median(usual),
+          {
+            limit: RATIO_LIMIT,
+            format: (ratio) => `${ratio.toFixed(2)} ×`,
+          },
+        ),
       ];
     }),
 };

@@ -27,6 +27,9 @@ export const residentMemory = partInTurn({
       await sleep(SETTLE_MS);
       const beforeMs = spentMs();
       await sleep(IDLE_MS);
-      return { mib: Math.max(...pids.map((pid) => residentBytes(pid) ?? Number.NaN)) / 2 ** 20, cpuMs: ((spentMs() - beforeMs) * 60_000) / IDLE_MS };
+      return {
+        mib: Math.max(...pids.map((pid) => residentBytes(pid) ?? Number.NaN)) / 2 ** 20,
+        cpuMs: ((spentMs() - beforeMs) * 60_000) / IDLE_MS,
+      };
     }),
 });

@@ -16,19 +16,32 @@ const ROUNDS = 3;
 export const setupTime = partInTurn({
   name: 'setup',
   maxRounds: ROUNDS,
-  figures: { setup: { what: '"npm run setup" in a fresh clone', format: formatMs, wanted: { ratio: 0.8, beside: '9d9fb8d' } } },
+  figures: {
+    setup: { what: '"npm run setup" in a fresh clone', format: formatMs, wanted: { ratio: 0.8, beside: '9d9fb8d' } },
+  },
   measure: async (scene) => ({ setup: await timeInClone(scene, { script: 'setup' }) }),
 });
 
 export const startTime = partInTurn({
   name: 'npm-start',
   maxRounds: ROUNDS,
-  figures: { start: { what: '"npm start" in a fresh clone → three voters and their page', format: formatMs, wanted: { ratio: 0.7, beside: '9d9fb8d' } } },
-  measure: async (scene) => ({ start: await timeInClone(scene, { script: 'start', until: 'Try these in another terminal' }) }),
+  figures: {
+    start: {
+      what: '"npm start" in a fresh clone → three voters and their page',
+      format: formatMs,
+      wanted: { ratio: 0.7, beside: '9d9fb8d' },
+    },
+  },
+  measure: async (scene) => ({
+    start: await timeInClone(scene, { script: 'start', until: 'Try these in another terminal' }),
+  }),
 });
 
 /** Milliseconds until the script ends, or says `until`: then it is stopped. */
-const timeInClone = async ({ build, dir, say }: BenchScene, { script, until }: { readonly script: string; readonly until?: string }): Promise<number> => {
+const timeInClone = async (
+  { build, dir, say }: BenchScene,
+  { script, until }: { readonly script: string; readonly until?: string },
+): Promise<number> => {
   const clone = path.join(dir, 'clone');
   const env = { ...process.env, PATH: outerPath() };
   rmSync(dir, { recursive: true, force: true });

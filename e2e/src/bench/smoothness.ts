@@ -40,12 +40,18 @@ export const smoothness: BenchPart = {
         'opening and closing members': await openMembers(page, cluster, at),
       };
       return Object.entries(times).map(([what, found]) => {
-        context.say(`smooth, ${what}: ${found.length} times, median ${formatMs(median(found))}, p99 ${formatMs(percentile(found, 0.99))}`);
-        return figureBelow(`${EVENTS} events, ${what}: input → paint, p99 of ${found.length}`, percentile(found, 0.99), {
-          limit: LIMIT_MS,
-          format: formatMs,
-          note: `median ${formatMs(median(found))}, worst ${formatMs(Math.max(...found))}`,
-        });
+        context.say(
+          `smooth, ${what}: ${found.length} times, median ${formatMs(median(found))}, p99 ${formatMs(percentile(found, 0.99))}`,
+        );
+        return figureBelow(
+          `${EVENTS} events, ${what}: input → paint, p99 of ${found.length}`,
+          percentile(found, 0.99),
+          {
+            limit: LIMIT_MS,
+            format: formatMs,
+            note: `median ${formatMs(median(found))}, worst ${formatMs(Math.max(...found))}`,
+          },
+        );
       });
     }),
 };
@@ -117,7 +123,9 @@ const startTelling = (page: Page): Promise<void> =>
   page.evaluate((durationThreshold) => {
     const entries: Told[] = [];
     const observer = new PerformanceObserver((list) =>
-      entries.push(...(list.getEntries() as unknown as Told[]).map(({ interactionId, duration }) => ({ interactionId, duration }))),
+      entries.push(
+        ...(list.getEntries() as unknown as Told[]).map(({ interactionId, duration }) => ({ interactionId, duration })),
+      ),
     );
     observer.observe({ type: 'event', durationThreshold } as PerformanceObserverInit);
     Object.assign(window, { toldEntries: entries });
@@ -128,6 +136,7 @@ const told = async (page: Page, interactions: number): Promise<readonly number[]
   await page.evaluate(() => new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve, 50))));
   const entries = await page.evaluate(() => (window as unknown as { toldEntries: Told[] }).toldEntries);
   const longest = new Map<number, number>();
-  for (const { interactionId, duration } of entries) if (interactionId > 0) longest.set(interactionId, Math.max(duration, longest.get(interactionId) ?? 0));
+  for (const { interactionId, duration } of entries)
+    if (interactionId > 0) longest.set(interactionId, Math.max(duration, longest.get(interactionId) ?? 0));
   return [...longest.values(), ...Array.from({ length: Math.max(0, interactions - longest.size) }, () => UNTOLD_MS)];
 };

@@ -55,9 +55,17 @@ export const restoreOfCluster = partInTurn({
   name: 'restore',
   maxRounds: 3,
   figures: {
-    restore: { what: `restore of ${MEGABYTES.restore} MB on ${VOTERS} replicas, from the command to its end`, format: formatMs, wanted },
+    restore: {
+      what: `restore of ${MEGABYTES.restore} MB on ${VOTERS} replicas, from the command to its end`,
+      format: formatMs,
+      wanted,
+    },
     outage: { what: '… no write for', format: formatMs },
-    byHand: { what: `… × stopping ${VOTERS} members by hand, "etcdutl snapshot restore" and a start`, format: ratio, limit: 1 },
+    byHand: {
+      what: `… × stopping ${VOTERS} members by hand, "etcdutl snapshot restore" and a start`,
+      format: ratio,
+      limit: 1,
+    },
     unstopped: { what: '… × the same without the stopping', format: ratio },
   },
   measure: (scene) =>
@@ -70,16 +78,32 @@ export const restoreOfCluster = partInTurn({
       scene.say(`by hand: stopped in ${formatMs(stopMs)}, restored and started in ${formatMs(restoreMs)}`);
       const name = await verifiedSnapshot(cluster, replica);
       const writing = startWriteStream(quorateEndpoints(cluster), { timeoutMs: 1_000 });
-      const { durationMs } = expectSuccess('the restore', await replica.quorate(['restore', 'apply', name, '--yes'], { timeoutMs: 120_000 }));
+      const { durationMs } = expectSuccess(
+        'the restore',
+        await replica.quorate(['restore', 'apply', name, '--yes'], { timeoutMs: 120_000 }),
+      );
       const { longestStallMs } = await writing.stop();
-      return { restore: durationMs, outage: longestStallMs, byHand: longestStallMs / (stopMs + restoreMs), unstopped: longestStallMs / restoreMs };
+      return {
+        restore: durationMs,
+        outage: longestStallMs,
+        byHand: longestStallMs / (stopMs + restoreMs),
+        unstopped: longestStallMs / restoreMs,
+      };
     }),
 });
 
 type Kept = { readonly voters: number; readonly compression: 'none' | 'gzip' };
 
-const withSnapshots = <T>(scene: BenchScene, { voters, compression }: Kept, measure: (cluster: Cluster) => Promise<T>): Promise<T> =>
-  withBenchCluster(scene, { voters, config: { workers: { backup: { enabled: false, dir: dirOf(scene), compression } } } }, measure);
+const withSnapshots = <T>(
+  scene: BenchScene,
+  { voters, compression }: Kept,
+  measure: (cluster: Cluster) => Promise<T>,
+): Promise<T> =>
+  withBenchCluster(
+    scene,
+    { voters, config: { workers: { backup: { enabled: false, dir: dirOf(scene), compression } } } },
+    measure,
+  );
 
 const dirOf = ({ dir }: BenchScene): string => path.join(dir, 'snapshots');
 
@@ -92,7 +116,10 @@ const verifiedSnapshot = async (cluster: Cluster, replica: Replica): Promise<str
 type Wish = Pick<Kept, 'compression'> & { readonly content: 'random' | 'records' };
 
 /** The fastest of each: whatever else runs on the machine only adds to it. */
-const besideUpstream = (scene: BenchScene, { content, compression }: Wish): Promise<{ readonly time: number; readonly size: number }> =>
+const besideUpstream = (
+  scene: BenchScene,
+  { content, compression }: Wish,
+): Promise<{ readonly time: number; readonly size: number }> =>
   withSnapshots(scene, { voters: 1, compression }, async (cluster) => {
     const replica = cluster.replica(0);
     await fillDatabase(replica, MEGABYTES.snapshot, content);
@@ -106,6 +133,8 @@ const besideUpstream = (scene: BenchScene, { content, compression }: Wish): Prom
       ours.push((await newestSnapshot(cluster, replica)).durationMs);
     }
     const size = statSync(path.join(dirOf(scene), name)).size / statSync(file).size;
-    scene.say(`${compression}: ${ours.map(formatMs).join(', ')}; "etcdctl snapshot save" ${theirs.map(formatMs).join(', ')}`);
+    scene.say(
+      `${compression}: ${ours.map(formatMs).join(', ')}; "etcdctl snapshot save" ${theirs.map(formatMs).join(', ')}`,
+    );
     return { time: Math.min(...ours) / Math.min(...theirs), size };
   });

@@ -20,14 +20,20 @@ export const threeReplicas = partInTurn({
     join: { what: 'token redeemed → third voter', format: formatMs },
     failOver: { what: `leader killed → next acknowledged write, median of ${KILLS}`, format: formatMs },
     idle: { what: 'processor time of an idle replica with its etcd, a minute', format: formatMs },
-    memory: { what: 'resident memory of an idle daemon, largest of 3', format: (mebibytes) => `${mebibytes.toFixed(0)} MiB` },
+    memory: {
+      what: 'resident memory of an idle daemon, largest of 3',
+      format: (mebibytes) => `${mebibytes.toFixed(0)} MiB`,
+    },
   },
   measure: (scene) =>
     withBenchCluster(scene, { voters: 3 }, async (cluster) => {
       const join = await redeemedToVoter(cluster, cluster.replica(0), cluster.replica(2).name);
       await sleep(IDLE_MS);
-      const memory = Math.max(...cluster.replicas.map((replica) => (residentBytes(replica.pid() ?? -1) ?? Number.NaN) / 1_048_576));
-      const spentMs = () => cluster.replicas.reduce((sum, replica) => sum + processorMs(replica.pid() ?? -1), 0) / cluster.replicas.length;
+      const memory = Math.max(
+        ...cluster.replicas.map((replica) => (residentBytes(replica.pid() ?? -1) ?? Number.NaN) / 1_048_576),
+      );
+      const spentMs = () =>
+        cluster.replicas.reduce((sum, replica) => sum + processorMs(replica.pid() ?? -1), 0) / cluster.replicas.length;
       const beforeMs = spentMs();
       await sleep(IDLE_MS);
       const idle = ((spentMs() - beforeMs) * 60_000) / IDLE_MS;

@@ -21,7 +21,11 @@ if dpkg -s chromium-common > /dev/null 2>&1; then DEBIAN_FRONTEND=noninteractive
 exec "$0" "$@"`;
 
 /** The command inside such a layer; as it is where there can be none: without root, when set-up cannot install anything either, and outside Linux. */
-export const inThrowAwayLayer = async (dir: string, command: readonly string[], env: NodeJS.ProcessEnv): Promise<readonly string[]> => {
+export const inThrowAwayLayer = async (
+  dir: string,
+  command: readonly string[],
+  env: NodeJS.ProcessEnv,
+): Promise<readonly string[]> => {
   if (process.platform !== 'linux' || process.getuid?.() !== 0) return command;
   const layer = ['unshare', '--mount', '--propagation', 'private', 'sh', '-ec', LAYER, dir];
   const probe = await runCommand([...layer, 'true'], { env });

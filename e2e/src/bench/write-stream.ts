@@ -4,14 +4,22 @@ import type { WriteEndpoint } from './write-endpoint';
 
 export type WriteStream = {
   /** Ends the writing. Times in milliseconds; a stall is the time between two acknowledgements of one writer. */
-  readonly stop: () => Promise<{ readonly acknowledged: number; readonly failed: number; readonly longestStallMs: number; readonly p99StallMs: number }>;
+  readonly stop: () => Promise<{
+    readonly acknowledged: number;
+    readonly failed: number;
+    readonly longestStallMs: number;
+    readonly p99StallMs: number;
+  }>;
 };
 
 /** Pause between two writes of a writer. */
 const PAUSE_MS = 5;
 
 /** One writer per endpoint, one write after the other. */
-export const startWriteStream = (endpoints: readonly WriteEndpoint[], options: { readonly timeoutMs: number }): WriteStream => {
+export const startWriteStream = (
+  endpoints: readonly WriteEndpoint[],
+  options: { readonly timeoutMs: number },
+): WriteStream => {
   const ending = new AbortController();
   let acknowledged = 0;
   let failed = 0;

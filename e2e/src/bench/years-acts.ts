@@ -39,31 +39,42 @@ export const searchAll =
   (route: string): Act =>
   async (cluster) => {
     const next = async (cursor: string) =>
-      PageSchema.parse(await get(cluster, cluster.replica(1), `${route}${cursor && `&cursor=${encodeURIComponent(cursor)}`}`)).nextCursor;
+      PageSchema.parse(
+        await get(cluster, cluster.replica(1), `${route}${cursor && `&cursor=${encodeURIComponent(cursor)}`}`),
+      ).nextCursor;
     const tookMs = await timed(async () => {
       for (let cursor: string | null = ''; cursor !== null; ) cursor = await next(cursor);
     });
-    await waitFor(async () => (await next('')) === null, { timeoutMs: PATIENCE_MS, everyMs: 1_000, what: `the index for ${route}` });
+    await waitFor(async () => (await next('')) === null, {
+      timeoutMs: PATIENCE_MS,
+      everyMs: 1_000,
+      what: `the index for ${route}`,
+    });
     return tookMs;
   };
 const PageSchema = z.object({ nextCursor: z.string().nullable() });
 
 export const signIn: Act = (cluster) => {
   const body = { userName: ADMINISTRATOR, password: readPassword(cluster.replica(0)) };
-  return timed(async () => expectStatus('signing in', await cluster.replica(1).call({ method: 'POST', path: '/v1/session', body }), 201));
+  return timed(async () =>
+    expectStatus('signing in', await cluster.replica(1).call({ method: 'POST', path: '/v1/session', body }), 201),
+  );
 };
 
 export const command =
   (...args: readonly string[]): Act =>
   async (cluster) =>
-    expectSuccess(`quorate ${args.join(' ')}`, await cluster.replica(1).quorate(args, { timeoutMs: PATIENCE_MS })).durationMs;
+    expectSuccess(`quorate ${args.join(' ')}`, await cluster.replica(1).quorate(args, { timeoutMs: PATIENCE_MS }))
+      .durationMs;
 
 export const countRecords: Act = (cluster) => {
-  const isCounted = async () => DatabaseUsageSchema.parse(await get(cluster, cluster.replica(1), '/v1/cluster/database')).isComplete;
+  const isCounted = async () =>
+    DatabaseUsageSchema.parse(await get(cluster, cluster.replica(1), '/v1/cluster/database')).isComplete;
   return timed(() => waitFor(isCounted, { timeoutMs: PATIENCE_MS, what: 'the records to be counted' }));
 };
 
-const follower = async (cluster: Cluster): Promise<Replica> => cluster.replica((await cluster.leader(cluster.replicas)) === cluster.replica(2) ? 1 : 2);
+const follower = async (cluster: Cluster): Promise<Replica> =>
+  cluster.replica((await cluster.leader(cluster.replicas)) === cluster.replica(2) ? 1 : 2);
 
 const startOf = (replica: Replica): Promise<number> =>
   timed(() => {
@@ -85,9 +96,18 @@ export const restartEtcdAlone: Act = async (cluster) => {
   await replica.stop();
   const group = createProcessGroup();
   const startedAt = performance.now();
-  const etcd = group.start({ command: line, env: childEnv(), logFile: path.join(replica.dir, 'etcd-alone.log'), deathSignal: 'SIGKILL' });
+  const etcd = group.start({
+    command: line,
+    env: childEnv(),
+    logFile: path.join(replica.dir, 'etcd-alone.log'),
+    deathSignal: 'SIGKILL',
+  });
   try {
-    await waitFor(() => etcd.output().includes('ready to serve client requests'), { timeoutMs: PATIENCE_MS, everyMs: 10, what: 'etcd alone to serve' });
+    await waitFor(() => etcd.output().includes('ready to serve client requests'), {
+      timeoutMs: PATIENCE_MS,
+      everyMs: 10,
+      what: 'etcd alone to serve',
+    });
     const tookMs = performance.now() - startedAt;
     await etcd.stop();
     await startOf(replica);

@@ -15,8 +15,27 @@ import { type BenchContext, type BenchPart, type Figure, notMeasured } from './p
 import { quorateEndpoints } from './quorate-endpoints';
 import { get, newestSnapshot, takeSnapshot, verifiedIn } from './snapshots';
 import { formatMs, median } from './stats';
-import { type Act, call, command, countRecords, restart, restartEtcdAlone, searchAll, signIn, timed } from './years-acts';
-import { A_PAGE, type Amounts, copyingEnded, fillRecords, PATIENCE_MS, placeSnapshots, shareOf, YEARS } from './years-fill';
+import {
+  type Act,
+  call,
+  command,
+  countRecords,
+  restart,
+  restartEtcdAlone,
+  searchAll,
+  signIn,
+  timed,
+} from './years-acts';
+import {
+  A_PAGE,
+  type Amounts,
+  copyingEnded,
+  fillRecords,
+  PATIENCE_MS,
+  placeSnapshots,
+  shareOf,
+  YEARS,
+} from './years-fill';
 
 type Labs = { readonly filled: Cluster; readonly empty: Cluster };
 /** `failed`: acts that ended with an error, and have no time. */
@@ -33,12 +52,29 @@ const VOTERS = 3;
 /** Last octet of the first replica of the empty cluster. */
 const EMPTY_FIRST = 31;
 
-const LISTS = ['users', 'sessions?all=true', 'api-tokens', 'audit', 'events', 'jobs', 'jobs?phase=scheduled', 'jobs?phase=succeeded', 'schedules', 'backups'];
+const LISTS = [
+  'users',
+  'sessions?all=true',
+  'api-tokens',
+  'audit',
+  'events',
+  'jobs',
+  'jobs?phase=scheduled',
+  'jobs?phase=succeeded',
+  'schedules',
+  'backups',
+];
 const SUMS = ['queues', 'backups/status', 'cluster/database'];
 /** Nothing fits these. */
 const LOGS = ['audit?text=nowhere', 'events?text=nowhere', 'jobs?search=nowhere'];
 const SEARCHES = [
-  ...['users?search=person-77+', 'sessions?all=true&search=person-77', 'api-tokens?search=tool-77', 'schedules?search=report-47', 'backups?search=on-demand'],
+  ...[
+    'users?search=person-77+',
+    'sessions?all=true&search=person-77',
+    'api-tokens?search=tool-77',
+    'schedules?search=report-47',
+    'backups?search=on-demand',
+  ],
   ...LOGS,
 ];
 const ROUTES = [...LISTS, ...SUMS, ...SEARCHES].map((route) => `/v1/${route}`);
@@ -49,14 +85,18 @@ export const years: BenchPart = {
     if (process.platform !== 'linux') return [notMeasured('years', 'needs Linux')];
     const { wholeLoopback, build, rounds, share = 1 } = context;
     const startedAt = performance.now();
-    const say = (text: string) => context.say(`years, at ${Math.round((performance.now() - startedAt) / 1_000)} s: ${text}`);
+    const say = (text: string) =>
+      context.say(`years, at ${Math.round((performance.now() - startedAt) / 1_000)} s: ${text}`);
     const config = { workers: { backup: { enabled: false, retention: 2 * YEARS.snapshots } } };
     const common = { block: BLOCK, count: VOTERS, wholeLoopback, programs: build.programs, config };
     const filled = await createCluster({ ...common, dir: path.join(context.dir, 'filled') });
     const empty = await createCluster({ ...common, dir: path.join(context.dir, 'empty'), first: EMPTY_FIRST });
     const figures: Figure[] = [];
     try {
-      for await (const figure of measure({ filled, empty, rounds, say, idleMs: IDLE_MS * Math.max(share, 0.1) }, shareOf(share))) {
+      for await (const figure of measure(
+        { filled, empty, rounds, say, idleMs: IDLE_MS * Math.max(share, 0.1) },
+        shareOf(share),
+      )) {
         say(`${figure.what}: ${figure.measured}; ${figure.against}`);
         figures.push(figure);
       }
@@ -80,15 +120,22 @@ async function* measure(bench: Bench, amounts: Amounts): AsyncGenerator<Figure> 
   yield row('token redeemed → voter, the faster of two', { filled: old.joinMs, empty: young.joinMs });
   yield row('what fills the database, counted for the first time', await inTurn(bench, countRecords, 1));
   for (const route of LOGS)
-    yield row(`the first search to the end of a log, while its index is made: ${route}`, await inTurn(bench, searchAll(`/v1/${route}`), 1));
+    yield row(
+      `the first search to the end of a log, while its index is made: ${route}`,
+      await inTurn(bench, searchAll(`/v1/${route}`), 1),
+    );
   const beside = new Map<string, Pair>();
   for (const route of ROUTES) beside.set(route, await calls(bench, route));
   yield* await idle(bench);
   yield row('sign-in', await inTurn(bench, signIn, few));
-  for (const noun of ['user', 'job', 'backup']) yield row(`quorate ${noun} list --json`, await inTurn(bench, command(noun, 'list', '--json'), few));
+  for (const noun of ['user', 'job', 'backup'])
+    yield row(`quorate ${noun} list --json`, await inTurn(bench, command(noun, 'list', '--json'), few));
   yield row(`start until ready, median of ${few}`, await inTurn(bench, restart, few), LIMITS.start);
   yield row('… its etcd alone, on the same data', await inTurn(bench, restartEtcdAlone, 1));
-  yield row('leader killed → next acknowledged write, once', await inTurn(bench, (cluster) => killLeader(quorateEndpoints(cluster)), 1));
+  yield row(
+    'leader killed → next acknowledged write, once',
+    await inTurn(bench, (cluster) => killLeader(quorateEndpoints(cluster)), 1),
+  );
   yield row('quorate audit verify', await inTurn(bench, command('audit', 'verify'), 1));
   yield row('export of the audit log', await inTurn(bench, call('/v1/audit/export'), 1));
 
@@ -100,13 +147,20 @@ async function* measure(bench: Bench, amounts: Amounts): AsyncGenerator<Figure> 
   for (const [route, pair] of beside) {
     const figure = row(`GET ${route}`, pair, LIMITS.call);
     const page = await calls(bench, route);
-    yield { ...figure, against: `${figure.against}; beside a page of each ${format(page.filled)} to ${format(page.empty)}, ratio ${ratio(page)}` };
+    yield {
+      ...figure,
+      against: `${figure.against}; beside a page of each ${format(page.filled)} to ${format(page.empty)}, ratio ${ratio(page)}`,
+    };
   }
   yield* backups(bench);
 }
 
 /** One replica takes a snapshot while it is empty and is filled; then the others join. */
-const build = async ({ say }: Bench, cluster: Cluster, amounts: Amounts | null): Promise<{ readonly seed: string; readonly joinMs: number }> => {
+const build = async (
+  { say }: Bench,
+  cluster: Cluster,
+  amounts: Amounts | null,
+): Promise<{ readonly seed: string; readonly joinMs: number }> => {
   const home = await cluster.found();
   await takeSnapshot(cluster, home);
   await verifiedIn(cluster, home);
@@ -125,7 +179,10 @@ const build = async ({ say }: Bench, cluster: Cluster, amounts: Amounts | null):
   return { seed, joinMs: Math.min(...joins) };
 };
 
-const whatIsIn = async (cluster: Cluster, { people, audit, events, jobsOver, jobsWaiting, schedules, snapshots }: Amounts): Promise<Figure> => {
+const whatIsIn = async (
+  cluster: Cluster,
+  { people, audit, events, jobsOver, jobsWaiting, schedules, snapshots }: Amounts,
+): Promise<Figure> => {
   const { inUseBytes } = DatabaseUsageSchema.parse(await get(cluster, cluster.replica(0), '/v1/cluster/database'));
   const records = `${people} users, sessions and API tokens each, ${audit} audit entries, ${events} events, ${jobsOver} jobs over and ${jobsWaiting} waiting`;
   return {
@@ -146,7 +203,11 @@ const inTurn = async (bench: Bench, act: Act, rounds: number): Promise<Pair> => 
       bench.say(`failed on the ${lab} cluster: ${errorChain(error).join(': ')}`);
     }
   }
-  return { filled: median(times.filled), empty: median(times.empty), failed: 2 * rounds - times.filled.length - times.empty.length };
+  return {
+    filled: median(times.filled),
+    empty: median(times.empty),
+    failed: 2 * rounds - times.filled.length - times.empty.length,
+  };
 };
 
 const calls = async (bench: Bench, route: string): Promise<Pair> => {
@@ -162,16 +223,25 @@ const row = (what: string, pair: Pair, limit?: number): Figure => ({
   what: `years: ${what}`,
   measured: `${format(pair.filled)}${pair.failed ? ` (${pair.failed} failed)` : ''}`,
   against: `empty ${format(pair.empty)}, ratio ${ratio(pair)}${limit === undefined ? '' : ` (≤ ${limit})`}`,
-  verdict: pair.failed || pair.filled / pair.empty > (limit ?? Number.POSITIVE_INFINITY) ? 'missed' : limit === undefined ? 'informs' : 'met',
+  verdict:
+    pair.failed || pair.filled / pair.empty > (limit ?? Number.POSITIVE_INFINITY)
+      ? 'missed'
+      : limit === undefined
+        ? 'informs'
+        : 'met',
 });
 
 /** Both in the same minute; the mean of their replicas. */
 const idle = async ({ filled, empty, idleMs }: Bench): Promise<readonly Figure[]> => {
   const mean = (of: (replica: Replica) => number): Pair => {
-    const over = ({ replicas }: Cluster): number => replicas.reduce((sum, replica) => sum + of(replica), 0) / replicas.length;
+    const over = ({ replicas }: Cluster): number =>
+      replicas.reduce((sum, replica) => sum + of(replica), 0) / replicas.length;
     return { filled: over(filled), empty: over(empty) };
   };
-  const spent = () => ({ daemon: mean((one) => ownProcessorMs(one.pid() ?? -1)), etcd: mean((one) => ownProcessorMs(one.etcdPid() ?? -1)) });
+  const spent = () => ({
+    daemon: mean((one) => ownProcessorMs(one.pid() ?? -1)),
+    etcd: mean((one) => ownProcessorMs(one.etcdPid() ?? -1)),
+  });
   // A daemon gives back what the calls before have taken.
   await sleep(idleMs / 3);
   const before = spent();
@@ -183,7 +253,11 @@ const idle = async ({ filled, empty, idleMs }: Bench): Promise<readonly Figure[]
   };
   const resident = (what: string, pidOf: (replica: Replica) => number | null): Figure => {
     const mib = mean((one) => (residentBytes(pidOf(one) ?? -1) ?? Number.NaN) / 1_048_576);
-    return { ...row(what, mib), measured: `${mib.filled.toFixed(0)} MiB`, against: `empty ${mib.empty.toFixed(0)} MiB, ratio ${ratio(mib)}` };
+    return {
+      ...row(what, mib),
+      measured: `${mib.filled.toFixed(0)} MiB`,
+      against: `empty ${mib.empty.toFixed(0)} MiB, ratio ${ratio(mib)}`,
+    };
   };
   return [
     row('processor time of an idle replica with its etcd, a minute', of('daemon', 'etcd'), LIMITS.idle),

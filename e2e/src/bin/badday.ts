@@ -25,21 +25,25 @@ const main = async (): Promise<number> => {
     process.stdout.write(HELP);
     return 0;
   }
-  const isAsked = (topic: Topic) => (row: Row) => positionals.length === 0 || positionals.some((name) => topic.name === name || row.name.includes(name));
+  const isAsked = (topic: Topic) => (row: Row) =>
+    positionals.length === 0 || positionals.some((name) => topic.name === name || row.name.includes(name));
   const topics = TOPICS.filter((topic) => topic.rows.some(isAsked(topic)));
   if (topics.length === 0) {
     process.stderr.write(`no scenario or topic matches ${positionals.join(' or ')}\n\n${HELP}`);
     return 64;
   }
   if (values.list) {
-    for (const topic of topics) for (const row of topic.rows.filter(isAsked(topic))) process.stdout.write(`${topic.name}  ${row.name}: ${row.injected}\n`);
+    for (const topic of topics)
+      for (const row of topic.rows.filter(isAsked(topic)))
+        process.stdout.write(`${topic.name}  ${row.name}: ${row.injected}\n`);
     return 0;
   }
   let takeAway = async (): Promise<void> => undefined;
   const onInterrupt = (close: () => Promise<void>) => {
     takeAway = close;
   };
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => void takeAway().finally(() => process.exit(130)));
+  for (const signal of ['SIGINT', 'SIGTERM'] as const)
+    process.once(signal, () => void takeAway().finally(() => process.exit(130)));
   const seen: Seen[] = [];
   let missing = 0;
   for (const topic of topics) {
@@ -50,7 +54,12 @@ const main = async (): Promise<number> => {
       continue;
     }
     const say = (line: string) => process.stderr.write(`${line}\n`);
-    for await (const one of topic.run({ isAsked: isAsked(topic), dir: testDir(`badday-${topic.name}`), say, onInterrupt })) {
+    for await (const one of topic.run({
+      isAsked: isAsked(topic),
+      dir: testDir(`badday-${topic.name}`),
+      say,
+      onInterrupt,
+    })) {
       seen.push(one);
       process.stdout.write(`${renderSeen(one)}\n`);
     }
@@ -60,7 +69,9 @@ const main = async (): Promise<number> => {
     writeFileSync(values.json, `${JSON.stringify(seen, null, 2)}\n`);
   }
   const broken = seen.filter(({ outcome }) => outcome === 'broken');
-  process.stdout.write(`\n${seen.length} run, ${broken.length} failed, ${missing} skipped${broken.map(({ row }) => `\n  failed: ${row.name}`).join('')}\n`);
+  process.stdout.write(
+    `\n${seen.length} run, ${broken.length} failed, ${missing} skipped${broken.map(({ row }) => `\n  failed: ${row.name}`).join('')}\n`,
+  );
   return broken.length > 0 || missing > 0 ? 1 : 0;
 };
 

@@ -67,7 +67,12 @@ const readWish = (): Wish | 'help' | 'wrong' => {
   const only = values.only?.split(',') ?? null;
   const named = values.loads === 'all' ? WORKLOADS : values.loads?.split('+');
   const loads = named === undefined ? null : WORKLOADS.filter((one) => named.includes(one));
-  if (loads?.length !== named?.length || !Object.values(numbers).every((one) => one > 0) || only?.some((name) => !NAMES.includes(name))) return 'wrong';
+  if (
+    loads?.length !== named?.length ||
+    !Object.values(numbers).every((one) => one > 0) ||
+    only?.some((name) => !NAMES.includes(name))
+  )
+    return 'wrong';
   const whole = path.join(repoRoot(), 'docs/benchmarks/job-queue.md');
   return {
     only,
@@ -89,8 +94,12 @@ const main = async (): Promise<number> => {
   const { only, loads, hasBeside, seconds, rounds, jobs, out } = wish;
   const how = { seconds, jobs, hasBeside, say };
   const isWanted = (name: string): boolean => (only === null ? name !== 'size' : only.includes(name));
-  const wanted = MATCHES.filter((match) => isWanted(match.name) && (loads ?? match.loads).length > 0 && (match.needs !== 'beside' || hasBeside));
-  const present = wanted.some(({ needs }) => needs === 'redis' || needs === 'postgres') ? installPeers(say) : { redis: false, postgres: false };
+  const wanted = MATCHES.filter(
+    (match) => isWanted(match.name) && (loads ?? match.loads).length > 0 && (match.needs !== 'beside' || hasBeside),
+  );
+  const present = wanted.some(({ needs }) => needs === 'redis' || needs === 'postgres')
+    ? installPeers(say)
+    : { redis: false, postgres: false };
   const measured = new Map<string, readonly Result[]>();
   for (const { name, title, needs, run, loads: needed } of turns(wanted, rounds)) {
     if (needs !== null && needs !== 'beside' && !present[needs]) continue;

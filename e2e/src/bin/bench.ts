@@ -52,12 +52,23 @@ const main = async (): Promise<number> => {
   const figures: Figure[] = [];
   const say = (text: string) => process.stderr.write(`${text}\n`);
   const build = chooseEtcd(ownBuild(), values.etcd);
-  const beside = values.beside === undefined ? null : chooseEtcd(await prepareBuild(values.beside, say), values['beside-etcd']);
+  const beside =
+    values.beside === undefined ? null : chooseEtcd(await prepareBuild(values.beside, say), values['beside-etcd']);
   // Of this shell, and no unit's: with it every Node.js reads all roots of the web first, 0.1 s and megabytes. Set-up may have needed it.
   delete process.env['NODE_EXTRA_CA_CERTS'];
   const wholeLoopback = await hasWholeLoopback();
   for (const part of only === undefined ? (beside ? TURNS : PARTS) : PARTS.filter(({ name }) => only.includes(name))) {
-    figures.push(...(await runPart(part, { build, beside, rounds, share, wholeLoopback, dir: testDir(`bench-${part.name}`), say })));
+    figures.push(
+      ...(await runPart(part, {
+        build,
+        beside,
+        rounds,
+        share,
+        wholeLoopback,
+        dir: testDir(`bench-${part.name}`),
+        say,
+      })),
+    );
   }
   const table = figuresTable(figures, { rounds, at: new Date(), builds: beside ? [build, beside] : [build] });
   const out = values.out ?? testDir('figures.md');
@@ -68,11 +79,14 @@ const main = async (): Promise<number> => {
 };
 
 const chooseEtcd = (build: Build, dir: string | undefined): Build =>
-  dir === undefined ? build : { ...build, name: `${build.name} with ${path.basename(dir)}`, programs: withEtcd(build.programs, dir) };
+  dir === undefined
+    ? build
+    : { ...build, name: `${build.name} with ${path.basename(dir)}`, programs: withEtcd(build.programs, dir) };
 
 /** What a part that fails costs is its own rows, not those of the hour before it. */
 const runPart = async (part: BenchPart, context: BenchContext): Promise<readonly Figure[]> => {
-  if (context.beside !== null && !part.takesTurns) return [notMeasured(part.name, 'cannot take turns with another build yet')];
+  if (context.beside !== null && !part.takesTurns)
+    return [notMeasured(part.name, 'cannot take turns with another build yet')];
   try {
     return await part.run(context);
   } catch (error) {

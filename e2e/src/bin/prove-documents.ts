@@ -20,10 +20,14 @@ const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
 /** What an interrupt has to remove. */
 let takeAway = async (): Promise<void> => undefined;
-for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => void takeAway().finally(() => process.exit(130)));
+for (const signal of ['SIGINT', 'SIGTERM'] as const)
+  process.once(signal, () => void takeAway().finally(() => process.exit(130)));
 
 const main = async (): Promise<number> => {
-  const { values, positionals } = parseArgs({ allowPositionals: true, options: { packages: { type: 'string' }, help: { type: 'boolean', short: 'h' } } });
+  const { values, positionals } = parseArgs({
+    allowPositionals: true,
+    options: { packages: { type: 'string' }, help: { type: 'boolean', short: 'h' } },
+  });
   const stories = STORIES.filter(({ name }) => positionals.length === 0 || positionals.includes(name));
   if (values.help || stories.length < positionals.length) {
     say(HELP);
@@ -48,7 +52,10 @@ const tell = async ({ name, steps }: Story, packages: string): Promise<boolean> 
   rmSync(shared, { recursive: true, force: true });
   mkdirSync(shared, { recursive: true });
   if (name === 'upgrades') await putNewerPrograms(packages, path.join(shared, 'next'));
-  const { hosts, close } = await createSystemdHosts(4, say, { packages, volumes: [`${shared}:/shared`, `${repoRoot()}:/checkout:ro`] });
+  const { hosts, close } = await createSystemdHosts(4, say, {
+    packages,
+    volumes: [`${shared}:/shared`, `${repoRoot()}:/checkout:ro`],
+  });
   takeAway = close;
   const documented = documentedCommands();
   try {
@@ -72,8 +79,10 @@ const tell = async ({ name, steps }: Story, packages: string): Promise<boolean> 
 };
 
 const putNewerPrograms = async (packages: string, dir: string): Promise<void> => {
-  for (const minor of ['3.5', '3.6', '3.7'] as const) cpSync(otherEtcd(minor).dir, path.join(dir, `etcd-${minor}`), { recursive: true });
-  for (const version of ['90.0.0', '90.0.1']) await makeOtherVersion(packages, { version, to: path.join(dir, `quorate-${version}.tar.gz`) });
+  for (const minor of ['3.5', '3.6', '3.7'] as const)
+    cpSync(otherEtcd(minor).dir, path.join(dir, `etcd-${minor}`), { recursive: true });
+  for (const version of ['90.0.0', '90.0.1'])
+    await makeOtherVersion(packages, { version, to: path.join(dir, `quorate-${version}.tar.gz`) });
 };
 
 process.exitCode = await main();

@@ -33,7 +33,12 @@ const say = (line: string): void => void process.stdout.write(`${line}\n`);
 const main = async (): Promise<number> => {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
-    options: { from: { type: 'string' }, packages: { type: 'string' }, docker: { type: 'string' }, help: { type: 'boolean', short: 'h' } },
+    options: {
+      from: { type: 'string' },
+      packages: { type: 'string' },
+      docker: { type: 'string' },
+      help: { type: 'boolean', short: 'h' },
+    },
   });
   const obstacle = values.help ? HELP : await systemdHostsObstacle();
   if (obstacle !== null) {
@@ -49,14 +54,18 @@ const main = async (): Promise<number> => {
   const hasFormer = values.from !== undefined;
   for (const system of positionals.length === 0 ? ['bookworm', 'trixie', 'compose', 'machines'] : positionals) {
     if (system.startsWith('machines')) await proveMachines(system.split(':')[1] ?? 'bookworm', packages);
-    else await (system === 'compose' ? proveCompose(packages, values.docker && path.resolve(values.docker)) : prove(system, packages, hasFormer));
+    else
+      await (system === 'compose'
+        ? proveCompose(packages, values.docker && path.resolve(values.docker))
+        : prove(system, packages, hasFormer));
   }
   return 0;
 };
 
 /** What an interrupt has to remove. */
 let takeAway = async (): Promise<void> => undefined;
-for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => void takeAway().finally(() => process.exit(130)));
+for (const signal of ['SIGINT', 'SIGTERM'] as const)
+  process.once(signal, () => void takeAway().finally(() => process.exit(130)));
 
 /** One step: what it does, and what was seen. */
 const step = async (what: string, act: () => Promise<string>): Promise<void> => {
@@ -71,12 +80,18 @@ const proveCompose = async (packages: string, dockerDir: string | undefined): Pr
   takeAway = close;
   const quorate = (command: string) => must(`compose exec -T quorate-2 quorate ${command}`);
   const whole = async (): Promise<string> => {
-    await must('for port in 8081 8082 8083; do until curl -fsk https://127.0.0.1:$port/readyz; do sleep .3; done; done');
+    await must(
+      'for port in 8081 8082 8083; do until curl -fsk https://127.0.0.1:$port/readyz; do sleep .3; done; done',
+    );
     const look = async () => /.*3 of 3 voters.*/.exec(await quorate('cluster status'))?.[0] ?? null;
     return waitFor(look, { timeoutMs: WAIT_MS, everyMs: 200, what: 'three voters' });
   };
   const waitForLog = (pattern: RegExp): Promise<RegExpExecArray> =>
-    waitFor(async () => pattern.exec(await must('compose logs --no-color quorate-1')), { timeoutMs: WAIT_MS, everyMs: 1_000, what: `${pattern} in the log` });
+    waitFor(async () => pattern.exec(await must('compose logs --no-color quorate-1')), {
+      timeoutMs: WAIT_MS,
+      everyMs: 1_000,
+      what: `${pattern} in the log`,
+    });
   try {
     await must('compose down --volumes');
     await step('a local base image', async () => {
@@ -90,7 +105,9 @@ const proveCompose = async (packages: string, dockerDir: string | undefined): Pr
       const [, url, password] = await waitForLog(/Dashboard: (\S+).*?Password: +(\S+)/s);
       const body = JSON.stringify({ userName: 'admin', password });
       await must(`curl -fsSk ${url}/ | grep -qi '<html'`);
-      await must(`curl -fsSk -H 'origin: ${url}' -H 'content-type: application/json' -d '${body}' ${url}/trpc/session.signIn`);
+      await must(
+        `curl -fsSk -H 'origin: ${url}' -H 'content-type: application/json' -d '${body}' ${url}/trpc/session.signIn`,
+      );
       return `${url}, with ${headOf(await must('compose exec -T quorate-1 etcd --version'))}`;
     });
     await step('a backup', async () => headOf(await quorate('backup create --wait')));
@@ -98,11 +115,14 @@ const proveCompose = async (packages: string, dockerDir: string | undefined): Pr
     await step('all are taken down, and brought up', () => must('compose down; compose up -d').then(whole));
     await step('a later start keeps the password', async () => (await waitForLog(/Password: +already set/))[0]);
     await step('the containers are replaced one after the other', async () => {
-      for (const name of ['quorate-3', 'quorate-2', 'quorate-1']) await must(`compose up -d --no-deps --force-recreate ${name}`).then(whole);
+      for (const name of ['quorate-3', 'quorate-2', 'quorate-1'])
+        await must(`compose up -d --no-deps --force-recreate ${name}`).then(whole);
       await quorate('user list | grep admin');
       return headOf(await quorate(`--version | grep -F ${QUORATE_VERSION}`));
     });
-    await step('removed', () => must('compose down --volumes; [ -z "$(docker ps -aq; docker volume ls -q)" ]; printf "nothing is left"'));
+    await step('removed', () =>
+      must('compose down --volumes; [ -z "$(docker ps -aq; docker volume ls -q)" ]; printf "nothing is left"'),
+    );
   } finally {
     await close();
   }
@@ -137,18 +157,26 @@ const play = async (hosts: Hosts, hasFormer: boolean): Promise<void> => {
   const [first, second, third] = hosts;
   const folder = hasFormer ? '/packages/former' : '/packages';
   await step('two packages on the first host, and its start', async () => {
-    const summary = await first.must('apt-get install --simulate /packages/quorate*.deb | grep "newly installed"', { timeoutMs: WAIT_MS });
+    const summary = await first.must('apt-get install --simulate /packages/quorate*.deb | grep "newly installed"', {
+      timeoutMs: WAIT_MS,
+    });
     if (!summary.includes(' 2 newly installed')) throw new Error(`apt would install other packages too: ${summary}`);
     await first.must(`dpkg -i ${folder}/quorate*.deb && systemctl start quorated`, { timeoutMs: WAIT_MS });
     return headOf(await first.must('quorate cluster status'));
   });
   await step('systemd-analyze security', async () => {
-    const exposure = Number(/level for quorated\.service: ([\d.]+)/.exec(await first.must('systemd-analyze security --no-pager quorated'))?.[1] ?? Number.NaN);
-    if (!(exposure <= MOST_EXPOSURE)) throw new Error(`the service is exposed by ${exposure}, more than ${MOST_EXPOSURE}`);
+    const exposure = Number(
+      /level for quorated\.service: ([\d.]+)/.exec(
+        await first.must('systemd-analyze security --no-pager quorated'),
+      )?.[1] ?? Number.NaN,
+    );
+    if (!(exposure <= MOST_EXPOSURE))
+      throw new Error(`the service is exposed by ${exposure}, more than ${MOST_EXPOSURE}`);
     return String(exposure);
   });
   await second.must(`dpkg -i ${folder}/quorate-runtime*.deb`, { timeoutMs: WAIT_MS });
-  if (!hasFormer) await step('the pasted line fails when the cluster undoes the join', () => pasteAndUndo(first, second));
+  if (!hasFormer)
+    await step('the pasted line fails when the cluster undoes the join', () => pasteAndUndo(first, second));
   await step('the pasted line on a host that has Node.js and etcd', async () => {
     const beganMs = performance.now();
     await paste(first, second);
@@ -176,18 +204,32 @@ const play = async (hosts: Hosts, hasFormer: boolean): Promise<void> => {
     return 'three voters again';
   });
   if (hasFormer)
-    await step('from the earlier release to this checkout: by packages on the first host, by one file on the others', async () => {
-      // The upload uses the CLI of 0.3.2, in which the command is named "give".
-      await first.must(`quorate upgrade give /packages/quorate-${QUORATE_VERSION}.tar.gz && dpkg -i /packages/quorate*.deb`, { timeoutMs: WAIT_MS });
-      const seen = await upgradeTo(first, '');
-      for (const host of hosts) await expectVersion(host, QUORATE_VERSION);
-      // As docs/guides/upgrade.md says.
-      for (const host of [second, third])
-        await host.must('install -m 0644 /usr/lib/quorate-upgrades/current/quorated.service /etc/systemd/system/ && systemctl daemon-reload');
-      return seen;
-    });
-  if (hasFormer) await step('the command of RUNTIME_END_OF_LIFE replaces Node.js on the other hosts', () => installBundledNode([second, third]));
-  if (hasFormer) await step('the runtime package on the other hosts, and the upgrade of etcd under writes', () => upgradeRuntime(hosts));
+    await step(
+      'from the earlier release to this checkout: by packages on the first host, by one file on the others',
+      async () => {
+        // The upload uses the CLI of 0.3.2, in which the command is named "give".
+        await first.must(
+          `quorate upgrade give /packages/quorate-${QUORATE_VERSION}.tar.gz && dpkg -i /packages/quorate*.deb`,
+          { timeoutMs: WAIT_MS },
+        );
+        const seen = await upgradeTo(first, '');
+        for (const host of hosts) await expectVersion(host, QUORATE_VERSION);
+        // As docs/guides/upgrade.md says.
+        for (const host of [second, third])
+          await host.must(
+            'install -m 0644 /usr/lib/quorate-upgrades/current/quorated.service /etc/systemd/system/ && systemctl daemon-reload',
+          );
+        return seen;
+      },
+    );
+  if (hasFormer)
+    await step('the command of RUNTIME_END_OF_LIFE replaces Node.js on the other hosts', () =>
+      installBundledNode([second, third]),
+    );
+  if (hasFormer)
+    await step('the runtime package on the other hosts, and the upgrade of etcd under writes', () =>
+      upgradeRuntime(hosts),
+    );
   await step('"node enable" without a package mirror', async () => {
     const { code, stderr } = await first.run('quorated node enable', { timeoutMs: WAIT_MS });
     if (code === 0 || !stderr.includes('--no-install-recommends')) throw new Error(`it exited with ${code}: ${stderr}`);
@@ -202,11 +244,14 @@ const play = async (hosts: Hosts, hasFormer: boolean): Promise<void> => {
     await untilVoters(first, 3);
     for (const host of hosts) await expectVersion(host, QUORATE_VERSION);
     const after = await Promise.all(hosts.map(findRunningNode));
-    if (after.join() !== before.join()) throw new Error(`the hosts ran ${before.join(', ')}, and now run ${after.join(', ')}`);
+    if (after.join() !== before.join())
+      throw new Error(`the hosts ran ${before.join(', ')}, and now run ${after.join(', ')}`);
     return `${said}; all run ${QUORATE_VERSION}, with ${after.join(', ')} as before`;
   });
   await step('another build of the version that runs, by hand, which does not start either', async () => {
-    const { code, stderr } = await first.run('quorated install /packages/quorate-broken.tar.gz', { timeoutMs: 2 * WAIT_MS });
+    const { code, stderr } = await first.run('quorated install /packages/quorate-broken.tar.gz', {
+      timeoutMs: 2 * WAIT_MS,
+    });
     if (code === 0) throw new Error('it was taken');
     await untilVoters(first, 3);
     return headOf(stderr);
@@ -223,11 +268,18 @@ const play = async (hosts: Hosts, hasFormer: boolean): Promise<void> => {
     return expectBundledNode(third, QUORATE_VERSION);
   });
   await step('removed', async () => {
-    await third.must(`quorated uninstall --purge --yes${hasFormer ? ' && dpkg --purge quorate-runtime' : ''}`, { timeoutMs: WAIT_MS });
-    await second.must('quorated uninstall --purge --yes && test -x /usr/lib/quorate-runtime/bin/etcd && dpkg --purge quorate-runtime', { timeoutMs: WAIT_MS });
+    await third.must(`quorated uninstall --purge --yes${hasFormer ? ' && dpkg --purge quorate-runtime' : ''}`, {
+      timeoutMs: WAIT_MS,
+    });
+    await second.must(
+      'quorated uninstall --purge --yes && test -x /usr/lib/quorate-runtime/bin/etcd && dpkg --purge quorate-runtime',
+      { timeoutMs: WAIT_MS },
+    );
     await first.must('dpkg --purge quorate quorate-runtime', { timeoutMs: WAIT_MS });
     const left = await Promise.all(
-      hosts.map((host) => host.must('ls -d /etc/quorate /var/lib/quorate /usr/lib/quorate* /usr/bin/quorate* 2> /dev/null || true')),
+      hosts.map((host) =>
+        host.must('ls -d /etc/quorate /var/lib/quorate /usr/lib/quorate* /usr/bin/quorate* 2> /dev/null || true'),
+      ),
     );
     if (left.some((text) => text.trim() !== '')) throw new Error(`something is left: ${left.join(' ')}`);
     return 'nothing is left';
@@ -239,11 +291,18 @@ const moveAddress = async (hosts: Hosts): Promise<string> => {
   const address = hosts[0].address.replace(/\d+$/, '100');
   for (const host of hosts) {
     const device = (await host.must(`ip -oneline address show to ${host.address} | cut -d ' ' -f 2`)).trim();
-    await host.must(`printf '\\nvirtual: { address: ${address}, interface: ${device} }\\n' >> /etc/quorate/quorate.yaml && systemctl restart quorated`);
+    await host.must(
+      `printf '\\nvirtual: { address: ${address}, interface: ${device} }\\n' >> /etc/quorate/quorate.yaml && systemctl restart quorated`,
+    );
     await untilVoters(host, 3);
   }
   const holderOf = (some: readonly SystemdHost[]) => {
-    const look = async () => some[(await Promise.all(some.map((one) => one.must(`ip address show to ${address}`)))).findIndex((text) => text.trim() !== '')];
+    const look = async () =>
+      some[
+        (await Promise.all(some.map((one) => one.must(`ip address show to ${address}`)))).findIndex(
+          (text) => text.trim() !== '',
+        )
+      ];
     return waitFor(look, { timeoutMs: WAIT_MS, everyMs: 50, what: `a holder of ${address}` });
   };
   const before = await holderOf(hosts);
@@ -261,7 +320,9 @@ const headOf = (text: string): string => text.split('\n')[0] ?? '';
 
 /** The join command that the dashboard and the CLI offer for a host without Quorate. */
 const createInstallCommand = async (from: SystemdHost): Promise<string> => {
-  const minted = CreateJoinTokenOutputSchema.parse(JSON.parse(await from.must('quorate cluster join-token create --json')));
+  const minted = CreateJoinTokenOutputSchema.parse(
+    JSON.parse(await from.must('quorate cluster join-token create --json')),
+  );
   if (minted.installCommand === null) throw new Error('there is no line to paste');
   return minted.installCommand.replace(/^sudo /, '');
 };
@@ -272,11 +333,15 @@ const paste = async (from: SystemdHost, to: SystemdHost): Promise<void> => {
 
 /** Gives the new host an etcd that never catches up, and removes the learner while the pasted command is waiting. */
 const pasteAndUndo = async (from: SystemdHost, to: SystemdHost): Promise<string> => {
-  await to.write('/root/stalled-etcd', '#!/bin/sh\n[ "$1" = --version ] && exec /usr/lib/quorate-runtime/bin/etcd --version\nexec sleep 600\n');
+  await to.write(
+    '/root/stalled-etcd',
+    '#!/bin/sh\n[ "$1" = --version ] && exec /usr/lib/quorate-runtime/bin/etcd --version\nexec sleep 600\n',
+  );
   await to.must('install /root/stalled-etcd /usr/local/bin/');
   const command = (await createInstallCommand(from)).replace(/'$/, " --set etcd.binary=/usr/local/bin/stalled-etcd'");
   const pasted = to.run(command, { timeoutMs: 2 * WAIT_MS });
-  const hasStarted = async () => (await to.run('journalctl --unit quorated | grep -q "etcd started as a learner"')).code === 0;
+  const hasStarted = async () =>
+    (await to.run('journalctl --unit quorated | grep -q "etcd started as a learner"')).code === 0;
   await waitFor(hasStarted, { timeoutMs: WAIT_MS, everyMs: 500, what: 'the learner to start' });
   await from.must(`quorate cluster member remove ${to.name} --yes`);
   const { code, stdout, stderr } = await pasted;
@@ -300,7 +365,8 @@ const upgradeRuntime = async ([first, ...others]: Hosts): Promise<string> => {
   const acknowledged = (await writer).split('\n').filter(Boolean);
   const stored = new Set((await first.must('quorate kv list upgrade/ --json')).match(/upgrade\/\d+/g));
   const lost = acknowledged.filter((key) => !stored.has(key));
-  if (acknowledged.length === 0 || lost.length > 0) throw new Error(`of ${acknowledged.length} acknowledged writes, these are lost: ${lost.join(', ')}`);
+  if (acknowledged.length === 0 || lost.length > 0)
+    throw new Error(`of ${acknowledged.length} acknowledged writes, these are lost: ${lost.join(', ')}`);
   const packaged = headOf(await first.must('/usr/lib/quorate-runtime/bin/etcd --version'));
   for (const host of [first, ...others]) {
     const running = headOf(await host.must('/proc/$(pgrep -x etcd)/exe --version'));
@@ -317,7 +383,8 @@ const findRunningNode = async (host: SystemdHost): Promise<string> => {
 
 const expectBundledNode = async (host: SystemdHost, release: string): Promise<string> => {
   const node = await findRunningNode(host);
-  if (!node.includes(` /usr/lib/quorate-upgrades/${release}-`)) throw new Error(`${host.name} runs ${node}, not the Node.js of ${release}`);
+  if (!node.includes(` /usr/lib/quorate-upgrades/${release}-`))
+    throw new Error(`${host.name} runs ${node}, not the Node.js of ${release}`);
   return node;
 };
 
@@ -344,7 +411,8 @@ const untilUpgrade = (host: SystemdHost, state: string): Promise<string> =>
   waitFor(
     async () => {
       const { code, stdout } = await host.run('quorate upgrade status --json');
-      const { upgrade } = code === 0 ? (JSON.parse(stdout) as { upgrade: { state: string; now: string | null } }) : { upgrade: null };
+      const { upgrade } =
+        code === 0 ? (JSON.parse(stdout) as { upgrade: { state: string; now: string | null } }) : { upgrade: null };
       if (upgrade?.state === state) return upgrade.now ?? state;
       if (upgrade?.state === 'stopped') throw new GaveUp(`the upgrade stopped: ${upgrade.now}`);
       return null;

@@ -44,7 +44,10 @@ const captureAll = async (cluster: Cluster, screenshots: readonly Screenshot[], 
   try {
     const { page } = await browser.openPage({ timezoneId: 'UTC' });
     const signInPage = createSignInPage(page);
-    await signInPage.signIn(cluster.replica(0).publicUrl, { name: ADMINISTRATOR, password: readPassword(cluster.replica(0)) });
+    await signInPage.signIn(cluster.replica(0).publicUrl, {
+      name: ADMINISTRATOR,
+      password: readPassword(cluster.replica(0)),
+    });
     await signInPage.heading.waitFor({ state: 'detached' });
     for (const screenshot of screenshots) {
       const file = `docs/images/${screenshot.name}.webp`;
@@ -63,7 +66,10 @@ const captureAll = async (cluster: Cluster, screenshots: readonly Screenshot[], 
 };
 
 const main = async (): Promise<number> => {
-  const { values, positionals } = parseArgs({ allowPositionals: true, options: { help: { type: 'boolean', short: 'h' } } });
+  const { values, positionals } = parseArgs({
+    allowPositionals: true,
+    options: { help: { type: 'boolean', short: 'h' } },
+  });
   if (values.help) {
     log(HELP);
     return 0;

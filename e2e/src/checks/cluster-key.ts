@@ -19,7 +19,12 @@ export const expectSharedClusterKey = async (voters: readonly Replica[]): Promis
   const [voter] = voters;
   if (!voter) throw new Error('there is no voter');
   const file = path.join(voter.dir, 'snapshot.db');
-  expectSuccess('snapshot', await runCommand(['etcdctl', ...etcdctlFlags(voter), 'snapshot', 'save', file], { env: childEnv({ ETCDCTL_API: '3' }) }));
+  expectSuccess(
+    'snapshot',
+    await runCommand(['etcdctl', ...etcdctlFlags(voter), 'snapshot', 'save', file], {
+      env: childEnv({ ETCDCTL_API: '3' }),
+    }),
+  );
   const snapshot = readFileSync(file);
   // It is the snapshot of this cluster: the id of its key is there.
   expect(snapshot.includes(keyId)).toBe(true);

@@ -37,7 +37,9 @@ export const documentedCommands = (): readonly DocumentedCommand[] =>
   [...readDocuments()].flatMap(([file, text]) =>
     blocksOf(text)
       .filter(({ language }) => language === 'sh' && file !== API_REFERENCE)
-      .flatMap((block) => commandsIn(block.text).map((command) => ({ file, text: command, isRunInLab: block.note === 'run' }))),
+      .flatMap((block) =>
+        commandsIn(block.text).map((command) => ({ file, text: command, isRunInLab: block.note === 'run' })),
+      ),
   );
 
 /** For root it is the same command. */
@@ -45,7 +47,9 @@ export const withoutSudo = (text: string): string => text.replace(/^sudo /, '');
 
 /** The command that a step names, as it stands in a document. Throws when there is none, or more than one. */
 export const commandNamed = (commands: readonly DocumentedCommand[], name: string): string => {
-  const found = new Map(commands.filter(({ text }) => withoutSudo(text).startsWith(name)).map(({ text }) => [withoutSudo(text), text]));
+  const found = new Map(
+    commands.filter(({ text }) => withoutSudo(text).startsWith(name)).map(({ text }) => [withoutSudo(text), text]),
+  );
   const one = found.get(name) ?? (found.size === 1 ? [...found.values()][0] : undefined);
   if (one === undefined) throw new Error(`${found.size} commands of the documents begin with: ${name}`);
   return one;

@@ -28,7 +28,8 @@ const GROUPS: readonly SymptomGroup[] = [
       },
       {
         seen: 'One replica is down',
-        cause: 'The host or its daemon has failed. The cluster keeps working while it has a quorum, but tolerates one less failure.',
+        cause:
+          'The host or its daemon has failed. The cluster keeps working while it has a quorum, but tolerates one less failure.',
         help: 'Restart the replica. If the host is permanently lost, run `quorate cluster member remove NAME` and add a new replica.',
         read: 'guides/replace-a-replica',
       },
@@ -51,7 +52,8 @@ const GROUPS: readonly SymptomGroup[] = [
     symptoms: [
       {
         seen: 'The daemon does not start',
-        cause: 'The host has a problem that the daemon cannot fix, such as an invalid configuration, a port conflict or a locked data directory.',
+        cause:
+          'The host has a problem that the daemon cannot fix, such as an invalid configuration, a port conflict or a locked data directory.',
         help: 'Run `journalctl -p err -u quorated` to see the error and its fix. Run `sudo quorated config check` to list all configuration errors.',
         read: 'getting-started/install#troubleshoot-startup',
       },
@@ -69,7 +71,8 @@ const GROUPS: readonly SymptomGroup[] = [
       },
       {
         seen: 'A replica does not rejoin after an outage',
-        cause: 'The replica was removed, its data is corrupt, or the cluster was restored or recovered while the replica was offline.',
+        cause:
+          'The replica was removed, its data is corrupt, or the cluster was restored or recovered while the replica was offline.',
         help: 'On another replica, run `quorate cluster rejoin list` and then `quorate cluster rejoin approve NAME`.',
         read: 'troubleshooting/lost-quorum#rejoin-an-old-replica',
       },
@@ -80,7 +83,8 @@ const GROUPS: readonly SymptomGroup[] = [
     symptoms: [
       {
         seen: 'Users cannot sign in',
-        cause: 'The user has lost a password or an authenticator app, or the cluster has no quorum. Signing in requires a quorum.',
+        cause:
+          'The user has lost a password or an authenticator app, or the cluster has no quorum. Signing in requires a quorum.',
         help: 'Run `sudo quorate status` on a replica to check the quorum. To reset a password, run `sudo quorated user reset-password NAME`.',
         read: 'guides/authentication#troubleshoot-sign-in-problems',
       },
@@ -92,7 +96,8 @@ const GROUPS: readonly SymptomGroup[] = [
       },
       {
         seen: 'The dashboard does not load',
-        cause: 'The URL has the wrong port or uses `http` instead of `https`, a firewall blocks the port, or the replica is down.',
+        cause:
+          'The URL has the wrong port or uses `http` instead of `https`, a firewall blocks the port, or the replica is down.',
         help: 'Open `https://HOST:8080` on another replica. Every replica serves the same dashboard.',
         read: 'getting-started/requirements#ports',
       },
@@ -109,7 +114,8 @@ const GROUPS: readonly SymptomGroup[] = [
     symptoms: [
       {
         seen: 'A job does not start',
-        cause: 'The queue is paused, no worker handles that kind of job, or jobs are suspended because the cluster was restored or cloned.',
+        cause:
+          'The queue is paused, no worker handles that kind of job, or jobs are suspended because the cluster was restored or cloned.',
         help: 'Check the output of `quorate job show ID`, `quorate queue list` and `quorate worker list`.',
         read: 'guides/jobs#troubleshooting',
       },
@@ -136,7 +142,8 @@ const GROUPS: readonly SymptomGroup[] = [
 ];
 
 /** Formats a plain-text message of the product as Markdown. Markdown does not decode entities inside code spans. */
-const toMarkdown = (text: string): string => formatCommands(text.replaceAll('\n', ' ')).replaceAll(/`[^`]*`|</g, (match) => (match === '<' ? '&lt;' : match));
+const toMarkdown = (text: string): string =>
+  formatCommands(text.replaceAll('\n', ' ')).replaceAll(/`[^`]*`|</g, (match) => (match === '<' ? '&lt;' : match));
 
 const renderEntry = (heading: string, fields: Readonly<Record<string, string>>): string => {
   const items = Object.entries(fields).map(([label, text]) => `- **${label}:** ${text}`);
@@ -168,7 +175,11 @@ export const renderSymptoms = (topics: readonly Topic[], titleOf: (document: str
     ...groups,
     '## Failures that require manual action',
     'The cluster [recovers from most failures automatically](../concepts/failure-scenarios.md). The following situations require an operator.',
-    ['| Situation | Action |', '|---|---|', ...manualScenarios.map(({ injected, by }) => `| ${injected} | ${toMarkdown(by)} |`)].join('\n'),
+    [
+      '| Situation | Action |',
+      '|---|---|',
+      ...manualScenarios.map(({ injected, by }) => `| ${injected} | ${toMarkdown(by)} |`),
+    ].join('\n'),
     '## Health checks',
     HEALTH_CHECKS_INTRODUCTION,
     ...CONDITION_CODES.map(renderHealthCheck),

@@ -54,8 +54,14 @@ wipe() { systemctl stop quorated; rm -rf /var/lib/quorate; : > /etc/quorate/quor
 type Scene = { readonly hosts: readonly SystemdHost[] /** /shared on each of them. */; readonly shared: string };
 
 /** Resolves to what went wrong, with the end of the screen; null: all is as the step says. */
-export const playStep = async ({ hosts, shared }: Scene, step: Step, commands: readonly string[]): Promise<string | null> => {
-  const typed = commands.map((command) => NAMES.reduce((text, [example, own]) => text.replaceAll(example, () => own), command));
+export const playStep = async (
+  { hosts, shared }: Scene,
+  step: Step,
+  commands: readonly string[],
+): Promise<string | null> => {
+  const typed = commands.map((command) =>
+    NAMES.reduce((text, [example, own]) => text.replaceAll(example, () => own), command),
+  );
   writeFileSync(path.join(shared, 'step'), [PRELUDE, step.before ?? '', ...typed, step.after ?? ''].join('\n'));
   let screen = '';
   let isInterrupted = false;
@@ -70,7 +76,8 @@ export const playStep = async ({ hosts, shared }: Scene, step: Step, commands: r
     const found = text === '' ? undefined : ANSWERS.find(([question]) => question.test(line));
     return found === undefined ? null : `${line.replace(...found)}\r`;
   };
-  const inTerminal = (dir: string) => `timeout ${STEP_SECONDS} script -qec 'stty cols 200; exec bash "${dir}/step"' /dev/null`;
+  const inTerminal = (dir: string) =>
+    `timeout ${STEP_SECONDS} script -qec 'stty cols 200; exec bash "${dir}/step"' /dev/null`;
   const options = { answer, timeoutMs: 2 * STEP_SECONDS * 1_000 };
   const result =
     step.on === 'checkout'

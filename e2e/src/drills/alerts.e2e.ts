@@ -16,7 +16,12 @@ const SECRET = 'what the hook is signed with';
 
 describe('alerts', () => {
   const present = useCluster('alerts', { count: 3, founders: 3, block: 122, story: true });
-  const heard: { readonly url: string; readonly headers: IncomingHttpHeaders; readonly body: string; readonly atMs: number }[] = [];
+  const heard: {
+    readonly url: string;
+    readonly headers: IncomingHttpHeaders;
+    readonly body: string;
+    readonly atMs: number;
+  }[] = [];
   const mails: string[] = [];
   let isBroken = false;
   const web = createServer(async (request, response) => {
@@ -27,7 +32,8 @@ describe('alerts', () => {
   });
   const smtp = new SMTPServer({
     ...{ allowInsecureAuth: true, closeTimeout: 100, disableReverseLookup: true, disabledCommands: ['STARTTLS'] },
-    onAuth: ({ username, password }, _session, done) => (password === 'word' ? done(null, { user: username }) : done(new Error('wrong password'))),
+    onAuth: ({ username, password }, _session, done) =>
+      password === 'word' ? done(null, { user: username }) : done(new Error('wrong password')),
     onData: (mail, _session, done) => void text(mail).then((whole) => mails.push(whole) && done()),
   });
   beforeAll(() => Promise.all([web, smtp.server].map((server) => once(server.listen(0, '127.0.0.1'), 'listening'))));
@@ -38,17 +44,27 @@ describe('alerts', () => {
     present()
       .replica(1)
       .quorate(['alert', ...args.split(' ')], { stdin });
-  const hooks = () => heard.filter(({ url }) => url === '/hook').map(({ body, atMs }) => ({ ...(JSON.parse(body) as AlertMessage), atMs }));
+  const hooks = () =>
+    heard
+      .filter(({ url }) => url === '/hook')
+      .map(({ body, atMs }) => ({ ...(JSON.parse(body) as AlertMessage), atMs }));
   const said = () => hooks().map(({ state, code, subject }) => `${state} ${code} ${subject ?? ''}`.trim());
-  const untilSaid = (what: string) => waitFor(() => hooks()[said().indexOf(what)], { ...WAIT, what: `"${what}" (so far: ${said().join(', ')})` });
+  const untilSaid = (what: string) =>
+    waitFor(() => hooks()[said().indexOf(what)], { ...WAIT, what: `"${what}" (so far: ${said().join(', ')})` });
   const listed = async () => AlertsOutputSchema.parse(await present().replica(1).ask('alerts.list'));
   /** Nothing stands, and every replica has looked since: what was sent twice would be there. */
   const untilCalm = async () => {
-    for (const via of present().replicas) await present().waitVoters(via, ['quorate-0', 'quorate-1', 'quorate-2'], WAIT.timeoutMs);
-    await waitFor(async () => (await listed()).alerts.every(({ until }) => until !== null), { ...WAIT, what: 'all alerts to be resolved' });
+    for (const via of present().replicas)
+      await present().waitVoters(via, ['quorate-0', 'quorate-1', 'quorate-2'], WAIT.timeoutMs);
+    await waitFor(async () => (await listed()).alerts.every(({ until }) => until !== null), {
+      ...WAIT,
+      what: 'all alerts to be resolved',
+    });
   };
-  const outages = async () => (await present().events(present().replica(1))).filter(({ type }) => /lost|returned|regained/.test(type));
-  const newOutages = async (before: readonly { readonly id: string }[]) => (await outages()).filter(({ id }) => !before.some((one) => one.id === id));
+  const outages = async () =>
+    (await present().events(present().replica(1))).filter(({ type }) => /lost|returned|regained/.test(type));
+  const newOutages = async (before: readonly { readonly id: string }[]) =>
+    (await outages()).filter(({ id }) => !before.some((one) => one.id === id));
 
   it('reach channels of every kind, whose secrets are shown nowhere and outlast a new cluster key', async () => {
     await present().found();
@@ -66,7 +82,8 @@ describe('alerts', () => {
     expectSuccess('a new key', await present().replica(0).quorate(['cluster-key', 'rotate', '--yes']));
     await untilCalm();
     heard.length = 0;
-    for (const name of ['hook', 'chat', 'phone', 'mail']) await present().replica(2).tell('alerts.testChannel', { name });
+    for (const name of ['hook', 'chat', 'phone', 'mail'])
+      await present().replica(2).tell('alerts.testChannel', { name });
 
     const [hook, chat, phone] = ['/hook', '/chat', '/topic'].map((path) =>
       heard.find(({ url, body }) => url.startsWith(path) && body.includes('Test requested by')),
@@ -74,7 +91,10 @@ describe('alerts', () => {
     const [, seconds, signature] = /^t=(\d+),v1=(\w+)$/.exec(String(hook?.headers['quorate-signature'])) ?? [];
     expect(signature).toBe(createHmac('sha256', SECRET).update(`${seconds}.${hook?.body}`).digest('hex'));
     expect(JSON.parse(chat?.body ?? '')).toEqual({ text: expect.stringContaining('*[test] Test alert*') });
-    expect(phone).toMatchObject({ url: '/topic?title=%5Btest%5D+Test+alert&priority=default', headers: { authorization: 'Bearer tk_plugh' } });
+    expect(phone).toMatchObject({
+      url: '/topic?title=%5Btest%5D+Test+alert&priority=default',
+      headers: { authorization: 'Bearer tk_plugh' },
+    });
     expect(mails.join()).toMatch(/To: ops@example.net[\s\S]*Subject: \[test\] Test alert/);
     const audit = await present().replica(0).ask('audit.list', {});
     expect(JSON.stringify([audit, await listed()]) + present().logs(1_000)).not.toMatch(/xyzzy|plugh|are signed with/);
@@ -123,7 +143,9 @@ describe('alerts', () => {
       'quorum.lost cluster',
       'quorum.regained cluster',
     ]);
-    expect(events.filter(({ type }) => type.endsWith('lost')).map(({ at: when }) => Date.parse(when) <= lost.atMs)).toEqual([true, true, true]);
+    expect(
+      events.filter(({ type }) => type.endsWith('lost')).map(({ at: when }) => Date.parse(when) <= lost.atMs),
+    ).toEqual([true, true, true]);
     expect(said()).toEqual([...new Set(said())]);
   });
 
@@ -132,13 +154,17 @@ describe('alerts', () => {
     expectSuccess('mute', await alert(`mute MEMBER_UNREACHABLE ${one.name} --for 1h`));
     heard.length = 0;
     await one.killAll();
-    await expect.poll(async () => (await listed()).alerts[0]).toMatchObject({ subject: one.name, until: null, isMuted: true, notifiedChannels: [] });
+    await expect
+      .poll(async () => (await listed()).alerts[0])
+      .toMatchObject({ subject: one.name, until: null, isMuted: true, notifiedChannels: [] });
     isBroken = true;
     expectSuccess('unmute', await alert(`unmute MEMBER_UNREACHABLE ${one.name}`));
     await expect.poll(() => mails.at(-1)).toContain('Alerts cannot be delivered to channel hook');
     expect(heard).toEqual([]);
     isBroken = false;
     await untilSaid(`raised MEMBER_UNREACHABLE ${one.name}`);
-    await expect.poll(async () => (await listed()).channels.map(({ failure }) => failure)).toEqual([null, null, null, null]);
+    await expect
+      .poll(async () => (await listed()).channels.map(({ failure }) => failure))
+      .toEqual([null, null, null, null]);
   });
 });

@@ -27,7 +27,11 @@ describe('backups of a host that is lost', () => {
     block: 83,
     story: true,
     // Copies are made of the file as it lies there; every replica proves that it can read it.
-    config: { workers: { backup: { enabled: false, dir: PLACEHOLDER, copies: true, compression: 'gzip', encryption: 'cluster-key' } } },
+    config: {
+      workers: {
+        backup: { enabled: false, dir: PLACEHOLDER, copies: true, compression: 'gzip', encryption: 'cluster-key' },
+      },
+    },
   });
   let name: string;
   let objects: ObjectStore;
@@ -41,7 +45,10 @@ describe('backups of a host that is lost', () => {
   const giveDirectory = (replica: Replica): void => {
     replica.ensureConfig();
     const own = `${JSON.stringify(dirOf(replica))}\n    s3: ${JSON.stringify(objects.config)}`;
-    writeFileSync(replica.configFile, readFileSync(replica.configFile, 'utf8').replace(JSON.stringify(PLACEHOLDER), own));
+    writeFileSync(
+      replica.configFile,
+      readFileSync(replica.configFile, 'utf8').replace(JSON.stringify(PLACEHOLDER), own),
+    );
   };
   const shown = async (via: Replica): Promise<Snapshot> => {
     const answer = await via.call({ path: `/v1/backups/${name}`, token: present().adminToken() });
@@ -49,7 +56,9 @@ describe('backups of a host that is lost', () => {
   };
   /** On disks. */
   const provenOn = ({ copies }: Snapshot): string[] =>
-    copies.filter(({ replica, verification }) => replica !== place() && verification.state === 'verified').map(({ replica }) => replica);
+    copies
+      .filter(({ replica, verification }) => replica !== place() && verification.state === 'verified')
+      .map(({ replica }) => replica);
   const sha256 = (file: string): string => createHash('sha256').update(readFileSync(file)).digest('hex');
 
   it('lie verified on all replicas, soon after one has taken them', { timeout: 240_000 }, async () => {
@@ -70,9 +79,15 @@ describe('backups of a host that is lost', () => {
       [place(), false],
     ]);
     // One of the three has brought it there, with what is known of it.
-    expect(objects.keys().map((key) => path.basename(key))).toEqual([name, `${name}.json`, expect.stringContaining(name)]);
+    expect(objects.keys().map((key) => path.basename(key))).toEqual([
+      name,
+      `${name}.json`,
+      expect.stringContaining(name),
+    ]);
     expect(snapshot.encoding).toMatchObject({ compression: 'gzip', encryption: 'cluster-key' });
-    expect(new Set(cluster.replicas.map((one) => sha256(path.join(dirOf(one), name))))).toEqual(new Set([snapshot.sha256]));
+    expect(new Set(cluster.replicas.map((one) => sha256(path.join(dirOf(one), name))))).toEqual(
+      new Set([snapshot.sha256]),
+    );
   });
 
   it('are listed and given out by the others when it is gone with its disk', { timeout: 120_000 }, async () => {
@@ -90,7 +105,10 @@ describe('backups of a host that is lost', () => {
         },
         { timeoutMs: 30_000, what: `${via.name} to see that the host is gone` },
       );
-      expect([snapshot.state, provenOn(snapshot).filter((one) => one !== lost.name)]).toEqual(['verified', [second.name, third.name]]);
+      expect([snapshot.state, provenOn(snapshot).filter((one) => one !== lost.name)]).toEqual([
+        'verified',
+        [second.name, third.name],
+      ]);
       const to = path.join(cluster.dir, `from-${via.name}.db`);
       expectSuccess('the download', await via.quorate(['backup', 'download', name, '--to', to]));
       expect(sha256(to)).toBe(snapshot.sha256);
@@ -106,7 +124,10 @@ describe('backups of a host that is lost', () => {
       everyMs: 500,
       what: 'its copy to be back and verified',
     });
-    expect((await shown(lost)).copies[0]).toMatchObject({ replica: lost.name, copiedFrom: expect.stringMatching(/^quorate-[12]$/) });
+    expect((await shown(lost)).copies[0]).toMatchObject({
+      replica: lost.name,
+      copiedFrom: expect.stringMatching(/^quorate-[12]$/),
+    });
   });
 
   it('come back from the object store when no host has them any more', { timeout: 180_000 }, async () => {
@@ -122,8 +143,15 @@ describe('backups of a host that is lost', () => {
       everyMs: 500,
       what: 'every replica to miss its file',
     });
-    expectSuccess('bringing it back', await second.quorate(['backup', 'fetch', name, '--replica', second.name, '--wait']));
-    await waitFor(async () => provenOn(await shown(first)).length === 3, { timeoutMs: PROVEN_WITHIN_MS, everyMs: 500, what: 'it to be on all three again' });
+    expectSuccess(
+      'bringing it back',
+      await second.quorate(['backup', 'fetch', name, '--replica', second.name, '--wait']),
+    );
+    await waitFor(async () => provenOn(await shown(first)).length === 3, {
+      timeoutMs: PROVEN_WITHIN_MS,
+      everyMs: 500,
+      what: 'it to be on all three again',
+    });
   });
 
   it('are deleted everywhere, by one that was away when it is back', { timeout: 180_000 }, async () => {
@@ -132,22 +160,34 @@ describe('backups of a host that is lost', () => {
     const second = cluster.replica(1);
     const third = cluster.replica(2);
     await third.killAll();
-    await waitFor(async () => (await shown(first).catch(() => undefined))?.copies.some(({ isReachable }) => !isReachable), {
-      timeoutMs: 30_000,
-      what: 'it to be missed',
-    });
+    await waitFor(
+      async () => (await shown(first).catch(() => undefined))?.copies.some(({ isReachable }) => !isReachable),
+      {
+        timeoutMs: 30_000,
+        what: 'it to be missed',
+      },
+    );
     expect((await first.quorate(['backup', 'delete', name, '--yes'])).code).not.toBe(0);
     expectSuccess('the deletion', await first.quorate(['backup', 'delete', name, '--yes', '--force']));
     third.start();
     await third.waitReady();
-    await waitFor(async () => [first, second, third].every((one) => !readdirSync(dirOf(one)).some((file) => file.startsWith(name))), {
+    await waitFor(
+      async () => [first, second, third].every((one) => !readdirSync(dirOf(one)).some((file) => file.startsWith(name))),
+      {
+        timeoutMs: 30_000,
+        what: 'the file to be gone on all replicas',
+      },
+    );
+    await waitFor(async () => objects.keys().length === 0, {
       timeoutMs: 30_000,
-      what: 'the file to be gone on all replicas',
+      what: 'it to be gone from the object store',
     });
-    await waitFor(async () => objects.keys().length === 0, { timeoutMs: 30_000, what: 'it to be gone from the object store' });
-    await waitFor(async () => (await first.call({ path: `/v1/backups/${name}`, token: cluster.adminToken() })).status === 404, {
-      timeoutMs: 10_000,
-      what: 'it to be forgotten',
-    });
+    await waitFor(
+      async () => (await first.call({ path: `/v1/backups/${name}`, token: cluster.adminToken() })).status === 404,
+      {
+        timeoutMs: 10_000,
+        what: 'it to be forgotten',
+      },
+    );
   });
 });

@@ -18,7 +18,12 @@ import { onHost } from '../traffic/address-moves';
 
 const BLOCK = 174;
 const SHARED = `10.99.${BLOCK}.100`;
-const FRONTS = { spread: '127.0.0.1:9001', leader: '127.0.0.1:9002', nginx: '127.0.0.1:9003', keepalived: `${SHARED}:8080` };
+const FRONTS = {
+  spread: '127.0.0.1:9001',
+  leader: '127.0.0.1:9002',
+  nginx: '127.0.0.1:9003',
+  keepalived: `${SHARED}:8080`,
+};
 const WAIT = { timeoutMs: 40_000, everyMs: 200 };
 const isInstalled = ['haproxy', 'nginx', 'keepalived'].every((name) => existsSync(`/usr/sbin/${name}`));
 
@@ -63,14 +68,18 @@ describe.runIf(isInstalled && (await hasNamespaces()))('replicas behind balancer
   const takenForLeader = (): string[] => {
     const log = children['leader']?.output() ?? '';
     const names = present().replicas.map(({ name }) => name);
-    return names.filter((name) => log.lastIndexOf(`replicas/${name} is DOWN`) <= log.lastIndexOf(`replicas/${name} is UP`));
+    return names.filter(
+      (name) => log.lastIndexOf(`replicas/${name} is DOWN`) <= log.lastIndexOf(`replicas/${name} is UP`),
+    );
   };
   /** The one that holds keepalived's address is made the leader, so that one fault hits all fronts. */
   const aim = async (): Promise<Replica> => {
     const cluster = present();
     const holder = await waitFor(
       async () => {
-        const shown = await Promise.all(cluster.replicas.map((_, index) => onHost(cluster, index, 'ip address show dev eth0')));
+        const shown = await Promise.all(
+          cluster.replicas.map((_, index) => onHost(cluster, index, 'ip address show dev eth0')),
+        );
         const holders = cluster.replicas.filter((_, index) => shown[index]?.includes(`${SHARED}/`));
         return holders.length === 1 ? holders[0] : undefined;
       },
@@ -87,7 +96,10 @@ describe.runIf(isInstalled && (await hasNamespaces()))('replicas behind balancer
     const cluster = present();
     for (const one of cluster.replicas) {
       one.ensureConfig();
-      writeFileSync(one.configFile, readFileSync(one.configFile, 'utf8').replace(`"${one.address.host}:8080"`, '"[::]:8080"'));
+      writeFileSync(
+        one.configFile,
+        readFileSync(one.configFile, 'utf8').replace(`"${one.address.host}:8080"`, '"[::]:8080"'),
+      );
     }
     const first = await cluster.found();
     const start = (name: string, enter: readonly string[] = [], command: readonly string[]) => {
@@ -100,7 +112,8 @@ describe.runIf(isInstalled && (await hasNamespaces()))('replicas behind balancer
     };
     const operator = cluster.namespaces?.enterOperator;
     const files = configure(cluster);
-    for (const name of ['spread', 'leader'] as const) start(name, operator, ['/usr/sbin/haproxy', '-db', '-f', files[name]]);
+    for (const name of ['spread', 'leader'] as const)
+      start(name, operator, ['/usr/sbin/haproxy', '-db', '-f', files[name]]);
     start('nginx', operator, ['/usr/sbin/nginx', '-p', cluster.dir, '-e', 'stderr', '-c', files.nginx]);
     for (const [index, { dir, name }] of cluster.replicas.entries())
       start(name, cluster.namespaces?.networkOf(index).enter, [
@@ -124,12 +137,17 @@ describe.runIf(isInstalled && (await hasNamespaces()))('replicas behind balancer
     await expectServed();
   });
 
-  it('go on when the leader is cut off from the others, which never again says that it leads or is ready', { timeout: 120_000 }, async () => {
+  it('go on when the leader is cut off from the others, which never again says that it leads or is ready', {
+    timeout: 120_000,
+  }, async () => {
     const cluster = present();
     const cut = await aim();
     const index = cluster.replicas.indexOf(cut);
     await cluster.namespaces?.cutFromOthers(index);
-    const askBoth = () => Promise.all(['/api/leader-check', '/readyz'].map(async (at) => (await cut.call({ method: 'OPTIONS', path: at })).status));
+    const askBoth = () =>
+      Promise.all(
+        ['/api/leader-check', '/readyz'].map(async (at) => (await cut.call({ method: 'OPTIONS', path: at })).status),
+      );
     expect(await askBoth()).toEqual([404, 503]);
     await expectServed();
     expect(await askBoth()).toEqual([404, 503]);
@@ -162,7 +180,10 @@ const configure = (cluster: Cluster): Record<keyof typeof FRONTS, string> => {
     writeFileSync(path.join(cluster.dir, name), text, { mode: 0o600 });
     return path.join(cluster.dir, name);
   };
-  const certificate = write('site.pem', ['crt', 'key'].map((part) => readFileSync(path.join(dataDir, `pki/server.${part}`), 'utf8')).join(''));
+  const certificate = write(
+    'site.pem',
+    ['crt', 'key'].map((part) => readFileSync(path.join(dataDir, `pki/server.${part}`), 'utf8')).join(''),
+  );
   const blocks = blocksOf(readDocuments('docs').get('docs/guides/reverse-proxy.md') ?? '');
   const block = (wanted: string, withNote = ''): string =>
     (blocks.find(({ language, note }) => language === wanted && note === withNote)?.text ?? '')

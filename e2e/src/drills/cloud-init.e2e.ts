@@ -23,7 +23,10 @@ const FORWARDED = { host: '127.0.0.1', port: 2222 };
 const KEY_OPTIONS = 'no-agent-forwarding,environment="NOTE=a b"';
 
 const canRun = hasQemu() && existsSync(IMAGE) && (await hasNamespaces());
-if (!canRun) process.stderr.write('skipped: cloud-init needs root, network namespaces, QEMU and the Debian guest that "npm run test:all" builds\n');
+if (!canRun)
+  process.stderr.write(
+    'skipped: cloud-init needs root, network namespaces, QEMU and the Debian guest that "npm run test:all" builds\n',
+  );
 
 type Endpoint = { readonly host: string; readonly port?: number };
 
@@ -38,24 +41,41 @@ describe.runIf(canRun)('a Debian guest with cloud-init', { timeout: 2 * BOOT_MS 
   const replica = () => present().replica(0);
   const file = (name: string) => path.join(present().dir, name);
   const inNamespace = (command: readonly string[]) => [...(present().namespaces?.networkOf(0).enter ?? []), ...command];
-  const onHost = (command: readonly string[]) => runCommand(inNamespace(command), { env: childEnv(), timeoutMs: BOOT_MS });
-  const quorate = async (args: string) => expectSuccess(args, await replica().quorate(args.split(' '), { timeoutMs: BOOT_MS })).stdout;
+  const onHost = (command: readonly string[]) =>
+    runCommand(inNamespace(command), { env: childEnv(), timeoutMs: BOOT_MS });
+  const quorate = async (args: string) =>
+    expectSuccess(args, await replica().quorate(args.split(' '), { timeoutMs: BOOT_MS })).stdout;
   const task = async (procedure: string, input: object) =>
     quorate(`job wait ${VmTaskSchema.pick({ jobId: true }).parse(await replica().tell(procedure, input)).jobId}`);
   const show = async (name: string) => VmSchema.parse(await replica().ask('vms.get', { name }));
 
   const ssh = ({ host, port = 22 }: Endpoint, command: string) => {
-    const options = ['BatchMode=yes', 'ConnectTimeout=20', 'StrictHostKeyChecking=no', 'UserKnownHostsFile=/dev/null'].flatMap((option) => ['-o', option]);
+    const options = [
+      'BatchMode=yes',
+      'ConnectTimeout=20',
+      'StrictHostKeyChecking=no',
+      'UserKnownHostsFile=/dev/null',
+    ].flatMap((option) => ['-o', option]);
     return onHost(['ssh', '-F', 'none', ...options, '-i', file('key'), '-p', String(port), `ada@${host}`, command]);
   };
-  const inGuest = async (guest: Endpoint, command: string) => expectSuccess(command, await ssh(guest, command)).stdout.trim();
+  const inGuest = async (guest: Endpoint, command: string) =>
+    expectSuccess(command, await ssh(guest, command)).stdout.trim();
 
   /** Waits until cloud-init has finished, and fails if it reported an error. */
   const inspect = async (guest: Endpoint) => {
-    await waitFor(async () => (await ssh(guest, 'true')).code === 0, { timeoutMs: BOOT_MS, everyMs: 2_000, what: `SSH at ${guest.host}` });
-    const result = await inGuest(guest, 'until [ -s /run/cloud-init/result.json ]; do sleep 1; done; cat /run/cloud-init/result.json');
+    await waitFor(async () => (await ssh(guest, 'true')).code === 0, {
+      timeoutMs: BOOT_MS,
+      everyMs: 2_000,
+      what: `SSH at ${guest.host}`,
+    });
+    const result = await inGuest(
+      guest,
+      'until [ -s /run/cloud-init/result.json ]; do sleep 1; done; cat /run/cloud-init/result.json',
+    );
     expect(JSON.parse(result)).toMatchObject({ v1: { errors: [] } });
-    const [hostname, machineId, hostKey] = (await inGuest(guest, 'cat /etc/hostname /etc/machine-id /etc/ssh/ssh_host_ed25519_key.pub')).split('\n');
+    const [hostname, machineId, hostKey] = (
+      await inGuest(guest, 'cat /etc/hostname /etc/machine-id /etc/ssh/ssh_host_ed25519_key.pub')
+    ).split('\n');
     return { accounts: await inGuest(guest, ACCOUNTS_COMMAND), hostname, machineId, hostKey: hostKey?.split(' ')[1] };
   };
   type Identity = Awaited<ReturnType<typeof inspect>>;
@@ -67,7 +87,11 @@ describe.runIf(canRun)('a Debian guest with cloud-init', { timeout: 2 * BOOT_MS 
     return { host: await waitFor(find, { timeoutMs: BOOT_MS, everyMs: 500, what: `a DHCP lease for ${name}` }) };
   };
   const create = (name: string, more: object) => {
-    const cloudInit = { user: 'ada', password: 'first password', sshKeys: [`${KEY_OPTIONS} ${readFileSync(file('key.pub'), 'utf8').trim()}`] };
+    const cloudInit = {
+      user: 'ada',
+      password: 'first password',
+      sshKeys: [`${KEY_OPTIONS} ${readFileSync(file('key.pub'), 'utf8').trim()}`],
+    };
     return task('vms.create', { name, image: 'debian', memoryBytes: 512 * 2 ** 20, cloudInit, ...more });
   };
   const changeAccounts = async (guest: Endpoint): Promise<Identity> => {
@@ -99,8 +123,19 @@ describe.runIf(canRun)('a Debian guest with cloud-init', { timeout: 2 * BOOT_MS 
       'address add 192.168.8.1/24 dev br1',
     ])
       expectSuccess(line, await onHost(['ip', ...line.split(' ')]));
-    const dhcp = ['--conf-file=/dev/null', '--port=0', '--interface=br0', '--dhcp-range=192.168.7.100,192.168.7.200', `--dhcp-leasefile=${file('leases')}`];
-    helpers.start({ command: inNamespace(['dnsmasq', '--no-daemon', ...dhcp]), env: childEnv(), logFile: file('dnsmasq.log'), deathSignal: 'SIGKILL' });
+    const dhcp = [
+      '--conf-file=/dev/null',
+      '--port=0',
+      '--interface=br0',
+      '--dhcp-range=192.168.7.100,192.168.7.200',
+      `--dhcp-leasefile=${file('leases')}`,
+    ];
+    helpers.start({
+      command: inNamespace(['dnsmasq', '--no-daemon', ...dhcp]),
+      env: childEnv(),
+      logFile: file('dnsmasq.log'),
+      deathSignal: 'SIGKILL',
+    });
     expectSuccess('ssh-keygen', await onHost(['ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', file('key')]));
 
     await quorate(`image create debian --file ${IMAGE}`);
@@ -136,7 +171,10 @@ describe.runIf(canRun)('a Debian guest with cloud-init', { timeout: 2 * BOOT_MS 
   });
 
   it('a restored copy of a running clone keeps the changed accounts, and configures an additional NIC', async () => {
-    await backUpAndRestore('clone', { as: 'restored', nics: [{ network: 'lan' }, { network: 'office', address: STATIC.host }] });
+    await backUpAndRestore('clone', {
+      as: 'restored',
+      nics: [{ network: 'lan' }, { network: 'office', address: STATIC.host }],
+    });
     await quorate('vm stop clone --force');
     const restored = await inspect(STATIC);
     expectCopyOf(clone, restored);

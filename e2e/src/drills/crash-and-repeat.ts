@@ -6,7 +6,9 @@ import { describeExit } from '../harness/replica-process';
 import { GaveUp, waitFor } from '../harness/wait-for';
 
 /** Environment that lets a process die, as by kill -9, once it made the named point durable. */
-export const dieAt = (point: string): { readonly env: Readonly<Record<string, string>> } => ({ env: { QUORATE_FAILPOINT: point } });
+export const dieAt = (point: string): { readonly env: Readonly<Record<string, string>> } => ({
+  env: { QUORATE_FAILPOINT: point },
+});
 
 /** The same for one that freezes there, until it is resumed. */
 export const freezeAt = (point: string): { readonly env: Readonly<Record<string, string>> } => dieAt(`freeze:${point}`);
@@ -24,12 +26,19 @@ export const keepRestarting = async (replica: Replica, attempts = 6): Promise<vo
 };
 
 /** What must be true after an interrupted join was repeated: a voter, no learner, the token used once and by this joiner. */
-export const expectJoinedOnce = async (cluster: Cluster, joiner: Replica, minted: CreateJoinTokenOutput): Promise<void> => {
+export const expectJoinedOnce = async (
+  cluster: Cluster,
+  joiner: Replica,
+  minted: CreateJoinTokenOutput,
+): Promise<void> => {
   const first = cluster.replica(0);
   await cluster.waitVoters(first, [first.name, joiner.name]);
   const token = (await cluster.tokens(first)).find((one) => one.id === minted.token.id);
   expect(token).toMatchObject({ state: 'exhausted', uses: [{ memberName: joiner.name }] });
-  await waitFor(async () => (await cluster.status(first)).joins.length === 0, { timeoutMs: 20_000, what: 'the cluster to hold no join for open' });
+  await waitFor(async () => (await cluster.status(first)).joins.length === 0, {
+    timeoutMs: 20_000,
+    what: 'the cluster to hold no join for open',
+  });
 };
 
 /** A new cluster of one and a joiner that never was: what each case starts from, whatever the one before left. */
@@ -44,7 +53,10 @@ export const expectKilled = async (replica: Replica, timeoutMs = 30_000): Promis
   await waitFor(
     () => {
       if (!replica.isRunning()) return true;
-      if (replica.log().some((line) => line.msg === 'ready') && replica.log().some((line) => line['stage'] === 'joining'))
+      if (
+        replica.log().some((line) => line.msg === 'ready') &&
+        replica.log().some((line) => line['stage'] === 'joining')
+      )
         throw new GaveUp(`${replica.name} went past its failpoint alive`);
       return false;
     },

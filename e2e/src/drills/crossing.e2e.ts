@@ -6,10 +6,10 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { createQuorateClient } from '@quorate/client/quorate-client';
 import { ListKvOutputSchema, PutKvOutputSchema } from '@quorate/core/api/kv';
 import { UpgradeOutputSchema } from '@quorate/core/api/upgrade';
 import { ClaimJobsOutputSchema, WorkerSchema } from '@quorate/core/api/workers';
-import { createQuorateClient } from '@quorate/client/quorate-client';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { withCurrentResponseNames } from '@quorate/core/versions/legacy-names';
 import type { AppRouter } from '@quorate/daemon/router';
@@ -35,7 +35,8 @@ const EXIT_RENEW = 75;
 
 const installed = testDir('crossing-installed');
 const programs = {
-  executable: (name: 'quorated' | 'quorate') => (name === 'quorated' ? path.join(installed, 'quorated.mjs') : executable(name)),
+  executable: (name: 'quorated' | 'quorate') =>
+    name === 'quorated' ? path.join(installed, 'quorated.mjs') : executable(name),
   childEnv,
   translateResponse: withCurrentResponseNames,
 };
@@ -53,9 +54,13 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
   const hosts = createNodeHosts();
   const first = () => present().replica(0);
   const vms = () => machinesAt(first());
-  const quorate = async (args: string) => expectSuccess(args, await first().quorate(args.split(' '), { timeoutMs: 200_000 })).stdout;
+  const quorate = async (args: string) =>
+    expectSuccess(args, await first().quorate(args.split(' '), { timeoutMs: 200_000 })).stdout;
   const recover = async (args: string) =>
-    expectSuccess(args, await first().quorated(['recover', ...args.split(' '), '--config', first().configFile], { timeoutMs: 120_000 }));
+    expectSuccess(
+      args,
+      await first().quorated(['recover', ...args.split(' '), '--config', first().configFile], { timeoutMs: 120_000 }),
+    );
 
   /** The process of each VM, and the highest values that anybody outside of the cluster has seen. */
   const pids = new Map<string, number>();
@@ -70,7 +75,10 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
     install(await buildEarlierRelease(path.join(installed, 'earlier')));
     // The daemon exits for an upgrade only if systemd started it.
     const program = JSON.stringify(path.join(installed, 'dist/quorated.mjs'));
-    writeFileSync(path.join(installed, 'quorated.mjs'), `process.env.SYSTEMD_EXEC_PID = String(process.pid);\nawait import(${program});\n`);
+    writeFileSync(
+      path.join(installed, 'quorated.mjs'),
+      `process.env.SYSTEMD_EXEC_PID = String(process.pid);\nawait import(${program});\n`,
+    );
   }, 240_000);
   afterAll(async () => {
     stopWatching();
@@ -94,8 +102,11 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
         const isKnown = await first()
           .tell('workers.heartbeat', { id: workerId })
           .then(Boolean, () => false);
-        if (!isKnown) workerId = WorkerSchema.parse(await first().tell('workers.register', { name: 'holder', lease: 300 })).id;
-        return ClaimJobsOutputSchema.parse(await first().tell('workers.claim', { id: workerId, kinds: [JOB_KIND], wait: 5, holding: [] })).jobs[0];
+        if (!isKnown)
+          workerId = WorkerSchema.parse(await first().tell('workers.register', { name: 'holder', lease: 300 })).id;
+        return ClaimJobsOutputSchema.parse(
+          await first().tell('workers.claim', { id: workerId, kinds: [JOB_KIND], wait: 5, holding: [] }),
+        ).jobs[0];
       },
       { ...PATIENCE, what: 'the worker to get its job' },
     );
@@ -109,7 +120,8 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
         onData: ({ data }) => {
           if (data.kind === 'reset') watched.clear();
           if (data.kind === 'delete') watched.delete(data.key);
-          else for (const { key, value } of data.kind === 'reset' ? data.entries : [data.entry]) watched.set(key, value);
+          else
+            for (const { key, value } of data.kind === 'reset' ? data.entries : [data.entry]) watched.set(key, value);
         },
       },
     );
@@ -122,14 +134,19 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
     expect(version).toBeGreaterThan(highest.keyVersion);
     highest.keyVersion = version;
     const { entries } = ListKvOutputSchema.parse(await first().ask('kv.list', { prefix: 'step/' }));
-    await expect.poll(() => Object.fromEntries(watched), SOON).toEqual(Object.fromEntries(entries.map(({ key, value }) => [key, value])));
+    await expect
+      .poll(() => Object.fromEntries(watched), SOON)
+      .toEqual(Object.fromEntries(entries.map(({ key, value }) => [key, value])));
 
-    const answer = await fetch(`${first().publicUrl}/v1/files/kept/content`, { headers: { authorization: `Bearer ${present().adminToken()}` } });
+    const answer = await fetch(`${first().publicUrl}/v1/files/kept/content`, {
+      headers: { authorization: `Bearer ${present().adminToken()}` },
+    });
     expect(sha256Of(new Uint8Array(await answer.arrayBuffer()))).toBe(sha256Of(FILE));
   };
 
   const untilVmsRun = async (): Promise<void> => {
-    for (const [name, pid] of pids) await expect.poll(() => vms().vm(name), SOON).toMatchObject({ state: 'running', pid });
+    for (const [name, pid] of pids)
+      await expect.poll(() => vms().vm(name), SOON).toMatchObject({ state: 'running', pid });
     // The job of a task can run on any replica, and the node links with each of them separately.
     for (const replica of present().replicas.filter((one) => one.isRunning())) {
       await expect.poll(() => machinesAt(replica).vm('web'), SOON).toMatchObject({ state: 'running' });
@@ -158,7 +175,8 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
     await present().waitVoters(first(), ['quorate-0', 'quorate-1', 'quorate-2'], PATIENCE.timeoutMs);
   };
   const restore = () => quorate(`restore apply ${snapshot} --yes`).then(untilRestoreIsDone);
-  const undoRestore = async () => quorate(`restore undo ${(await restoreStatus(first()))?.id} --yes`).then(untilRestoreIsDone);
+  const undoRestore = async () =>
+    quorate(`restore undo ${(await restoreStatus(first()))?.id} --yes`).then(untilRestoreIsDone);
   const takeSnapshot = async (): Promise<void> => {
     await quorate('backup create --replica quorate-0 --wait');
     snapshot = JSON.parse(await quorate('backup list --json')).snapshots[0].name;
@@ -196,7 +214,8 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
     install(path.dirname(executable('quorated')));
     await quorate('upgrade start --yes --no-wait');
     const status = async () => {
-      for (const replica of present().replicas) if (!replica.isRunning() && replica.exit()?.code === EXIT_RENEW) replica.start();
+      for (const replica of present().replicas)
+        if (!replica.isRunning() && replica.exit()?.code === EXIT_RENEW) replica.start();
       const { upgrade } = UpgradeOutputSchema.parse(await first().ask('upgrade.status'));
       return upgrade?.state === 'done' || upgrade?.state === 'stopped' ? upgrade : null;
     };
@@ -245,7 +264,8 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
     await Promise.all(lost.map((replica) => replica.waitReady({ timeoutMs: PATIENCE.timeoutMs })));
     // These two replicas know nothing of the recovery.
     const claim = { id: workerId, kinds: [JOB_KIND], wait: 5, holding: [] };
-    const claimed = async () => ClaimJobsOutputSchema.parse(await present().replica(1).tell('workers.claim', claim)).jobs[0];
+    const claimed = async () =>
+      ClaimJobsOutputSchema.parse(await present().replica(1).tell('workers.claim', claim)).jobs[0];
     const { job, fence } = await waitFor(claimed, { ...PATIENCE, what: 'a lost replica to hand out the job' });
     expect(BigInt(fence)).toBeGreaterThan(highest.fence);
     highest.fence = BigInt(fence);

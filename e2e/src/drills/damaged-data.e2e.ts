@@ -15,7 +15,8 @@ const BACK_WITHIN_MS = 90_000;
 /** In a record, as it is. */
 const MARK = 'the-mark-of-the-drill';
 
-const etcdFile = (replica: Replica, ...parts: readonly string[]): string => path.join(replica.dir, 'data', 'etcd', 'member', ...parts);
+const etcdFile = (replica: Replica, ...parts: readonly string[]): string =>
+  path.join(replica.dir, 'data', 'etcd', 'member', ...parts);
 
 /** What was written there before, and is not readable now. Data that are gone altogether are waited for: see the bad day data-mounted-late. */
 const DAMAGES: Readonly<Record<string, (replica: Replica) => void>> = {
@@ -45,32 +46,43 @@ describe('a replica with a damaged', () => {
     config: { rejoin: 'automatic', rebuildCorrupt: 'automatic', hashInterval: '2s' },
   });
 
-  it.each(Object.keys(DAMAGES))('%s is a voter again within half a minute, and the damaged files are kept', { timeout: 180_000 }, async (what) => {
-    const cluster = present();
-    const first = cluster.replica(0);
-    const victim = cluster.replica(2);
-    const names = cluster.replicas.map(({ name }) => name);
-    if (!first.isRunning()) await cluster.found();
-    const before = (await cluster.waitVoters(first, names)).members.find(({ name }) => name === victim.name)?.id;
-    await cluster.mint(first, { name: MARK });
-    await victim.stop();
-    DAMAGES[what]?.(victim);
-    victim.start();
-    await waitFor(
-      async () =>
-        (await cluster.members(first)).members.some(
-          ({ name, id, role, phase }) => name === victim.name && id !== before && role === 'voter' && phase === 'ready',
+  it.each(Object.keys(DAMAGES))(
+    '%s is a voter again within half a minute, and the damaged files are kept',
+    { timeout: 180_000 },
+    async (what) => {
+      const cluster = present();
+      const first = cluster.replica(0);
+      const victim = cluster.replica(2);
+      const names = cluster.replicas.map(({ name }) => name);
+      if (!first.isRunning()) await cluster.found();
+      const before = (await cluster.waitVoters(first, names)).members.find(({ name }) => name === victim.name)?.id;
+      await cluster.mint(first, { name: MARK });
+      await victim.stop();
+      DAMAGES[what]?.(victim);
+      victim.start();
+      await waitFor(
+        async () =>
+          (await cluster.members(first)).members.some(
+            ({ name, id, role, phase }) =>
+              name === victim.name && id !== before && role === 'voter' && phase === 'ready',
+          ),
+        {
+          timeoutMs: BACK_WITHIN_MS,
+          everyMs: 200,
+          what: 'it to be a voter again',
+        },
+      );
+      expect(readdirSync(path.join(victim.dir, 'data', 'set-aside')).length).toBeGreaterThan(0);
+      await victim.waitReady();
+      expect((await cluster.events(first)).some(({ type }) => type === 'member.corrupt')).toBe(what === 'value');
+      // Nobody is asked to approve what the policy has decided.
+      expect(
+        expectStatus(
+          'listing who asks',
+          await first.call({ path: '/v1/cluster/rejoins', token: cluster.adminToken() }),
+          200,
         ),
-      {
-        timeoutMs: BACK_WITHIN_MS,
-        everyMs: 200,
-        what: 'it to be a voter again',
-      },
-    );
-    expect(readdirSync(path.join(victim.dir, 'data', 'set-aside')).length).toBeGreaterThan(0);
-    await victim.waitReady();
-    expect((await cluster.events(first)).some(({ type }) => type === 'member.corrupt')).toBe(what === 'value');
-    // Nobody is asked to approve what the policy has decided.
-    expect(expectStatus('listing who asks', await first.call({ path: '/v1/cluster/rejoins', token: cluster.adminToken() }), 200)).toEqual({ rejoins: [] });
-  });
+      ).toEqual({ rejoins: [] });
+    },
+  );
 });

@@ -15,7 +15,13 @@ const WAIT = { timeoutMs: 30_000 };
 const canSlowDisk = process.getuid?.() === 0 && spawnSync('strace', ['-V']).status === 0;
 
 const using = (name: string, block: number) => {
-  const present = useCluster(name, { count: 3, founders: 3, block, story: true, config: { workers: { commands: '/bin/true' } } });
+  const present = useCluster(name, {
+    count: 3,
+    founders: 3,
+    block,
+    story: true,
+    config: { workers: { commands: '/bin/true' } },
+  });
   const memberOf = async ({ name: wanted }: Replica, via = present().replica(0)) => {
     const found = (await present().members(via)).members.find((member) => member.name === wanted);
     if (found === undefined) throw new Error(`${wanted} is no member`);
@@ -26,7 +32,8 @@ const using = (name: string, block: number) => {
     const names = present().replicas.map((replica) => replica.name);
     for (const via of present().replicas) await present().waitVoters(via, names);
   };
-  const told = async (type: string) => (await present().events(present().replica(0))).filter((event) => event.type === type);
+  const told = async (type: string) =>
+    (await present().events(present().replica(0))).filter((event) => event.type === type);
   return { present, memberOf, begin, told };
 };
 
@@ -39,22 +46,30 @@ describe('replicas with duties', () => {
         .replica(0)
         .quorate(['cluster', 'member', ...args]),
     ).stdout;
-  const untilLeads = (one: Replica) => waitFor(async () => (await present().leader(present().replicas)) === one, { ...WAIT, what: `${one.name} to lead` });
+  const untilLeads = (one: Replica) =>
+    waitFor(async () => (await present().leader(present().replicas)) === one, { ...WAIT, what: `${one.name} to lead` });
 
   it('a witness that is elected hands on, and never tells a balancer that it leads', async () => {
     await begin();
     const { replicas, replica, leader } = present();
     const witness = replica(2);
     expect(await member('set', witness.name, '--leadership', 'never')).toContain('is a witness');
-    expect((await replica(0).quorate(['cluster', 'member', 'set', replica(1).name, '--leadership', 'never'])).stderr).toContain('at most 1 can be a witness');
-    await waitFor(async () => (await memberOf(witness, witness)).leadership === 'never', { ...WAIT, what: 'the witness to know it' });
+    expect(
+      (await replica(0).quorate(['cluster', 'member', 'set', replica(1).name, '--leadership', 'never'])).stderr,
+    ).toContain('at most 1 can be a witness');
+    await waitFor(async () => (await memberOf(witness, witness)).leadership === 'never', {
+      ...WAIT,
+      what: 'the witness to know it',
+    });
     const { id } = await memberOf(witness);
     const answers = new Set<number>();
     const over = new AbortController();
     const asking = (async () => {
-      for (; !over.signal.aborted; await sleep(10)) answers.add((await witness.call({ path: '/api/leader-check' })).status);
+      for (; !over.signal.aborted; await sleep(10))
+        answers.add((await witness.call({ path: '/api/leader-check' })).status);
     })();
-    const handedOn = async () => (await told('leader.transferred')).filter(({ detail }) => detail.includes('is a witness')).length;
+    const handedOn = async () =>
+      (await told('leader.transferred')).filter(({ detail }) => detail.includes('is a witness')).length;
     for (let round = 0; round < 3; round += 1) {
       const from = await leader(replicas);
       const before = await handedOn();
@@ -78,26 +93,38 @@ describe('replicas with duties', () => {
     await member('drain', one.name, '--for', '1h', '--reason', 'new disk');
     await waitFor(async () => (await leader(replicas)) !== one, { ...WAIT, what: 'another one to lead' });
     const enqueue = async ({ name }: Replica) =>
-      EnqueuedSchema.parse(await via.tell('jobs.enqueue', { kind: 'command.run', replica: name, payload: { command: '/bin/true' } })).job.id;
+      EnqueuedSchema.parse(
+        await via.tell('jobs.enqueue', { kind: 'command.run', replica: name, payload: { command: '/bin/true' } }),
+      ).job.id;
     const phaseOf = async (id: string) => JobSchema.parse(await via.ask('jobs.show', { id })).phase;
     const bound = await enqueue(one);
     const other = await enqueue(via);
-    await waitFor(async () => (await phaseOf(other)) === 'succeeded', { ...WAIT, what: 'a later job of another replica to run' });
+    await waitFor(async () => (await phaseOf(other)) === 'succeeded', {
+      ...WAIT,
+      what: 'a later job of another replica to run',
+    });
 
     await one.stop();
     await waitFor(async () => (await memberOf(one)).phase === 'unreachable', { ...WAIT, what: 'it to be missed' });
     const { healthChecks } = await status(via);
     expect(healthChecks.filter(({ severity }) => severity !== 'info')).toEqual([]);
-    expect(healthChecks).toContainEqual(expect.objectContaining({ code: 'MEMBER_IN_MAINTENANCE', evidence: expect.stringContaining('new disk') }));
+    expect(healthChecks).toContainEqual(
+      expect.objectContaining({ code: 'MEMBER_IN_MAINTENANCE', evidence: expect.stringContaining('new disk') }),
+    );
     one.start();
     await one.waitReady();
     expect((await writes.stop()).failed).toEqual([]);
     await member('drain', one.name, '--for', '3s');
     expect(await phaseOf(bound)).toBe('queued');
 
-    await waitFor(async () => (await phaseOf(bound)) === 'succeeded', { ...WAIT, what: 'its job to run once the time is over' });
+    await waitFor(async () => (await phaseOf(bound)) === 'succeeded', {
+      ...WAIT,
+      what: 'its job to run once the time is over',
+    });
     await untilLeads(one);
-    expect(await told('member.maintenance-ended')).toMatchObject([{ subject: one.name, detail: 'The maintenance period expired' }]);
+    expect(await told('member.maintenance-ended')).toMatchObject([
+      { subject: one.name, detail: 'The maintenance period expired' },
+    ]);
     await member('set', one.name, '--leadership', 'any');
   });
 
@@ -108,7 +135,9 @@ describe('replicas with duties', () => {
     const asked = await Promise.allSettled(ids.map((id) => replica(0).tell('cluster.restartMember', { id })));
     const refusals = asked.flatMap((one) => (one.status === 'rejected' ? [String(one.reason)] : []));
     // By its last look the other one may have gone.
-    expect(refusals).toContainEqual(expect.stringMatching(/not safe to restart.*(is starting or stopping|is unreachable)/));
+    expect(refusals).toContainEqual(
+      expect.stringMatching(/not safe to restart.*(is starting or stopping|is unreachable)/),
+    );
     expectSuccess('failover-safe', await replica(0).quorate(['cluster', 'reboot-safe', '--wait', '30s']));
     const etcdPid = replica(1).etcdPid();
     expect(await member('restart', replica(1).name, '--yes')).toContain('has restarted and is ready');
@@ -129,8 +158,13 @@ describe('replicas with duties', () => {
       replica(0).quorate(['cluster', 'member', 'restart', replica(1).name, '--yes']),
     ]);
     expect([reboot.code, restart.code]).toEqual([75, 75]);
-    expectSuccess('the dead one may', await replica(0).quorate(['cluster', 'reboot-safe', replica(2).name, '--wait', '20s']));
-    expect((await replica(0).quorate(['cluster', 'reboot-safe', replica(1).name])).stderr).toContain('quorate-2 is unreachable');
+    expectSuccess(
+      'the dead one may',
+      await replica(0).quorate(['cluster', 'reboot-safe', replica(2).name, '--wait', '20s']),
+    );
+    expect((await replica(0).quorate(['cluster', 'reboot-safe', replica(1).name])).stderr).toContain(
+      'quorate-2 is unreachable',
+    );
   });
 });
 
@@ -145,7 +179,18 @@ const slowness = {
     }
   },
   disk: async (pid: number, signal: AbortSignal) => {
-    const args = ['-f', '-qq', '-o', '/dev/null', '-p', String(pid), '-e', 'trace=fdatasync', '-e', 'inject=fdatasync:delay_enter=400000'];
+    const args = [
+      '-f',
+      '-qq',
+      '-o',
+      '/dev/null',
+      '-p',
+      String(pid),
+      '-e',
+      'trace=fdatasync',
+      '-e',
+      'inject=fdatasync:delay_enter=400000',
+    ];
     await new Promise((resolve) =>
       spawn('strace', args, { signal, stdio: 'ignore' })
         .on('error', () => undefined)
@@ -174,7 +219,9 @@ describe.each(Object.entries(slowness))('a leader whose %s is slow', (what, slow
       await slowing;
     }
     expect((await writes.stop()).failed).toEqual([]);
-    await expect.poll(() => told('leader.transferred')).toMatchObject([{ detail: expect.stringContaining(`${slow.name} is slow: `) }]);
+    await expect
+      .poll(() => told('leader.transferred'))
+      .toMatchObject([{ detail: expect.stringContaining(`${slow.name} is slow: `) }]);
     expect(await leader(replicas)).not.toBe(slow);
   });
 });

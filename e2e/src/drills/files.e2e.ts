@@ -11,9 +11,16 @@ const MB = 1_000_000;
 const SOON = { timeout: 40_000, interval: 200 };
 
 describe('files on every replica', () => {
-  const present = useCluster('files', { count: 3, founders: 3, block: 141, story: true, config: { workers: { backup: { enabled: false, copies: false } } } });
+  const present = useCluster('files', {
+    count: 3,
+    founders: 3,
+    block: 141,
+    story: true,
+    config: { workers: { backup: { enabled: false, copies: false } } },
+  });
   const at = (index: number) => present().replica(index);
-  const said = async (index: number, args: string) => expectSuccess(args, await at(index).quorate(args.split(' '))).stdout;
+  const said = async (index: number, args: string) =>
+    expectSuccess(args, await at(index).quorate(args.split(' '))).stdout;
   const sumOf = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
   const image = randomBytes(12 * MB);
   const pieced = randomBytes(3 * MB);
@@ -27,9 +34,12 @@ describe('files on every replica', () => {
     return path.join(at(index).dataDir, 'files', cluster, sumOf(bytes));
   };
   const listed = async (index: number) => ListFilesOutputSchema.parse(await at(index).ask('files.list')).files;
-  const copies = async (index: number) => Object.fromEntries((await listed(index)).map((file) => [file.name, file.copies]));
+  const copies = async (index: number) =>
+    Object.fromEntries((await listed(index)).map((file) => [file.name, file.copies]));
   const fetched = async (index: number, name: string): Promise<string> => {
-    const answer = await fetch(`${at(index).publicUrl}/v1/files/${name}/content`, { headers: { authorization: `Bearer ${present().adminToken()}` } });
+    const answer = await fetch(`${at(index).publicUrl}/v1/files/${name}/content`, {
+      headers: { authorization: `Bearer ${present().adminToken()}` },
+    });
     return sumOf(new Uint8Array(await answer.arrayBuffer()));
   };
 
@@ -48,7 +58,9 @@ describe('files on every replica', () => {
     for (const obstacle of obstacles) mkdirSync(obstacle);
     let status = 0;
     const last = send(2).then((answer) => (status = answer.status));
-    await expect.poll(async () => (await listed(2))[0]?.replicas.filter(({ problem }) => problem !== null).length, SOON).toBe(2);
+    await expect
+      .poll(async () => (await listed(2))[0]?.replicas.filter(({ problem }) => problem !== null).length, SOON)
+      .toBe(2);
     expect([status, (await listed(2))[0]?.phase]).toEqual([0, 'copying']);
     for (const obstacle of obstacles) rmSync(obstacle, { recursive: true });
     expect(await last).toBe(201);
@@ -78,17 +90,24 @@ describe('files on every replica', () => {
   it('are given out right by a replica whose copy is damaged, which pulls another', async () => {
     writeFileSync(copyAt(2, late), randomBytes(MB));
     expect(await fetched(2, 'late')).toBe(sumOf(late));
-    await expect.poll(() => existsSync(copyAt(2, late)) && sumOf(readFileSync(copyAt(2, late))), SOON).toBe(sumOf(late));
+    await expect
+      .poll(() => existsSync(copyAt(2, late)) && sumOf(readFileSync(copyAt(2, late))), SOON)
+      .toBe(sumOf(late));
   });
 
-  it('are a finding of a replica that cannot get its copy for a minute, until it can', { timeout: 200_000 }, async () => {
+  it('are a finding of a replica that cannot get its copy for a minute, until it can', {
+    timeout: 200_000,
+  }, async () => {
     const bytes = randomBytes(1_000);
     const obstacle = `${copyAt(2, bytes)}.json`;
-    const found = async () => (await present().status(at(2))).healthChecks.filter(({ code }) => code === 'FILES_UNDER_REPLICATED');
+    const found = async () =>
+      (await present().status(at(2))).healthChecks.filter(({ code }) => code === 'FILES_UNDER_REPLICATED');
     mkdirSync(obstacle);
     await said(0, `file put ${local('blocked', bytes)}`);
     expect(await found()).toEqual([]);
-    await expect.poll(found, { timeout: 120_000, interval: 1_000 }).toMatchObject([{ evidence: expect.stringContaining('blocked') }]);
+    await expect
+      .poll(found, { timeout: 120_000, interval: 1_000 })
+      .toMatchObject([{ evidence: expect.stringContaining('blocked') }]);
     rmSync(obstacle, { recursive: true });
     await expect.poll(found, SOON).toEqual([]);
     expect(await copies(2)).toMatchObject({ blocked: 3 });

@@ -46,7 +46,9 @@ describe(`jobs under constant load (${isolated ? 'cut by pulling its cable' : 'c
 
   /** One page of jobs for workers from outside; the same however often it has to be asked for. */
   const enqueuePage = async (): Promise<void> => {
-    const body = { jobs: Array.from({ length: PAGE_JOBS }, (_, n) => ({ kind: OUTSIDE_KIND, queue: 'outside', payload: { n } })) };
+    const body = {
+      jobs: Array.from({ length: PAGE_JOBS }, (_, n) => ({ kind: OUTSIDE_KIND, queue: 'outside', payload: { n } })),
+    };
     const call = {
       method: 'POST' as const,
       path: '/v1/jobs/bulk',
@@ -55,7 +57,9 @@ describe(`jobs under constant load (${isolated ? 'cut by pulling its cable' : 'c
       body,
     };
     const taken = async () => BulkSchema.safeParse(jsonOf(await present().replica(0).call(call))).data ?? null;
-    forOutside.push(...(await waitFor(taken, { timeoutMs: 30_000, what: 'a page to be taken in' })).jobs.map(({ job }) => job.id));
+    forOutside.push(
+      ...(await waitFor(taken, { timeoutMs: 30_000, what: 'a page to be taken in' })).jobs.map(({ job }) => job.id),
+    );
   };
 
   /** Until its jobs were seen to run elsewhere: those that it had are told to be of a lost worker. */
@@ -65,7 +69,12 @@ describe(`jobs under constant load (${isolated ? 'cut by pulling its cable' : 'c
     await waitFor(
       async () =>
         (await everyJob(via, present().adminToken())).some(({ history }) =>
-          history.some((one) => one.outcome === 'worker-lost' && one.replica === replica.name && Date.parse(one.endedAt ?? '') >= sinceMs - LEASE.ms),
+          history.some(
+            (one) =>
+              one.outcome === 'worker-lost' &&
+              one.replica === replica.name &&
+              Date.parse(one.endedAt ?? '') >= sinceMs - LEASE.ms,
+          ),
         ),
       { timeoutMs: 40_000, everyMs: 500, what: `jobs of ${replica.name} to be given to others` },
     );
@@ -76,7 +85,8 @@ describe(`jobs under constant load (${isolated ? 'cut by pulling its cable' : 'c
     await cluster.found();
     const enter = cluster.namespaces?.networkOf(0).enter ?? [];
     const [program = '', ...flags] = [...enter, 'etcdctl', ...etcdctlFlags(cluster.replica(0))];
-    const etcdctl = (...args: string[]): string => execFileSync(program, [...flags, ...args], { encoding: 'utf8', env: childEnv() }).trim();
+    const etcdctl = (...args: string[]): string =>
+      execFileSync(program, [...flags, ...args], { encoding: 'utf8', env: childEnv() }).trim();
     // Pages turn on once this replica has heard the versions of the others.
     const inPage = async (): Promise<string | null> => {
       await enqueuePage();
@@ -115,7 +125,10 @@ describe(`jobs under constant load (${isolated ? 'cut by pulling its cable' : 'c
     victim.pause();
     await lostJobsOf(victim);
     victim.resume();
-    await waitFor(async () => (await victim.call({ path: '/readyz' })).status === 200, { timeoutMs: 30_000, what: `${victim.name} to be ready again` });
+    await waitFor(async () => (await victim.call({ path: '/readyz' })).status === 200, {
+      timeoutMs: 30_000,
+      what: `${victim.name} to be ready again`,
+    });
   });
 
   it('go on when the leader is cut off', { timeout: 120_000 }, async () => {
@@ -126,7 +139,10 @@ describe(`jobs under constant load (${isolated ? 'cut by pulling its cable' : 'c
     await (cluster.namespaces?.cut(at) ?? victim.pause());
     await lostJobsOf(victim);
     await (cluster.namespaces?.heal(at) ?? victim.resume());
-    await waitFor(async () => (await victim.call({ path: '/readyz' })).status === 200, { timeoutMs: 40_000, what: `${victim.name} to be ready again` });
+    await waitFor(async () => (await victim.call({ path: '/readyz' })).status === 200, {
+      timeoutMs: 40_000,
+      what: `${victim.name} to be ready again`,
+    });
   });
 
   it('all end, once, and what lost workers did counts nowhere', { timeout: 180_000 }, async () => {
@@ -151,12 +167,18 @@ describe(`jobs under constant load (${isolated ? 'cut by pulling its cable' : 'c
     expect(new Set(ids).size).toBe(ids.length);
     expect(acknowledged.filter((id) => !ids.includes(id))).toEqual([]);
     expect(ids.length).toBeLessThanOrEqual(acknowledged.length + unknown);
-    expect(jobs.filter(({ history }) => history.filter(({ outcome }) => outcome === 'succeeded').length !== 1)).toEqual([]);
+    expect(jobs.filter(({ history }) => history.filter(({ outcome }) => outcome === 'succeeded').length !== 1)).toEqual(
+      [],
+    );
     expect(jobs.some(({ history }) => history.some(({ outcome }) => outcome === 'worker-lost'))).toBe(true);
     // What each job wrote outside, as a resource sees it that refuses a fence lower than one it knows.
     const ended = acceptedEnds(readFileSync(effects(), 'utf8'));
     expect(existsSync(effects())).toBe(true);
-    expect(jobs.filter(({ id, result }) => ended.get(id) !== fenceOf(result)).map(({ id, result }) => [id, result, ended.get(id)])).toEqual([]);
+    expect(
+      jobs
+        .filter(({ id, result }) => ended.get(id) !== fenceOf(result))
+        .map(({ id, result }) => [id, result, ended.get(id)]),
+    ).toEqual([]);
     process.stderr.write(`jobs drill: ${acknowledged.length} acknowledged, ${refused} refused, ${unknown} unknown\n`);
   });
 });

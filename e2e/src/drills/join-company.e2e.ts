@@ -10,14 +10,20 @@ import { waitFor } from '../harness/wait-for';
 import { dieAt, expectKilled, startOver } from './crash-and-repeat';
 
 /** A new cluster of one. The second host is at the door by the time that the first one starts, however slow this machine is. */
-const comeTogether = async (cluster: Cluster, how: { readonly first?: StartOptions; readonly second?: StartOptions } = {}) => {
+const comeTogether = async (
+  cluster: Cluster,
+  how: { readonly first?: StartOptions; readonly second?: StartOptions } = {},
+) => {
   await startOver(cluster);
   const home = cluster.replica(0);
   const first = cluster.replica(1);
   const second = cluster.replica(2);
   for (const joiner of [first, second]) expectSuccess(`quorated join on ${joiner.name}`, await cluster.join(joiner));
   second.start(how.second);
-  await waitFor(() => second.output().includes('waiting for another replica'), { timeoutMs: 30_000, what: `${second.name} to wait for its turn` });
+  await waitFor(() => second.output().includes('waiting for another replica'), {
+    timeoutMs: 30_000,
+    what: `${second.name} to wait for its turn`,
+  });
   first.start(how.first);
   return { home, first, second };
 };
@@ -30,7 +36,10 @@ describe('two hosts that come together', { timeout: 120_000 }, () => {
     const { replicas, replica, waitVoters, tokens } = present();
     await Promise.all(replicas.map((one) => one.waitReady()));
     await waitVoters(replica(0), ['quorate-0', 'quorate-1', 'quorate-2']);
-    expect((await tokens(replica(0))).flatMap(({ uses }) => uses.map(({ memberName }) => memberName)).sort()).toEqual(['quorate-1', 'quorate-2']);
+    expect((await tokens(replica(0))).flatMap(({ uses }) => uses.map(({ memberName }) => memberName)).sort()).toEqual([
+      'quorate-1',
+      'quorate-2',
+    ]);
   };
 
   it('are both learners before either has a vote, so that nobody waits for the cluster to settle', async () => {
@@ -45,7 +54,10 @@ describe('two hosts that come together', { timeout: 120_000 }, () => {
     const { home, first, second } = await comeTogether(present(), { first: dieAt('joiner:catching-up') });
     await expectKilled(first);
     await second.waitReady();
-    await waitFor(async () => (await roles()).join() === 'learner,voter,voter', { timeoutMs: 20_000, what: 'two voters and the dead learner' });
+    await waitFor(async () => (await roles()).join() === 'learner,voter,voter', {
+      timeoutMs: 20_000,
+      what: 'two voters and the dead learner',
+    });
     await present().mint(home);
     first.start();
     await expectThreeVoters();

@@ -14,33 +14,39 @@ const CASES = ['checked, learner-added, catching-up, promoted', 'admitted, start
 describe('an admitting replica that dies', () => {
   const present = useCluster('join-crash-admitting', { count: 4, block: 33, story: true });
 
-  it.each(CASES)('once the join is %s, each in turn, comes back, and the joiner becomes a voter', { timeout: 120_000 }, async (inTurn) => {
-    const cluster = present();
-    const points = inTurn.split(', ');
-    const first = cluster.replica(0);
-    const joiner = cluster.replica(1);
-    await startOver(cluster);
-    await first.stop();
-    first.start(dieAt(`admit:${points[0]}`));
-    await first.waitReady();
-    const minted = await cluster.mint(first);
-    const joining = (async () => {
-      const { code } = await cluster.join(joiner, { minted });
-      if (code !== 0) expectSuccess('quorated join once more', await cluster.join(joiner, { minted, again: true }));
-      joiner.start();
-    })();
-    for (const [at] of points.entries()) {
-      await expectKilled(first);
-      const next = points[at + 1];
-      first.start(next === undefined ? {} : dieAt(`admit:${next}`));
-    }
-    await joining;
-    await first.waitReady();
-    await keepRestarting(joiner);
-    await expectJoinedOnce(cluster, joiner, minted);
-  });
+  it.each(CASES)(
+    'once the join is %s, each in turn, comes back, and the joiner becomes a voter',
+    { timeout: 120_000 },
+    async (inTurn) => {
+      const cluster = present();
+      const points = inTurn.split(', ');
+      const first = cluster.replica(0);
+      const joiner = cluster.replica(1);
+      await startOver(cluster);
+      await first.stop();
+      first.start(dieAt(`admit:${points[0]}`));
+      await first.waitReady();
+      const minted = await cluster.mint(first);
+      const joining = (async () => {
+        const { code } = await cluster.join(joiner, { minted });
+        if (code !== 0) expectSuccess('quorated join once more', await cluster.join(joiner, { minted, again: true }));
+        joiner.start();
+      })();
+      for (const [at] of points.entries()) {
+        await expectKilled(first);
+        const next = points[at + 1];
+        first.start(next === undefined ? {} : dieAt(`admit:${next}`));
+      }
+      await joining;
+      await first.waitReady();
+      await keepRestarting(joiner);
+      await expectJoinedOnce(cluster, joiner, minted);
+    },
+  );
 
-  it('before the joiner could start its etcd lets it wait and say why, and become a voter when both are back', { timeout: 90_000 }, async () => {
+  it('before the joiner could start its etcd lets it wait and say why, and become a voter when both are back', {
+    timeout: 90_000,
+  }, async () => {
     const cluster = present();
     await startOver(cluster);
     const first = cluster.replica(0);
@@ -51,7 +57,8 @@ describe('an admitting replica that dies', () => {
     await expectKilled(joiner);
     await first.killAll();
     joiner.start();
-    const waits = () => joiner.log().some((line) => line['code'] === 'ETCD_START_FAILED' && line['exitReason'] === 'waiting');
+    const waits = () =>
+      joiner.log().some((line) => line['code'] === 'ETCD_START_FAILED' && line['exitReason'] === 'waiting');
     await waitFor(waits, { timeoutMs: 30_000, what: 'the joiner to say why it waits' });
     first.start();
     await first.waitReady();
@@ -67,11 +74,17 @@ describe('an admitting replica that dies', () => {
     const minted = await cluster.mint(cluster.replica(0), { name: 'finished by another' });
     expectSuccess('quorated join', await cluster.join(joiner, { minted }));
     joiner.start();
-    const admitting = await waitFor(() => voters.find((voter) => voter.log().some((line) => line.msg === 'learner added' && line['name'] === joiner.name)), {
-      timeoutMs: 30_000,
-      everyMs: 5,
-      what: 'a voter to admit the joiner',
-    });
+    const admitting = await waitFor(
+      () =>
+        voters.find((voter) =>
+          voter.log().some((line) => line.msg === 'learner added' && line['name'] === joiner.name),
+        ),
+      {
+        timeoutMs: 30_000,
+        everyMs: 5,
+        what: 'a voter to admit the joiner',
+      },
+    );
     await admitting.killAll();
     await keepRestarting(joiner);
     const other = voters.find((voter) => voter !== admitting) ?? joiner;

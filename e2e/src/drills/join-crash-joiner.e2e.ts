@@ -17,19 +17,24 @@ const CASES = [
 describe('a joiner that dies', () => {
   const present = useCluster('join-crash-joiner', { count: 2, block: 32 });
 
-  it.each(CASES)('once its join is $points, each in turn, becomes a voter by $by', { timeout: 120_000 }, async ({ by, points }) => {
-    const cluster = present();
-    const joiner = cluster.replica(1);
-    await startOver(cluster);
-    const minted = await cluster.mint(cluster.replica(0));
-    expectSuccess('quorated join', await cluster.join(joiner, { minted }));
-    for (const point of points.split(', ')) {
-      joiner.start(dieAt(`joiner:${point}`));
-      await expectKilled(joiner);
-      if (by === 'the same command') expectSuccess('quorated join once more', await cluster.join(joiner, { minted, again: true }));
-    }
-    joiner.start();
-    await joiner.waitReady();
-    await expectJoinedOnce(cluster, joiner, minted);
-  });
+  it.each(CASES)(
+    'once its join is $points, each in turn, becomes a voter by $by',
+    { timeout: 120_000 },
+    async ({ by, points }) => {
+      const cluster = present();
+      const joiner = cluster.replica(1);
+      await startOver(cluster);
+      const minted = await cluster.mint(cluster.replica(0));
+      expectSuccess('quorated join', await cluster.join(joiner, { minted }));
+      for (const point of points.split(', ')) {
+        joiner.start(dieAt(`joiner:${point}`));
+        await expectKilled(joiner);
+        if (by === 'the same command')
+          expectSuccess('quorated join once more', await cluster.join(joiner, { minted, again: true }));
+      }
+      joiner.start();
+      await joiner.waitReady();
+      await expectJoinedOnce(cluster, joiner, minted);
+    },
+  );
 });

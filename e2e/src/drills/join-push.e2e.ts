@@ -5,7 +5,12 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
-import { type HostJoinState, HostJoinStateSchema, type PullInState, PullInStateSchema } from '@quorate/core/api/push-join';
+import {
+  type HostJoinState,
+  HostJoinStateSchema,
+  type PullInState,
+  PullInStateSchema,
+} from '@quorate/core/api/push-join';
 import { type Problem, ProblemSchema } from '@quorate/core/errors/problem';
 import { describe, expect, it } from 'vitest';
 import { apiTokenFile, makeAdministrator, readApiToken } from '../harness/administrator';
@@ -47,7 +52,10 @@ describe('a push', () => {
   it('is refused with the words of the host when its name would be taken', { timeout: 30_000 }, async () => {
     const cluster = present();
     const refused = await pushRefused(cluster, cluster.replica(1), { name: 'quorate-0' });
-    expect(refused).toMatchObject({ code: 'HOST_REFUSED', data: { host: { code: 'JOIN_NAME_TAKEN' }, failed: [{ id: 'name', verdict: 'fail' }] } });
+    expect(refused).toMatchObject({
+      code: 'HOST_REFUSED',
+      data: { host: { code: 'JOIN_NAME_TAKEN' }, failed: [{ id: 'name', verdict: 'fail' }] },
+    });
     await expectNothingChanged(cluster, cluster.replica(1));
   });
 
@@ -75,8 +83,19 @@ describe('a push', () => {
     const credentialFile = path.join(cluster.dir, 'host-credential');
     const credential = credentialOf(host);
     writeFileSync(credentialFile, `${credential}\n`, { mode: 0o600 });
-    const args = ['--url', secureUrl(host), '--credential-file', credentialFile, '--host-ca-fingerprint', await fingerprintOf(host), '--yes'];
-    const added = expectSuccess('member add', await first.quorate(['cluster', 'member', 'add', ...args], { timeoutMs: 60_000 }));
+    const args = [
+      '--url',
+      secureUrl(host),
+      '--credential-file',
+      credentialFile,
+      '--host-ca-fingerprint',
+      await fingerprintOf(host),
+      '--yes',
+    ];
+    const added = expectSuccess(
+      'member add',
+      await first.quorate(['cluster', 'member', 'add', ...args], { timeoutMs: 60_000 }),
+    );
     expect(added.stdout).toContain('quorate-1 joined the cluster as a voter');
     await cluster.waitVoters(first, ['quorate-0', 'quorate-1']);
     expect(readFileSync(host.configFile, 'utf8')).toBe(config);
@@ -89,9 +108,14 @@ describe('a push', () => {
     const first = cluster.replica(0);
     const host = cluster.replica(2);
     await startFresh(host);
-    const state = PullInStateSchema.parse(expectStatus('pushing', await pushAnswer(cluster, host, { name: 'third' }), 202));
+    const state = PullInStateSchema.parse(
+      expectStatus('pushing', await pushAnswer(cluster, host, { name: 'third' }), 202),
+    );
     expect((await followToVoter(first, state)).name).toBe('third');
-    await waitFor(() => host.log().filter((line) => line.msg === 'ready').length > 1, { timeoutMs: 20_000, what: 'the host to serve again' });
+    await waitFor(() => host.log().filter((line) => line.msg === 'ready').length > 1, {
+      timeoutMs: 20_000,
+      what: 'the host to serve again',
+    });
     await host.stop();
     host.start();
     await waitServing(host);
@@ -104,29 +128,57 @@ describe('a push', () => {
     await startFresh(other);
     // The fresh host is the cluster that pushes here, and a voter of the cluster of three is asked.
     const voter = cluster.replica(1);
-    const args = ['--url', secureUrl(voter), '--credential-file', tokenFile(cluster), '--host-ca-fingerprint', await fingerprintOf(voter), '--yes', '--json'];
+    const args = [
+      '--url',
+      secureUrl(voter),
+      '--credential-file',
+      tokenFile(cluster),
+      '--host-ca-fingerprint',
+      await fingerprintOf(voter),
+      '--yes',
+      '--json',
+    ];
     const command = await other.quorate(['cluster', 'member', 'add', ...args], { timeoutMs: 60_000 });
-    expect(ProblemSchema.parse(JSON.parse(command.stderr))).toMatchObject({ code: 'HOST_REFUSED', data: { host: { code: 'JOIN_LOCAL_DATA' } } });
+    expect(ProblemSchema.parse(JSON.parse(command.stderr))).toMatchObject({
+      code: 'HOST_REFUSED',
+      data: { host: { code: 'JOIN_LOCAL_DATA' } },
+    });
     await cluster.waitVoters(cluster.replica(0), ['quorate-0', 'quorate-1', 'third']);
   });
 
-  it('that fails after the host restarted leaves it with its own data, and both sides tell why', { timeout: 60_000 }, async () => {
+  it('that fails after the host restarted leaves it with its own data, and both sides tell why', {
+    timeout: 60_000,
+  }, async () => {
     const cluster = present();
     const first = cluster.replica(0);
     const host = cluster.replica(3);
     const asked = PullInStateSchema.parse(expectStatus('pushing', await pushAnswer(cluster, host, {}), 202));
     // At once, before the host is back: a command of its own would take as long to begin.
-    const revoking = await first.call({ method: 'DELETE', path: `/v1/nodes/join-tokens/${asked.tokenId}`, token: cluster.adminToken() });
-    expect(revoking.status).toBe(200);
-    const failed = await waitFor(() => stateAnswer(first, asked.tokenId).then((state) => (state.phase === 'failed' ? state : undefined)), {
-      timeoutMs: 30_000,
-      what: 'the cluster to tell that the push failed',
+    const revoking = await first.call({
+      method: 'DELETE',
+      path: `/v1/nodes/join-tokens/${asked.tokenId}`,
+      token: cluster.adminToken(),
     });
+    expect(revoking.status).toBe(200);
+    const failed = await waitFor(
+      () => stateAnswer(first, asked.tokenId).then((state) => (state.phase === 'failed' ? state : undefined)),
+      {
+        timeoutMs: 30_000,
+        what: 'the cluster to tell that the push failed',
+      },
+    );
     expect(failed.error).toMatchObject({ code: 'JOIN_TOKEN_INVALID', hint: expect.any(String) });
-    await waitFor(() => host.log().filter((line) => line.msg === 'ready').length > 1, { timeoutMs: 20_000, what: 'the host to serve its own data again' });
+    await waitFor(() => host.log().filter((line) => line.msg === 'ready').length > 1, {
+      timeoutMs: 20_000,
+      what: 'the host to serve its own data again',
+    });
     // Its own credential is good again: it answers the next push.
     expectStatus('checking again', await pushAnswer(cluster, host, { checkOnly: true }), 202);
-    expect(await hostState(host)).toMatchObject({ phase: 'failed', tokenId: asked.tokenId, error: { code: 'JOIN_TOKEN_INVALID' } });
+    expect(await hostState(host)).toMatchObject({
+      phase: 'failed',
+      tokenId: asked.tokenId,
+      error: { code: 'JOIN_TOKEN_INVALID' },
+    });
   });
 
   it('ends with a voter although the replica that pushed dies in the middle', { timeout: 120_000 }, async () => {
@@ -145,7 +197,14 @@ describe('a push', () => {
   });
 });
 
-type Wish = Partial<{ url: string; credential: string; hostCaFingerprint: string; name: string; force: boolean; checkOnly: boolean }>;
+type Wish = Partial<{
+  url: string;
+  credential: string;
+  hostCaFingerprint: string;
+  name: string;
+  force: boolean;
+  checkOnly: boolean;
+}>;
 
 /** A host with TLS on its public listener, as one is installed, in a cluster of its own. */
 const startFresh = async (host: Replica): Promise<void> => {
@@ -163,12 +222,15 @@ const waitServing = (host: Replica): Promise<unknown> =>
 const secureUrl = (host: Replica): string => `https://${host.address.host}:${host.address.publicPort}`;
 const tokenFile = (cluster: Cluster): string => apiTokenFile(cluster.replica(0));
 const credentialOf = (host: Replica): string => readApiToken(host);
-const fingerprintOf = async (host: Replica): Promise<string> => ClusterStatusSchema.parse(await host.ask('cluster.status')).caFingerprint;
+const fingerprintOf = async (host: Replica): Promise<string> =>
+  ClusterStatusSchema.parse(await host.ask('cluster.status')).caFingerprint;
 
 const pushAnswer = async (cluster: Cluster, host: Replica, wish: Wish) => {
   const { credential = credentialOf(host), hostCaFingerprint = await fingerprintOf(host) } = wish;
   const body = { url: secureUrl(host), ...wish, credential, hostCaFingerprint };
-  return cluster.replica(0).call({ method: 'POST', path: '/v1/cluster/replicas', token: cluster.adminToken(), body, timeoutMs: 60_000 });
+  return cluster
+    .replica(0)
+    .call({ method: 'POST', path: '/v1/cluster/replicas', token: cluster.adminToken(), body, timeoutMs: 60_000 });
 };
 
 const pushRefused = async (cluster: Cluster, host: Replica, wish: Wish): Promise<Problem> => {
@@ -187,7 +249,8 @@ const followToVoter = (via: Replica, asked: PullInState): Promise<PullInState> =
     { timeoutMs: 60_000, what: `the push of ${asked.name ?? 'a host'} to end with a voter` },
   );
 
-const hostState = async (host: Replica): Promise<HostJoinState> => HostJoinStateSchema.parse(await host.ask('host.joinState'));
+const hostState = async (host: Replica): Promise<HostJoinState> =>
+  HostJoinStateSchema.parse(await host.ask('host.joinState'));
 
 /** Over the admin socket: a replica that was pushed speaks TLS on its public listener. */
 const stateAnswer = async (via: Replica, tokenId: string): Promise<PullInState> =>

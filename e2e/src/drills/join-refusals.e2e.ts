@@ -39,16 +39,25 @@ describe('a join that must not be', () => {
     expect(unspent).toMatchObject({ state: 'revoked', uses: [] });
   });
 
-  it('is refused when the host that answers has another CA, before the token is sent', { timeout: 30_000 }, async () => {
+  it('is refused when the host that answers has another CA, before the token is sent', {
+    timeout: 30_000,
+  }, async () => {
     const cluster = present();
-    expectRefusal(await cluster.join(cluster.replica(1), { minted, fingerprint: OTHER_FINGERPRINT }), 'JOIN_FINGERPRINT_MISMATCH');
+    expectRefusal(
+      await cluster.join(cluster.replica(1), { minted, fingerprint: OTHER_FINGERPRINT }),
+      'JOIN_FINGERPRINT_MISMATCH',
+    );
     await expectNothingSpent(cluster, minted);
   });
 
   it('is refused when nobody answers at the address', { timeout: 60_000 }, async () => {
     const cluster = present();
     expectRefusal(
-      await cluster.join(cluster.replica(1), { minted, cpUrl: `https://${cluster.replica(1).address.host}:9`, extraArgs: ['--timeout', '1s'] }),
+      await cluster.join(cluster.replica(1), {
+        minted,
+        cpUrl: `https://${cluster.replica(1).address.host}:9`,
+        extraArgs: ['--timeout', '1s'],
+      }),
       'JOIN_UNREACHABLE',
     );
     await expectNothingSpent(cluster, minted);
@@ -113,17 +122,25 @@ describe('a join that must not be', () => {
     expect(await usesOf(cluster, minted)).toMatchObject([{ memberName: joiner.name }]);
   });
 
-  it('under another name than one that is not finished is refused, and with --force undoes that one completely', { timeout: 60_000 }, async () => {
+  it('under another name than one that is not finished is refused, and with --force undoes that one completely', {
+    timeout: 60_000,
+  }, async () => {
     const cluster = present();
     const first = cluster.replica(0);
     const joiner = cluster.replica(1);
-    const findLearner = async () => (await cluster.members(first)).members.find((member) => member.role === 'learner')?.id;
+    const findLearner = async () =>
+      (await cluster.members(first)).members.find((member) => member.role === 'learner')?.id;
     const learner = await waitFor(findLearner, { timeoutMs: 10_000, what: 'the learner to be listed' });
     const refused = await cluster.join(joiner, { minted, again: true, name: 'other' });
     expectRefusal(refused, 'JOIN_UNFINISHED');
     expect(refused.stderr).toMatch(new RegExp(`JOIN_UNFINISHED: the earlier join to cluster \\S+ as ${joiner.name}`));
     expect(await usesOf(cluster, minted)).toHaveLength(1);
-    const forced = await cluster.join(joiner, { minted, again: true, name: 'other', extraArgs: ['--force', '--set', 'membership.promote_interval=7s'] });
+    const forced = await cluster.join(joiner, {
+      minted,
+      again: true,
+      name: 'other',
+      extraArgs: ['--force', '--set', 'membership.promote_interval=7s'],
+    });
     expectSuccess('quorated join --force', forced);
     expect(forced.stdout).toContain('rolled back the earlier join');
     expect(await usesOf(cluster, minted)).toEqual([]);
@@ -135,7 +152,9 @@ describe('a join that must not be', () => {
     expect(existsSync(`${joiner.dir}/join-token`), 'the consumed token file').toBe(false);
     // What --set said stands in the file, and is what the daemon was started with.
     expect(readFileSync(joiner.configFile, 'utf8')).toContain('promote_interval: 7s');
-    expect(joiner.log().find((line) => line.msg === 'starting')).toMatchObject({ config: { membership: { promote_interval: '7s' } } });
+    expect(joiner.log().find((line) => line.msg === 'starting')).toMatchObject({
+      config: { membership: { promote_interval: '7s' } },
+    });
   });
 });
 

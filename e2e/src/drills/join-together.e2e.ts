@@ -14,10 +14,17 @@ import { waitFor } from '../harness/wait-for';
 import { dieAt, expectJoinedOnce, expectKilled } from './crash-and-repeat';
 
 describe('joins that meet', () => {
-  const present = useCluster('join-together', { count: 4, block: 45, story: true, config: { evictAfter: '10s', promoteInterval: '1s' } });
+  const present = useCluster('join-together', {
+    count: 4,
+    block: 45,
+    story: true,
+    config: { evictAfter: '10s', promoteInterval: '1s' },
+  });
   let forTwo: CreateJoinTokenOutput;
 
-  it('undoes a join whose joiner does not come back, and gives the use back; the same command then joins in one start', { timeout: 90_000 }, async () => {
+  it('undoes a join whose joiner does not come back, and gives the use back; the same command then joins in one start', {
+    timeout: 90_000,
+  }, async () => {
     const cluster = present();
     const first = await cluster.found();
     const gone = cluster.replica(1);
@@ -25,17 +32,25 @@ describe('joins that meet', () => {
     expectSuccess('quorated join', await cluster.join(gone, { minted }));
     gone.start(dieAt('joiner:installed'));
     await expectKilled(gone);
-    await waitFor(async () => (await cluster.events(first)).some((event) => event.type === 'join.rolled-back' && event.subject === gone.name), {
-      timeoutMs: 40_000,
-      what: 'the join without progress to be undone',
-    });
+    await waitFor(
+      async () =>
+        (await cluster.events(first)).some((event) => event.type === 'join.rolled-back' && event.subject === gone.name),
+      {
+        timeoutMs: 40_000,
+        what: 'the join without progress to be undone',
+      },
+    );
     await cluster.waitVoters(first, [first.name]);
     const token = (await cluster.tokens(first)).find((one) => one.id === minted.token.id);
     expect(token).toMatchObject({ state: 'active', uses: [] });
     expectSuccess('the same command', await cluster.join(gone, { minted, again: true }));
     gone.start();
     await gone.waitReady();
-    expect(gone.log().some((line) => /rolled back this join: .*; restarting the join/.test(String(line['step'] ?? line.msg)))).toBe(true);
+    expect(
+      gone
+        .log()
+        .some((line) => /rolled back this join: .*; restarting the join/.test(String(line['step'] ?? line.msg))),
+    ).toBe(true);
     await expectJoinedOnce(cluster, gone, minted);
   });
 
@@ -45,7 +60,10 @@ describe('joins that meet', () => {
     const joiners = [cluster.replica(2), cluster.replica(3)];
     await Promise.all(
       joiners.map(async (joiner) => {
-        expectSuccess(`quorated join on ${joiner.name}`, await cluster.join(joiner, { minted: forTwo, via: cluster.replica(1) }));
+        expectSuccess(
+          `quorated join on ${joiner.name}`,
+          await cluster.join(joiner, { minted: forTwo, via: cluster.replica(1) }),
+        );
         joiner.start();
         await joiner.waitReady({ timeoutMs: 60_000 });
       }),
@@ -60,7 +78,9 @@ describe('joins that meet', () => {
     await expectSharedClusterKey(present().replicas);
   });
 
-  it('refuses a token whose uses are taken, also when a member that took one is gone', { timeout: 60_000 }, async () => {
+  it('refuses a token whose uses are taken, also when a member that took one is gone', {
+    timeout: 60_000,
+  }, async () => {
     const cluster = present();
     const last = cluster.replica(3);
     await cluster.remove(cluster.replica(0), last.name);
@@ -71,7 +91,9 @@ describe('joins that meet', () => {
     expect(refused.code).toBe(errorRow('JOIN_TOKEN_EXHAUSTED').exit);
   });
 
-  it('takes in a host that serves a cluster of its own, and sets its data aside; while it is refused that goes on', { timeout: 120_000 }, async () => {
+  it('takes in a host that serves a cluster of its own, and sets its data aside; while it is refused that goes on', {
+    timeout: 120_000,
+  }, async () => {
     const cluster = present();
     const host = cluster.replica(3);
     host.wipe();
@@ -79,7 +101,9 @@ describe('joins that meet', () => {
     host.start();
     await host.waitReady();
     const revoked = await cluster.mint(cluster.replica(0), { name: 'revoked' });
-    await cluster.replica(0).call({ method: 'DELETE', path: `/v1/nodes/join-tokens/${revoked.token.id}`, token: cluster.adminToken() });
+    await cluster
+      .replica(0)
+      .call({ method: 'DELETE', path: `/v1/nodes/join-tokens/${revoked.token.id}`, token: cluster.adminToken() });
     const before = readFileSync(host.configFile, 'utf8');
     expect((await cluster.join(host, { minted: revoked, restart: true })).stderr).toContain('JOIN_TOKEN_INVALID');
     expect(readFileSync(host.configFile, 'utf8')).toBe(before);

@@ -19,7 +19,9 @@ describe('the lab', () => {
   const progress = createProgress((text) => lines.push(text.trim()), { color: false });
   const three = ['quorate-0', 'quorate-1', 'quorate-2'];
 
-  it('that is killed while it grows leaves nothing that the next start cannot finish', { timeout: 120_000 }, async () => {
+  it('that is killed while it grows leaves nothing that the next start cannot finish', {
+    timeout: 120_000,
+  }, async () => {
     const cluster = present();
     if (hasQemu()) makeNodes(cluster, 'tcg');
     const killed = bringUp({ cluster, progress }).catch((error: unknown) => error);
@@ -48,28 +50,38 @@ describe('the lab', () => {
     expect(lines.at(-1)).toContain('all 3 voters are reachable');
   });
 
-  it.skipIf(!hasQemu())('leaves no process of its machines behind, and brings back those that ran', { timeout: 240_000 }, async () => {
-    const cluster = present();
-    const quorate = async (line: string) => expectSuccess(line, await cluster.replica(0).quorate(line.split(' ')));
-    const states = async () => ListVmsOutputSchema.parse(await cluster.replica(0).ask('vms.list', {})).vms.map(({ name, state }) => `${name} ${state}`);
-    const { signal } = new AbortController();
-    await furnish(cluster, buildLinux(signal), signal);
-    for (const name of ['off', 'on']) await quorate(`vm create ${name} --image tiny --pool shared`);
-    await quorate('vm stop off');
-    await Promise.all(cluster.replicas.map((replica) => replica.stop()));
-    expect(nodeProcessesBelow(cluster.dir).filter(({ isMachine }) => isMachine)).toHaveLength(1);
-    await powerOffMachines(cluster, progress);
-    expect(nodeProcessesBelow(cluster.dir)).toEqual([]);
-    await bringUp({ cluster, progress });
-    await furnish(cluster, Promise.resolve('it is not built twice'), signal);
-    await expect.poll(states).toEqual(['off stopped', 'on running']);
-    for (const name of ['off', 'on']) await cluster.replica(0).tell('vms.delete', { name, confirm: name });
-    await expect.poll(states).toEqual([]);
-  });
+  it.skipIf(!hasQemu())(
+    'leaves no process of its machines behind, and brings back those that ran',
+    { timeout: 240_000 },
+    async () => {
+      const cluster = present();
+      const quorate = async (line: string) => expectSuccess(line, await cluster.replica(0).quorate(line.split(' ')));
+      const states = async () =>
+        ListVmsOutputSchema.parse(await cluster.replica(0).ask('vms.list', {})).vms.map(
+          ({ name, state }) => `${name} ${state}`,
+        );
+      const { signal } = new AbortController();
+      await furnish(cluster, buildLinux(signal), signal);
+      for (const name of ['off', 'on']) await quorate(`vm create ${name} --image tiny --pool shared`);
+      await quorate('vm stop off');
+      await Promise.all(cluster.replicas.map((replica) => replica.stop()));
+      expect(nodeProcessesBelow(cluster.dir).filter(({ isMachine }) => isMachine)).toHaveLength(1);
+      await powerOffMachines(cluster, progress);
+      expect(nodeProcessesBelow(cluster.dir)).toEqual([]);
+      await bringUp({ cluster, progress });
+      await furnish(cluster, Promise.resolve('it is not built twice'), signal);
+      await expect.poll(states).toEqual(['off stopped', 'on running']);
+      for (const name of ['off', 'on']) await cluster.replica(0).tell('vms.delete', { name, confirm: name });
+      await expect.poll(states).toEqual([]);
+    },
+  );
 
   it('does what the tour says, and comes back as it says', { timeout: 120_000 }, async () => {
     const cluster = present();
-    const { stdout } = expectSuccess('docs/getting-started/quick-start.md', await runDocument(cluster, 'docs/getting-started/quick-start.md'));
+    const { stdout } = expectSuccess(
+      'docs/getting-started/quick-start.md',
+      await runDocument(cluster, 'docs/getting-started/quick-start.md'),
+    );
     expect(stdout).toMatch(/3 of 3 voters reachable[\s\S]*nightly/);
     await waitFor(async () => (await cluster.status(cluster.replica(0))).quorum.reachable === 2, {
       timeoutMs: 15_000,
@@ -96,7 +108,9 @@ describe('the lab', () => {
     const answers = await sendApiExamples(present());
     // Their ids and secrets are nobody's, so many are refused; none for its form, but the one that takes a browser, and the one whose archive is cut short.
     const malformed = answers.filter(({ status }) => [0, 400, 405, 415, 500].includes(status));
-    expect(malformed).toMatchObject(['only in a browser', 'not a valid Quorate package'].map((words) => ({ body: expect.stringContaining(words) })));
+    expect(malformed).toMatchObject(
+      ['only in a browser', 'not a valid Quorate package'].map((words) => ({ body: expect.stringContaining(words) })),
+    );
     expect(answers.filter(({ status }) => status < 300).length).toBeGreaterThan(50);
   });
 });

@@ -13,9 +13,11 @@ const small = { image: 'tiny', memoryBytes: 16 * 2 ** 20, nics: [] };
 describe.skipIf(!hasQemu())('machines', () => {
   const present = useCluster('machines', { count: 3, founders: 3, block: 181, story: true, config });
   const at = (index: number) => present().replica(index);
-  const said = async (index: number, args: string) => expectSuccess(args, await at(index).quorate(args.split(' '))).stdout;
+  const said = async (index: number, args: string) =>
+    expectSuccess(args, await at(index).quorate(args.split(' '))).stdout;
   const listed = async (index: number) => ListVmsOutputSchema.parse(await at(index).ask('vms.list', {})).vms;
-  const states = async (index: number) => Object.fromEntries((await listed(index)).map(({ name, state, task }) => [name, task?.kind ?? state]));
+  const states = async (index: number) =>
+    Object.fromEntries((await listed(index)).map(({ name, state, task }) => [name, task?.kind ?? state]));
   const pids = async (index: number) => (await listed(index)).flatMap(({ pid }) => pid ?? []).sort();
   const done = async (index: number, procedure: string, input: object) =>
     said(index, `job wait ${VmTaskSchema.parse(await at(index).tell(procedure, input)).jobId}`);
@@ -23,7 +25,9 @@ describe.skipIf(!hasQemu())('machines', () => {
     nodeProcessesBelow(present().dir)
       .flatMap(({ pid, isMachine }) => (isMachine ? [pid] : []))
       .sort();
-  const ready = async () => ListNodesOutputSchema.parse(await at(0).ask('nodes.list', {})).nodes.filter(({ state }) => state === 'ready').length;
+  const ready = async () =>
+    ListNodesOutputSchema.parse(await at(0).ask('nodes.list', {})).nodes.filter(({ state }) => state === 'ready')
+      .length;
 
   it('are spread over the nodes, whichever replica is asked', async () => {
     await present().found();
@@ -39,7 +43,11 @@ describe.skipIf(!hasQemu())('machines', () => {
     await Promise.all(nodes.map((node, index) => at(0).tell('vms.create', { name: `cut${index}`, node, ...small })));
     await at(0).killAll();
     await expect.poll(() => states(1), SOON).toMatchObject({ cut1: 'running', cut3: 'running' });
-    expect((await listed(1)).filter(({ node }) => node === 'quorate-0').map(({ state }) => state)).toEqual(['unknown', 'unknown', 'unknown']);
+    expect((await listed(1)).filter(({ node }) => node === 'quorate-0').map(({ state }) => state)).toEqual([
+      'unknown',
+      'unknown',
+      'unknown',
+    ]);
     at(0).start();
     await expect.poll(async () => Object.values(await states(1)), SOON).toEqual(Array(7).fill('running'));
     await expect.poll(() => pids(1), SOON).toEqual(processes());
@@ -47,7 +55,9 @@ describe.skipIf(!hasQemu())('machines', () => {
     for (const name of ['cut1', 'cut2', 'cut3']) await done(1, 'vms.delete', { name, confirm: name });
   });
 
-  it('go on through a restore, and those that its snapshot does not know get their records again', { timeout: 180_000 }, async () => {
+  it('go on through a restore, and those that its snapshot does not know get their records again', {
+    timeout: 180_000,
+  }, async () => {
     await said(1, 'backup create --replica quorate-1 --wait');
     await done(1, 'vms.create', { name: 'late', ...small });
     await done(1, 'vms.snapshot', { name: 'a', snapshot: 'late' });
@@ -57,7 +67,15 @@ describe.skipIf(!hasQemu())('machines', () => {
     const [snapshot] = JSON.parse(await said(1, 'backup list --json')).snapshots;
     await said(1, `restore apply ${snapshot.name} --yes`);
     await expect
-      .poll(async () => (await listed(2)).map(({ name, state, snapshots }) => [name.replace(/-.{8}$/, '-…'), state, snapshots.length]), SOON)
+      .poll(
+        async () =>
+          (await listed(2)).map(({ name, state, snapshots }) => [
+            name.replace(/-.{8}$/, '-…'),
+            state,
+            snapshots.length,
+          ]),
+        SOON,
+      )
       .toEqual([
         ['a', 'running', 1],
         ['b', 'unknown', 0],
@@ -82,6 +100,8 @@ describe.skipIf(!hasQemu())('machines', () => {
     at(2).start();
     // One that was given another name after the restore has its own again: that is free by now.
     const found = there.map(({ name, pid }) => ({ name: name.replace(/-.{8}$/, ''), pid }));
-    await expect.poll(async () => (await listed(0)).filter(({ node }) => node === 'quorate-2'), SOON).toMatchObject(found);
+    await expect
+      .poll(async () => (await listed(0)).filter(({ node }) => node === 'quorate-2'), SOON)
+      .toMatchObject(found);
   });
 });

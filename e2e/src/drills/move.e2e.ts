@@ -17,7 +17,8 @@ const MOVER = 2;
 describe.skipIf(!hasQemu())('a move', () => {
   const present = useCluster('move', { count: 3, founders: 3, block: 183, story: true, config });
   const at = (index: number) => present().replica(index);
-  const said = async (args: string) => expectSuccess(args, await at(0).quorate(args.split(' '), { timeoutMs: 120_000 })).stdout;
+  const said = async (args: string) =>
+    expectSuccess(args, await at(0).quorate(args.split(' '), { timeoutMs: 120_000 })).stdout;
   const show = async () => VmSchema.parse(await at(0).ask('vms.get', { name: 'web' }));
   const dirs = () => nodeProcessesBelow(present().dir).flatMap(({ dir, isMachine }) => (isMachine ? [dir] : []));
   const traces = () =>
@@ -36,7 +37,9 @@ describe.skipIf(!hasQemu())('a move', () => {
   let count = 0;
   /** The guest still has the count in its memory and on its disk; it counts on, and writes that down. */
   const expectWhole = async (node: string): Promise<void> => {
-    await expect.poll(async () => [await show(), dirs().length, traces()], SOON).toMatchObject([{ node, state: 'running', task: null }, 1, [node, node]]);
+    await expect
+      .poll(async () => [await show(), dirs().length, traces()], SOON)
+      .toMatchObject([{ node, state: 'running', task: null }, 1, [node, node]]);
     const [dir = ''] = dirs();
     await type(dir, 'DCW', `disk ${count}\r\ncount ${count + 1}\r\ndisk ${count + 1}\r\n`);
     count += 1;
@@ -47,7 +50,8 @@ describe.skipIf(!hasQemu())('a move', () => {
   let watched = Promise.resolve();
   /** One runs before and after a look at the other: a hand-over between two looks is no overlap. */
   const watch = async (): Promise<void> => {
-    const runs = async (dir: string | undefined) => dir !== undefined && (await askMachine(dir).catch(() => null)) === 'running';
+    const runs = async (dir: string | undefined) =>
+      dir !== undefined && (await askMachine(dir).catch(() => null)) === 'running';
     while (!isOver) {
       const [one, other] = dirs();
       if (other !== undefined && (await runs(one)) && (await runs(other)) && (await runs(one))) overlaps += 1;
@@ -61,7 +65,10 @@ describe.skipIf(!hasQemu())('a move', () => {
 
   it('takes a running machine to another node', async () => {
     await present().found();
-    writeFileSync(at(MOVER).configFile, readFileSync(at(MOVER).configFile, 'utf8').replace('workers:\n  enabled: false', 'workers:\n  enabled: true'));
+    writeFileSync(
+      at(MOVER).configFile,
+      readFileSync(at(MOVER).configFile, 'utf8').replace('workers:\n  enabled: false', 'workers:\n  enabled: true'),
+    );
     await restartMover();
     await expect.poll(async () => (await said('node list')).match(/ ready/g)?.length, SOON).toBe(3);
     await said('vm create web --image tiny --memory 16M --node quorate-1');
@@ -81,13 +88,16 @@ describe.skipIf(!hasQemu())('a move', () => {
   };
   const other = (node: string): string => (node === 'quorate-0' ? 'quorate-1' : 'quorate-0');
 
-  it.each(['marked', 'prepared', 'mirrored', 'brought', 'decided', 'let-go'])('is finished by the next attempt after a death at "%s"', async (point) => {
-    const to = other((await show()).node);
-    const jobId = await dieAt(point, to);
-    await restartMover();
-    await said(`job wait ${jobId}`);
-    await expectWhole(to);
-  });
+  it.each(['marked', 'prepared', 'mirrored', 'brought', 'decided', 'let-go'])(
+    'is finished by the next attempt after a death at "%s"',
+    async (point) => {
+      const to = other((await show()).node);
+      const jobId = await dieAt(point, to);
+      await restartMover();
+      await said(`job wait ${jobId}`);
+      await expectWhole(to);
+    },
+  );
 
   it.each([
     ['mirrored', false],

@@ -20,13 +20,15 @@ describe.runIf(hasQemu())('nodes that are no replicas', { timeout: 180_000 }, ()
   const hosts = new Map<string, NodeHost>();
   const host = (name: string) => hosts.get(name) as NodeHost;
   const at = (index = 0) => machinesAt(present().replica(index));
-  const said = async (args: string) => expectSuccess(args, await present().replica(0).quorate(args.split(' '), { timeoutMs: 150_000 })).stdout;
+  const said = async (args: string) =>
+    expectSuccess(args, await present().replica(0).quorate(args.split(' '), { timeoutMs: 150_000 })).stdout;
   const add = async (name: string): Promise<void> => {
     hosts.set(name, await world.add(present(), name));
     await at().untilNode(name, 'ready');
   };
   const kept = (name: string) => JSON.parse(readFileSync(path.join(host(name).dir, 'node/node.json'), 'utf8'));
-  const countOf = async (name: string, type: string) => (await at().events(name)).filter((event) => event.type === type).length;
+  const countOf = async (name: string, type: string) =>
+    (await at().events(name)).filter((event) => event.type === type).length;
 
   /** Each change is one event, and all replicas show it. */
   const freezeAndWake = async (name: string, when: string): Promise<void> => {
@@ -56,7 +58,8 @@ describe.runIf(hasQemu())('nodes that are no replicas', { timeout: 180_000 }, ()
     const pool = path.join(present().dir, 'pool');
     mkdirSync(pool);
     await at().sharePool('shared', { path: pool, nodes: ['one', 'other'] });
-    for (const node of ['one', 'other']) await at().task('create', { name: `on-${node}`, node, image: 'tiny', memoryBytes: 2 ** 24, nics: [], ha: true });
+    for (const node of ['one', 'other'])
+      await at().task('create', { name: `on-${node}`, node, image: 'tiny', memoryBytes: 2 ** 24, nics: [], ha: true });
     const stays = await at().vm('on-one');
     const leaves = await at().vm('on-other');
     await said('backup create --replica quorate-0 --wait');
@@ -68,12 +71,19 @@ describe.runIf(hasQemu())('nodes that are no replicas', { timeout: 180_000 }, ()
     host('other').agent().signal('SIGSTOP');
     await said(`restore apply ${JSON.parse(await said('backup list --json')).snapshots[0].name} --yes`);
 
-    await Promise.all([at().untilNode('late', 'ready'), at().untilNode('gone', 'not-ready'), at().untilNode('other', 'not-ready')]);
+    await Promise.all([
+      at().untilNode('late', 'ready'),
+      at().untilNode('gone', 'not-ready'),
+      at().untilNode('other', 'not-ready'),
+    ]);
     expect(kept('late').generation).toBe(2);
     await at().untilEvent('on-other', 'vm.restarted');
     expect(isAlive(leaves.pid ?? 0)).toBe(false);
     await at().untilEvent('on-other', 'vm.started');
-    expect([await at().vm('on-one'), await at().stateOf('gone')]).toMatchObject([{ pid: stays.pid, state: 'running' }, 'not-ready']);
+    expect([await at().vm('on-one'), await at().stateOf('gone')]).toMatchObject([
+      { pid: stays.pid, state: 'running' },
+      'not-ready',
+    ]);
     await freezeAndWake('late', 'after a restore');
   });
 
@@ -82,7 +92,8 @@ describe.runIf(hasQemu())('nodes that are no replicas', { timeout: 180_000 }, ()
     await host('other').kill();
     await said('ca rotate start --yes');
     const ca = new X509Certificate(readFileSync(path.join(present().replica(0).dataDir, 'ca/cluster-ca.crt')));
-    const isOfNewCa = (name: string): boolean => new X509Certificate(kept(name).certPem.split(/(?=-----BEGIN)/)[1]).verify(ca.publicKey);
+    const isOfNewCa = (name: string): boolean =>
+      new X509Certificate(kept(name).certPem.split(/(?=-----BEGIN)/)[1]).verify(ca.publicKey);
     await expect.poll(() => [isOfNewCa('late'), kept('late').trustPem], SOON).toEqual([true, ca.toString()]);
     await host('other').joinAgain();
     await Promise.all(['one', 'other', 'late'].map((name) => at().untilNode(name, 'ready')));
@@ -99,6 +110,8 @@ describe.runIf(hasQemu())('nodes that are no replicas', { timeout: 180_000 }, ()
     await survivor.waitReady();
     await expect.poll(() => kept('late'), SOON).toMatchObject({ generation: 3, replicaUrls: [survivor.replicaUrl] });
     await expect.poll(() => new X509Certificate(kept('late').certPem).subject, SOON).toContain('node-g3');
-    await expect.poll(() => survivor.ask('nodes.get', { name: 'late' }), SOON).toMatchObject({ state: 'ready', freeDiskBytes: expect.any(Number) });
+    await expect
+      .poll(() => survivor.ask('nodes.get', { name: 'late' }), SOON)
+      .toMatchObject({ state: 'ready', freeDiskBytes: expect.any(Number) });
   });
 });

@@ -6,7 +6,17 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { hasNamespaces } from '../harness/namespaces';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
-import { activeOf, addressesOf, FAULTS, move, onHost, prepareHosts, startWriter, watchHolders, withAddresses } from '../traffic/address-moves';
+import {
+  activeOf,
+  addressesOf,
+  FAULTS,
+  move,
+  onHost,
+  prepareHosts,
+  startWriter,
+  watchHolders,
+  withAddresses,
+} from '../traffic/address-moves';
 
 const BLOCK = 123;
 const { v4, v6 } = addressesOf(BLOCK);
@@ -29,11 +39,15 @@ describe.runIf(await hasNamespaces())('the address of the cluster', () => {
     writers = [v4, v6].map((address) => startWriter(cluster, address));
     const active = await activeOf(cluster.replicas);
     for (const one of cluster.replicas) {
-      await expect.poll(async () => (await cluster.status(one)).virtualIp).toEqual({ addresses: [v4, v6], active: active.name });
+      await expect
+        .poll(async () => (await cluster.status(one)).virtualIp)
+        .toEqual({ addresses: [v4, v6], active: active.name });
       const certificate = new X509Certificate(readFileSync(path.join(one.dataDir, 'pki/server.crt')));
       expect([v4, v6].map((address) => certificate.checkIP(address))).toEqual([v4, v6]);
     }
-    expect((await active.quorated(['address', 'release', '--config', active.configFile])).stderr).toContain('DATA_DIR_LOCKED');
+    expect((await active.quorated(['address', 'release', '--config', active.configFile])).stderr).toContain(
+      'DATA_DIR_LOCKED',
+    );
   });
 
   it.each(Object.entries(FAULTS))('moves when its holder is %s', async (name, fault) => {
@@ -73,7 +87,10 @@ describe('an address that a script moves', () => {
     for (const one of cluster.replicas) {
       one.ensureConfig();
       const script = path.join(one.dir, 'move');
-      const body = one === broken ? '[ "$1" = remove ] || { echo "the provider says no" >&2; exit 3; }' : `echo "${one.name} $*" >> ${calls}`;
+      const body =
+        one === broken
+          ? '[ "$1" = remove ] || { echo "the provider says no" >&2; exit 3; }'
+          : `echo "${one.name} $*" >> ${calls}`;
       writeFileSync(script, `#!/bin/sh\n${body}\n`, { mode: 0o755 });
       const own = readFileSync(one.configFile, 'utf8').replace('/SCRIPT', script);
       writeFileSync(one.configFile, own.replace('"[::]:', `"${one.address.host}:`));
@@ -84,11 +101,16 @@ describe('an address that a script moves', () => {
     await expect.poll(() => last(3)).toContain(`${first.name} add eth0 192.0.2.7`);
     await first.stop();
     const second = await activeOf(sound.filter((one) => one !== first));
-    await expect.poll(() => last(2)).toEqual([`${first.name} remove eth0 192.0.2.7`, `${second.name} add eth0 192.0.2.7`]);
+    await expect
+      .poll(() => last(2))
+      .toEqual([`${first.name} remove eth0 192.0.2.7`, `${second.name} add eth0 192.0.2.7`]);
 
     expectSuccess('drain', await second.quorate(['cluster', 'member', 'drain', second.name]));
-    const problems = async () => (await cluster.status(broken ?? first)).healthChecks.filter(({ code }) => code === 'VIRTUAL_IP_FAILING');
-    await expect.poll(problems, { timeout: 30_000 }).toMatchObject([{ evidence: expect.stringContaining('the provider says no') }]);
+    const problems = async () =>
+      (await cluster.status(broken ?? first)).healthChecks.filter(({ code }) => code === 'VIRTUAL_IP_FAILING');
+    await expect
+      .poll(problems, { timeout: 30_000 })
+      .toMatchObject([{ evidence: expect.stringContaining('the provider says no') }]);
     expectSuccess('resume', await second.quorate(['cluster', 'member', 'uncordon', second.name]));
     await expect.poll(() => last(1)).toEqual([`${second.name} add eth0 192.0.2.7`]);
     await broken?.killAll();

@@ -15,7 +15,9 @@ import { waitFor } from '../harness/wait-for';
 import { createWriteLog, type WriteLog } from '../traffic/token-writes';
 import { dieAt } from './crash-and-repeat';
 
-const STEPS = ['begun', 'replayed', 'proven', 'clearing', 'cleared', 'installed', 'done'].map((step) => `recover:${step}`);
+const STEPS = ['begun', 'replayed', 'proven', 'clearing', 'cleared', 'installed', 'done'].map(
+  (step) => `recover:${step}`,
+);
 const UNDO_STEPS = ['undoing', 'returning', 'returned'].map((step) => `recover:${step}`);
 
 describe('a cluster that lost its quorum for good', () => {
@@ -23,7 +25,9 @@ describe('a cluster that lost its quorum for good', () => {
   let writes: WriteLog;
 
   const recover = (cluster: Cluster, args: readonly string[], options = {}) =>
-    cluster.replica(0).quorated(['recover', ...args, '--config', cluster.replica(0).configFile], { timeoutMs: 60_000, ...options });
+    cluster
+      .replica(0)
+      .quorated(['recover', ...args, '--config', cluster.replica(0).configFile], { timeoutMs: 60_000, ...options });
   const oldDirOf = (cluster: Cluster, index = 2) => `${cluster.replica(index).dir}.old`;
   /** The disks of the lost replicas, as they were. */
   const bringBack = (cluster: Cluster) => {
@@ -35,7 +39,8 @@ describe('a cluster that lost its quorum for good', () => {
     return [cluster.replica(1), cluster.replica(2)] as const;
   };
   const waitFenced = async (old: Replica) => {
-    const isWaiting = () => old.log().some((line) => line['code'] === 'GENERATION_FENCED' && line['exitReason'] === 'left-behind');
+    const isWaiting = () =>
+      old.log().some((line) => line['code'] === 'GENERATION_FENCED' && line['exitReason'] === 'left-behind');
     await waitFor(isWaiting, { timeoutMs: 30_000, what: `${old.name} to stop its etcd` });
     expect(old.output()).toContain('this replica is at generation 1,');
     expect([old.isRunning(), old.etcdPid()]).toEqual([true, null]);
@@ -49,7 +54,8 @@ describe('a cluster that lost its quorum for good', () => {
     await cluster.found();
     writes = createWriteLog(cluster.adminToken);
     for (let round = 0; round < 5; round += 1)
-      for (const replica of cluster.replicas) expect(await writes.write(replica)).toMatchObject({ kind: 'acknowledged' });
+      for (const replica of cluster.replicas)
+        expect(await writes.write(replica)).toMatchObject({ kind: 'acknowledged' });
   });
 
   it('is not recovered while others answer: the plan names them', { timeout: 60_000 }, async () => {
@@ -90,7 +96,9 @@ describe('a cluster that lost its quorum for good', () => {
     const cluster = present();
     const config = path.join(oldDirOf(cluster), 'quorate.yaml');
     const dataDir = path.join(oldDirOf(cluster), 'data');
-    const report = await cluster.replica(0).quorated(['recover', 'report', '--json', '--config', config, '--set', `data_dir=${dataDir}`]);
+    const report = await cluster
+      .replica(0)
+      .quorated(['recover', 'report', '--json', '--config', config, '--set', `data_dir=${dataDir}`]);
     expectSuccess('quorated recover report', report);
     const file = path.join(cluster.dir, 'report.json');
     writeFileSync(file, report.stdout);
@@ -108,7 +116,8 @@ describe('a cluster that lost its quorum for good', () => {
       if (step !== 'recover:clearing') continue;
       const survivor = cluster.replica(0);
       survivor.start();
-      const waits = () => survivor.log().some((line) => line['code'] === 'RECOVERY_UNFINISHED' && line['exitReason'] === 'waiting');
+      const waits = () =>
+        survivor.log().some((line) => line['code'] === 'RECOVERY_UNFINISHED' && line['exitReason'] === 'waiting');
       await waitFor(waits, { timeoutMs: 20_000, what: 'the replica to wait for the end of its recovery' });
       await survivor.stop();
     }
@@ -119,7 +128,8 @@ describe('a cluster that lost its quorum for good', () => {
 
   it('is taken back by a command that dies at every step, and is as it was', { timeout: 120_000 }, async () => {
     const cluster = present();
-    for (const step of UNDO_STEPS) expect((await recover(cluster, ['undo', '--confirm', 'quorate-0-g2'], dieAt(step))).code, step).toBeNull();
+    for (const step of UNDO_STEPS)
+      expect((await recover(cluster, ['undo', '--confirm', 'quorate-0-g2'], dieAt(step))).code, step).toBeNull();
     expectSuccess('quorated recover undo', await recover(cluster, ['undo', '--confirm', 'quorate-0-g2']));
     expect(generationOnDisk(cluster, 0)).toBe(1);
     const again = await recover(cluster, ['plan', '--json']);
@@ -127,7 +137,9 @@ describe('a cluster that lost its quorum for good', () => {
     expect(JSON.parse(again.stdout)).toMatchObject({ fromGeneration: 1, toGeneration: 3, blockers: [] });
   });
 
-  it('serves as one member of a new generation, with everything that was acknowledged', { timeout: 120_000 }, async () => {
+  it('serves as one member of a new generation, with everything that was acknowledged', {
+    timeout: 120_000,
+  }, async () => {
     const cluster = present();
     const survivor = cluster.replica(0);
     const applied = await recover(cluster, ['apply', '--confirm', 'quorate-0-g3']);
@@ -142,7 +154,9 @@ describe('a cluster that lost its quorum for good', () => {
     expect(generationOnDisk(cluster, 0)).toBe(3);
   });
 
-  it('is met by both lost replicas at once, a majority of what once was: neither starts its etcd', { timeout: 120_000 }, async () => {
+  it('is met by both lost replicas at once, a majority of what once was: neither starts its etcd', {
+    timeout: 120_000,
+  }, async () => {
     const cluster = present();
     const both = bringBack(cluster);
     for (const old of both) old.start();
@@ -178,7 +192,9 @@ describe('a cluster that lost its quorum for good', () => {
     await cluster.grow(cluster.replica(1));
   });
 
-  it('is met by a replica that comes back with its old data: that one stops and says why', { timeout: 120_000 }, async () => {
+  it('is met by a replica that comes back with its old data: that one stops and says why', {
+    timeout: 120_000,
+  }, async () => {
     const cluster = present();
     const old = cluster.replica(2);
     renameSync(oldDirOf(cluster), old.dir);

@@ -15,7 +15,13 @@ const ALL_CLOSED = 'verified that no removed member is connected to etcd';
 /** Connects to the peer port of `target` with the certificate of `owner`, and keeps asking for etcd's version. */
 const holdPeerConnection = async (owner: Replica, target: Replica) => {
   const [cert, key] = ['crt', 'key'].map((ending) => readFileSync(path.join(owner.dataDir, 'pki', `peer.${ending}`)));
-  const socket = connect({ host: target.address.host, port: target.address.peerPort, cert, key, rejectUnauthorized: false });
+  const socket = connect({
+    host: target.address.host,
+    port: target.address.peerPort,
+    cert,
+    key,
+    rejectUnauthorized: false,
+  });
   const asking = setInterval(() => socket.write('GET /version HTTP/1.1\r\nHost: etcd\r\n\r\n'), 300);
   let received = '';
   socket.on('data', (chunk) => (received += String(chunk)));
@@ -26,7 +32,13 @@ const holdPeerConnection = async (owner: Replica, target: Replica) => {
 };
 
 describe('a removed member', { timeout: 180_000 }, () => {
-  const present = useCluster('removed-member', { count: 4, founders: 4, block: 192, story: true, config: { node: { heartbeat: '2s' } } });
+  const present = useCluster('removed-member', {
+    count: 4,
+    founders: 4,
+    block: 192,
+    story: true,
+    config: { node: { heartbeat: '2s' } },
+  });
   const hosts = createNodeHosts();
   afterAll(() => hosts.close());
   const at = (index: number) => present().replica(index);

@@ -12,9 +12,11 @@ const WAIT = { timeoutMs: 90_000 };
 describe('the node of a replica', () => {
   const config = { evictAfter: '30s', node: { enabled: true, accel: 'tcg' } };
   const present = useCluster('replica-nodes', { count: 3, block: 193, story: true, config });
-  const nodeNames = async () => ListNodesOutputSchema.parse(await present().replica(0).ask('nodes.list', {})).nodes.map(({ name }) => name);
+  const nodeNames = async () =>
+    ListNodesOutputSchema.parse(await present().replica(0).ask('nodes.list', {})).nodes.map(({ name }) => name);
   const untilNodes = (...names: string[]) => expect.poll(nodeNames, { timeout: WAIT.timeoutMs }).toEqual(names);
-  const eventTypes = async ({ name }: Replica) => (await present().events(present().replica(0), name)).map(({ type }) => type);
+  const eventTypes = async ({ name }: Replica) =>
+    (await present().events(present().replica(0), name)).map(({ type }) => type);
 
   it('is created when the replica is promoted, and the learner logs no failures until then', async () => {
     const first = present().replica(0);
@@ -26,12 +28,20 @@ describe('the node of a replica', () => {
     await makeAdministrator(first);
     expectSuccess('join', await present().join(joiner));
     joiner.start();
-    const joined = await waitFor(() => joiner.log().find(({ msg }) => msg === 'joined as learner'), { ...WAIT, what: 'the learner' });
+    const joined = await waitFor(() => joiner.log().find(({ msg }) => msg === 'joined as learner'), {
+      ...WAIT,
+      what: 'the learner',
+    });
     // A learner starts its services after three seconds, and they retry every second.
-    await waitFor(() => Date.now() - Date.parse(joined.time) > 10_000, { ...WAIT, what: 'the learner to run its services' });
+    await waitFor(() => Date.now() - Date.parse(joined.time) > 10_000, {
+      ...WAIT,
+      what: 'the learner to run its services',
+    });
     first.resume();
     await joiner.waitReady(WAIT);
-    expect(joiner.log().filter((line) => /LEARNER_READ_ONLY|background task failed/.test(JSON.stringify(line)))).toEqual([]);
+    expect(
+      joiner.log().filter((line) => /LEARNER_READ_ONLY|background task failed/.test(JSON.stringify(line))),
+    ).toEqual([]);
     await untilNodes(first.name, joiner.name);
   });
 
@@ -41,7 +51,11 @@ describe('the node of a replica', () => {
     joiner.start();
     // Without its etcd the learner cannot be promoted, while its agent connects to the cluster as usual.
     process.kill(await waitFor(() => joiner.etcdPid(), { ...WAIT, everyMs: 5, what: "the learner's etcd" }), 'SIGSTOP');
-    await waitFor(async () => (await eventTypes(joiner)).includes('join.rolled-back'), { ...WAIT, everyMs: 500, what: 'the eviction' });
+    await waitFor(async () => (await eventTypes(joiner)).includes('join.rolled-back'), {
+      ...WAIT,
+      everyMs: 500,
+      what: 'the eviction',
+    });
     await joiner.killAll();
     expect(await eventTypes(joiner)).not.toContain('node.joined');
     expect(await nodeNames()).toEqual(['quorate-0', 'quorate-1']);

@@ -2,7 +2,12 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { RestoreStartedOutputSchema, type RestoreStatus, type RestoreStatusOutput, RestoreStatusOutputSchema } from '@quorate/core/api/restore';
+import {
+  RestoreStartedOutputSchema,
+  type RestoreStatus,
+  type RestoreStatusOutput,
+  RestoreStatusOutputSchema,
+} from '@quorate/core/api/restore';
 import { snapshotNameAt } from '@quorate/core/backup/snapshot-name';
 import type { Cluster } from '../harness/cluster';
 import { etcdctlFlags } from '../harness/etcdctl';
@@ -17,7 +22,9 @@ export const backupDirOf = (drill: string): string => testDir(`${drill}-backups`
 
 /** The newest that its member has. */
 export const revisionAt = async (replica: Replica): Promise<bigint> => {
-  const asked = await runCommand(['etcdctl', ...etcdctlFlags(replica), 'endpoint', 'status', '-w', 'json'], { env: childEnv({ ETCDCTL_API: '3' }) });
+  const asked = await runCommand(['etcdctl', ...etcdctlFlags(replica), 'endpoint', 'status', '-w', 'json'], {
+    env: childEnv({ ETCDCTL_API: '3' }),
+  });
   return BigInt(/"revision":(\d+)/.exec(expectSuccess('status', asked).stdout)?.[1] ?? '0');
 };
 
@@ -49,11 +56,13 @@ export const saveSnapshot = async (cluster: Cluster, dir: string): Promise<strin
   return name;
 };
 
-const statusAt = async (replica: Replica): Promise<RestoreStatusOutput> => RestoreStatusOutputSchema.parse(await replica.ask('restore.status'));
+const statusAt = async (replica: Replica): Promise<RestoreStatusOutput> =>
+  RestoreStatusOutputSchema.parse(await replica.ask('restore.status'));
 
 /** As soon as the replica answers. */
 export const restoreStatus = async (replica: Replica): Promise<RestoreStatus | null> =>
-  (await waitFor(() => statusAt(replica), { timeoutMs: 20_000, what: `${replica.name} to say how the restore is` })).restore;
+  (await waitFor(() => statusAt(replica), { timeoutMs: 20_000, what: `${replica.name} to say how the restore is` }))
+    .restore;
 
 /** How it ended, as a replica tells it; null: not yet, or it does not know of it. */
 const endAt = async (replica: Replica, id: string): Promise<'done' | 'aborted' | null> => {
@@ -76,7 +85,14 @@ export const waitOver = (replicas: readonly Replica[], id: string, timeoutMs = 6
 /** One click, as a page makes it: where it gets no answer it is repeated at the next replica, with the same key. The id of what comes of it. */
 export const clickRestore = async (cluster: Cluster, name: string): Promise<string> => {
   const headers = { 'idempotency-key': randomUUID() };
-  const call = { method: 'POST', path: '/v1/restore', token: cluster.adminToken(), headers, body: { name, confirm: name }, timeoutMs: 6_000 } as const;
+  const call = {
+    method: 'POST',
+    path: '/v1/restore',
+    token: cluster.adminToken(),
+    headers,
+    body: { name, confirm: name },
+    timeoutMs: 6_000,
+  } as const;
   return waitFor(
     async () => {
       for (const replica of cluster.replicas) {

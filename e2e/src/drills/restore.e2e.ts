@@ -48,7 +48,14 @@ describe('a restore of three replicas', () => {
   const config = { workers: { backup: { dir, compression: 'gzip', encryption: 'cluster-key' } } };
   // First, therefore last: the replicas write there until they are stopped.
   afterAll(() => rmSync(dir, { recursive: true, force: true }));
-  const present = useCluster('restore', { count: 3, founders: 3, block: 86, story: true, config, programs: withEtcd(OWN_PROGRAMS, pickyEtcd()) });
+  const present = useCluster('restore', {
+    count: 3,
+    founders: 3,
+    block: 86,
+    story: true,
+    config,
+    programs: withEtcd(OWN_PROGRAMS, pickyEtcd()),
+  });
   let before: WriteLog;
   let after: WriteLog;
   let snapshot: string;
@@ -60,11 +67,16 @@ describe('a restore of three replicas', () => {
     const cluster = present();
     await cluster.found();
     before = createWriteLog(cluster.adminToken);
-    for (let count = 0; count < 10; count += 1) expect((await before.write(cluster.replica(count % 3))).kind).toBe('acknowledged');
-    expectSuccess('taking a snapshot', await cluster.replica(1).quorate(['backup', 'create', '--replica', 'quorate-1', '--wait']));
+    for (let count = 0; count < 10; count += 1)
+      expect((await before.write(cluster.replica(count % 3))).kind).toBe('acknowledged');
+    expectSuccess(
+      'taking a snapshot',
+      await cluster.replica(1).quorate(['backup', 'create', '--replica', 'quorate-1', '--wait']),
+    );
     snapshot = readdirSync(dir).find((one) => one.endsWith('.db')) ?? '';
     after = createWriteLog(cluster.adminToken);
-    for (let count = 0; count < 10; count += 1) expect((await after.write(cluster.replica(count % 3))).kind).toBe('acknowledged');
+    for (let count = 0; count < 10; count += 1)
+      expect((await after.write(cluster.replica(count % 3))).kind).toBe('acknowledged');
   });
 
   it('plans: every check, and what is lost', { timeout: 60_000 }, async () => {
@@ -75,7 +87,9 @@ describe('a restore of three replicas', () => {
     expect(planned.stdout).not.toContain('FAILED');
   });
 
-  it('refuses one that a newer etcd wrote before anything is decided, and says why; so does a look into it', { timeout: 120_000 }, async () => {
+  it('refuses one that a newer etcd wrote before anything is decided, and says why; so does a look into it', {
+    timeout: 120_000,
+  }, async () => {
     const cluster = present();
     const newer = await servedByNewer(dir, await saveSnapshot(cluster, dir));
     const why = /holds data of etcd 3\.7, which etcd \S+ cannot read/;
@@ -96,7 +110,9 @@ describe('a restore of three replicas', () => {
     expectSuccess('apply', applied);
     const tookMs = Math.round(performance.now() - startedAt);
     const outageMs = await stop();
-    process.stderr.write(`restore drill: ${tookMs} ms from the command to its end, writes stood still for ${outageMs} ms\n`);
+    process.stderr.write(
+      `restore drill: ${tookMs} ms from the command to its end, writes stood still for ${outageMs} ms\n`,
+    );
     id = (await restoreStatus(cluster.replica(0)))?.id ?? '';
     expect(await waitOver(cluster.replicas, id)).toEqual(['done', 'done', 'done']);
     for (const replica of cluster.replicas) {
@@ -113,9 +129,12 @@ describe('a restore of three replicas', () => {
     expect((await cluster.events(cluster.replica(0), id)).some(({ type }) => type === 'cluster.restored')).toBe(true);
   });
 
-  it('is taken back host by host with everything down: what was written after the snapshot is there again', { timeout: 180_000 }, async () => {
+  it('is taken back host by host with everything down: what was written after the snapshot is there again', {
+    timeout: 180_000,
+  }, async () => {
     const cluster = present();
-    const undo = (replica: Replica) => replica.quorated(['restore', 'undo', '--confirm', id, '--config', replica.configFile]);
+    const undo = (replica: Replica) =>
+      replica.quorated(['restore', 'undo', '--confirm', id, '--config', replica.configFile]);
     await cluster.replica(0).stop();
     expect((await undo(cluster.replica(0))).stderr).toContain('cannot undo the restore on this host alone');
     await Promise.all(cluster.replicas.map((replica) => replica.stop()));
@@ -128,10 +147,13 @@ describe('a restore of three replicas', () => {
     await expectAllThere();
   });
 
-  it('goes back by itself when no majority can serve what is in place, and says why', { timeout: 180_000 }, async () => {
+  it('goes back by itself when no majority can serve what is in place, and says why', {
+    timeout: 180_000,
+  }, async () => {
     const cluster = present();
     const { generation } = await cluster.status(cluster.replica(0));
-    for (const replica of cluster.replicas.slice(0, 2)) writeFileSync(path.join(replica.dir, SERVED_ONLY), `"generation": *${generation}\\b`);
+    for (const replica of cluster.replicas.slice(0, 2))
+      writeFileSync(path.join(replica.dir, SERVED_ONLY), `"generation": *${generation}\\b`);
     const applied = await cluster.replica(1).quorate(['restore', 'apply', snapshot, '--yes']);
     process.stderr.write(`${applied.stdout}${applied.stderr}\n`);
     expect(applied.code).not.toBe(0);
@@ -143,7 +165,9 @@ describe('a restore of three replicas', () => {
     expectSuccess('verifying the audit log', await cluster.replica(0).quorate(['audit', 'verify']));
   });
 
-  it('gives out no revision twice when the same snapshot is restored again, after it was taken back and after it was not', { timeout: 180_000 }, async () => {
+  it('gives out no revision twice when the same snapshot is restored again, after it was taken back and after it was not', {
+    timeout: 180_000,
+  }, async () => {
     const cluster = present();
     for (const replica of cluster.replicas) rmSync(path.join(replica.dir, SERVED_ONLY), { force: true });
     for (const _ of ['aborted', 'not']) {

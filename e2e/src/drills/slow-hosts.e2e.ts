@@ -18,7 +18,9 @@ const OUTAGE_EVENTS = ['member.lost', 'quorum.lost', 'node.not-ready'];
 /** Everything in a status that would be false while all replicas run and accept writes. */
 const falseClaims = ({ quorum, members, healthChecks, links }: ClusterStatus): string[] => [
   ...(quorum.hasQuorum && quorum.reachable === quorum.voters ? [] : [quorum.summary]),
-  ...members.filter(({ phase }) => phase !== 'ready' && phase !== 'slow').map(({ name, phase }) => `${name} is ${phase}`),
+  ...members
+    .filter(({ phase }) => phase !== 'ready' && phase !== 'slow')
+    .map(({ name, phase }) => `${name} is ${phase}`),
   ...healthChecks.filter(({ code }) => OUTAGE_CONDITIONS.includes(code)).map(({ title }) => title),
   ...links.filter(({ state }) => state === 'cut').map(({ fromId, toId }) => `the link ${fromId}-${toId} is cut`),
 ];
@@ -32,7 +34,8 @@ const useSlowCluster = (name: string, options: { readonly count: number; readonl
   afterAll(release);
   const call = (via: Replica, request: { readonly path: string; readonly method?: 'PUT'; readonly body?: unknown }) =>
     via.call({ ...request, token: present().adminToken(), timeoutMs: CALL_TIMEOUT_MS });
-  const status = async (via: Replica) => ClusterStatusSchema.parse(expectStatus('the status', await call(via, { path: '/v1/cluster' }), 200));
+  const status = async (via: Replica) =>
+    ClusterStatusSchema.parse(expectStatus('the status', await call(via, { path: '/v1/cluster' }), 200));
 
   /** Alternates status reads and writes over all replicas, until enough writes have succeeded. */
   const readAndWrite = async (): Promise<ClusterStatus[]> => {
@@ -48,25 +51,34 @@ const useSlowCluster = (name: string, options: { readonly count: number; readonl
     await waitFor(round, { timeoutMs: 240_000, everyMs: 500, what: `${ROUNDS} writes to succeed` });
     const slowestMs = Math.max(...seen.flatMap(({ members }) => members.map(({ rttMs }) => rttMs ?? 0)));
     process.stderr.write(`${name}: the slowest status request between replicas took ${Math.round(slowestMs)} ms\n`);
-    process.stderr.write(`${name}: ${written} of ${seen.length} writes succeeded; ${seen.filter(saysSlow).length} status reads reported slow replicas\n`);
+    process.stderr.write(
+      `${name}: ${written} of ${seen.length} writes succeeded; ${seen.filter(saysSlow).length} status reads reported slow replicas\n`,
+    );
     return seen;
   };
 
   const expectNoFalseEvents = async (): Promise<void> => {
     const events = await present().events(present().replica(0));
     expect(events.filter(({ type }) => OUTAGE_EVENTS.includes(type))).toEqual([]);
-    const terms = events.filter(({ type }) => type === 'leader.changed').flatMap(({ detail }) => /^Elected in Raft term \d+$/.exec(detail) ?? []);
+    const terms = events
+      .filter(({ type }) => type === 'leader.changed')
+      .flatMap(({ detail }) => /^Elected in Raft term \d+$/.exec(detail) ?? []);
     expect(terms).toEqual([...new Set(terms)]);
   };
   return { present, limits, release, call, status, readAndWrite, expectNoFalseEvents };
 };
 
-const saysSlow = ({ healthChecks }: ClusterStatus): boolean => healthChecks.some(({ code }) => code === 'REPLICAS_SLOW');
+const saysSlow = ({ healthChecks }: ClusterStatus): boolean =>
+  healthChecks.some(({ code }) => code === 'REPLICAS_SLOW');
 
 describe('three replicas with a tenth of a CPU each', () => {
-  const { present, limits, release, call, status, readAndWrite, expectNoFalseEvents } = useSlowCluster('slow-hosts', { count: 3, block: 191 });
+  const { present, limits, release, call, status, readAndWrite, expectNoFalseEvents } = useSlowCluster('slow-hosts', {
+    count: 3,
+    block: 191,
+  });
   const limitAll = (): void => {
-    for (const replica of present().replicas) limits.push(limitWithCgroup(replica, SHARE) ?? limitWithSignals(replica, { share: SHARE, periodMs: 500 }));
+    for (const replica of present().replicas)
+      limits.push(limitWithCgroup(replica, SHARE) ?? limitWithSignals(replica, { share: SHARE, periodMs: 500 }));
   };
 
   it('report no outage while they are busy', async () => {
@@ -101,7 +113,9 @@ describe('three replicas with a tenth of a CPU each', () => {
     };
     await waitFor(isReportedSlow, { ...WAIT, everyMs: 100, what: 'the leader to report slow replicas' });
     expect((await call(leading, { path: '/v1/health/quorum' })).status).toBe(200);
-    expect((await leading.quorate(['cluster', 'status'])).stdout).toMatch(/3 of 3 voters reachable[\s\S]*REPLICAS_SLOW/);
+    expect((await leading.quorate(['cluster', 'status'])).stdout).toMatch(
+      /3 of 3 voters reachable[\s\S]*REPLICAS_SLOW/,
+    );
     expect([...claims, ...(await readAndWrite()).flatMap(falseClaims)]).toEqual([]);
     await release();
     await expectNoFalseEvents();
@@ -112,12 +126,22 @@ describe('three replicas with a tenth of a CPU each', () => {
     const frozen = present().replica(1);
     const dead = present().replica(2);
     limits.push(limitWithCgroup(survivor, SHARE) ?? limitWithSignals(survivor, { share: SHARE, periodMs: 500 }));
-    const isUnreachable = ({ name }: Replica, { members }: ClusterStatus) => members.some((member) => member.name === name && member.phase === 'unreachable');
+    const isUnreachable = ({ name }: Replica, { members }: ClusterStatus) =>
+      members.some((member) => member.name === name && member.phase === 'unreachable');
     frozen.pause();
-    await waitFor(async () => isUnreachable(frozen, await status(survivor)), { ...WAIT, what: 'the frozen replica to be unreachable' });
+    await waitFor(async () => isUnreachable(frozen, await status(survivor)), {
+      ...WAIT,
+      what: 'the frozen replica to be unreachable',
+    });
     await dead.killAll();
-    await waitFor(async () => isUnreachable(dead, await status(survivor)), { ...WAIT, what: 'the dead replica to be unreachable' });
-    await waitFor(async () => (await status(survivor)).quorum.summary === 'cannot write: 2 of 3 voters are down', { ...WAIT, what: 'the lost quorum' });
+    await waitFor(async () => isUnreachable(dead, await status(survivor)), {
+      ...WAIT,
+      what: 'the dead replica to be unreachable',
+    });
+    await waitFor(async () => (await status(survivor)).quorum.summary === 'cannot write: 2 of 3 voters are down', {
+      ...WAIT,
+      what: 'the lost quorum',
+    });
     expect((await call(survivor, { path: '/v1/health/quorum' })).status).toBe(503);
     frozen.resume();
     await waitFor(async () => (await status(survivor)).quorum.hasQuorum, { ...WAIT, what: 'the quorum to return' });
@@ -125,12 +149,20 @@ describe('three replicas with a tenth of a CPU each', () => {
 });
 
 describe('a single replica whose etcd is slow', () => {
-  const { present, limits, release, readAndWrite, expectNoFalseEvents } = useSlowCluster('slow-host', { count: 1, block: 192 });
+  const { present, limits, release, readAndWrite, expectNoFalseEvents } = useSlowCluster('slow-host', {
+    count: 1,
+    block: 192,
+  });
 
   it('keeps its quorum, and reports its election once', async () => {
     const replica = await present().found();
     const signalEtcd = (signal: NodeJS.Signals) => () => void process.kill(replica.etcdPid() ?? Number.NaN, signal);
-    limits.push(limitWithSignals({ pause: signalEtcd('SIGSTOP'), resume: signalEtcd('SIGCONT') }, { share: SHARE, periodMs: 4_500 }));
+    limits.push(
+      limitWithSignals(
+        { pause: signalEtcd('SIGSTOP'), resume: signalEtcd('SIGCONT') },
+        { share: SHARE, periodMs: 4_500 },
+      ),
+    );
     const claims: string[] = [];
     const isReportedSlow = async (): Promise<boolean> => {
       const found = await present().status(replica);

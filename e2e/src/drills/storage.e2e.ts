@@ -15,7 +15,8 @@ const ALL = '--node quorate-0 --node quorate-1 --node quorate-2';
 describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
   const present = useCluster('storage', { count: 3, founders: 3, block: 144, story: true, config });
   const at = (index: number) => present().replica(index);
-  const said = async (index: number, args: string) => expectSuccess(args, await at(index).quorate(args.split(' '))).stdout;
+  const said = async (index: number, args: string) =>
+    expectSuccess(args, await at(index).quorate(args.split(' '))).stdout;
   const refused = async (index: number, args: string) => (await at(index).quorate(args.split(' '))).stderr;
   const local = (...names: string[]): string => path.join(present().dir, ...names);
   const backups = async () => ListVmBackupsOutputSchema.parse(await at(1).ask('vmBackups.list', {})).backups;
@@ -53,7 +54,9 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
   it('tries a shared pool, and says what it has found', async () => {
     mkdirSync(local('nas'));
     expect(await refused(1, `pool create nas ${ALL} --path ${local('nas')}`)).toContain('is not marked as shared');
-    expect(await said(1, `pool create nas ${ALL} --path ${local('nas')} --shared`)).toContain('file locking works across nodes');
+    expect(await said(1, `pool create nas ${ALL} --path ${local('nas')} --shared`)).toContain(
+      'file locking works across nodes',
+    );
   });
 
   it('takes an image by upload, and leaves nothing of one that is none', async () => {
@@ -74,14 +77,17 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
     await expect.poll(async () => (await backups()).some(({ verification }) => verification?.passed), SOON).toBe(true);
     await said(2, 'schedule delete nightly --yes');
     expect(await said(2, 'vm backup create web1 --node quorate-2')).toMatch(/Verification +passed/);
-    expect((await backups()).map(({ place }) => place)).not.toContainEqual(expect.objectContaining({ node: 'quorate-0' }));
+    expect((await backups()).map(({ place }) => place)).not.toContainEqual(
+      expect.objectContaining({ node: 'quorate-0' }),
+    );
   });
 
   it('finishes a backup whose replica dies, and leaves nothing of the attempt', async () => {
     const payload = { vm: 'web1', node: 'quorate-1' };
     const asked = await said(1, `job enqueue vm.backup --payload ${JSON.stringify(payload)} --json`);
     const { id } = JSON.parse(asked).job;
-    const copies = (index: number) => readdirSync(path.join(at(index).dataDir, 'node', 'pools', 'local')).filter((name) => name.includes(id));
+    const copies = (index: number) =>
+      readdirSync(path.join(at(index).dataDir, 'node', 'pools', 'local')).filter((name) => name.includes(id));
     await expect.poll(() => copies(0).length, { ...SOON, interval: 5 }).toBeGreaterThan(0);
     // The host that is to keep it: whichever replica runs the job, the attempt ends.
     await at(1).killAll();
@@ -99,7 +105,9 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
     for (const { pid } of nodeProcessesBelow(at(0).dataDir)) process.kill(pid, 'SIGKILL');
     rmSync(path.join(at(0).dataDir, 'node'), { recursive: true });
     await expect.poll(async () => (await at(2).quorate(['node', 'list'])).stdout, SOON).toMatch(/quorate-0 +not.ready/);
-    expect(await said(2, `vm backup restore ${id} --name web2 --node quorate-2 --start`)).toContain('as VM web2 on node quorate-2. The VM is running.');
+    expect(await said(2, `vm backup restore ${id} --name web2 --node quorate-2 --start`)).toContain(
+      'as VM web2 on node quorate-2. The VM is running.',
+    );
     expect(await typed('web2', 'D')).toBe('disk 3');
     expect(await said(1, `vm backup show ${id}`)).toContain('| Hello from the tiny guest');
   });

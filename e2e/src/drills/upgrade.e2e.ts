@@ -24,7 +24,8 @@ const NEXT = '9.9.9';
 const three = ['quorate-0', 'quorate-1', 'quorate-2'];
 const [from, ...way] = (['stale', '3.5', '3.6', '3.7'] as const).map(otherEtcd);
 
-const statusAt = async (replica: Replica): Promise<UpgradeStatus | null> => UpgradeOutputSchema.parse(await replica.ask('upgrade.status')).upgrade;
+const statusAt = async (replica: Replica): Promise<UpgradeStatus | null> =>
+  UpgradeOutputSchema.parse(await replica.ask('upgrade.status')).upgrade;
 
 /** What systemd does with the status that a daemon ends with where its program was exchanged. */
 const supervise = (replicas: readonly Replica[]): void => {
@@ -43,10 +44,17 @@ describe('upgrading three replicas', () => {
     for (const one of [dir, installed]) rmSync(one, { recursive: true, force: true });
   });
   const programs = {
-    executable: (name: 'quorated' | 'quorate') => (name === 'quorated' ? path.join(installed, 'quorated.mjs') : executable(name)),
+    executable: (name: 'quorated' | 'quorate') =>
+      name === 'quorated' ? path.join(installed, 'quorated.mjs') : executable(name),
     childEnv: (extra = {}) => childEnv({ PATH: `${from?.dir}:${process.env['PATH']}`, ...extra }),
   };
-  const present = useCluster('upgrade', { count: 3, block: 111, story: true, programs, config: { workers: { backup: { dir } } } });
+  const present = useCluster('upgrade', {
+    count: 3,
+    block: 111,
+    story: true,
+    programs,
+    config: { workers: { backup: { dir } } },
+  });
 
   it('brings all to the next programs, one after the other', { timeout: 400_000 }, async () => {
     const cluster = present();
@@ -58,10 +66,16 @@ describe('upgrading three replicas', () => {
     const program = path.join(installed, 'dist/quorated-program.js');
     writeFileSync(program, readFileSync(program, 'latin1').replaceAll(`"${QUORATE_VERSION}"`, `"${NEXT}"`), 'latin1');
     const named = way.map(({ dir: at }) => path.join(at, 'etcd'));
-    expectSuccess('a snapshot', await cluster.replica(0).quorate(['backup', 'create', '--replica', cluster.replica(0).name, '--wait']));
+    expectSuccess(
+      'a snapshot',
+      await cluster.replica(0).quorate(['backup', 'create', '--replica', cluster.replica(0).name, '--wait']),
+    );
     const snapshot = readdirSync(dir, { recursive: true, encoding: 'utf8' }).find((name) => name.endsWith('.db')) ?? '';
     const writes = startClientWrites(cluster);
-    const begun = expectSuccess('start', await cluster.replica(1).quorate(['upgrade', 'start', '--etcd', ...named, '--yes', '--no-wait', '--json']));
+    const begun = expectSuccess(
+      'start',
+      await cluster.replica(1).quorate(['upgrade', 'start', '--etcd', ...named, '--yes', '--no-wait', '--json']),
+    );
     const rounds = [{ program: 'quorate', version: NEXT }, ...way.map(({ version }) => ({ program: 'etcd', version }))];
     expect(UpgradeOutputSchema.parse(JSON.parse(begun.stdout)).upgrade?.rounds).toMatchObject(rounds);
     // Whatever else restarts replicas keeps away. The leader is asked: it restarts last.
@@ -77,7 +91,8 @@ describe('upgrading three replicas', () => {
       async () => {
         supervise(cluster.replicas);
         const now = await statusAt(cluster.replica(0));
-        if (now !== null && now.now !== told) process.stderr.write(`${Math.round(performance.now() - startedAt)} ms: ${now.state} ${now.now}\n`);
+        if (now !== null && now.now !== told)
+          process.stderr.write(`${Math.round(performance.now() - startedAt)} ms: ${now.state} ${now.now}\n`);
         told = now?.now ?? told;
         return now?.state === 'done' || now?.state === 'stopped';
       },
@@ -86,7 +101,10 @@ describe('upgrading three replicas', () => {
     const seen = await writes.stop();
     process.stderr.write(`${JSON.stringify(seen)}\n`);
     const last = way.at(-1)?.version;
-    expect(await statusAt(cluster.replica(2))).toMatchObject({ state: 'done', replicas: three.map(() => ({ quorate: NEXT, etcd: last })) });
+    expect(await statusAt(cluster.replica(2))).toMatchObject({
+      state: 'done',
+      replicas: three.map(() => ({ quorate: NEXT, etcd: last })),
+    });
     expect(seen.failed).toEqual([]);
   });
 });

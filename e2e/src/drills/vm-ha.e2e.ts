@@ -27,11 +27,19 @@ if (!canRun) process.stderr.write('skipped: vm-ha takes root, network namespaces
 
 /** Both by the kernel's clock since the boot, to a hundredth of a second. */
 const uptimeMs = (): number => Number.parseFloat(readFileSync('/proc/uptime', 'utf8')) * 1_000;
-const bornMs = (pid: number): number => Number(readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ')[19]) * 10;
+const bornMs = (pid: number): number =>
+  Number(readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ')[19]) * 10;
 
 describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 }, () => {
   const config = { node: { heartbeat: '2s', lease: `${LEASE_MS / 1_000}s` } };
-  const present = useCluster('vm-ha', { count: REPLICAS + HOSTS, founders: REPLICAS, block: 151, isolated: true, story: true, config });
+  const present = useCluster('vm-ha', {
+    count: REPLICAS + HOSTS,
+    founders: REPLICAS,
+    block: 151,
+    isolated: true,
+    story: true,
+    config,
+  });
   const world = createNodeHosts();
   afterAll(() => world.close());
   const hosts: NodeHost[] = [];
@@ -39,9 +47,18 @@ describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 },
   const hostAt = (index: number): NodeHost => hosts[index % HOSTS] as NodeHost;
   const cableOf = (host: NodeHost): number => REPLICAS + hosts.indexOf(host);
   const allReady = () => Promise.all(hosts.map(({ name }) => at().untilNode(name, 'ready')));
-  const pidOf = (name: string) => waitFor(async () => (await at().vm(name)).pid, { timeoutMs: 30_000, what: `the process of ${name}` });
+  const pidOf = (name: string) =>
+    waitFor(async () => (await at().vm(name)).pid, { timeoutMs: 30_000, what: `the process of ${name}` });
   const create = async (name: string, host: NodeHost, more: object = {}): Promise<number> => {
-    await at().task('create', { name, node: host.name, image: 'tiny', memoryBytes: 16 * 2 ** 20, nics: [], ha: true, ...more });
+    await at().task('create', {
+      name,
+      node: host.name,
+      image: 'tiny',
+      memoryBytes: 16 * 2 ** 20,
+      nics: [],
+      ha: true,
+      ...more,
+    });
     return pidOf(name);
   };
   const startsOf = async (name: string) => (await at().events(name)).filter(({ type }) => type === 'vm.started').length;
@@ -83,13 +100,24 @@ describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 },
     for (const dir of [storage, pool]) mkdirSync(dir);
     for (let index = 0; index < HOSTS; index += 1) {
       const command = ['unshare', '--mount', 'bindfs', '-f', '-o', 'attr_timeout=0,entry_timeout=0', storage, pool];
-      const { pid } = world.group.start({ command, env: childEnv(), logFile: path.join(cluster.dir, 'bindfs.log'), deathSignal: 'SIGKILL' });
-      await waitFor(() => readFileSync(`/proc/${pid}/mounts`, 'utf8').includes(` ${pool} fuse`), { timeoutMs: 10_000, what: 'a mount' });
+      const { pid } = world.group.start({
+        command,
+        env: childEnv(),
+        logFile: path.join(cluster.dir, 'bindfs.log'),
+        deathSignal: 'SIGKILL',
+      });
+      await waitFor(() => readFileSync(`/proc/${pid}/mounts`, 'utf8').includes(` ${pool} fuse`), {
+        timeoutMs: 10_000,
+        what: 'a mount',
+      });
       const enter = [...(cluster.namespaces?.networkOf(REPLICAS + index).enter ?? []), `--mount=/proc/${pid}/ns/mnt`];
       hosts.push(await world.add(cluster, `host-${index}`, enter));
     }
     await allReady();
-    expect(await at().sharePool('shared', { path: pool, nodes: hosts.map(({ name }) => name) })).toMatchObject({ isShared: true, supportsLocks: false });
+    expect(await at().sharePool('shared', { path: pool, nodes: hosts.map(({ name }) => name) })).toMatchObject({
+      isShared: true,
+      supportsLocks: false,
+    });
   });
 
   it('run twice when agent and guard are both out: the control', async () => {
@@ -110,7 +138,11 @@ describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 },
     const seen: { fault: Fault; afterMs: number; gapMs: number }[] = [];
     for (let round = 0; round < ROUNDS; round += 1) {
       await allReady();
-      const victims = FAULTS.map((fault, index) => ({ fault, host: hostAt(round + index), name: `vm-${round}-${index}` }));
+      const victims = FAULTS.map((fault, index) => ({
+        fault,
+        host: hostAt(round + index),
+        name: `vm-${round}-${index}`,
+      }));
       const pids = await Promise.all(victims.map(({ name, host }) => create(name, host)));
       // At another moment between two renewals each time.
       await sleep(1_000 + (round * 1_000) / ROUNDS);
@@ -139,7 +171,12 @@ describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 },
   it('start in their order, and those that people have stopped do not', async () => {
     await allReady();
     const host = hostAt(0);
-    await Promise.all([create('web', host, { startOrder: 2 }), create('zdb', host, { startOrder: 1 }), create('off', host), create('late', host)]);
+    await Promise.all([
+      create('web', host, { startOrder: 2 }),
+      create('zdb', host, { startOrder: 1 }),
+      create('off', host),
+      create('late', host),
+    ]);
     await at().task('stop', { name: 'off', force: true });
     await host.kill();
     // Asked for while its claim still runs.
@@ -148,7 +185,8 @@ describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 },
     const second = await at().untilEvent('web', 'vm.started');
     expect(bornMs(await pidOf('zdb'))).toBeLessThan(bornMs(await pidOf('web')));
     expect([first.detail, second.detail].filter((detail) => detail.includes(host.name))).toEqual([]);
-    for (const name of ['off', 'late']) expect((await at().events(name)).map(({ type }) => type)).toEqual(['vm.created', 'vm.stopped']);
+    for (const name of ['off', 'late'])
+      expect((await at().events(name)).map(({ type }) => type)).toEqual(['vm.created', 'vm.stopped']);
   });
 
   it('are started and deleted by people while their host is lost, which forgets them when it is back', async () => {
@@ -157,7 +195,10 @@ describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 },
     await remove('late');
     hostAt(0).start();
     await allReady();
-    const kept = () => readdirSync(path.join(hostAt(0).dir, 'node/machines'), { recursive: true }).filter((name) => String(name).endsWith('console.log'));
+    const kept = () =>
+      readdirSync(path.join(hostAt(0).dir, 'node/machines'), { recursive: true }).filter((name) =>
+        String(name).endsWith('console.log'),
+      );
     await expect.poll(kept, { timeout: 20_000 }).toEqual([]);
     await expect(at().vm('late')).rejects.toThrow('NOT_FOUND');
   });
@@ -175,15 +216,22 @@ describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 },
     const { gapMs, node } = await failOver('web', await pidOf('web'), () => strike(host, 'frozen'));
     await heal(host, 'frozen');
     expect([gapMs > 0, node === host.name]).toEqual([true, false]);
-    const told = (await at().events('web')).filter(({ type }) => type === 'vm.migrated' || type === 'vm.restarted').map(({ detail }) => detail);
-    expect(told.slice(1)).toEqual([expect.stringContaining('(live migration)'), expect.stringContaining(`${host.name} is unreachable`)]);
+    const told = (await at().events('web'))
+      .filter(({ type }) => type === 'vm.migrated' || type === 'vm.restarted')
+      .map(({ detail }) => detail);
+    expect(told.slice(1)).toEqual([
+      expect.stringContaining('(live migration)'),
+      expect.stringContaining(`${host.name} is unreachable`),
+    ]);
   });
 
   it('stay off when their guest has powered off, and all end and come back with the quorum', async () => {
     const { node, id } = await at().vm('zdb');
     const dir = path.join(present().dir, node, 'node/machines', id);
     // A guest that still boots does not hear the button.
-    const isOff = async () => (await askMachine(dir, 'system_powerdown').catch(() => null)) === null && (await at().vm('zdb')).state === 'powered-off';
+    const isOff = async () =>
+      (await askMachine(dir, 'system_powerdown').catch(() => null)) === null &&
+      (await at().vm('zdb')).state === 'powered-off';
     await waitFor(isOff, { timeoutMs: 60_000, what: 'the guest to power off' });
     await at().task('start', { name: 'off' });
     const pid = await pidOf('off');
@@ -197,7 +245,11 @@ describe.runIf(canRun)('machines that outlive their host', { timeout: 120_000 },
     await waitFor(() => !isAlive(pid), { timeoutMs: 30_000, what: 'the guard to end it' });
     resume();
     await at().untilEvent('off', 'vm.started', starts + 1);
-    expect([(await at().vm('off')).state, (await at().vm('zdb')).state, await startsOf('zdb')]).toEqual(['running', 'powered-off', 1]);
+    expect([(await at().vm('off')).state, (await at().vm('zdb')).state, await startsOf('zdb')]).toEqual([
+      'running',
+      'powered-off',
+      1,
+    ]);
   });
 });
 
@@ -217,7 +269,14 @@ describe.runIf(hasQemu())('three replicas that are nodes', { timeout: 180_000 },
     const index = nodes.indexOf(members.find(({ id }) => id === leaderId)?.name ?? '');
     const leader = cluster.replica(index);
     const at = machinesAt(cluster.replica((index + 1) % REPLICAS));
-    await at.task('create', { name: 'db', node: leader.name, image: 'tiny', memoryBytes: 16 * 2 ** 20, nics: [], ha: true });
+    await at.task('create', {
+      name: 'db',
+      node: leader.name,
+      image: 'tiny',
+      memoryBytes: 16 * 2 ** 20,
+      nics: [],
+      ha: true,
+    });
     const { pid } = await at.vm('db');
     const sinceMs = Date.now();
     // A frozen etcd does not hear that its daemon has ended.
@@ -227,6 +286,8 @@ describe.runIf(hasQemu())('three replicas that are nodes', { timeout: 180_000 },
     expect(isAlive(pid ?? process.pid)).toBe(false);
     const started = await at.untilEvent('db', 'vm.started');
     expect(await at.vm('db')).toMatchObject({ state: 'running', node: expect.not.stringMatching(leader.name) });
-    process.stderr.write(`the leader frozen: runs elsewhere after ${((Date.parse(started.at) - sinceMs) / 1_000).toFixed(2)} s\n`);
+    process.stderr.write(
+      `the leader frozen: runs elsewhere after ${((Date.parse(started.at) - sinceMs) / 1_000).toFixed(2)} s\n`,
+    );
   });
 });

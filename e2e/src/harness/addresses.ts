@@ -20,7 +20,10 @@ export const DEFAULT_PORTS = { peer: 2380, client: 2379, replica: 8443, public: 
 export const FIRST_HOST = 11;
 
 /** Address number `index` of a block: 127.0.<block>.<first + index> with default ports, or 127.0.0.1 with own ports. */
-export const replicaAddress = (range: { block: number; first: number; wholeLoopback: boolean }, index: number): ReplicaAddress => {
+export const replicaAddress = (
+  range: { block: number; first: number; wholeLoopback: boolean },
+  index: number,
+): ReplicaAddress => {
   if (range.wholeLoopback) {
     const host = `127.0.${range.block}.${range.first + index}`;
     return {
@@ -34,7 +37,14 @@ export const replicaAddress = (range: { block: number; first: number; wholeLoopb
   }
   // 40 ports for a block of ten replicas, in the registered range that no system hands out by itself.
   const base = 20_000 + range.block * 40 + index * 4;
-  return { host: '127.0.0.1', clientHost: '127.0.0.1', peerPort: base, clientPort: base + 1, replicaPort: base + 2, publicPort: base + 3 };
+  return {
+    host: '127.0.0.1',
+    clientHost: '127.0.0.1',
+    peerPort: base,
+    clientPort: base + 1,
+    replicaPort: base + 2,
+    publicPort: base + 3,
+  };
 };
 
 /** Whether 127.0.0.x can be listened on without set-up. */
@@ -54,7 +64,9 @@ export const isPortFree = (host: string, port: number): Promise<boolean> =>
   });
 
 /** The four listeners of a replica, for messages and checks. */
-export const listenersOf = (address: ReplicaAddress): readonly { readonly host: string; readonly port: number; readonly what: string }[] => [
+export const listenersOf = (
+  address: ReplicaAddress,
+): readonly { readonly host: string; readonly port: number; readonly what: string }[] => [
   { host: address.host, port: address.peerPort, what: 'etcd peer' },
   { host: address.clientHost, port: address.clientPort, what: 'etcd client' },
   { host: address.host, port: address.replicaPort, what: 'replica listener' },
@@ -72,7 +84,9 @@ export const freeBlock = async (wanted: {
   readonly wholeLoopback: boolean;
 }): Promise<number> => {
   for (let block = wanted.block; block < 256; block += SPARE_BLOCK_STEP) {
-    const listeners = Array.from({ length: wanted.count }, (_, index) => listenersOf(replicaAddress({ ...wanted, block }, index))).flat();
+    const listeners = Array.from({ length: wanted.count }, (_, index) =>
+      listenersOf(replicaAddress({ ...wanted, block }, index)),
+    ).flat();
     const free = await Promise.all(listeners.map(({ host, port }) => isPortFree(host, port)));
     if (free.every(Boolean)) return block;
   }

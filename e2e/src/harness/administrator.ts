@@ -22,8 +22,13 @@ export const readPassword = (home: Replica): string => readFileSync(passwordFile
 /** Makes administrator and API token unless an earlier run did. The replica must be up. */
 export const makeAdministrator = async (home: Replica): Promise<void> => {
   if (existsSync(apiTokenFile(home))) return;
-  if (!existsSync(passwordFile(home))) writeFileSync(passwordFile(home), `${randomBytes(15).toString('base64url')}\n`, { mode: 0o600 });
-  const asked = { userName: ADMINISTRATOR, password: readPassword(home), apiToken: { name: 'the harness', role: 'admin' } };
+  if (!existsSync(passwordFile(home)))
+    writeFileSync(passwordFile(home), `${randomBytes(15).toString('base64url')}\n`, { mode: 0o600 });
+  const asked = {
+    userName: ADMINISTRATOR,
+    password: readPassword(home),
+    apiToken: { name: 'the harness', role: 'admin' },
+  };
   const { apiToken } = InitOutputSchema.parse(await home.tell('access.init', asked));
   writeFileSync(apiTokenFile(home), `${apiToken?.plaintext}\n`, { mode: 0o600 });
 };

@@ -1,7 +1,13 @@
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { type BrowserContext, type Browser as Chromium, type ConsoleMessage, chromium, type Page } from '@playwright/test';
+import {
+  type BrowserContext,
+  type Browser as Chromium,
+  type ConsoleMessage,
+  chromium,
+  type Page,
+} from '@playwright/test';
 import { testDir } from './paths';
 import { saveTraceBeforeClose, startTrace } from './traces';
 
@@ -21,7 +27,12 @@ export type Browser = {
   readonly close: () => Promise<void>;
 };
 
-const CANDIDATES = ['/usr/bin/chromium-headless-shell', '/usr/bin/chromium', '/usr/bin/chromium-browser', '/usr/bin/google-chrome'];
+const CANDIDATES = [
+  '/usr/bin/chromium-headless-shell',
+  '/usr/bin/chromium',
+  '/usr/bin/chromium-browser',
+  '/usr/bin/google-chrome',
+];
 /** No calls home: on a closed network each would fail, and be retried. Without a sandbox, since tests may run as root. */
 export const CHROMIUM_FLAGS = [
   '--no-sandbox',
@@ -34,7 +45,8 @@ export const CHROMIUM_FLAGS = [
 ];
 
 /** The Chromium to use: CHROME_PATH, else the system's; null when there is none. */
-export const chromiumPath = (): string | null => [process.env['CHROME_PATH'], ...CANDIDATES].find((file) => file !== undefined && existsSync(file)) ?? null;
+export const chromiumPath = (): string | null =>
+  [process.env['CHROME_PATH'], ...CANDIDATES].find((file) => file !== undefined && existsSync(file)) ?? null;
 
 /** Launches Chromium without a window. */
 export const launchBrowser = async (executablePath: string, flags: readonly string[] = []): Promise<Browser> => {
@@ -44,7 +56,9 @@ export const launchBrowser = async (executablePath: string, flags: readonly stri
 };
 
 /** One Chromium for many test files: `endpoint` is for `joinBrowser`. */
-export const serveBrowser = async (executablePath: string): Promise<{ readonly endpoint: string; readonly close: () => Promise<void> }> => {
+export const serveBrowser = async (
+  executablePath: string,
+): Promise<{ readonly endpoint: string; readonly close: () => Promise<void> }> => {
   const home = makeHome();
   const server = await chromium.launchServer(optionsOf(executablePath, home));
   return {
@@ -57,7 +71,8 @@ export const serveBrowser = async (executablePath: string): Promise<{ readonly e
 };
 
 /** Pages of a Chromium that somebody else launched, and will end. */
-export const joinBrowser = async (endpoint: string): Promise<Browser> => withPages(await chromium.connect(endpoint), () => undefined);
+export const joinBrowser = async (endpoint: string): Promise<Browser> =>
+  withPages(await chromium.connect(endpoint), () => undefined);
 
 const makeHome = (): string => mkdtempSync(path.join(tmpdir(), 'quorate-chromium-'));
 const removeHome = (home: string): void => rmSync(home, { recursive: true, force: true, maxRetries: 5 });
@@ -105,7 +120,8 @@ const withPages = (browser: Chromium, onClosed: () => void): Browser => {
 
 /** A page whose replica is slow to answer asks the others too, and the browser itself logs each address where nobody listens: no fault of the page. */
 const isDeadReplica = (message: ConsoleMessage, page: Page): boolean =>
-  message.text().endsWith('net::ERR_CONNECTION_REFUSED') && !message.location().url.startsWith(new URL(page.url()).origin);
+  message.text().endsWith('net::ERR_CONNECTION_REFUSED') &&
+  !message.location().url.startsWith(new URL(page.url()).origin);
 
 /** Writes a picture of the whole page, from its top, to .quorate/test/screenshots, where QUORATE_PICTURES=1 asks for it: no test looks at them. */
 export const takePicture = async (page: Page, name: string): Promise<void> => {

@@ -55,7 +55,10 @@ export const createCluster = async (options: ClusterOptions): Promise<Cluster> =
   const namespaces = options.isolated ? await createNamespaces(group, options) : null;
   const { founders = 1 } = options;
   const nameOf = (index: number): string => `quorate-${index}`;
-  const together = Array.from({ length: founders }, (_, index) => `${nameOf(index)}=${peerUrlOf(addressOf(options, index))}`).join(',');
+  const together = Array.from(
+    { length: founders },
+    (_, index) => `${nameOf(index)}=${peerUrlOf(addressOf(options, index))}`,
+  ).join(',');
   const replicas = Array.from({ length: options.count }, (_, index) =>
     createReplica(group, {
       name: nameOf(index),
@@ -95,7 +98,8 @@ export const createCluster = async (options: ClusterOptions): Promise<Cluster> =
       await makeAdministrator(first);
       return first;
     },
-    logs: (linesEach) => replicas.map((one) => `===== ${one.name} (${one.logFile})\n${one.logTail(linesEach)}`).join('\n'),
+    logs: (linesEach) =>
+      replicas.map((one) => `===== ${one.name} (${one.logFile})\n${one.logTail(linesEach)}`).join('\n'),
     close: async ({ keepFiles = false } = {}) => {
       await group.killAll();
       await cutPower(options.dir);
@@ -108,6 +112,16 @@ export const createCluster = async (options: ClusterOptions): Promise<Cluster> =
 
 const addressOf = (options: ClusterOptions, index: number): ReplicaAddress => {
   if (options.isolated)
-    return { host: `10.99.${options.block}.${index + 1}`, clientHost: '127.0.0.1', peerPort: 2380, clientPort: 2379, replicaPort: 8443, publicPort: 8080 };
-  return replicaAddress({ block: options.block, first: options.first ?? FIRST_HOST, wholeLoopback: options.wholeLoopback }, index);
+    return {
+      host: `10.99.${options.block}.${index + 1}`,
+      clientHost: '127.0.0.1',
+      peerPort: 2380,
+      clientPort: 2379,
+      replicaPort: 8443,
+      publicPort: 8080,
+    };
+  return replicaAddress(
+    { block: options.block, first: options.first ?? FIRST_HOST, wholeLoopback: options.wholeLoopback },
+    index,
+  );
 };

@@ -75,12 +75,18 @@ export const configText = (config: ReplicaConfig): string => {
       rebuild_corrupt: config.rebuildCorrupt,
     },
     maintenance: config.hashInterval === undefined ? undefined : { hash_interval: config.hashInterval },
-    workers: config.isAsShipped ? config.workers : { ...config.workers, backup: { enabled: false, ...(config.workers?.backup as Tree | undefined) } },
+    workers: config.isAsShipped
+      ? config.workers
+      : { ...config.workers, backup: { enabled: false, ...(config.workers?.backup as Tree | undefined) } },
   });
 };
 
 const toYaml = (tree: Tree, indent = ''): string =>
   Object.entries(tree)
     .filter(([, value]) => value !== undefined)
-    .map(([key, value]) => (typeof value === 'object' ? `${indent}${key}:\n${toYaml(value, `${indent}  `)}` : `${indent}${key}: ${JSON.stringify(value)}\n`))
+    .map(([key, value]) =>
+      typeof value === 'object'
+        ? `${indent}${key}:\n${toYaml(value, `${indent}  `)}`
+        : `${indent}${key}: ${JSON.stringify(value)}\n`,
+    )
     .join('');

@@ -22,7 +22,8 @@ export type ContainerEngine = {
   readonly close: () => Promise<void>;
 };
 
-const COMPOSE = 'compose() { if command -v docker-compose > /dev/null; then docker-compose "$@"; else docker compose "$@"; fi; }';
+const COMPOSE =
+  'compose() { if command -v docker-compose > /dev/null; then docker-compose "$@"; else docker compose "$@"; fi; }';
 const BASE_IMAGE = 'quorate-test-base';
 /** The DNS forwarder of slirp4netns; see its manual page. */
 const SLIRP_DNS = '10.0.2.3';
@@ -51,17 +52,28 @@ END`;
  * @throws Error With what to install, if a tool is missing.
  */
 export const startContainerEngine = async (dataDir?: string): Promise<ContainerEngine> => {
-  const found = await runCommand(['sh', '-ec', `${COMPOSE}; command -v dockerd; command -v slirp4netns; compose version`], { env: childEnv() });
-  if (found.code !== 0) throw new Error('Docker, Compose and slirp4netns are needed: apt-get install docker.io docker-compose slirp4netns');
+  const found = await runCommand(
+    ['sh', '-ec', `${COMPOSE}; command -v dockerd; command -v slirp4netns; compose version`],
+    { env: childEnv() },
+  );
+  if (found.code !== 0)
+    throw new Error('Docker, Compose and slirp4netns are needed: apt-get install docker.io docker-compose slirp4netns');
   // Not below the checkout: the path of a socket has 107 bytes at most.
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-docker-'));
   const env = childEnv({ DOCKER_HOST: `unix://${dir}/socket`, COMPOSE_PROJECT_NAME: 'quorate', BASE_IMAGE });
   const start = `ip link set lo up; exec dockerd --dns ${SLIRP_DNS} --data-root "$1" --exec-root "$0/run" --pidfile "$0/pid" -H "$DOCKER_HOST"`;
-  const engine = spawn('unshare', ['--net', '--mount', 'sh', '-ec', start, dir, dataDir ?? path.join(dir, 'data')], { env, stdio: 'ignore' });
+  const engine = spawn('unshare', ['--net', '--mount', 'sh', '-ec', start, dir, dataDir ?? path.join(dir, 'data')], {
+    env,
+    stdio: 'ignore',
+  });
   const children = [{ child: engine, exited: once(engine, 'exit') }];
   const run = (command: string, timeoutMs = 300_000) =>
-    runCommand(['nsenter', `--net=/proc/${engine.pid}/ns/net`, 'sh', '-ec', `cd "$0"; ${COMPOSE}; ${command}`, repoRoot()], { env, timeoutMs });
-  const must: ContainerEngine['must'] = async (command, { timeoutMs } = {}) => expectSuccess(command, await run(command, timeoutMs)).stdout;
+    runCommand(
+      ['nsenter', `--net=/proc/${engine.pid}/ns/net`, 'sh', '-ec', `cd "$0"; ${COMPOSE}; ${command}`, repoRoot()],
+      { env, timeoutMs },
+    );
+  const must: ContainerEngine['must'] = async (command, { timeoutMs } = {}) =>
+    expectSuccess(command, await run(command, timeoutMs)).stdout;
   const close = async (): Promise<void> => {
     for (const { child, exited } of children) {
       child.kill('SIGTERM');
@@ -70,13 +82,28 @@ export const startContainerEngine = async (dataDir?: string): Promise<ContainerE
     rmSync(dir, { recursive: true, force: true });
   };
   try {
-    await waitFor(async () => (await run('docker ps')).code === 0, { timeoutMs: 60_000, everyMs: 250, what: 'Docker to answer' });
-    const slirp = spawn('slirp4netns', ['--configure', '--disable-host-loopback', String(engine.pid), 'tap0'], { env, stdio: 'ignore' });
+    await waitFor(async () => (await run('docker ps')).code === 0, {
+      timeoutMs: 60_000,
+      everyMs: 250,
+      what: 'Docker to answer',
+    });
+    const slirp = spawn('slirp4netns', ['--configure', '--disable-host-loopback', String(engine.pid), 'tap0'], {
+      env,
+      stdio: 'ignore',
+    });
     children.push({ child: slirp, exited: once(slirp, 'exit') });
-    await waitFor(async () => (await must('ip route show default')) !== '', { timeoutMs: 60_000, everyMs: 250, what: 'the route through slirp4netns' });
+    await waitFor(async () => (await must('ip route show default')) !== '', {
+      timeoutMs: 60_000,
+      everyMs: 250,
+      what: 'the route through slirp4netns',
+    });
   } catch (error) {
     await close();
     throw error;
   }
-  return { must, buildBaseImage: async ({ debianImage, packages }) => void (await must(baseImageScript(debianImage, packages))), close };
+  return {
+    must,
+    buildBaseImage: async ({ debianImage, packages }) => void (await must(baseImageScript(debianImage, packages))),
+    close,
+  };
 };

@@ -17,7 +17,8 @@ export const limitWithCgroup = (replica: Replica, share: number): CpuLimit | nul
   if (process.platform !== 'linux' || pid === null) return null;
   const { home, parent, file, value } = quotaSettings(Math.round(share * QUOTA_PERIOD_US));
   const group = path.join(parent, `quorate-drill-${pid}`);
-  const move = (member: number | string, to: string): void => writeFileSync(path.join(to, 'cgroup.procs'), String(member));
+  const move = (member: number | string, to: string): void =>
+    writeFileSync(path.join(to, 'cgroup.procs'), String(member));
   const release = async (): Promise<void> => {
     if (!existsSync(group)) return;
     for (const member of readFileSync(path.join(group, 'cgroup.procs'), 'utf8').match(/\d+/g) ?? []) move(member, home);
@@ -40,7 +41,12 @@ const quotaSettings = (quotaUs: number) => {
   const own = readFileSync('/proc/self/cgroup', 'utf8');
   const version1 = /^\d+:(?:.*,)?cpu(?:,.*)?:(.*)$/m.exec(own)?.[1];
   if (version1 === undefined)
-    return { home: path.join(CGROUP_ROOT, /^0::(.*)$/m.exec(own)?.[1] ?? ''), parent: CGROUP_ROOT, file: 'cpu.max', value: `${quotaUs} ${QUOTA_PERIOD_US}` };
+    return {
+      home: path.join(CGROUP_ROOT, /^0::(.*)$/m.exec(own)?.[1] ?? ''),
+      parent: CGROUP_ROOT,
+      file: 'cpu.max',
+      value: `${quotaUs} ${QUOTA_PERIOD_US}`,
+    };
   const home = path.join(CGROUP_ROOT, 'cpu', version1);
   return { home, parent: home, file: 'cpu.cfs_quota_us', value: String(quotaUs) };
 };

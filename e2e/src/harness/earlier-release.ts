@@ -17,11 +17,29 @@ export const buildEarlierRelease = async (dir: string): Promise<string> => {
   rmSync(dir, { recursive: true, force: true });
   mkdirSync(path.join(dir, 'node_modules/@quorate'), { recursive: true });
   const archive = path.join(dir, 'source.tar');
-  const run = async (what: string, ...command: string[]) => expectSuccess(what, await runCommand(command, { env: process.env, timeoutMs: 180_000 }));
+  const run = async (what: string, ...command: string[]) =>
+    expectSuccess(what, await runCommand(command, { env: process.env, timeoutMs: 180_000 }));
   const sources = ['apps/daemon', 'packages/core', 'tsconfig.base.json'];
-  await run(`reading ${EARLIER_RELEASE.version} from git`, 'git', '-C', repoRoot(), 'archive', '--output', archive, EARLIER_RELEASE.commit, ...sources);
+  await run(
+    `reading ${EARLIER_RELEASE.version} from git`,
+    'git',
+    '-C',
+    repoRoot(),
+    'archive',
+    '--output',
+    archive,
+    EARLIER_RELEASE.commit,
+    ...sources,
+  );
   await run('unpacking it', 'tar', '-xf', archive, '-C', dir);
   symlinkSync(path.join(dir, 'packages/core'), path.join(dir, 'node_modules/@quorate/core'));
-  await run('building it', 'sh', '-c', 'cd "$0" && exec "$1" build.mjs', path.join(dir, 'apps/daemon'), process.execPath);
+  await run(
+    'building it',
+    'sh',
+    '-c',
+    'cd "$0" && exec "$1" build.mjs',
+    path.join(dir, 'apps/daemon'),
+    process.execPath,
+  );
   return path.join(dir, 'apps/daemon/dist');
 };

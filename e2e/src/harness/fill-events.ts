@@ -21,7 +21,13 @@ export const fillEvents = async (replica: Replica, count: number): Promise<void>
   for (let from = 0; from < count; from += BATCH) {
     const puts = Array.from({ length: Math.min(BATCH, count - from) }, (_, index) => putOf(from + index, newestMs));
     const input = `\n${puts.join('\n')}\n\n\n`;
-    expectSuccess('etcdctl txn', await runCommand(['etcdctl', ...etcdctlFlags(replica), 'txn'], { env: childEnv({ ETCDCTL_API: '3' }), stdin: input }));
+    expectSuccess(
+      'etcdctl txn',
+      await runCommand(['etcdctl', ...etcdctlFlags(replica), 'txn'], {
+        env: childEnv({ ETCDCTL_API: '3' }),
+        stdin: input,
+      }),
+    );
   }
 };
 
@@ -29,7 +35,15 @@ const putOf = (index: number, newestMs: number): string => {
   const atMs = newestMs - index * 120_000;
   const [type, detail] = KINDS[index % KINDS.length] ?? ['leader.changed', ''];
   const id = atMs.toString(16).padStart(12, '0') + randomBytes(4).toString('hex');
-  const event: QuorateEvent = { v: 1, id, type, event_src_id: `past-${index % 3}`, at: new Date(atMs).toISOString(), subject: `past-${index % 7}`, detail };
+  const event: QuorateEvent = {
+    v: 1,
+    id,
+    type,
+    event_src_id: `past-${index % 3}`,
+    at: new Date(atMs).toISOString(),
+    subject: `past-${index % 7}`,
+    detail,
+  };
   // As the store keeps them: what is newest sorts first.
   const key = [...id].map((digit) => (15 - Number.parseInt(digit, 16)).toString(16)).join('');
   // Quoted once more: etcdctl takes a value with blanks in double quotes, with backslashes inside.

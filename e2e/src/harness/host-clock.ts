@@ -16,5 +16,13 @@ export const hasHostClocks = (): boolean => existsSync(LIBRARY);
 export const createHostClock = (file: string, offset = '+0'): HostClock => {
   const set = (to: string): void => writeFileSync(file, `${to}\n`);
   set(offset);
-  return { set, env: { LD_PRELOAD: LIBRARY, FAKETIME_TIMESTAMP_FILE: file, FAKETIME_CACHE_DURATION: '1', FAKETIME_DONT_FAKE_MONOTONIC: '1' } };
+  return {
+    set,
+    env: {
+      LD_PRELOAD: LIBRARY,
+      FAKETIME_TIMESTAMP_FILE: file,
+      FAKETIME_CACHE_DURATION: '1',
+      FAKETIME_DONT_FAKE_MONOTONIC: '1',
+    },
+  };
 };

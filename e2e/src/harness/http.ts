@@ -2,7 +2,9 @@ import { type Agent, request as httpRequest, type IncomingHttpHeaders } from 'no
 import { request as httpsRequest } from 'node:https';
 
 /** Where to send a request: an address, or the unix socket of a forwarder into a network namespace. */
-export type HttpTarget = { readonly host: string; readonly port: number; readonly isTls?: boolean } | { readonly socketPath: string; readonly isTls?: boolean };
+export type HttpTarget =
+  | { readonly host: string; readonly port: number; readonly isTls?: boolean }
+  | { readonly socketPath: string; readonly isTls?: boolean };
 
 export type HttpCall = {
   readonly method?: 'GET' | 'POST' | 'DELETE' | 'PATCH' | 'PUT' | 'HEAD' | 'OPTIONS';
@@ -39,7 +41,9 @@ export const httpCall = (target: HttpTarget, call: HttpCall): Promise<HttpAnswer
         headers: {
           accept: 'application/json',
           ...(call.token ? { authorization: `Bearer ${call.token}` } : {}),
-          ...(body === undefined ? {} : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) }),
+          ...(body === undefined
+            ? {}
+            : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) }),
           ...call.headers,
         },
       },

@@ -24,9 +24,18 @@ export const startIdentityProvider = async (options: {
   const issuer = `http://${options.host}:${(server.address() as AddressInfo).port}`;
   const clientSecret = randomBytes(24).toString('hex');
   const provider = new Provider(issuer, {
-    clients: [{ client_id: 'quorate', client_secret: clientSecret, redirect_uris: options.replicas.map(({ publicUrl }) => `${publicUrl}/sign-in`) }],
+    clients: [
+      {
+        client_id: 'quorate',
+        client_secret: clientSecret,
+        redirect_uris: options.replicas.map(({ publicUrl }) => `${publicUrl}/sign-in`),
+      },
+    ],
     claims: { openid: ['sub'], email: ['email'], profile: ['name', 'preferred_username', 'groups'] },
-    findAccount: async (_ctx: unknown, sub: string) => ({ accountId: sub, claims: async () => ({ ...options.people[sub], sub }) }),
+    findAccount: async (_ctx: unknown, sub: string) => ({
+      accountId: sub,
+      claims: async () => ({ ...options.people[sub], sub }),
+    }),
     cookies: { keys: [randomBytes(16).toString('hex')] },
   });
   server.on('request', provider.callback());
@@ -34,8 +43,17 @@ export const startIdentityProvider = async (options: {
     clientSecret,
     configure: (replica) => {
       replica.ensureConfig();
-      const oidc = { issuer, client_id: 'quorate', client_secret: clientSecret, label: 'Example ID', allow_insecure_issuer: true };
-      appendFileSync(replica.configFile, `access:\n  oidc: ${JSON.stringify({ ...oidc, role_map: { staff: 'operator', admins: 'admin' } })}\n`);
+      const oidc = {
+        issuer,
+        client_id: 'quorate',
+        client_secret: clientSecret,
+        label: 'Example ID',
+        allow_insecure_issuer: true,
+      };
+      appendFileSync(
+        replica.configFile,
+        `access:\n  oidc: ${JSON.stringify({ ...oidc, role_map: { staff: 'operator', admins: 'admin' } })}\n`,
+      );
     },
     close: () =>
       new Promise((resolve) => {

@@ -8,7 +8,9 @@ type EtcdName = keyof typeof versions;
 
 /** Why a version cannot be installed here; null: it can. */
 export const missingEtcd = (name: EtcdName): string | null =>
-  existsSync(path.join(directoryOf(name), 'etcd')) ? null : `etcd ${versions[name]} is missing: "npm run test:all" brings it`;
+  existsSync(path.join(directoryOf(name), 'etcd'))
+    ? null
+    : `etcd ${versions[name]} is missing: "npm run test:all" brings it`;
 
 export const installedEtcd = (dir: string) => ({
   dir,

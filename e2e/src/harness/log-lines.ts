@@ -1,8 +1,11 @@
 /** One line of the daemon's JSON log. */
-export type LogLine = { readonly time: string; readonly level: string; readonly msg: string } & Readonly<Record<string, unknown>>;
+export type LogLine = { readonly time: string; readonly level: string; readonly msg: string } & Readonly<
+  Record<string, unknown>
+>;
 
 /** The JSON lines of a daemon's output; text that is not JSON (errors for people) is left out. */
-export const logLines = (output: string): readonly LogLine[] => output.split('\n').flatMap((line) => (line.startsWith('{') ? parseLine(line) : []));
+export const logLines = (output: string): readonly LogLine[] =>
+  output.split('\n').flatMap((line) => (line.startsWith('{') ? parseLine(line) : []));
 
 const parseLine = (line: string): LogLine[] => {
   try {

@@ -13,7 +13,9 @@ export type NodeProcess = { readonly pid: number; readonly dir: string; readonly
 /** Whether both programs that a node needs are installed. */
 export const hasQemu = (): boolean =>
   process.platform === 'linux' &&
-  ['qemu-system-x86_64', 'qemu-img'].every((name) => (process.env['PATH'] ?? '').split(path.delimiter).some((dir) => existsSync(path.join(dir, name))));
+  ['qemu-system-x86_64', 'qemu-img'].every((name) =>
+    (process.env['PATH'] ?? '').split(path.delimiter).some((dir) => existsSync(path.join(dir, name))),
+  );
 
 /** Those that work in the directory of a node below `root`; a shell that somebody has there is not one. */
 export const nodeProcessesBelow = (root: string): readonly NodeProcess[] => {
@@ -40,7 +42,11 @@ export const cutPower = async (root: string): Promise<void> => {
   const found = nodeProcessesBelow(root);
   for (const { dir, isMachine } of found) if (isMachine) markBoot(dir);
   for (const { pid } of found) sendSignal(pid, 'SIGKILL');
-  await waitFor(() => !found.some(({ pid }) => isAlive(pid)), { timeoutMs: 30_000, everyMs: 10, what: `the machines below ${root} to end` });
+  await waitFor(() => !found.some(({ pid }) => isAlive(pid)), {
+    timeoutMs: 30_000,
+    everyMs: 10,
+    what: `the machines below ${root} to end`,
+  });
 };
 
 const markBoot = (machineDir: string): void => {
@@ -57,7 +63,10 @@ export const askMachine = async (dir: string, execute = 'query-status'): Promise
     socket.setTimeout(5_000, () => socket.destroy(new Error(`the QEMU in ${dir} is silent`)));
     for await (const line of createInterface({ input: socket })) {
       const said = JSON.parse(line) as { readonly QMP?: object; readonly return?: { readonly status?: string } };
-      if (said.QMP) socket.write([...new Set(['qmp_capabilities', execute, 'query-status'])].map((one) => `{"execute":"${one}"}\n`).join(''));
+      if (said.QMP)
+        socket.write(
+          [...new Set(['qmp_capabilities', execute, 'query-status'])].map((one) => `{"execute":"${one}"}\n`).join(''),
+        );
       if (said.return?.status !== undefined) return said.return.status;
     }
     throw new Error(`the QEMU in ${dir} has ended`);

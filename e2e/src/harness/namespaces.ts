@@ -32,7 +32,9 @@ export const hasNamespaces = async (): Promise<boolean> => {
   const probe = `qp${randomBytes(3).toString('hex')}`;
   const made = await ip(['netns', 'add', probe]);
   if (made.code !== 0) return false;
-  const entered = await runCommand(['nsenter', `--net=/run/netns/${probe}`, 'true'], { env: childEnv() }).catch(() => null);
+  const entered = await runCommand(['nsenter', `--net=/run/netns/${probe}`, 'true'], { env: childEnv() }).catch(
+    () => null,
+  );
   const bridged = await ip(['-n', probe, 'link', 'add', 'br0', 'type', 'bridge']);
   await ip(['netns', 'del', probe]);
   return entered?.code === 0 && bridged.code === 0;
@@ -45,7 +47,12 @@ const NOBODY = '02:00:00:00:00:01';
 
 export const createNamespaces = async (
   group: ProcessGroup,
-  options: { readonly dir: string; readonly count: number; readonly block: number; readonly config?: { readonly isMobile?: boolean } },
+  options: {
+    readonly dir: string;
+    readonly count: number;
+    readonly block: number;
+    readonly config?: { readonly isMobile?: boolean };
+  },
 ): Promise<Namespaces> => {
   const prefix = `q${randomBytes(3).toString('hex')}`;
   const hub = `${prefix}h`;
@@ -88,9 +95,17 @@ export const createNamespaces = async (
         options.config?.isMobile ? '127.0.0.1' : addressOf(index),
         '8080',
       ];
-      group.start({ command: forwarder, env: childEnv(), logFile: path.join(options.dir, `forwarder-${index}.log`), deathSignal: 'SIGKILL' });
+      group.start({
+        command: forwarder,
+        env: childEnv(),
+        logFile: path.join(options.dir, `forwarder-${index}.log`),
+        deathSignal: 'SIGKILL',
+      });
     }
-    await waitFor(() => names.every((_, index) => existsSync(socketOf(index))), { timeoutMs: 5_000, what: 'the forwarders into the network namespaces' });
+    await waitFor(() => names.every((_, index) => existsSync(socketOf(index))), {
+      timeoutMs: 5_000,
+      what: 'the forwarders into the network namespaces',
+    });
   } catch (error) {
     await close();
     throw error;
@@ -99,12 +114,16 @@ export const createNamespaces = async (
     networkOf: (index) => ({ enter: enterOf(index), publicSocket: socketOf(index) }),
     cut: (index) => must('-n', hub, 'link', 'set', `v${index}`, 'down'),
     heal: (index) => must('-n', hub, 'link', 'set', `v${index}`, 'up'),
-    cutFromOthers: (index) => eachWay(index, (from, to) => must('-n', from, 'neigh', 'replace', to, 'lladdr', NOBODY, 'dev', 'eth0', 'nud', 'permanent')),
+    cutFromOthers: (index) =>
+      eachWay(index, (from, to) =>
+        must('-n', from, 'neigh', 'replace', to, 'lladdr', NOBODY, 'dev', 'eth0', 'nud', 'permanent'),
+      ),
     healFromOthers: (index) => eachWay(index, (from, to) => must('-n', from, 'neigh', 'del', to, 'dev', 'eth0')),
     readdress: async (index, addresses) => {
       const name = names[index] ?? '';
       await must('-n', name, 'addr', 'flush', 'dev', 'eth0', 'scope', 'global');
-      for (const address of addresses) await must('-n', name, 'addr', 'add', address, 'dev', 'eth0', ...(address.includes(':') ? ['nodad'] : []));
+      for (const address of addresses)
+        await must('-n', name, 'addr', 'add', address, 'dev', 'eth0', ...(address.includes(':') ? ['nodad'] : []));
       // Every network is on the same cable: it takes no router to get from one to another.
       for (const family of new Set(addresses.map((address) => (address.includes(':') ? '-6' : '-4'))))
         await must(family, '-n', name, 'route', 'replace', 'default', 'dev', 'eth0');

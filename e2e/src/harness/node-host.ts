@@ -27,9 +27,11 @@ const processesWith = (...words: readonly string[]): number[] =>
 
 /** What people do and see at one replica. */
 export const machinesAt = (replica: Replica) => {
-  const stateOf = async (name: string) => ListNodesOutputSchema.parse(await replica.ask('nodes.list', {})).nodes.find((node) => node.name === name)?.state;
+  const stateOf = async (name: string) =>
+    ListNodesOutputSchema.parse(await replica.ask('nodes.list', {})).nodes.find((node) => node.name === name)?.state;
   const vm = async (name: string) => VmSchema.parse(await replica.ask('vms.get', { name }));
-  const events = async (subject: string) => ListEventsOutputSchema.parse(await replica.ask('events.list', { subject })).events.toReversed();
+  const events = async (subject: string) =>
+    ListEventsOutputSchema.parse(await replica.ask('events.list', { subject })).events.toReversed();
   const finish = async (id: string): Promise<void> => {
     const isDone = async (): Promise<boolean> => {
       const job = JobSchema.parse(await replica.ask('jobs.show', { id }));
@@ -42,15 +44,22 @@ export const machinesAt = (replica: Replica) => {
     stateOf,
     vm,
     events,
-    untilNode: (name: string, state: string) => waitFor(async () => (await stateOf(name)) === state, { ...PATIENCE, what: `${name} to be ${state}` }),
+    untilNode: (name: string, state: string) =>
+      waitFor(async () => (await stateOf(name)) === state, { ...PATIENCE, what: `${name} to be ${state}` }),
     /** The newest event of a subject, once there are `count` of its type. */
     untilEvent: (subject: string, type: string, count = 1) =>
-      waitFor(async () => (await events(subject)).filter((event) => event.type === type)[count - 1], { ...PATIENCE, what: `${type} of ${subject}` }),
+      waitFor(async () => (await events(subject)).filter((event) => event.type === type)[count - 1], {
+        ...PATIENCE,
+        what: `${type} of ${subject}`,
+      }),
     /** A change of a machine, to the end of its job. */
-    task: async (procedure: string, input: object): Promise<void> => finish(VmTaskSchema.parse(await replica.tell(`vms.${procedure}`, input)).jobId),
+    task: async (procedure: string, input: object): Promise<void> =>
+      finish(VmTaskSchema.parse(await replica.tell(`vms.${procedure}`, input)).jobId),
     /** Resolves when its trial is over. */
-    sharePool: async (name: string, where: { readonly path: string; readonly nodes: readonly string[] }): Promise<unknown> =>
-      replica.tell('pools.create', { name, shared: true, ...where }),
+    sharePool: async (
+      name: string,
+      where: { readonly path: string; readonly nodes: readonly string[] },
+    ): Promise<unknown> => replica.tell('pools.create', { name, shared: true, ...where }),
   };
 };
 
@@ -84,7 +93,9 @@ export const createNodeHosts = () => {
         logFile: `${dir}.log`,
         deathSignal: 'SIGKILL',
       });
-    const invite = async () => CreateJoinTokenOutputSchema.parse(await cluster.replica(0).tell('joinTokens.create', { kind: 'node' })).invitation;
+    const invite = async () =>
+      CreateJoinTokenOutputSchema.parse(await cluster.replica(0).tell('joinTokens.create', { kind: 'node' }))
+        .invitation;
     let agent = run('--invite', await invite(), '--name', name);
     return {
       name,

@@ -32,7 +32,13 @@ export const startObjectStore = async (bucket: string): Promise<ObjectStore> => 
   writeFileSync(secretFile, 'S3RVER', { mode: 0o600 });
   const { port } = server.address() as AddressInfo;
   return {
-    config: { endpoint: `http://127.0.0.1:${port}`, bucket, path_style: true, access_key_id: 'S3RVER', secret_access_key_path: secretFile },
+    config: {
+      endpoint: `http://127.0.0.1:${port}`,
+      bucket,
+      path_style: true,
+      access_key_id: 'S3RVER',
+      secret_access_key_path: secretFile,
+    },
     keys: () =>
       readdirSync(path.join(dir, bucket), { recursive: true, encoding: 'utf8' })
         .filter((file) => file.endsWith(SUFFIX))

@@ -11,7 +11,11 @@ import type { Cluster } from './cluster';
 export const chromiumOnOperatorHost = ({ namespaces, dir, replicas }: Cluster, executablePath: string): string => {
   if (namespaces === null) return executablePath;
   const trusted = replicas.map(({ publicUrl }) => publicUrl).join(',');
-  const command = [...namespaces.enterOperator, executablePath, `--unsafely-treat-insecure-origin-as-secure=${trusted}`];
+  const command = [
+    ...namespaces.enterOperator,
+    executablePath,
+    `--unsafely-treat-insecure-origin-as-secure=${trusted}`,
+  ];
   const file = path.join(dir, 'chromium');
   writeFileSync(file, `#!/bin/sh\nexec ${command.map((word) => `'${word}'`).join(' ')} "$@"\n`);
   chmodSync(file, 0o755);

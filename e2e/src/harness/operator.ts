@@ -69,13 +69,23 @@ export type Operator = {
 export const createOperator = (home: Replica): Operator => {
   const adminToken = () => readApiToken(home);
   const mint: Operator['mint'] = async (via, asked = {}) => {
-    const answer = await via.call({ method: 'POST', path: '/v1/nodes/join-tokens', token: adminToken(), body: { kind: 'cluster', ...asked } });
+    const answer = await via.call({
+      method: 'POST',
+      path: '/v1/nodes/join-tokens',
+      token: adminToken(),
+      body: { kind: 'cluster', ...asked },
+    });
     return CreateJoinTokenOutputSchema.parse(expectStatus(`minting a join token on ${via.name}`, answer, 201));
   };
-  const get = async (via: Replica, where: string) => expectStatus(`GET ${where} on ${via.name}`, await via.call({ path: where, token: adminToken() }), 200);
-  const members = async (via: Replica) => MemberListSchema.parse(withCurrentResponseNames(await get(via, '/v1/cluster/members')));
+  const get = async (via: Replica, where: string) =>
+    expectStatus(`GET ${where} on ${via.name}`, await via.call({ path: where, token: adminToken() }), 200);
+  const members = async (via: Replica) =>
+    MemberListSchema.parse(withCurrentResponseNames(await get(via, '/v1/cluster/members')));
   const waitVoters: Operator['waitVoters'] = (via, names, timeoutMs = 20_000) =>
-    waitFor(async () => assertVoters(await members(via), names), { timeoutMs, what: `${via.name} to list the voters ${names.join(', ')} and no learner` });
+    waitFor(async () => assertVoters(await members(via), names), {
+      timeoutMs,
+      what: `${via.name} to list the voters ${names.join(', ')} and no learner`,
+    });
   const join: Operator['join'] = async (joiner, asked = {}) => {
     joiner.ensureConfig();
     const ticket = asked.invitation === undefined ? await ticketArgs(joiner, asked) : ['--invite', asked.invitation];
@@ -88,9 +98,19 @@ export const createOperator = (home: Replica): Operator => {
     const minted = asked.minted ?? (await mint(via));
     const tokenFile = path.join(joiner.dir, 'join-token');
     if (!asked.again) writeFileSync(tokenFile, `${minted.plaintext}\n`, { mode: 0o600 });
-    return ['--cp-url', asked.cpUrl ?? via.replicaUrl, '--token-path', tokenFile, '--ca-fingerprint', asked.fingerprint ?? minted.caFingerprint];
+    return [
+      '--cp-url',
+      asked.cpUrl ?? via.replicaUrl,
+      '--token-path',
+      tokenFile,
+      '--ca-fingerprint',
+      asked.fingerprint ?? minted.caFingerprint,
+    ];
   };
-  const growTogether: Operator['growTogether'] = async (joiners, { via = home, timeoutMs = 30_000 * joiners.length } = {}) => {
+  const growTogether: Operator['growTogether'] = async (
+    joiners,
+    { via = home, timeoutMs = 30_000 * joiners.length } = {},
+  ) => {
     const names = [...(await members(via)).members, ...joiners].map(({ name }) => name);
     await Promise.all(
       joiners.map(async (joiner) => {
@@ -120,31 +140,46 @@ export const createOperator = (home: Replica): Operator => {
       return all;
     },
     events: async (via, subject) =>
-      ListEventsOutputSchema.parse(await get(via, `/v1/events?limit=200${subject === undefined ? '' : `&subject=${encodeURIComponent(subject)}`}`)).events,
+      ListEventsOutputSchema.parse(
+        await get(via, `/v1/events?limit=200${subject === undefined ? '' : `&subject=${encodeURIComponent(subject)}`}`),
+      ).events,
     waitVoters,
-    leader: (among) => waitFor(() => findLeader(among), { timeoutMs: 15_000, what: 'one replica to say that it leads' }),
+    leader: (among) =>
+      waitFor(() => findLeader(among), { timeoutMs: 15_000, what: 'one replica to say that it leads' }),
     remove: async (via, name) => {
       const found = (await members(via)).members.find((member) => member.name === name || member.id === name);
       if (!found) throw new Error(`${via.name} lists no member ${name}`);
-      const answer = await via.call({ method: 'DELETE', path: `/v1/cluster/members/${found.id}?force=true`, token: adminToken(), timeoutMs: 60_000 });
+      const answer = await via.call({
+        method: 'DELETE',
+        path: `/v1/cluster/members/${found.id}?force=true`,
+        token: adminToken(),
+        timeoutMs: 60_000,
+      });
       expectStatus(`removing ${name} on ${via.name}`, answer, 200);
     },
   };
 };
 
 const assertVoters = (list: MemberList, names: readonly string[]): MemberList => {
-  const voters = list.members.filter((member) => member.role === 'voter' && member.phase === 'ready').map((member) => member.name);
+  const voters = list.members
+    .filter((member) => member.role === 'voter' && member.phase === 'ready')
+    .map((member) => member.name);
   if (voters.length === list.members.length && [...voters].sort().join() === [...names].sort().join()) return list;
-  throw new Error(`listed are ${list.members.map((member) => `${member.name || member.id} (${member.role}, ${member.phase})`).join(', ')}`);
+  throw new Error(
+    `listed are ${list.members.map((member) => `${member.name || member.id} (${member.role}, ${member.phase})`).join(', ')}`,
+  );
 };
 
 const findLeader = async (among: readonly Replica[]): Promise<Replica | undefined> => {
-  const answers = await Promise.all(among.map((one) => one.call({ path: '/api/leader-check', timeoutMs: 1_500 }).catch(() => null)));
+  const answers = await Promise.all(
+    among.map((one) => one.call({ path: '/api/leader-check', timeoutMs: 1_500 }).catch(() => null)),
+  );
   return among[answers.findIndex((answer) => answer?.status === 200)];
 };
 
 /** The JSON body of an answer that must have this status. */
 export const expectStatus = (what: string, answer: HttpAnswer, status: number): unknown => {
-  if (answer.status !== status) throw new Error(`${what} answered ${answer.status} instead of ${status}: ${answer.text.slice(0, 500)}`);
+  if (answer.status !== status)
+    throw new Error(`${what} answered ${answer.status} instead of ${status}: ${answer.text.slice(0, 500)}`);
   return jsonOf(answer);
 };

@@ -5,7 +5,8 @@ import { QUORATE_VERSION } from '@quorate/core/version';
 import { childEnv, repoRoot, testDir } from './paths';
 import { expectSuccess, runCommand } from './run-command';
 
-const run = async (...args: readonly string[]) => expectSuccess(args.join(' '), await runCommand(args, { env: childEnv(), timeoutMs: 600_000 }));
+const run = async (...args: readonly string[]) =>
+  expectSuccess(args.join(' '), await runCommand(args, { env: childEnv(), timeoutMs: 600_000 }));
 
 /** What `npm run package` does, into a directory of its own; resolves to that. */
 export const makePackages = async (say: (line: string) => void): Promise<string> => {
@@ -32,10 +33,19 @@ const findArchiveWithNode = (packages: string): string => {
   return name;
 };
 
-export const makeOtherVersion = async (packages: string, { version, to, more = '', hasNode = false }: Other): Promise<void> => {
+export const makeOtherVersion = async (
+  packages: string,
+  { version, to, more = '', hasNode = false }: Other,
+): Promise<void> => {
   const dir = `${to}.unpacked`;
   mkdirSync(dir, { recursive: true });
-  await run('tar', '-xzf', path.join(packages, hasNode ? findArchiveWithNode(packages) : `quorate-${QUORATE_VERSION}.tar.gz`), '-C', dir);
+  await run(
+    'tar',
+    '-xzf',
+    path.join(packages, hasNode ? findArchiveWithNode(packages) : `quorate-${QUORATE_VERSION}.tar.gz`),
+    '-C',
+    dir,
+  );
   for (const name of ['quorated-program.js', 'quorate.mjs']) {
     const file = path.join(dir, 'quorate', name);
     const text = readFileSync(file, 'latin1').replaceAll(`"${QUORATE_VERSION}"`, `"${version}"`);

@@ -26,6 +26,8 @@ export const childEnv = (extra: Readonly<Record<string, string>> = {}): NodeJS.P
   ...process.env,
   // Ours, and to a daemon a variable that it does not know.
   QUORATE_PICTURES: undefined,
-  PATH: [process.env['TEST_ETCD_DIR'] ?? path.join(repoRoot(), '.quorate/tools/bin'), process.env['PATH'] ?? ''].join(path.delimiter),
+  PATH: [process.env['TEST_ETCD_DIR'] ?? path.join(repoRoot(), '.quorate/tools/bin'), process.env['PATH'] ?? ''].join(
+    path.delimiter,
+  ),
   ...extra,
 });

@@ -16,7 +16,11 @@ const isAskedForVersion = (pid: number): boolean => {
 
 export const childrenOf = (parent: number): readonly number[] => {
   try {
-    return readFileSync(`/proc/${parent}/task/${parent}/children`, 'utf8').trim().split(/\s+/).filter(Boolean).map(Number);
+    return readFileSync(`/proc/${parent}/task/${parent}/children`, 'utf8')
+      .trim()
+      .split(/\s+/)
+      .filter(Boolean)
+      .map(Number);
   } catch {
     return run('pgrep', ['-P', String(parent)])
       .split('\n')

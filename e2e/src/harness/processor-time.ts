@@ -21,6 +21,8 @@ const timesOf = (pid: number): { readonly ownMs: number; readonly endedChildrenM
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
   // The name in parentheses may hold spaces; the first field after it is number 3 of proc(5), the times are 14 to 17.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  const [user = 0, system = 0, childrenUser = 0, childrenSystem = 0] = fields.slice(11, 15).map((ticks) => Number(ticks) * TICK_MS);
+  const [user = 0, system = 0, childrenUser = 0, childrenSystem = 0] = fields
+    .slice(11, 15)
+    .map((ticks) => Number(ticks) * TICK_MS);
   return { ownMs: user + system, endedChildrenMs: childrenUser + childrenSystem };
 };

@@ -22,7 +22,11 @@ export const programsOf = (root: string): Programs => {
 /** The same programs with the etcd in this directory. */
 export const withEtcd = (programs: Programs, dir: string): Programs => ({
   ...programs,
-  childEnv: (extra = {}) => programs.childEnv({ ...extra, PATH: [path.resolve(dir), programs.childEnv(extra)['PATH'] ?? ''].join(path.delimiter) }),
+  childEnv: (extra = {}) =>
+    programs.childEnv({
+      ...extra,
+      PATH: [path.resolve(dir), programs.childEnv(extra)['PATH'] ?? ''].join(path.delimiter),
+    }),
 });
 
 /** The search path as it is outside this checkout, without what set-up and npm put before it. */

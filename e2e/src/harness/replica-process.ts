@@ -63,7 +63,12 @@ export const createReplicaProcess = (group: ProcessGroup, spec: Spec): ReplicaPr
   };
   const waitGone = async (etcd: number | null) => {
     await child?.exited;
-    if (etcd !== null) await waitFor(() => !isAlive(etcd), { timeoutMs: 15_000, everyMs: 10, what: `the etcd of ${spec.name} to end with its daemon` });
+    if (etcd !== null)
+      await waitFor(() => !isAlive(etcd), {
+        timeoutMs: 15_000,
+        everyMs: 10,
+        what: `the etcd of ${spec.name} to end with its daemon`,
+      });
   };
   return {
     start: (options = {}) => {
@@ -78,7 +83,10 @@ export const createReplicaProcess = (group: ProcessGroup, spec: Spec): ReplicaPr
     waitReady: async ({ timeoutMs = READY_TIMEOUT_MS } = {}) => {
       await waitFor(
         async () => {
-          if (!isRunning()) throw new GaveUp(`${spec.name} ended (${describeExit(child?.exit() ?? null)}) before it was ready:\n${lastLines(output(), 20)}`);
+          if (!isRunning())
+            throw new GaveUp(
+              `${spec.name} ended (${describeExit(child?.exit() ?? null)}) before it was ready:\n${lastLines(output(), 20)}`,
+            );
           return logLines(output()).some((line) => line.msg === 'ready') && (await spec.readyz()).status === 200;
         },
         { timeoutMs, what: `${spec.name} to be ready` },

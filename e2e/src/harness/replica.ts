@@ -48,7 +48,8 @@ export type ReplicaSpec = {
   >;
 };
 
-export type RunOptions = StartOptions & Pick<CommandOptions, 'answer' | 'interrupt' | 'onStdout' | 'stdin' | 'timeoutMs'>;
+export type RunOptions = StartOptions &
+  Pick<CommandOptions, 'answer' | 'interrupt' | 'onStdout' | 'stdin' | 'timeoutMs'>;
 
 export type Replica = ReplicaProcess & {
   readonly name: string;
@@ -86,7 +87,9 @@ export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica =
   const socketPath = path.join(dataDir, 'admin.sock');
   const enter = spec.network?.enter ?? [];
   const isTls = spec.config?.advertiseUrl !== undefined;
-  const target: HttpTarget = spec.network ? { socketPath: spec.network.publicSocket, isTls } : { host: address.host, port: address.publicPort, isTls };
+  const target: HttpTarget = spec.network
+    ? { socketPath: spec.network.publicSocket, isTls }
+    : { host: address.host, port: address.publicPort, isTls };
   const agent = new (isTls ? TlsAgent : Agent)({ keepAlive: true, maxSockets: 32 });
   const run = (command: readonly string[], options: RunOptions) =>
     runCommand([...enter, process.execPath, ...command], { ...options, env: childEnv(options.env) });
@@ -100,7 +103,8 @@ export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica =
   });
   const callHere = async (call: HttpCall): Promise<unknown> => {
     const answer = await httpCall({ socketPath }, call);
-    if (answer.status !== 200) throw new Error(`${call.path} on ${spec.name} answered ${answer.status}: ${answer.text.slice(0, 500)}`);
+    if (answer.status !== 200)
+      throw new Error(`${call.path} on ${spec.name} answered ${answer.status}: ${answer.text.slice(0, 500)}`);
     return translateResponse((jsonOf(answer) as { result: { data: unknown } }).result.data);
   };
   return {
@@ -119,11 +123,22 @@ export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica =
       if (existsSync(configFile)) return;
       mkdirSync(dir, { recursive: true });
       const { initialCluster } = spec;
-      const text = configText({ name: spec.name, dataDir, socketPath, address, initialCluster, behindProxy: spec.network !== undefined, ...spec.config });
+      const text = configText({
+        name: spec.name,
+        dataDir,
+        socketPath,
+        address,
+        initialCluster,
+        behindProxy: spec.network !== undefined,
+        ...spec.config,
+      });
       writeFileSync(configFile, text, { mode: 0o600 });
     },
     call: (call) => httpCall(target, { agent, ...call }),
-    ask: (procedure, input) => callHere({ path: `/trpc/${procedure}${input === undefined ? '' : `?input=${encodeURIComponent(JSON.stringify(input))}`}` }),
+    ask: (procedure, input) =>
+      callHere({
+        path: `/trpc/${procedure}${input === undefined ? '' : `?input=${encodeURIComponent(JSON.stringify(input))}`}`,
+      }),
     tell: (procedure, body) => callHere({ method: 'POST', path: `/trpc/${procedure}`, body }),
     quorated: (args, options = {}) => run([executable('quorated'), ...args], options),
     quorate: (args, options = {}) => run([executable('quorate'), '--socket', socketPath, ...args], options),

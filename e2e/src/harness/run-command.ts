@@ -26,7 +26,12 @@ export const runCommand = (command: readonly string[], options: CommandOptions):
   new Promise((resolve, reject) => {
     const startedAt = performance.now();
     const [file = '', ...args] = command;
-    const child = spawn(file, args, { env: options.env, stdio: ['pipe', 'pipe', 'pipe'], timeout: options.timeoutMs ?? 60_000, killSignal: 'SIGKILL' });
+    const child = spawn(file, args, {
+      env: options.env,
+      stdio: ['pipe', 'pipe', 'pipe'],
+      timeout: options.timeoutMs ?? 60_000,
+      killSignal: 'SIGKILL',
+    });
     // A command that does not read its input closes it.
     child.stdin.on('error', () => undefined);
     if (options.answer === undefined) child.stdin.end(options.stdin ?? '');
@@ -43,11 +48,15 @@ export const runCommand = (command: readonly string[], options: CommandOptions):
       stderr += text;
     });
     child.once('error', reject);
-    child.once('close', (code, signal) => resolve({ code, signal, stdout, stderr, durationMs: performance.now() - startedAt }));
+    child.once('close', (code, signal) =>
+      resolve({ code, signal, stdout, stderr, durationMs: performance.now() - startedAt }),
+    );
   });
 
 /** The command failed although it had to succeed. */
 export const expectSuccess = (what: string, result: CommandResult): CommandResult => {
   if (result.code === 0) return result;
-  throw new Error(`${what} ended with ${result.signal ?? `exit status ${result.code}`}\n--- stdout\n${result.stdout}\n--- stderr\n${result.stderr}`);
+  throw new Error(
+    `${what} ended with ${result.signal ?? `exit status ${result.code}`}\n--- stdout\n${result.stdout}\n--- stderr\n${result.stderr}`,
+  );
 };

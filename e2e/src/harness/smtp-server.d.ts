@@ -9,7 +9,11 @@ declare module 'smtp-server' {
       readonly closeTimeout: number;
       readonly disabledCommands: readonly string[];
       readonly disableReverseLookup: boolean;
-      readonly onAuth: (auth: { username: string; password: string }, session: unknown, done: (error: Error | null, who?: { user: string }) => void) => void;
+      readonly onAuth: (
+        auth: { username: string; password: string },
+        session: unknown,
+        done: (error: Error | null, who?: { user: string }) => void,
+      ) => void;
       readonly onData: (mail: Readable, session: unknown, done: () => void) => void;
     });
     readonly server: Server;

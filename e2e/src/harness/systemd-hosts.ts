@@ -30,22 +30,29 @@ export type SystemdHost = {
 export type SystemdHosts = { readonly hosts: readonly SystemdHost[]; readonly close: () => Promise<void> };
 
 const TOOLS = ['podman', 'runc', 'debootstrap', 'ip'];
-const PACKAGES = 'ca-certificates,curl,iproute2,jq,libstdc++6,netcat-openbsd,openssh-server,procps,sudo,systemd,systemd-sysv';
+const PACKAGES =
+  'ca-certificates,curl,iproute2,jq,libstdc++6,netcat-openbsd,openssh-server,procps,sudo,systemd,systemd-sysv';
 const LIMITS = ['--ulimit', 'nofile=20000:20000', '--ulimit', 'nproc=10000:10000'];
 const BOOT_MS = 120_000;
 
 const command = (args: readonly string[], options: { readonly timeoutMs?: number; readonly stdin?: string } = {}) =>
   runCommand(args, { env: childEnv(), timeoutMs: 60_000, ...options });
-const must = async (args: readonly string[], options: { readonly timeoutMs?: number; readonly stdin?: string } = {}): Promise<string> =>
-  expectSuccess(args.join(' '), await command(args, options)).stdout;
+const must = async (
+  args: readonly string[],
+  options: { readonly timeoutMs?: number; readonly stdin?: string } = {},
+): Promise<string> => expectSuccess(args.join(' '), await command(args, options)).stdout;
 const podman = (...args: readonly string[]) => ['podman', '--runtime', 'runc', '--cgroup-manager', 'cgroupfs', ...args];
 
 /** Why there can be none here; null: they can be made. */
 export const systemdHostsObstacle = async (): Promise<string | null> => {
   if (process.platform !== 'linux' || process.getuid?.() !== 0) return 'it needs root';
-  const found = await Promise.all(TOOLS.map(async (tool) => (await command(['sh', '-c', `command -v ${tool}`])).code === 0));
+  const found = await Promise.all(
+    TOOLS.map(async (tool) => (await command(['sh', '-c', `command -v ${tool}`])).code === 0),
+  );
   const missing = TOOLS.filter((_, index) => found[index] !== true);
-  return missing.length === 0 ? null : `it needs ${missing.join(', ')}: apt-get install podman runc debootstrap iproute2`;
+  return missing.length === 0
+    ? null
+    : `it needs ${missing.join(', ')}: apt-get install podman runc debootstrap iproute2`;
 };
 
 /** `suite`: of Debian, "bookworm"; that of this machine where none is named. `packages`: what they find in /packages. `volumes`: more of that, "HERE:THERE". */
@@ -57,7 +64,11 @@ type HostsOptions = {
   readonly areNodes?: boolean;
 };
 
-export const createSystemdHosts = async (count: number, say: (line: string) => void, options: HostsOptions = {}): Promise<SystemdHosts> => {
+export const createSystemdHosts = async (
+  count: number,
+  say: (line: string) => void,
+  options: HostsOptions = {},
+): Promise<SystemdHosts> => {
   const { areNodes = false } = options;
   const plain = await makeHostImage(say, options.suite);
   const image = areNodes ? await addQemu(say, plain) : plain;
@@ -79,7 +90,9 @@ export const createSystemdHosts = async (count: number, say: (line: string) => v
     const volumes = [`${packages}:/packages:ro`, ...(options.volumes ?? [])];
     // The addresses of the documents.
     const hosts = await Promise.all(
-      names.map((name, index) => createHost({ name, wire, image, address: `10.0.0.${index + 10}`, volumes, number: index, areNodes })),
+      names.map((name, index) =>
+        createHost({ name, wire, image, address: `10.0.0.${index + 10}`, volumes, number: index, areNodes }),
+      ),
     );
     return { hosts, close };
   } catch (error) {
@@ -118,7 +131,16 @@ const createHost = async ({ name, wire, image, address, volumes, number, areNode
   const powers = areNodes ? ['--cap-add', 'SYS_ADMIN,SYS_PTRACE', '--device', '/dev/net/tun'] : [];
   await must(
     podman(
-      ...['run', '-d', '--systemd=always', ...LIMITS, ...powers, '--cap-add', 'NET_ADMIN,AUDIT_WRITE', ...volumes.flatMap((one) => ['-v', one])],
+      ...[
+        'run',
+        '-d',
+        '--systemd=always',
+        ...LIMITS,
+        ...powers,
+        '--cap-add',
+        'NET_ADMIN,AUDIT_WRITE',
+        ...volumes.flatMap((one) => ['-v', one]),
+      ],
       ...['--hostname', `host-${number}`, '--name', name, '--network', `ns:/run/netns/${name}`, image],
     ),
   );
@@ -129,7 +151,9 @@ const createHost = async ({ name, wire, image, address, volumes, number, areNode
     run: inside,
     must: async (text, options) => expectSuccess(`${text} on host-${number}`, await inside(text, options)).stdout,
     write: async (file, text) => {
-      await must(podman('exec', '-i', name, 'sh', '-c', `mkdir -p "$(dirname ${file})" && cat > ${file}`), { stdin: text });
+      await must(podman('exec', '-i', name, 'sh', '-c', `mkdir -p "$(dirname ${file})" && cat > ${file}`), {
+        stdin: text,
+      });
     },
     powerCut: async () => {
       await must(podman('kill', '--signal', 'KILL', name));
@@ -168,12 +192,16 @@ export const makeHostImage = async (say: (line: string) => void, wanted?: string
   const remove = () => must(['rm', '-rf', '--one-file-system', root]).catch(() => undefined);
   await remove();
   try {
-    await must(['debootstrap', '--variant=minbase', `--include=${PACKAGES}`, suite, root, mirror], { timeoutMs: 600_000 });
+    await must(['debootstrap', '--variant=minbase', `--include=${PACKAGES}`, suite, root, mirror], {
+      timeoutMs: 600_000,
+    });
     for (const unit of ['systemd-udevd.service', 'dev-hugepages.mount', 'sys-kernel-debug.mount']) {
       const file = path.join(root, 'etc/systemd/system', unit);
       writeFileSync(file, '');
     }
-    await must(['sh', '-c', `tar -C "$0" -c . | podman import -q --change 'CMD ["/sbin/init"]' - ${image}`, root], { timeoutMs: 300_000 });
+    await must(['sh', '-c', `tar -C "$0" -c . | podman import -q --change 'CMD ["/sbin/init"]' - ${image}`, root], {
+      timeoutMs: 300_000,
+    });
   } finally {
     await remove();
   }
@@ -186,9 +214,12 @@ const addQemu = async (say: (line: string) => void, plain: string): Promise<stri
   if ((await command(podman('image', 'exists', image))).code === 0) return image;
   say('adding QEMU to it (once)');
   const name = `qs${randomBytes(2).toString('hex')}`;
-  const install = 'apt-get update -q && apt-get install -y -q --no-install-recommends qemu-system-x86 qemu-utils && apt-get clean';
+  const install =
+    'apt-get update -q && apt-get install -y -q --no-install-recommends qemu-system-x86 qemu-utils && apt-get clean';
   try {
-    await must(podman('run', ...LIMITS, '--network', 'host', '--name', name, plain, 'sh', '-c', install), { timeoutMs: 600_000 });
+    await must(podman('run', ...LIMITS, '--network', 'host', '--name', name, plain, 'sh', '-c', install), {
+      timeoutMs: 600_000,
+    });
     await must(podman('commit', '-q', '--change', 'CMD ["/sbin/init"]', name, image), { timeoutMs: 300_000 });
   } finally {
     await command(podman('rm', '-f', '-t', '0', name));

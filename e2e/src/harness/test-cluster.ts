@@ -25,7 +25,9 @@ export const useCluster = (name: string, options: TestClusterOptions): (() => Cl
   };
   beforeAll(async () => {
     const wholeLoopback = await hasWholeLoopback();
-    const block = options.isolated ? options.block : await freeBlock({ ...options, first: options.first ?? FIRST_HOST, wholeLoopback });
+    const block = options.isolated
+      ? options.block
+      : await freeBlock({ ...options, first: options.first ?? FIRST_HOST, wholeLoopback });
     cluster = await createCluster({ ...options, block, dir: testDir(basename(name)), wholeLoopback });
   }, 30_000);
   afterAll(async () => {

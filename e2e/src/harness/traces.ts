@@ -60,7 +60,9 @@ export const finishTraces = async ({ keep }: { readonly keep: boolean }): Promis
   if (!keep) for (const file of files) rmSync(file, { force: true });
   if (!keep || files.length === 0) return null;
   const commands = files.map((file) => `  npx playwright show-trace ${path.relative(repoRoot(), file)}`);
-  const hint = hasSnapshots ? [] : ['To record the DOM and the network requests too, run the test with TRACE_SNAPSHOTS=1.'];
+  const hint = hasSnapshots
+    ? []
+    : ['To record the DOM and the network requests too, run the test with TRACE_SNAPSHOTS=1.'];
   return ['Open the trace of each browser context (newest first) with:', ...commands, ...hint].join('\n');
 };
 

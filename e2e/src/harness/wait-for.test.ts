@@ -8,8 +8,15 @@ describe('waiting for a condition', () => {
   });
 
   it('says what it waited for, and why it never came', async () => {
-    const waiting = waitFor(() => Promise.reject(new Error('nobody answers')), { timeoutMs: 5, everyMs: 1, what: 'an answer' });
-    await expect(waiting).rejects.toMatchObject({ message: 'waited 0.005 s for an answer, in vain', cause: { message: 'nobody answers' } });
+    const waiting = waitFor(() => Promise.reject(new Error('nobody answers')), {
+      timeoutMs: 5,
+      everyMs: 1,
+      what: 'an answer',
+    });
+    await expect(waiting).rejects.toMatchObject({
+      message: 'waited 0.005 s for an answer, in vain',
+      cause: { message: 'nobody answers' },
+    });
   });
 
   it('stops at once when the check says that waiting is useless', async () => {
@@ -23,6 +30,8 @@ describe('waiting for a condition', () => {
   });
 
   it('stops when its signal aborts', async () => {
-    await expect(waitFor(() => false, { timeoutMs: 60_000, what: 'nothing', signal: AbortSignal.abort(new Error('enough')) })).rejects.toThrow('enough');
+    await expect(
+      waitFor(() => false, { timeoutMs: 60_000, what: 'nothing', signal: AbortSignal.abort(new Error('enough')) }),
+    ).rejects.toThrow('enough');
   });
 });

@@ -25,7 +25,10 @@ export const waitFor = async <T>(check: () => T | Promise<T>, options: WaitOptio
       lastError = error;
     }
     if (performance.now() >= deadline) {
-      throw new Error(`waited ${options.timeoutMs / 1000} s for ${options.what}, in vain`, lastError === undefined ? {} : { cause: lastError });
+      throw new Error(
+        `waited ${options.timeoutMs / 1000} s for ${options.what}, in vain`,
+        lastError === undefined ? {} : { cause: lastError },
+      );
     }
     await sleep(options.everyMs ?? 100, undefined, options.signal ? { signal: options.signal } : {});
   }

@@ -57,20 +57,28 @@ const continueJoin = async ({ cluster, progress }: BringUp, joiner: Replica): Pr
   progress.step(joiner.name, 'resuming an interrupted join');
   joiner.start();
   try {
-    await watchJoin(cluster, joiner, { via: cluster.replica(0), say: (text) => progress.step(joiner.name, text), timeoutMs: JOIN_TIMEOUT_MS });
+    await watchJoin(cluster, joiner, {
+      via: cluster.replica(0),
+      say: (text) => progress.step(joiner.name, text),
+      timeoutMs: JOIN_TIMEOUT_MS,
+    });
     return true;
   } catch {
     return false;
   }
 };
 
-const isToldToJoin = (replica: Replica): boolean => existsSync(replica.configFile) && /^\s+mode: "?join/m.test(readFileSync(replica.configFile, 'utf8'));
+const isToldToJoin = (replica: Replica): boolean =>
+  existsSync(replica.configFile) && /^\s+mode: "?join/m.test(readFileSync(replica.configFile, 'utf8'));
 
 const join = async ({ cluster, progress }: BringUp, joiner: Replica): Promise<void> => {
   const via = cluster.replica(0);
   const hasData = hasMemberData(joiner.dir);
   if (hasData || isToldToJoin(joiner))
-    progress.warn(joiner.name, 'cannot start with its existing data; moving the data to the set-aside directory and rejoining');
+    progress.warn(
+      joiner.name,
+      'cannot start with its existing data; moving the data to the set-aside directory and rejoining',
+    );
   await joiner.stop();
   const minted = await cluster.mint(via, { name: joiner.name });
   progress.step(joiner.name, 'join token created, running preflight checks');
@@ -79,7 +87,11 @@ const join = async ({ cluster, progress }: BringUp, joiner: Replica): Promise<vo
   expectSuccess(`quorated join for ${joiner.name}`, command);
   progress.step(joiner.name, `${command.stdout.match(/^pass /gm)?.length ?? 0} preflight checks passed`);
   joiner.start();
-  await watchJoin(cluster, joiner, { via, say: (text) => progress.step(joiner.name, text), timeoutMs: JOIN_TIMEOUT_MS });
+  await watchJoin(cluster, joiner, {
+    via,
+    say: (text) => progress.step(joiner.name, text),
+    timeoutMs: JOIN_TIMEOUT_MS,
+  });
 };
 
 /** Of the checks only those that are worth a look; their fixes are indented below them. */

@@ -9,7 +9,10 @@ import type { Progress } from './progress';
  */
 export const buildDashboard = (progress: Progress, signal: AbortSignal): Promise<void> =>
   new Promise((resolve, reject) => {
-    const setUp = spawn(process.execPath, [path.join(repoRoot(), 'scripts/setup.mjs')], { stdio: ['ignore', 'pipe', 'pipe'], detached: true });
+    const setUp = spawn(process.execPath, [path.join(repoRoot(), 'scripts/setup.mjs')], {
+      stdio: ['ignore', 'pipe', 'pipe'],
+      detached: true,
+    });
     const end = (): void => {
       if (setUp.pid !== undefined && setUp.exitCode === null) process.kill(-setUp.pid, 'SIGTERM');
     };

@@ -27,14 +27,20 @@ export const makeNodes = (cluster: Cluster, accel: 'auto' | 'tcg' = 'auto'): voi
   for (const replica of cluster.replicas) {
     replica.ensureConfig();
     if (/^node:/m.test(readFileSync(replica.configFile, 'utf8'))) continue;
-    appendFileSync(replica.configFile, `node:\n  enabled: true\n  allow_shared_user: true\n  accel: ${accel}\n  forward_address: "${replica.address.host}"\n`);
+    appendFileSync(
+      replica.configFile,
+      `node:\n  enabled: true\n  allow_shared_user: true\n  accel: ${accel}\n  forward_address: "${replica.address.host}"\n`,
+    );
   }
 };
 
 /** Resolves to why the Linux guest cannot be had; null: it is there. `signal` ends the build with all that it started. */
 export const buildLinux = async (signal: AbortSignal): Promise<string | null> => {
   const script = path.join(repoRoot(), 'scripts/tiny-linux.mjs');
-  const build = spawn(process.execPath, [script, '--own-session'], { stdio: ['ignore', 'ignore', 'pipe'], detached: true });
+  const build = spawn(process.execPath, [script, '--own-session'], {
+    stdio: ['ignore', 'ignore', 'pipe'],
+    detached: true,
+  });
   const end = () => build.pid !== undefined && sendSignal(-build.pid, 'SIGTERM');
   signal.addEventListener('abort', end, { once: true });
   const [words, [status]] = await Promise.all([text(build.stderr), once(build, 'exit')]);
@@ -43,10 +49,17 @@ export const buildLinux = async (signal: AbortSignal): Promise<string | null> =>
 };
 
 /** Adds what is missing of pool and image, and tells what there is. `linux`: of `buildLinux`. */
-export const furnish = async (cluster: Cluster, linux: Promise<string | null>, signal: AbortSignal): Promise<string> => {
+export const furnish = async (
+  cluster: Cluster,
+  linux: Promise<string | null>,
+  signal: AbortSignal,
+): Promise<string> => {
   // Whoever tries the lab kills a replica first of all: any that runs goes on with the image.
-  const withAny = async (): Promise<string> => addImage(cluster.replicas.find((one) => one.pid() !== null) ?? cluster.replica(0), linux);
-  const imaged = withAny().catch(() => waitFor(withAny, { timeoutMs: READY_MS, everyMs: 1_000, signal, what: `the image ${LINUX} to be added` }));
+  const withAny = async (): Promise<string> =>
+    addImage(cluster.replicas.find((one) => one.pid() !== null) ?? cluster.replica(0), linux);
+  const imaged = withAny().catch(() =>
+    waitFor(withAny, { timeoutMs: READY_MS, everyMs: 1_000, signal, what: `the image ${LINUX} to be added` }),
+  );
   const [image] = await Promise.all([imaged, addPool(cluster)]);
   return `every replica is a node, with the storage pool "${SHARED_POOL}" and the image ${image}`;
 };
@@ -83,8 +96,13 @@ const addImage = async (home: Replica, linux: Promise<string | null>): Promise<s
 /** What a host does when it shuts down. The replicas must have stopped: they are not to learn of it, and start again next time what ran. */
 export const powerOffMachines = async (cluster: Cluster, progress: Progress): Promise<void> => {
   const machines = nodeProcessesBelow(cluster.dir).filter(({ isMachine }) => isMachine);
-  if (machines.length > 0) progress.step('VMs', `shutting down ${machines.length} ${machines.length === 1 ? 'VM' : 'VMs'}`);
+  if (machines.length > 0)
+    progress.step('VMs', `shutting down ${machines.length} ${machines.length === 1 ? 'VM' : 'VMs'}`);
   const isOff = async (dir: string) => (await askMachine(dir, 'system_powerdown').catch(() => 'gone')) !== 'running';
-  await Promise.allSettled(machines.map(({ dir }) => waitFor(() => isOff(dir), { timeoutMs: POWER_OFF_MS, everyMs: 300, what: 'a VM to shut down' })));
+  await Promise.allSettled(
+    machines.map(({ dir }) =>
+      waitFor(() => isOff(dir), { timeoutMs: POWER_OFF_MS, everyMs: 300, what: 'a VM to shut down' }),
+    ),
+  );
   await cutPower(cluster.dir);
 };

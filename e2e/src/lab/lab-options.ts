@@ -23,14 +23,22 @@ Data is stored in .quorate/lab and is kept between runs. Press Ctrl-C to shut do
 /** Reads the command line; throws LabRefusal. */
 export const parseLabOptions = (args: readonly string[]): LabOptions => {
   const values = readFlags(args);
-  return { replicas: values.replicas === undefined ? null : parseCount(values.replicas), fresh: values.fresh, help: values.help };
+  return {
+    replicas: values.replicas === undefined ? null : parseCount(values.replicas),
+    fresh: values.fresh,
+    help: values.help,
+  };
 };
 
 const readFlags = (args: readonly string[]) => {
   try {
     return parseArgs({
       args: [...args],
-      options: { replicas: { type: 'string' }, fresh: { type: 'boolean', default: false }, help: { type: 'boolean', short: 'h', default: false } },
+      options: {
+        replicas: { type: 'string' },
+        fresh: { type: 'boolean', default: false },
+        help: { type: 'boolean', short: 'h', default: false },
+      },
     }).values;
   } catch (error) {
     throw new LabRefusal(`${error instanceof Error ? error.message : String(error)}\n\n${LAB_HELP}`, { cause: error });
@@ -45,4 +53,6 @@ const parseCount = (text: string): number => {
 
 /** What to say about an even number of replicas; null for an odd one. */
 export const evenAdvice = (count: number): string | null =>
-  count % 2 === 1 ? null : `${count} replicas tolerate no more failures than ${count - 1}. An odd number of replicas is recommended.`;
+  count % 2 === 1
+    ? null
+    : `${count} replicas tolerate no more failures than ${count - 1}. An odd number of replicas is recommended.`;

@@ -18,7 +18,10 @@ const pidFile = (dir: string) => path.join(dir, 'lab.pid');
 export const readLabState = (dir: string): LabState | null => {
   if (!existsSync(stateFile(dir))) return null;
   const parsed = LabStateSchema.safeParse(JSON.parse(readFileSync(stateFile(dir), 'utf8')));
-  if (!parsed.success) throw new Error(`${stateFile(dir)} is not a valid lab state file. Start with --fresh, or move the directory elsewhere.`);
+  if (!parsed.success)
+    throw new Error(
+      `${stateFile(dir)} is not a valid lab state file. Start with --fresh, or move the directory elsewhere.`,
+    );
   return parsed.data;
 };
 

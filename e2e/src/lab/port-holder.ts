@@ -20,7 +20,8 @@ const holderOf = async (host: string, port: number): Promise<string> => {
   for (const line of fromSs.split('\n')) {
     const local = line.trim().split(/\s+/)[3] ?? '';
     const process = /\(\("([^"]+)",pid=(\d+)/.exec(line);
-    if (process && (local === `${host}:${port}` || /^(0\.0\.0\.0|\*|\[::\])/.test(local))) return `${process[1]}, pid ${process[2]}`;
+    if (process && (local === `${host}:${port}` || /^(0\.0\.0\.0|\*|\[::\])/.test(local)))
+      return `${process[1]}, pid ${process[2]}`;
   }
   const pid = (await output(['lsof', '-t', '-s', 'TCP:LISTEN', '-i', `TCP@${host}:${port}`])).trim().split('\n')[0];
   return pid ? `pid ${pid}` : 'unknown process, possibly owned by another user';

@@ -10,7 +10,8 @@ export const createProgress = (write: (text: string) => void, options: { readonl
   const startedAt = performance.now();
   const paint = (code: number, text: string) => (options.color ? `\u001b[${code}m${text}\u001b[0m` : text);
   const elapsedSeconds = () => (performance.now() - startedAt) / 1000;
-  const line = (who: string, text: string) => write(`${paint(2, `${elapsedSeconds().toFixed(1).padStart(6)} s`)}  ${who.padEnd(10)} ${text}\n`);
+  const line = (who: string, text: string) =>
+    write(`${paint(2, `${elapsedSeconds().toFixed(1).padStart(6)} s`)}  ${who.padEnd(10)} ${text}\n`);
   return {
     say: (text) => write(`${text}\n`),
     step: line,

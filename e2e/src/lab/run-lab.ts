@@ -26,7 +26,10 @@ export const runLab = async (options: LabOptions): Promise<number> => {
   const dir = path.join(repoRoot(), '.quorate/lab');
   const progress = createProgress((text) => process.stdout.write(text), { color: process.stdout.isTTY === true });
   const holder = lockLab(dir);
-  if (holder !== null) throw new LabRefusal(`another lab is already running (pid ${holder}). Stop it with Ctrl-C in its terminal or with "kill ${holder}".`);
+  if (holder !== null)
+    throw new LabRefusal(
+      `another lab is already running (pid ${holder}). Stop it with Ctrl-C in its terminal or with "kill ${holder}".`,
+    );
   try {
     if (options.fresh) await cutPower(dir);
     const state = planState(options, dir);
@@ -49,7 +52,11 @@ export const runLab = async (options: LabOptions): Promise<number> => {
 /** Reads what the last run left and what is wanted now; refuses to shrink. */
 const planState = (options: LabOptions, dir: string): LabState => {
   if (options.fresh)
-    for (const what of ['lab.json', SHARED_POOL, ...Array.from({ length: MOST_REPLICAS }, (_, index) => `quorate-${index}`)])
+    for (const what of [
+      'lab.json',
+      SHARED_POOL,
+      ...Array.from({ length: MOST_REPLICAS }, (_, index) => `quorate-${index}`),
+    ])
       rmSync(path.join(dir, what), { recursive: true, force: true });
   const has = countReplicas(dir, MOST_REPLICAS);
   const wanted = options.replicas ?? readLabState(dir)?.wanted ?? DEFAULT_REPLICAS;
@@ -70,7 +77,11 @@ const refuseTakenPorts = async (cluster: Cluster, progress: Progress): Promise<v
   const addresses = cluster.replicas.map((replica) => replica.address);
   let taken = await takenPorts(addresses);
   if (taken.length > 0) progress.say("The lab's ports are in use. Waiting for them to become free.");
-  for (const deadline = performance.now() + PORTS_PATIENCE_MS; taken.length > 0 && performance.now() < deadline; taken = await takenPorts(addresses))
+  for (
+    const deadline = performance.now() + PORTS_PATIENCE_MS;
+    taken.length > 0 && performance.now() < deadline;
+    taken = await takenPorts(addresses)
+  )
     await sleep(500);
   if (taken.length === 0) return;
   throw new LabRefusal(
@@ -90,7 +101,9 @@ const live = async ({ cluster, state, dir, progress }: Life): Promise<number> =>
   const grown = growWithMachines({ cluster, progress }, building.signal);
   const built = buildDashboard(progress, building.signal);
   const isGrownFirst = Promise.race([built.then(() => false), grown.then(() => true)]);
-  const told = isGrownFirst.then((is) => is && progress.step('dashboard', 'still building; the first build takes about a minute'));
+  const told = isGrownFirst.then(
+    (is) => is && progress.step('dashboard', 'still building; the first build takes about a minute'),
+  );
   const up = Promise.all([grown, built, told]).then(async () => {
     const status = await cluster.status(cluster.replica(0));
     progress.say(labSummary(cluster, { status, seconds: progress.elapsedSeconds() }));
@@ -113,12 +126,18 @@ const live = async ({ cluster, state, dir, progress }: Life): Promise<number> =>
 };
 
 /** Resolves when the cluster has grown; what machines need follows, and the lab is of use without it. */
-const growWithMachines = async ({ cluster, progress }: Pick<Life, 'cluster' | 'progress'>, signal: AbortSignal): Promise<void> => {
+const growWithMachines = async (
+  { cluster, progress }: Pick<Life, 'cluster' | 'progress'>,
+  signal: AbortSignal,
+): Promise<void> => {
   const linux = hasQemu() ? buildLinux(signal) : null;
   if (linux !== null) makeNodes(cluster);
   await bringUp({ cluster, progress });
   if (linux === null)
-    return progress.warn('VMs', 'to run VMs, install QEMU (apt install --no-install-recommends qemu-system-x86 qemu-utils) and restart the lab');
+    return progress.warn(
+      'VMs',
+      'to run VMs, install QEMU (apt install --no-install-recommends qemu-system-x86 qemu-utils) and restart the lab',
+    );
   void furnish(cluster, linux, signal).then(
     (words) => progress.step('VMs', words),
     (error: unknown) => signal.aborted || progress.warn('VMs', error instanceof Error ? error.message : String(error)),
@@ -131,7 +150,10 @@ const describeFailure = (failure: unknown, cluster: Cluster): string => {
 };
 
 /** First signal: resolves `requested`. Second signal: kills everything and exits. */
-const onStopSignals = (progress: Progress, cluster: Cluster): { readonly requested: Promise<void>; readonly isRequested: () => boolean } => {
+const onStopSignals = (
+  progress: Progress,
+  cluster: Cluster,
+): { readonly requested: Promise<void>; readonly isRequested: () => boolean } => {
   let isRequested = false;
   const requested = new Promise<void>((resolve) => {
     const onSignal = () => {
@@ -157,7 +179,9 @@ const stopAtOnce = async (cluster: Cluster): Promise<void> => {
 /** Newest first, one after the other; the last one needs no one to hand its leadership to. */
 const stopInOrder = async (cluster: Cluster, progress: Progress): Promise<void> => {
   const running = cluster.replicas.filter((replica) => replica.isRunning()).reverse();
-  progress.say(`\nStopping ${running.length} ${running.length === 1 ? 'replica' : 'replicas'} (press Ctrl-C again to stop immediately)`);
+  progress.say(
+    `\nStopping ${running.length} ${running.length === 1 ? 'replica' : 'replicas'} (press Ctrl-C again to stop immediately)`,
+  );
   for (const replica of running) progress.step(replica.name, `stopped (${describeExit(await replica.stop())})`);
   await powerOffMachines(cluster, progress);
   await cluster.close({ keepFiles: true });
@@ -165,12 +189,19 @@ const stopInOrder = async (cluster: Cluster, progress: Progress): Promise<void> 
 };
 
 /** A replica that ends is told; its number and Enter start it again, and SIGUSR2 all that have ended, for a lab without a terminal. */
-const startKeyboard = (cluster: Cluster, progress: Progress, isStopping: () => boolean): { readonly close: () => void } => {
+const startKeyboard = (
+  cluster: Cluster,
+  progress: Progress,
+  isStopping: () => boolean,
+): { readonly close: () => void } => {
   const watch = (index: number) => {
     const replica = cluster.replica(index);
     void replica.exited().then((exit) => {
       if (!isStopping())
-        progress.warn(replica.name, `exited (${describeExit(exit)}); to restart it, type ${index} and press Enter, or run: kill -USR2 ${process.pid}`);
+        progress.warn(
+          replica.name,
+          `exited (${describeExit(exit)}); to restart it, type ${index} and press Enter, or run: kill -USR2 ${process.pid}`,
+        );
     });
   };
   for (const index of cluster.replicas.keys()) watch(index);
@@ -186,6 +217,9 @@ const startKeyboard = (cluster: Cluster, progress: Progress, isStopping: () => b
     );
   };
   process.on('SIGUSR2', () => [...cluster.replicas.keys()].map(startAgain));
-  const lines = createInterface({ input: process.stdin }).on('line', (line) => /^\d$/.test(line.trim()) && startAgain(Number(line)));
+  const lines = createInterface({ input: process.stdin }).on(
+    'line',
+    (line) => /^\d$/.test(line.trim()) && startAgain(Number(line)),
+  );
   return { close: () => lines.close() };
 };

@@ -8,7 +8,10 @@ import type { Replica } from '../harness/replica';
 import { commandDirOf } from './lab-command';
 
 /** What to do now: printed once the lab is up. */
-export const labSummary = (cluster: Cluster, options: { readonly status: ClusterStatus; readonly seconds: number }): string => {
+export const labSummary = (
+  cluster: Cluster,
+  options: { readonly status: ClusterStatus; readonly seconds: number },
+): string => {
   const { status } = options;
   const victim = cluster.replicas.at(-1) ?? cluster.replica(0);
   const home = cluster.replica(0);
@@ -18,7 +21,9 @@ export const labSummary = (cluster: Cluster, options: { readonly status: Cluster
     '',
     `The cluster started in ${options.seconds.toFixed(1)} s with ${cluster.replicas.length} ${cluster.replicas.length === 1 ? 'replica' : 'replicas'}.\nQuorum: ${status.quorum.summary}.`,
     '',
-    ...cluster.replicas.map((replica, index) => row(index === 0 ? 'Dashboard' : '', `${replica.publicUrl}   (${replica.name}, pid ${replica.pid()})`)),
+    ...cluster.replicas.map((replica, index) =>
+      row(index === 0 ? 'Dashboard' : '', `${replica.publicUrl}   (${replica.name}, pid ${replica.pid()})`),
+    ),
     row('Sign in as', `${ADMINISTRATOR}, password ${readPassword(home)}`),
     row('API token', here(apiTokenFile(home))),
     row('Data and logs', here(path.join(repoRoot(), '.quorate/lab'))),
@@ -42,7 +47,16 @@ export const labSummary = (cluster: Cluster, options: { readonly status: Cluster
   ].join('\n');
 };
 
-const tryKilling = (replicas: readonly Replica[], victim: Replica, row: (label: string, text: string) => string): readonly string[] =>
+const tryKilling = (
+  replicas: readonly Replica[],
+  victim: Replica,
+  row: (label: string, text: string) => string,
+): readonly string[] =>
   replicas.length < 2
     ? []
-    : [row('Kill a replica', `kill -9 ${victim.pid()}   (${victim.name}; to restart it, type ${replicas.indexOf(victim)} here and press Enter)`)];
+    : [
+        row(
+          'Kill a replica',
+          `kill -9 ${victim.pid()}   (${victim.name}; to restart it, type ${replicas.indexOf(victim)} here and press Enter)`,
+        ),
+      ];

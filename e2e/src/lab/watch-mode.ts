@@ -87,7 +87,9 @@ type ReplicaOptions = { readonly progress: Progress; readonly signal: AbortSigna
 const runReplica = async (cluster: Cluster, { progress, signal, dashboardUrl }: ReplicaOptions): Promise<void> => {
   const replica = cluster.replica(0);
   const run = async (): Promise<void> => {
-    const files = ['quorated.mjs', 'quorated-program.js'].map((name) => path.join(path.dirname(executable('quorated')), name));
+    const files = ['quorated.mjs', 'quorated-program.js'].map((name) =>
+      path.join(path.dirname(executable('quorated')), name),
+    );
     let build = await digestOf(files);
     replica.start();
     await replica.waitReady();
@@ -119,7 +121,10 @@ const startAgain = async (replica: Replica, progress: Progress): Promise<void> =
 };
 
 /** Resolves with the digest of `files` once it differs from `current` and the build has stopped writing them. */
-const nextBuild = async (files: readonly string[], { current, signal }: { current: string; signal: AbortSignal }): Promise<string> => {
+const nextBuild = async (
+  files: readonly string[],
+  { current, signal }: { current: string; signal: AbortSignal },
+): Promise<string> => {
   let previous = current;
   for (;;) {
     await sleep(POLL_MS, undefined, { signal });
@@ -136,7 +141,10 @@ const digestOf = async (files: readonly string[]): Promise<string> => {
 };
 
 /** Runs a program from node_modules/.bin in its own process group, and stops the whole group when `signal` aborts. */
-const runTool = async ([name = '', ...args]: readonly string[], { signal, env }: { signal: AbortSignal; env?: Record<string, string> }): Promise<void> => {
+const runTool = async (
+  [name = '', ...args]: readonly string[],
+  { signal, env }: { signal: AbortSignal; env?: Record<string, string> },
+): Promise<void> => {
   const child = spawn(process.execPath, [path.join(repoRoot(), 'node_modules/.bin', name), ...args], {
     cwd: repoRoot(),
     env: { ...process.env, ...env },

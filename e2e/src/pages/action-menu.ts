@@ -3,7 +3,9 @@ import type { Locator, Page } from '@playwright/test';
 
 /** Opens the menu of the resource `name`, and returns the menu item with the label `action`. */
 export const openAction = async (page: Page, name: string | RegExp, action: string): Promise<Locator> => {
-  await page.getByRole('button', { name: typeof name === 'string' ? `Actions for ${name}` : name, exact: true }).click();
+  await page
+    .getByRole('button', { name: typeof name === 'string' ? `Actions for ${name}` : name, exact: true })
+    .click();
   return page.getByRole('menuitem', { name: action, exact: true });
 };
 

@@ -14,12 +14,16 @@ export type DashboardPage = {
   /** Code comes from the page's own replica alone, the dialogs' a moment after the page: from then on the page can do without that replica. */
   readonly expectFetchedAhead: () => Promise<void>;
   /** Creates a join token in the dialog and reads what it shows once. The dialog stays open. */
-  readonly createToken: (options: { readonly note: string; readonly uses: number }) => Promise<{ readonly invitation: string; readonly command: string }>;
+  readonly createToken: (options: {
+    readonly note: string;
+    readonly uses: number;
+  }) => Promise<{ readonly invitation: string; readonly command: string }>;
 };
 
 export const createDashboardPage = (page: Page): DashboardPage => {
   const dialog = page.getByRole('dialog').or(page.getByRole('alertdialog'));
-  const shown = async (label: string) => (await dialog.getByRole('group', { name: label, exact: true }).locator('code').textContent()) ?? '';
+  const shown = async (label: string) =>
+    (await dialog.getByRole('group', { name: label, exact: true }).locator('code').textContent()) ?? '';
   return {
     open: async (publicUrl, adminToken) => {
       await page.goto(`${publicUrl}/#token=${adminToken}`);

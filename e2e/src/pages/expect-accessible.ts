@@ -11,12 +11,17 @@ const OF_COLOURS = ['color-contrast', 'link-in-text-block'];
 const OPTIONS: Readonly<Record<Part, RunOptions>> = {
   all: { runOnly: { type: 'tag', values: RULES } },
   colours: { runOnly: { type: 'rule', values: OF_COLOURS } },
-  layout: { runOnly: { type: 'tag', values: RULES }, rules: Object.fromEntries(OF_COLOURS.map((id) => [id, { enabled: false }])) },
+  layout: {
+    runOnly: { type: 'tag', values: RULES },
+    rules: Object.fromEntries(OF_COLOURS.map((id) => [id, { enabled: false }])),
+  },
 };
 const source = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 
 type Part = 'all' | 'colours' | 'layout';
-type Checked = { readonly axe?: { readonly run: (context: Document | Element, options: RunOptions) => Promise<AxeResults> } };
+type Checked = {
+  readonly axe?: { readonly run: (context: Document | Element, options: RunOptions) => Promise<AxeResults> };
+};
 
 /**
  * Fails with every finding of axe. The page has no frames, so axe runs in it directly and is brought in once for each document: a tenth of the time
@@ -28,12 +33,16 @@ export const expectAccessible = async (page: Page, part: Part = 'all'): Promise<
     // What is fading has too little contrast for a moment; what was just changed, as the colour scheme, begins to fade a frame or two later.
     for (let stillFrames = 0; stillFrames < 3; stillFrames += 1) {
       await new Promise(requestAnimationFrame);
-      const moving = document.getAnimations().filter(({ effect, playState }) => playState === 'running' && effect?.getComputedTiming().endTime !== Infinity);
+      const moving = document
+        .getAnimations()
+        .filter(({ effect, playState }) => playState === 'running' && effect?.getComputedTiming().endTime !== Infinity);
       if (moving.length > 0) stillFrames = 0;
       await Promise.allSettled(moving.map(({ finished }) => finished));
     }
     // The menu of the account is a dialog too, and is there while it is closed.
-    const onTop = [...document.querySelectorAll('[role="dialog"], [role="alertdialog"]')].findLast((element) => element.checkVisibility());
+    const onTop = [...document.querySelectorAll('[role="dialog"], [role="alertdialog"]')].findLast((element) =>
+      element.checkVisibility(),
+    );
     const results = await (window as Checked).axe?.run(onTop ?? document, { ...options, resultTypes: ['violations'] });
     if (!results?.passes.length) return ['axe found nothing to look at'];
     return results.violations.map(({ id, nodes }) => `${id}: ${nodes.map((node) => node.html).join(' | ')}`);

@@ -16,7 +16,10 @@ const MOST_TABS = 450;
 /** Waits until the page shows no loading placeholders. They have no accessible name, so this finds them by CSS class. */
 export const expectLoaded = async (page: Page): Promise<void> => {
   await page.waitForFunction(
-    () => document.querySelector('main div[aria-hidden][class*="bg-raised"][class*="animate-pulse"], main[aria-busy="true"]') === null,
+    () =>
+      document.querySelector(
+        'main div[aria-hidden][class*="bg-raised"][class*="animate-pulse"], main[aria-busy="true"]',
+      ) === null,
   );
 };
 
@@ -37,7 +40,9 @@ export const expectLooks = async (page: Page, name: string): Promise<void> => {
     await page.setViewportSize(size);
     await takePicture(page, `page-${name}-${size.width}`);
     // What is drawn by measure follows the window a moment later.
-    await expect.poll(() => sidewaysPixels(page), { message: `pixels of sideways scrolling of ${name} at ${size.width}` }).toBe(0);
+    await expect
+      .poll(() => sidewaysPixels(page), { message: `pixels of sideways scrolling of ${name} at ${size.width}` })
+      .toBe(0);
     // Lists are cards there, and menus are buttons.
     if (size === NARROW) await expectAccessible(page, 'layout');
   }
@@ -48,7 +53,9 @@ export const expectLooks = async (page: Page, name: string): Promise<void> => {
 export const sidewaysPixels = (page: Page): Promise<number> =>
   page.evaluate((dialogs) => {
     const boxes = [...document.querySelectorAll(dialogs)].flatMap((dialog) => [dialog, ...dialog.children]);
-    return Math.max(...[document.documentElement, ...boxes].map(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth));
+    return Math.max(
+      ...[document.documentElement, ...boxes].map(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth),
+    );
   }, OPEN_DIALOG);
 
 /** Tab reaches everything that can be used, in the order in which the page is read. */
@@ -71,7 +78,9 @@ const startTabbing = (page: Page): Promise<void> =>
       if (element instanceof HTMLInputElement && element.type === 'radio' && !element.checked) return false;
       return element.checkVisibility({ visibilityProperty: true });
     };
-    const wanted = [...document.querySelectorAll<HTMLElement>('a[href], button, input, select, textarea, summary, [tabindex]')].filter(isWanted);
+    const wanted = [
+      ...document.querySelectorAll<HTMLElement>('a[href], button, input, select, textarea, summary, [tabindex]'),
+    ].filter(isWanted);
     const seen: Element[] = [];
     let isThrough = false;
     (document.activeElement as HTMLElement | null)?.blur();
@@ -81,11 +90,14 @@ const startTabbing = (page: Page): Promise<void> =>
       else seen.push(target);
     });
     const tell = (element: Element): string => element.outerHTML.slice(0, 200);
-    const isBefore = (one: Element, other: Element): boolean => (one.compareDocumentPosition(other) & Node.DOCUMENT_POSITION_FOLLOWING) !== 0;
+    const isBefore = (one: Element, other: Element): boolean =>
+      (one.compareDocumentPosition(other) & Node.DOCUMENT_POSITION_FOLLOWING) !== 0;
     const problems = (): readonly string[] => [
       ...(isThrough ? [] : ['Tab never came around']),
       // What the live page has taken away meanwhile cannot be reached any more.
-      ...wanted.filter((element) => element.isConnected && !seen.includes(element)).map((element) => `not reached: ${tell(element)}`),
+      ...wanted
+        .filter((element) => element.isConnected && !seen.includes(element))
+        .map((element) => `not reached: ${tell(element)}`),
       // Once is the way around: a page may begin in its first field.
       ...seen
         .flatMap((element, index) => {

@@ -13,7 +13,11 @@ export type JobsPage = {
   /** The dialog that asks before something happens. */
   readonly question: Locator;
   /** Fills in the dialog "New job" and sends it; the new job is then open. */
-  readonly enqueue: (job: { readonly kind: string; readonly payload: object; readonly queue?: string }) => Promise<void>;
+  readonly enqueue: (job: {
+    readonly kind: string;
+    readonly payload: object;
+    readonly queue?: string;
+  }) => Promise<void>;
   readonly close: () => Promise<void>;
   readonly goTo: (path: string) => Promise<void>;
   /** Scrolls down page by page until the last row is there; how many rows the list then has, and how many of them are in the page. */
@@ -28,7 +32,8 @@ export const createJobsPage = (page: Page): JobsPage => {
   return {
     list,
     row: (text) => list.getByRole('listitem').filter({ hasText: text }),
-    tile: (phase) => page.getByRole('region', { name: 'Jobs by status' }).getByRole('button', { name: new RegExp(`^${phase}`) }),
+    tile: (phase) =>
+      page.getByRole('region', { name: 'Jobs by status' }).getByRole('button', { name: new RegExp(`^${phase}`) }),
     drawer,
     log: drawer.getByRole('region', { name: 'Log output' }),
     attempts: drawer.getByRole('list', { name: 'Attempts' }),
@@ -36,7 +41,8 @@ export const createJobsPage = (page: Page): JobsPage => {
     enqueue: async ({ kind, payload, queue }) => {
       await page.getByRole('button', { name: 'Create job' }).click();
       const dialog = page.getByRole('dialog', { name: 'Create job' });
-      const isKnown = (await dialog.getByRole('combobox', { name: 'Kind' }).locator(`option[value="${kind}"]`).count()) > 0;
+      const isKnown =
+        (await dialog.getByRole('combobox', { name: 'Kind' }).locator(`option[value="${kind}"]`).count()) > 0;
       await dialog.getByRole('combobox', { name: 'Kind' }).selectOption(isKnown ? kind : 'other');
       if (!isKnown) await dialog.getByLabel('Custom kind').fill(kind);
       await dialog.getByLabel('Payload (JSON)').fill(JSON.stringify(payload));

@@ -12,7 +12,8 @@ export const createMachinesPage = (page: Page) => {
     screen,
     state: page.getByRole('status', { name: 'State' }),
     connection: page.getByRole('status', { name: 'Connection' }),
-    tab: (name: string): Promise<void> => page.getByRole('navigation', { name: 'VM sections' }).getByRole('link', { name, exact: true }).click(),
+    tab: (name: string): Promise<void> =>
+      page.getByRole('navigation', { name: 'VM sections' }).getByRole('link', { name, exact: true }).click(),
     /** A line, into the serial console. */
     type: async (line: string): Promise<void> => {
       await page.locator('.xterm-screen').click();
@@ -21,7 +22,10 @@ export const createMachinesPage = (page: Page) => {
     /** How many pixels of the screen are not black. */
     litPixels: (): Promise<number> =>
       screen.evaluate((canvas: HTMLCanvasElement) => {
-        const pixels = canvas.width === 0 ? [] : (canvas.getContext('2d')?.getImageData(0, 0, canvas.width, canvas.height).data ?? []);
+        const pixels =
+          canvas.width === 0
+            ? []
+            : (canvas.getContext('2d')?.getImageData(0, 0, canvas.width, canvas.height).data ?? []);
         return pixels.filter((value, at) => at % 4 === 2 && value > 0).length;
       }),
     confirm: async (name: string, verb: string): Promise<void> => {

@@ -24,7 +24,10 @@ export const createSignInPage = (page: Page): SignInPage => ({
   },
 });
 
-const fillIn = async (page: Page, { name, password }: { readonly name: string; readonly password: string }): Promise<void> => {
+const fillIn = async (
+  page: Page,
+  { name, password }: { readonly name: string; readonly password: string },
+): Promise<void> => {
   await page.getByLabel('Username').fill(name);
   await page.getByLabel('Password').fill(password);
   await page.getByRole('button', { name: 'Sign in' }).click();

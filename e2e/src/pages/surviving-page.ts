@@ -61,7 +61,9 @@ export const createSurvivingPage = (page: Page, cluster: () => Cluster): Survivi
       } finally {
         page.off('response', onResponse);
         const ms = (value: number | undefined) => (value === undefined ? 'not' : `${Math.round(value)} ms`);
-        process.stdout.write(`${what}: calls answered after ${ms(answered.calls)}, stream live after ${ms(answered.stream)}\n`);
+        process.stdout.write(
+          `${what}: calls answered after ${ms(answered.calls)}, stream live after ${ms(answered.stream)}\n`,
+        );
       }
     },
   };

@@ -30,7 +30,11 @@ export const capture = async (page: Page, screenshot: Screenshot, demo: DemoClus
   await page.locator(LOADING_PLACEHOLDER).first().waitFor({ state: 'detached' });
 
   const text = (await page.locator('body').textContent()) ?? '';
-  const forbidden = { 'the path of the checkout': repoRoot(), 'the password': readPassword(replica), 'the API token': demo.cluster.adminToken() };
+  const forbidden = {
+    'the path of the checkout': repoRoot(),
+    'the password': readPassword(replica),
+    'the API token': demo.cluster.adminToken(),
+  };
   for (const [description, value] of Object.entries(forbidden)) {
     if (text.includes(value)) throw new Error(`the page shows ${description}`);
   }
@@ -38,7 +42,11 @@ export const capture = async (page: Page, screenshot: Screenshot, demo: DemoClus
   const clip = await dialogArea(page);
   // Playwright's own screenshot API supports only PNG and JPEG.
   const devTools = await page.context().newCDPSession(page);
-  const { data } = await devTools.send('Page.captureScreenshot', { format: 'webp', quality: WEBP_QUALITY, ...(clip && { clip }) });
+  const { data } = await devTools.send('Page.captureScreenshot', {
+    format: 'webp',
+    quality: WEBP_QUALITY,
+    ...(clip && { clip }),
+  });
   await devTools.detach();
   return Buffer.from(data, 'base64');
 };

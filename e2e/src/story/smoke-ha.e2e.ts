@@ -35,14 +35,17 @@ describe(`one replica becomes three and survives the loss of one (${isolated ? '
     const cluster = present();
     const first = await cluster.found();
     writes = createWriteLog(cluster.adminToken);
-    for (let count = 0; count < 5; count += 1) expect(await writes.write(first)).toMatchObject({ kind: 'acknowledged' });
+    for (let count = 0; count < 5; count += 1)
+      expect(await writes.write(first)).toMatchObject({ kind: 'acknowledged' });
     expect(await cluster.status(first)).toMatchObject({
       quorum: { voters: 1, hasQuorum: true, toleranceNow: 0 },
       servedBy: { name: 'quorate-0', role: 'voter' },
     });
   });
 
-  it('grows to three voters through tokens and the join, without touching the first replica', { timeout: 90_000 }, async () => {
+  it('grows to three voters through tokens and the join, without touching the first replica', {
+    timeout: 90_000,
+  }, async () => {
     const cluster = present();
     const first = cluster.replica(0);
     const configBefore = readFileSync(first.configFile);
@@ -63,7 +66,9 @@ describe(`one replica becomes three and survives the loss of one (${isolated ? '
     for (const replica of cluster.replicas) expect(writes.missingFrom(await cluster.tokens(replica))).toEqual([]);
   });
 
-  it('goes on writing while the leader is cut off, and the leader that is cut off stops', { timeout: 90_000 }, async () => {
+  it('goes on writing while the leader is cut off, and the leader that is cut off stops', {
+    timeout: 90_000,
+  }, async () => {
     const cluster = present();
     const leader = await cluster.leader(cluster.replicas);
     const others = cluster.replicas.filter((replica) => replica !== leader);
@@ -94,7 +99,9 @@ describe(`one replica becomes three and survives the loss of one (${isolated ? '
     await cluster.waitVoters(survivor, three, 30_000);
   });
 
-  it('refuses writes in bounded time without quorum, says so everywhere, and heals on restart', { timeout: 120_000 }, async () => {
+  it('refuses writes in bounded time without quorum, says so everywhere, and heals on restart', {
+    timeout: 120_000,
+  }, async () => {
     const cluster = present();
     const [survivor, ...lost] = cluster.replicas;
     if (!survivor) throw new Error('there is no replica');
@@ -107,10 +114,13 @@ describe(`one replica becomes three and survives the loss of one (${isolated ? '
     expect((await survivor.call({ path: '/readyz' })).status).toBe(503);
     expect((await survivor.call({ path: '/healthz' })).status).toBe(200);
     expect((await survivor.call({ path: '/api/leader-check' })).status).not.toBe(200);
-    const status = await waitFor(async () => ((found) => (found.quorum.hasQuorum ? null : found))(await cluster.status(survivor)), {
-      timeoutMs: TOLD_WITHIN_MS,
-      what: 'the status to say that quorum is lost',
-    });
+    const status = await waitFor(
+      async () => ((found) => (found.quorum.hasQuorum ? null : found))(await cluster.status(survivor)),
+      {
+        timeoutMs: TOLD_WITHIN_MS,
+        what: 'the status to say that quorum is lost',
+      },
+    );
     expect(status.quorum.voters).toBe(3);
     expect(status.quorum.summary).toContain('cannot write');
     expect((await survivor.quorate(['cluster', 'status'])).stdout).toContain('cannot write');
@@ -131,7 +141,8 @@ describe(`one replica becomes three and survives the loss of one (${isolated ? '
   it('stops politely: exit status 0 and no etcd left behind', { timeout: 60_000 }, async () => {
     const cluster = present();
     for (const replica of cluster.replicas) expect(await replica.stop()).toEqual({ code: 0, signal: null });
-    for (const replica of cluster.replicas) await expect(replica.call({ path: '/healthz', timeoutMs: 1_000 })).rejects.toThrow();
+    for (const replica of cluster.replicas)
+      await expect(replica.call({ path: '/healthz', timeoutMs: 1_000 })).rejects.toThrow();
   });
 });
 

@@ -18,7 +18,13 @@ export const addressesOf = (block: number) => ({ v4: `10.99.${block}.100`, v6: `
 /** What a cluster with these addresses is made with. */
 export const withAddresses = (block: number) => {
   const { v4, v6 } = addressesOf(block);
-  return { count: 3, founders: 3, block, isolated: true, config: { virtual_ip: { address: `${v4}/24, ${v6}`, interface: 'eth0' } } } as const;
+  return {
+    count: 3,
+    founders: 3,
+    block,
+    isolated: true,
+    config: { virtual_ip: { address: `${v4}/24, ${v6}`, interface: 'eth0' } },
+  } as const;
 };
 
 /** Runs a command on the host of a replica, or on the operator's. */
@@ -30,7 +36,8 @@ export const onHost = async ({ namespaces }: Cluster, index: number | 'operator'
 /** As docs/guides/virtual-ip.md says; and the operator's host gets an address of IPv6. */
 export const prepareHosts = async (cluster: Cluster, block: number): Promise<void> => {
   const settings = 'cd /proc/sys/net/ipv6/conf; echo 1 > eth0/ndisc_notify; echo 0 > eth0/accept_dad';
-  for (const index of cluster.replicas.keys()) await onHost(cluster, index, `${settings}; ip address add fd99:${block}::${index + 1}/64 dev eth0 nodad`);
+  for (const index of cluster.replicas.keys())
+    await onHost(cluster, index, `${settings}; ip address add fd99:${block}::${index + 1}/64 dev eth0 nodad`);
   await onHost(cluster, 'operator', `ip address add fd99:${block}::200/64 dev br0 nodad`);
 };
 
@@ -46,7 +53,8 @@ export const watchHolders = (cluster: Cluster, addresses: readonly string[]) => 
   const holders = new Map(addresses.map((address) => [address, new Map<string, Set<string>>()]));
   const seen = { takings: 0, twoHolders: 0 };
   const stop = follow(cluster, ['ip', '-oneline', 'monitor', 'address', 'all-nsid'], (line) => {
-    const [, host = '', isDeleted, address = '', prefix = ''] = /^\[nsid (\d+)\](Deleted)?.* inet6? ([^/]+)\/(\d+)/.exec(line) ?? [];
+    const [, host = '', isDeleted, address = '', prefix = ''] =
+      /^\[nsid (\d+)\](Deleted)?.* inet6? ([^/]+)\/(\d+)/.exec(line) ?? [];
     const hosts = holders.get(address);
     if (hosts === undefined) return;
     // A host may have it with several prefixes.
@@ -80,7 +88,9 @@ write();`;
 
 export const startWriter = (cluster: Cluster, address: string) => {
   const times: number[] = [];
-  const stop = follow(cluster, [process.execPath, '--eval', WRITER, address, cluster.adminToken()], (line) => times.push(Number(line)));
+  const stop = follow(cluster, [process.execPath, '--eval', WRITER, address, cluster.adminToken()], (line) =>
+    times.push(Number(line)),
+  );
   return {
     stop,
     /** Waits for some writes that are acknowledged from now on. Resolves to the longest time without one since `sinceMs`. */
@@ -96,13 +106,18 @@ export const startWriter = (cluster: Cluster, address: string) => {
 export const activeOf = (replicas: readonly Replica[]): Promise<Replica> =>
   waitFor(
     async () => {
-      const answers = await Promise.all(replicas.map((one) => one.call({ path: '/v1/health/active', timeoutMs: 1_000 }).catch(() => null)));
+      const answers = await Promise.all(
+        replicas.map((one) => one.call({ path: '/v1/health/active', timeoutMs: 1_000 }).catch(() => null)),
+      );
       return replicas[answers.findIndex((answer) => answer?.status === 200)];
     },
     { ...WAIT, everyMs: 200, what: 'a replica to be active' },
   );
 
-type Fault = { readonly begin: (one: Replica, cluster: Cluster) => unknown; readonly end: (one: Replica, cluster: Cluster) => unknown };
+type Fault = {
+  readonly begin: (one: Replica, cluster: Cluster) => unknown;
+  readonly end: (one: Replica, cluster: Cluster) => unknown;
+};
 const start = (one: Replica) => one.start();
 const signal = (name: NodeJS.Signals) => (one: Replica) => process.kill(one.pid() ?? Number.NaN, name);
 
@@ -126,7 +141,11 @@ export const FAULTS = {
 } as const satisfies Record<string, Fault>;
 
 /** Lets it happen to the active replica, and mends it once the writers are answered again. Resolves to the longest gap of each, milliseconds. */
-export const move = async (cluster: Cluster, fault: Fault, writers: readonly ReturnType<typeof startWriter>[]): Promise<readonly number[]> => {
+export const move = async (
+  cluster: Cluster,
+  fault: Fault,
+  writers: readonly ReturnType<typeof startWriter>[],
+): Promise<readonly number[]> => {
   const one = await activeOf(cluster.replicas);
   await Promise.all(writers.map((writer) => writer.longestGapMs(0)));
   // Else it would always happen at the same point between two writes.

@@ -9,7 +9,11 @@ export type ClientWrites = {
   /** Resolves when each writer has had an answer, and forgets those: a client's first call loads its code and makes its connection. */
   readonly warmUp: () => Promise<void>;
   /** Ends the writing. A stall is the time from sending a write to its acknowledgement, repeats at other replicas included: milliseconds, with when it ended. */
-  readonly stop: () => Promise<{ readonly acknowledged: number; readonly failed: readonly string[]; readonly longestStalls: readonly Stall[] }>;
+  readonly stop: () => Promise<{
+    readonly acknowledged: number;
+    readonly failed: readonly string[];
+    readonly longestStalls: readonly Stall[];
+  }>;
 };
 export type Stall = { readonly ms: number; readonly writer: string; readonly atMs: number };
 
@@ -41,14 +45,21 @@ export const startClientWrites = ({ replicas, adminToken }: Pick<Cluster, 'repli
   });
   return {
     warmUp: async () => {
-      await waitFor(() => new Set(stalls.map(({ writer }) => writer)).size === replicas.length, { timeoutMs: 30_000, what: 'an answer to each writer' });
+      await waitFor(() => new Set(stalls.map(({ writer }) => writer)).size === replicas.length, {
+        timeoutMs: 30_000,
+        what: 'an answer to each writer',
+      });
       stalls.length = 0;
       startedAt = performance.now();
     },
     stop: async () => {
       ending.abort();
       await Promise.all(writers);
-      return { acknowledged: stalls.length, failed, longestStalls: [...stalls].sort((a, b) => b.ms - a.ms).slice(0, SHOWN) };
+      return {
+        acknowledged: stalls.length,
+        failed,
+        longestStalls: [...stalls].sort((a, b) => b.ms - a.ms).slice(0, SHOWN),
+      };
     },
   };
 };

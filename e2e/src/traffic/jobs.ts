@@ -6,16 +6,24 @@ import type { Replica } from '../harness/replica';
 
 export type JobTraffic = {
   /** Stops and tells what became of the calls. `unknown`: no answer came, the job may exist. */
-  readonly stop: () => Promise<{ readonly acknowledged: readonly string[]; readonly refused: number; readonly unknown: number }>;
+  readonly stop: () => Promise<{
+    readonly acknowledged: readonly string[];
+    readonly refused: number;
+    readonly unknown: number;
+  }>;
 };
 
 /** Between two jobs; each takes about a second, so that a fault always finds some of them in the middle. */
 const PAUSE_MS = 120;
 /** Begins, takes its time, ends: with its fence, in a file that all replicas of the drill share. */
-const SCRIPT = 'echo "begin $QUORATE_JOB $QUORATE_FENCE" >> "$0"; sleep 1; echo "end $QUORATE_JOB $QUORATE_FENCE" >> "$0"; echo "fence=$QUORATE_FENCE"';
+const SCRIPT =
+  'echo "begin $QUORATE_JOB $QUORATE_FENCE" >> "$0"; sleep 1; echo "end $QUORATE_JOB $QUORATE_FENCE" >> "$0"; echo "fence=$QUORATE_FENCE"';
 
 /** Begins at once. `effects` is the file that the jobs write to. */
-export const createJobTraffic = (token: () => string, options: { readonly replicas: readonly Replica[]; readonly effects: string }): JobTraffic => {
+export const createJobTraffic = (
+  token: () => string,
+  options: { readonly replicas: readonly Replica[]; readonly effects: string },
+): JobTraffic => {
   const stopping = new AbortController();
   const acknowledged: string[] = [];
   let refused = 0;
@@ -56,7 +64,10 @@ export const createJobTraffic = (token: () => string, options: { readonly replic
 export const everyJob = async (via: Replica, token: string): Promise<readonly Job[]> => {
   const jobs: Job[] = [];
   for (let cursor = ''; ; ) {
-    const answer = await via.call({ path: `/v1/jobs?limit=200${cursor === '' ? '' : `&cursor=${encodeURIComponent(cursor)}`}`, token });
+    const answer = await via.call({
+      path: `/v1/jobs?limit=200${cursor === '' ? '' : `&cursor=${encodeURIComponent(cursor)}`}`,
+      token,
+    });
     const page = ListJobsOutputSchema.parse(jsonOf(answer));
     jobs.push(...page.jobs);
     if (page.nextCursor === null) return jobs;

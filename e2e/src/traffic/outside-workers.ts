@@ -8,7 +8,10 @@ export const OUTSIDE_KIND = 'drill.outside';
 const WAIT_SECONDS = 5;
 
 /** Begin at once. `stop` resolves to the highest fence that any of them was given for each job, and to the jobs that two were given under one. */
-export const startOutsideWorkers = (token: () => string, { replicas, count }: { readonly replicas: readonly Replica[]; readonly count: number }) => {
+export const startOutsideWorkers = (
+  token: () => string,
+  { replicas, count }: { readonly replicas: readonly Replica[]; readonly count: number },
+) => {
   const highest = new Map<string, bigint>();
   const holders = new Map<string, string>();
   const shared: string[] = [];
@@ -19,14 +22,22 @@ export const startOutsideWorkers = (token: () => string, { replicas, count }: { 
     let turn = first;
     const post = async (path: string, body: object): Promise<unknown> => {
       turn += 1;
-      const answer = await replicas[turn % replicas.length]?.call({ method: 'POST', path, token: token(), body, timeoutMs: WAIT_SECONDS * 1_000 + 3_000 });
+      const answer = await replicas[turn % replicas.length]?.call({
+        method: 'POST',
+        path,
+        token: token(),
+        body,
+        timeoutMs: WAIT_SECONDS * 1_000 + 3_000,
+      });
       if (answer?.text.includes('WORKER_UNKNOWN')) id = '';
       if (answer === undefined || answer.status >= 300) throw new Error(`${path} was refused`);
       return jsonOf(answer);
     };
     const once = async (): Promise<void> => {
       if (id === '') id = WorkerSchema.parse(await post('/v1/workers', { name: `outside-${first}`, lease: 30 })).id;
-      const { jobs } = ClaimJobsOutputSchema.parse(await post(`/v1/workers/${id}/claim`, { kinds: [OUTSIDE_KIND], max: 2, wait: WAIT_SECONDS, holding: [] }));
+      const { jobs } = ClaimJobsOutputSchema.parse(
+        await post(`/v1/workers/${id}/claim`, { kinds: [OUTSIDE_KIND], max: 2, wait: WAIT_SECONDS, holding: [] }),
+      );
       for (const { job, fence } of jobs) {
         if ((holders.get(`${job.id} ${fence}`) ?? id) !== id) shared.push(job.id);
         holders.set(`${job.id} ${fence}`, id);

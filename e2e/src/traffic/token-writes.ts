@@ -9,7 +9,14 @@ import { jsonOf } from '../harness/http';
 import type { Replica } from '../harness/replica';
 
 export type WriteOutcome =
-  | { readonly kind: 'acknowledged'; readonly via: string; readonly name: string; readonly id: string; readonly durationMs: number; readonly atMs: number }
+  | {
+      readonly kind: 'acknowledged';
+      readonly via: string;
+      readonly name: string;
+      readonly id: string;
+      readonly durationMs: number;
+      readonly atMs: number;
+    }
   | {
       readonly kind: 'refused';
       readonly via: string;
@@ -19,7 +26,14 @@ export type WriteOutcome =
       readonly durationMs: number;
       readonly atMs: number;
     }
-  | { readonly kind: 'unknown'; readonly via: string; readonly name: string; readonly error: string; readonly durationMs: number; readonly atMs: number };
+  | {
+      readonly kind: 'unknown';
+      readonly via: string;
+      readonly name: string;
+      readonly error: string;
+      readonly durationMs: number;
+      readonly atMs: number;
+    };
 
 export type WriteLog = {
   readonly outcomes: readonly WriteOutcome[];
@@ -43,7 +57,9 @@ export const createWriteLog = (adminToken: () => string): WriteLog => {
     },
     missingFrom: (listed) => {
       const ids = new Set(listed.map((token) => token.id));
-      return outcomes.flatMap((outcome) => (outcome.kind === 'acknowledged' && !ids.has(outcome.id) ? [`${outcome.name} through ${outcome.via}`] : []));
+      return outcomes.flatMap((outcome) =>
+        outcome.kind === 'acknowledged' && !ids.has(outcome.id) ? [`${outcome.name} through ${outcome.via}`] : [],
+      );
     },
   };
 };
@@ -74,7 +90,10 @@ export const keepWriting = (writes: WriteLog, via: readonly Replica[]): (() => P
   };
 };
 
-const send = async (via: Replica, options: { name: string; token: string; timeoutMs: number }): Promise<WriteOutcome> => {
+const send = async (
+  via: Replica,
+  options: { name: string; token: string; timeoutMs: number },
+): Promise<WriteOutcome> => {
   const { name } = options;
   const startedAt = performance.now();
   const end = () => ({ via: via.name, name, durationMs: performance.now() - startedAt, atMs: performance.now() });
@@ -86,9 +105,15 @@ const send = async (via: Replica, options: { name: string; token: string; timeou
       body: { kind: 'cluster', name },
       timeoutMs: options.timeoutMs,
     });
-    if (answer.status === 201) return { kind: 'acknowledged', id: CreateJoinTokenOutputSchema.parse(jsonOf(answer)).token.id, ...end() };
+    if (answer.status === 201)
+      return { kind: 'acknowledged', id: CreateJoinTokenOutputSchema.parse(jsonOf(answer)).token.id, ...end() };
     const problem = ProblemSchema.safeParse(jsonOf(answer));
-    return { kind: 'refused', status: answer.status, code: problem.success ? problem.data.code : answer.text.slice(0, 200), ...end() };
+    return {
+      kind: 'refused',
+      status: answer.status,
+      code: problem.success ? problem.data.code : answer.text.slice(0, 200),
+      ...end(),
+    };
   } catch (error) {
     return { kind: 'unknown', error: String(error), ...end() };
   }

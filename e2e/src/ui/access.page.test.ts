@@ -21,9 +21,12 @@ describe.runIf(hasBrowser)('the access page', () => {
   });
 
   const dialog = (): Locator => page.getByRole('dialog').or(page.getByRole('alertdialog')).last();
-  const user = (name: string): Locator => page.getByRole('table', { name: 'Users' }).getByRole('row', { name, exact: true });
-  const shown = async (label: string): Promise<string> => (await dialog().getByRole('group', { name: label, exact: true }).locator('code').textContent()) ?? '';
-  const tab = (name: string) => page.getByRole('navigation', { name: 'Access control' }).getByRole('link', { name }).click();
+  const user = (name: string): Locator =>
+    page.getByRole('table', { name: 'Users' }).getByRole('row', { name, exact: true });
+  const shown = async (label: string): Promise<string> =>
+    (await dialog().getByRole('group', { name: label, exact: true }).locator('code').textContent()) ?? '';
+  const tab = (name: string) =>
+    page.getByRole('navigation', { name: 'Access control' }).getByRole('link', { name }).click();
   const createUser = async (name: string, role: string, displayName = ''): Promise<string> => {
     await page.getByRole('button', { name: 'Create user' }).click();
     await dialog().getByLabel('Username').fill(name);
@@ -42,7 +45,9 @@ describe.runIf(hasBrowser)('the access page', () => {
     await expectPage(page.getByText('This is the only user.')).toBeVisible();
     await page.getByRole('button', { name: `Manage ${name}…` }).click();
     await expectPage(dialog().getByRole('button', { name: 'Delete…' })).toBeDisabled();
-    await expectPage(dialog().getByRole('button', { name: 'Delete…' })).toHaveAccessibleDescription(/only enabled administrator/);
+    await expectPage(dialog().getByRole('button', { name: 'Delete…' })).toHaveAccessibleDescription(
+      /only enabled administrator/,
+    );
     await dialog().getByRole('radio', { name: 'Viewer' }).check();
     await expectPage(dialog().getByRole('button', { name: 'Save' })).toBeDisabled();
     await takePicture(page, 'access-last-admin-light');
@@ -56,7 +61,9 @@ describe.runIf(hasBrowser)('the access page', () => {
     await page.getByRole('button', { name: 'Create recovery kit' }).click();
     await dialog().getByLabel('Kit passphrase').fill('five grey herons and a cat');
     await dialog().getByLabel('Confirm passphrase').fill('another');
-    await expectPage(dialog().getByLabel('Confirm passphrase')).toHaveAccessibleDescription('The passphrases do not match.');
+    await expectPage(dialog().getByLabel('Confirm passphrase')).toHaveAccessibleDescription(
+      'The passphrases do not match.',
+    );
     await dialog().getByLabel('Confirm passphrase').fill('five grey herons and a cat');
     await dialog().getByLabel('Current password').fill('wrong, and long enough');
     await dialog().getByRole('button', { name: 'Create and download' }).click();
@@ -178,7 +185,9 @@ describe.runIf(hasBrowser)('the access page', () => {
     await expectPage(other.page.getByRole('dialog').getByRole('radio', { name: 'Operator' })).toHaveCount(0);
     await other.page.keyboard.press('Escape');
     await other.page.goto(`${played.replica().url}/join`);
-    await expectPage(other.page.getByRole('button', { name: 'Create invitation' })).toHaveAccessibleDescription(/Your role is viewer/);
+    await expectPage(other.page.getByRole('button', { name: 'Create invitation' })).toHaveAccessibleDescription(
+      /Your role is viewer/,
+    );
     await tab('Sessions');
     const sessions = page.getByRole('region', { name: 'Sessions of vi' });
     await expectPage(sessions).toBeVisible();

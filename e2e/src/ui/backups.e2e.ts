@@ -1,6 +1,16 @@
 /** The page "Backups" on a real replica: a snapshot taken, proven, looked at, fetched, brought back, damaged and deleted; a directory that is lost. */
 import { createHash } from 'node:crypto';
-import { closeSync, mkdirSync, openSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+  writeSync,
+} from 'node:fs';
 import path from 'node:path';
 import type { Page } from '@playwright/test';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -96,14 +106,19 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
     await expectPage(page).not.toHaveURL(/job=/);
   });
 
-  it('sets one policy for the cluster, says first what it does, and shows it to a viewer with the reason', { timeout: 120_000 }, async () => {
+  it('sets one policy for the cluster, says first what it does, and shows it to a viewer with the reason', {
+    timeout: 120_000,
+  }, async () => {
     const replica = present().replica(0);
     const policy = page.getByRole('region', { name: 'Policy', exact: true });
     const form = page.getByRole('dialog', { name: 'Backup policy' });
     const save = form.getByRole('button', { name: 'Save' });
     await policy.getByRole('button', { name: 'Edit policy' }).click();
     await form.getByLabel('Last', { exact: true }).fill('1');
-    await expectPage(form.getByRole('list', { name: 'Backups to be deleted' }).getByRole('listitem')).toHaveCount(1, shown);
+    await expectPage(form.getByRole('list', { name: 'Backups to be deleted' }).getByRole('listitem')).toHaveCount(
+      1,
+      shown,
+    );
     await expectPage(save).toHaveAccessibleDescription('Type delete to confirm.');
     await form.getByLabel('Last', { exact: true }).fill('9');
     await expectPage(form).toContainText('No backups will be deleted.', shown);
@@ -112,7 +127,10 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
     await form.getByRole('button', { name: 'Keep my changes' }).click();
     await save.click();
     await expectPage(backups.policy('quorate-0')).toContainText('the last 9 backups', shown);
-    const made = expectSuccess('making a token', await replica.quorate(['token', 'create', '--name', 'looker', '--role', 'viewer', '--json']));
+    const made = expectSuccess(
+      'making a token',
+      await replica.quorate(['token', 'create', '--name', 'looker', '--role', 'viewer', '--json']),
+    );
     const other = await browser.openPage({});
     await createDashboardPage(other.page).open(replica.publicUrl, /"(qr[^"]+)"/.exec(made.stdout)?.[1] ?? '');
     await expectPage(createDashboardPage(other.page).stream).toContainText('Live', shown);
@@ -129,11 +147,18 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
     await openNewest();
     await expectPage(page).toHaveURL(/name=quorate-/);
     const checks = backups.drawer.getByRole('list', { name: 'Checks on quorate-0' });
-    await expectPage(checks.getByRole('listitem').filter({ hasText: 'Passed: Test restore and etcd startup' })).toBeVisible();
-    await expectPage(backups.drawer.getByRole('table', { name: 'Records by type' }).getByRole('row', { name: /^access / })).toBeVisible();
+    await expectPage(
+      checks.getByRole('listitem').filter({ hasText: 'Passed: Test restore and etcd startup' }),
+    ).toBeVisible();
+    await expectPage(
+      backups.drawer.getByRole('table', { name: 'Records by type' }).getByRole('row', { name: /^access / }),
+    ).toBeVisible();
     await page.reload();
     await expectPage(backups.drawer).toContainText('This backup is verified', shown);
-    await expectPage(backups.drawer.getByRole('link', { name: 'View verification jobs' })).toHaveAttribute('href', '/jobs?kind=backup.verify');
+    await expectPage(backups.drawer.getByRole('link', { name: 'View verification jobs' })).toHaveAttribute(
+      'href',
+      '/jobs?kind=backup.verify',
+    );
   });
 
   it('gives the file to the browser, byte for byte', { timeout: 120_000 }, async () => {
@@ -152,13 +177,23 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
     const [name = ''] = files();
     await page.getByRole('button', { name: 'Import', exact: true }).click();
     const dialog = page.getByRole('dialog', { name: 'Import backup' });
-    await dialog.getByLabel('File').setInputFiles({ name: 'broken.db', mimeType: 'application/octet-stream', buffer: Buffer.from('not a snapshot') });
+    await dialog
+      .getByLabel('File')
+      .setInputFiles({
+        name: 'broken.db',
+        mimeType: 'application/octet-stream',
+        buffer: Buffer.from('not a snapshot'),
+      });
     await dialog.getByRole('button', { name: 'Import' }).click();
     await expectPage(dialog.getByRole('alert')).toContainText('SNAPSHOT_CORRUPT', shown);
     await lookAt('import');
     await dialog
       .getByLabel('File')
-      .setInputFiles({ name: 'quorate-20200101T000000Z.db', mimeType: 'application/octet-stream', buffer: readFileSync(path.join(DIR, name)) });
+      .setInputFiles({
+        name: 'quorate-20200101T000000Z.db',
+        mimeType: 'application/octet-stream',
+        buffer: readFileSync(path.join(DIR, name)),
+      });
     await dialog.getByRole('button', { name: 'Import' }).click();
     await expectPage(page).toHaveURL(/name=quorate-20200101T000000Z/, shown);
     await expectPage(backups.drawer).toContainText('Verified', shown);
@@ -180,7 +215,9 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
     await expectPage(backups.rows.first()).toContainText('Failed', shown);
     await openNewest();
     await expectPage(backups.drawer).toContainText('Do not rely on this backup');
-    await expectPage(backups.drawer.getByRole('listitem').filter({ hasText: 'Failed: Snapshot integrity hash' }).last()).toBeVisible();
+    await expectPage(
+      backups.drawer.getByRole('listitem').filter({ hasText: 'Failed: Snapshot integrity hash' }).last(),
+    ).toBeVisible();
     await backups.close();
     // It is checked once the address has changed.
     await page.getByRole('radio', { name: 'Failed' }).click();
@@ -208,8 +245,12 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
     const before = files();
     await openNewest();
     await backups.drawer.getByRole('button', { name: 'Delete…' }).click();
-    await expectPage(backups.question.getByRole('list', { name: 'Consequences' })).toContainText('permanently deleted from quorate-0');
-    await expectPage(backups.question.getByRole('button', { name: 'Delete' })).toHaveAccessibleDescription('Type delete to confirm.');
+    await expectPage(backups.question.getByRole('list', { name: 'Consequences' })).toContainText(
+      'permanently deleted from quorate-0',
+    );
+    await expectPage(backups.question.getByRole('button', { name: 'Delete' })).toHaveAccessibleDescription(
+      'Type delete to confirm.',
+    );
     await backups.question.getByRole('textbox').fill('delete');
     await backups.question.getByRole('button', { name: 'Delete' }).click();
     await expectPage(page.getByRole('status').filter({ hasText: 'was deleted' })).toBeVisible(shown);
@@ -218,7 +259,9 @@ describe.runIf(executablePath !== null)('the page Backups', () => {
     await openNewest();
     await backups.drawer.getByRole('button', { name: 'Delete…' }).click();
     await expectPage(backups.question).toContainText('This is the latest verified backup.');
-    await expectPage(backups.question.getByRole('button', { name: 'Delete' })).toHaveAccessibleDescription(/^Type quorate-/);
+    await expectPage(backups.question.getByRole('button', { name: 'Delete' })).toHaveAccessibleDescription(
+      /^Type quorate-/,
+    );
     await page.keyboard.press('Escape');
     await backups.close();
   });

@@ -23,7 +23,9 @@ describe.runIf(hasBrowser)('bad input', () => {
 
   beforeAll(async () => {
     ({ page } = await played.signIn());
-    stranger = createServer((_request, response) => response.setHeader('content-type', 'text/html').end('<!doctype html><title>another site</title>'));
+    stranger = createServer((_request, response) =>
+      response.setHeader('content-type', 'text/html').end('<!doctype html><title>another site</title>'),
+    );
     // Another address: a port alone makes no other site.
     await new Promise<void>((resolve) => stranger.listen(0, 'localhost', resolve));
   });
@@ -36,7 +38,9 @@ describe.runIf(hasBrowser)('bad input', () => {
   };
   const codeOf = (answer: HttpAnswer) => (jsonOf(answer) as { code?: string } | null)?.code;
   const countTokens = async () =>
-    ListJoinTokensOutputSchema.parse(expectStatus('the join tokens', await played.call({ path: '/v1/nodes/join-tokens' }), 200)).tokens.length;
+    ListJoinTokensOutputSchema.parse(
+      expectStatus('the join tokens', await played.call({ path: '/v1/nodes/join-tokens' }), 200),
+    ).tokens.length;
 
   it('of another site, from the browser of somebody signed in, changes nothing and reads nothing', async () => {
     const there = await page.context().newPage();
@@ -51,7 +55,12 @@ describe.runIf(hasBrowser)('bad input', () => {
       const body = JSON.stringify({ kind: 'cluster' });
       return [
         await ask('/v1/nodes/join-tokens', { method: 'POST', body, headers: { 'content-type': 'application/json' } }),
-        await ask('/v1/nodes/join-tokens', { method: 'POST', body, headers: { 'content-type': 'text/plain' }, mode: 'no-cors' }),
+        await ask('/v1/nodes/join-tokens', {
+          method: 'POST',
+          body,
+          headers: { 'content-type': 'text/plain' },
+          mode: 'no-cors',
+        }),
         await ask('/v1/session/refresh', { method: 'POST', body: '{}', headers: { 'content-type': 'text/plain' } }),
         await ask('/v1/session/end', { method: 'POST', body: '{}', headers: { 'content-type': 'text/plain' } }),
         await ask('/v1/cluster', {}),
@@ -74,14 +83,30 @@ describe.runIf(hasBrowser)('bad input', () => {
     const [cookie] = await page.context().cookies(home());
     if (!cookie) throw new Error('the browser holds no cookie');
     const headers = { cookie: `${cookie.name}=${cookie.value}` };
-    const elsewhere = await played.call({ method: 'POST', path: '/v1/session/refresh', token: '', headers: { ...headers, origin: 'https://quorate.example' } });
+    const elsewhere = await played.call({
+      method: 'POST',
+      path: '/v1/session/refresh',
+      token: '',
+      headers: { ...headers, origin: 'https://quorate.example' },
+    });
     expect([elsewhere.status, codeOf(elsewhere)]).toEqual([403, 'CROSS_SITE']);
-    const minted = await played.call({ method: 'POST', path: '/v1/nodes/join-tokens', token: '', headers, body: { kind: 'cluster' } });
+    const minted = await played.call({
+      method: 'POST',
+      path: '/v1/nodes/join-tokens',
+      token: '',
+      headers,
+      body: { kind: 'cluster' },
+    });
     expect([minted.status, codeOf(minted)]).toEqual([401, 'UNAUTHENTICATED']);
     const [own] = await page.context().cookies(home());
     await createSignInPage(page).signOut();
     await expectPage(createSignInPage(page).heading).toBeVisible();
-    const replayed = await played.call({ method: 'POST', path: '/v1/session/refresh', token: '', headers: { cookie: `${own?.name}=${own?.value}` } });
+    const replayed = await played.call({
+      method: 'POST',
+      path: '/v1/session/refresh',
+      token: '',
+      headers: { cookie: `${own?.name}=${own?.value}` },
+    });
     expect(replayed.status).toBe(401);
   });
 
@@ -89,7 +114,11 @@ describe.runIf(hasBrowser)('bad input', () => {
     const path = '/v1/nodes/join-tokens';
     const token = played.replica().apiToken;
     const send = (body: string, type = 'application/json') =>
-      fetch(`${home()}${path}`, { method: 'POST', body, headers: { authorization: `Bearer ${token}`, 'content-type': type } });
+      fetch(`${home()}${path}`, {
+        method: 'POST',
+        body,
+        headers: { authorization: `Bearer ${token}`, 'content-type': type },
+      });
     const cases = [
       { answer: await send(JSON.stringify({ kind: 'cluster', name: 'x'.repeat(70_000) })), status: 413 },
       { answer: await send('{"kind":"cluster", <script>'), status: 400 },
@@ -112,7 +141,8 @@ describe.runIf(hasBrowser)('bad input', () => {
   });
 
   it('in a name is shown as the text that it is, wherever the name is', async () => {
-    const post = async (path: string, body: object) => expectStatus(path, await played.call({ method: 'POST', path, body }), 201);
+    const post = async (path: string, body: object) =>
+      expectStatus(path, await played.call({ method: 'POST', path, body }), 201);
     await post('/v1/nodes/join-tokens', { kind: 'cluster', name: MARKUP });
     await post('/v1/users', { userName: 'una', displayName: MARKUP, role: 'viewer' });
     await post('/v1/api-tokens', { name: MARKUP, role: 'viewer' });

@@ -56,7 +56,12 @@ describe.runIf(executablePath !== null)('looking into snapshots in the page', ()
     replica.ensureConfig();
     writeFileSync(replica.configFile, readFileSync(replica.configFile, 'utf8').replace(PLACEHOLDER, dirOf(replica)));
   };
-  const call = async (method: 'PUT' | 'DELETE' | 'POST', where: string, status: number, body?: Readonly<Record<string, unknown>>) =>
+  const call = async (
+    method: 'PUT' | 'DELETE' | 'POST',
+    where: string,
+    status: number,
+    body?: Readonly<Record<string, unknown>>,
+  ) =>
     expectStatus(
       `${method} ${where}`,
       await present()
@@ -65,12 +70,19 @@ describe.runIf(executablePath !== null)('looking into snapshots in the page', ()
       status,
     );
   const putSchedule = (name: string, every: string) =>
-    call('PUT', `/v1/schedules/${name}`, 200, { timing: { every }, job: { kind: 'mail.send', payload: { to: `${name}@example.org` } }, isPaused: true });
+    call('PUT', `/v1/schedules/${name}`, 200, {
+      timing: { every },
+      job: { kind: 'mail.send', payload: { to: `${name}@example.org` } },
+      isPaused: true,
+    });
   const takeOn = async (replica: Replica): Promise<string> => {
     // Names of one second are in no order.
     const thisSecond = () => Math.floor(Date.now() / 1_000);
     await expect.poll(thisSecond).toBeGreaterThan(thisSecond());
-    expectSuccess('taking a snapshot', await replica.quorate(['backup', 'create', '--replica', replica.name, '--wait']));
+    expectSuccess(
+      'taking a snapshot',
+      await replica.quorate(['backup', 'create', '--replica', replica.name, '--wait']),
+    );
     return (
       readdirSync(dirOf(replica))
         .filter((name) => name.endsWith('.db'))
@@ -118,7 +130,10 @@ describe.runIf(executablePath !== null)('looking into snapshots in the page', ()
     await expectPage(createDashboardPage(page).stream).toContainText('Live', shown);
     await browse.goTo(`/backups?name=${first}`);
     const letGo = await holdBack('browse.kinds');
-    await page.getByRole('dialog', { name: 'Backup', exact: true }).getByRole('button', { name: 'Browse', exact: true }).click(shown);
+    await page
+      .getByRole('dialog', { name: 'Backup', exact: true })
+      .getByRole('button', { name: 'Browse', exact: true })
+      .click(shown);
     await expectPage(page.getByRole('progressbar', { name: 'Opening the backup' })).toBeVisible(shown);
     await lookAt('opening', ['light']);
     letGo();
@@ -209,8 +224,13 @@ describe.runIf(executablePath !== null)('looking into snapshots in the page', ()
     await browse.goTo(`/backups?browse=${second}&record=schedules%2Fgone`);
     await expectPage(browse.drawer).toContainText('Record not found in this backup', shown);
     await browse.drawer.getByRole('button', { name: 'Find latest backup with this record' }).click();
-    await expectPage(browse.drawer.getByRole('status').filter({ hasText: first })).toContainText('The latest backup that contains this record', shown);
-    await expectPage(browse.drawer.getByRole('list', { name: 'Searched backups' }).getByRole('listitem')).toHaveCount(2);
+    await expectPage(browse.drawer.getByRole('status').filter({ hasText: first })).toContainText(
+      'The latest backup that contains this record',
+      shown,
+    );
+    await expectPage(browse.drawer.getByRole('list', { name: 'Searched backups' }).getByRole('listitem')).toHaveCount(
+      2,
+    );
     await lookAt('find', ['light']);
     await browse.drawer.getByRole('link', { name: 'Open the record in that backup' }).click();
     await expectPage(page).toHaveURL(new RegExp(`browse=${first}`));
@@ -239,7 +259,9 @@ describe.runIf(executablePath !== null)('looking into snapshots in the page', ()
     await page.goto(`${home.publicUrl}/backups?browse=${broken}`);
     await expectPage(page.getByText('SNAPSHOT_CORRUPT')).toBeVisible(shown);
     await lookAt('broken');
-    const made = CreateApiTokenOutputSchema.parse(await call('POST', '/v1/api-tokens', 201, { name: 'a viewer', role: 'viewer', ttl: '1d' }));
+    const made = CreateApiTokenOutputSchema.parse(
+      await call('POST', '/v1/api-tokens', 201, { name: 'a viewer', role: 'viewer', ttl: '1d' }),
+    );
     const other = await browser.openPage();
     await createDashboardPage(other.page).open(home.publicUrl, made.plaintext);
     await expectPage(createDashboardPage(other.page).stream).toContainText('Live', shown);

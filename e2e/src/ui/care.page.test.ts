@@ -35,7 +35,9 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
     await page.getByLabel('Role', { exact: true }).selectOption('Witness');
     await takePicture(page, 'member-role');
     await press('Change role');
-    await expectPage(page.getByText('This member is a witness, which votes but never becomes the leader.').last()).toBeVisible();
+    await expectPage(
+      page.getByText('This member is a witness, which votes but never becomes the leader.').last(),
+    ).toBeVisible();
     played.replica().setAway('quorate-1');
     await press('Restart quorate-2: details');
     await expectPage(page.getByText('quorate-1 is unreachable.').last()).toBeVisible();
@@ -49,7 +51,9 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
   it('shows who holds the address of the cluster', async () => {
     await goAfresh(page, '/replicas');
     played.replica().tell({ virtual: { addresses: ['10.0.0.100', 'fd00::100'], active: 'quorate-1', problem: null } });
-    await expectPage(page.getByRole('button', { name: 'quorate-1', exact: true }).locator('..')).toContainText('Virtual IP 10.0.0.100');
+    await expectPage(page.getByRole('button', { name: 'quorate-1', exact: true }).locator('..')).toContainText(
+      'Virtual IP 10.0.0.100',
+    );
     await takePicture(page, 'member-active');
     played.replica().tell({ virtual: null });
   });
@@ -102,7 +106,12 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
     await page.getByRole('radio', { name: '30 d' }).click();
     await expectPage(page.getByText(/^120 min resolution/)).toBeVisible();
     const chart = page.getByRole('figure', { name: 'Available memory' });
-    await expectPage(chart.getByRole('listitem')).toHaveText([/quorate-0.*GiB/, /quorate-1.*GiB/, /quorate-2.*GiB/, /quorate-3/]);
+    await expectPage(chart.getByRole('listitem')).toHaveText([
+      /quorate-0.*GiB/,
+      /quorate-1.*GiB/,
+      /quorate-2.*GiB/,
+      /quorate-3/,
+    ]);
     await expectPage(chart.getByText(/minimum .* at \d{4}-/)).toBeVisible();
     await takePicture(page, 'trends');
     const drawing = chart.locator('.u-over');
@@ -122,7 +131,9 @@ describe.runIf(hasBrowser)('caring for the cluster', () => {
   it('uploads a file, cancels another, downloads and deletes', async () => {
     const choose = async (name: string) => {
       await press('Upload file');
-      await page.getByLabel('File', { exact: true }).setInputFiles({ name, mimeType: 'text/plain', buffer: Buffer.alloc(5_000_000, name) });
+      await page
+        .getByLabel('File', { exact: true })
+        .setInputFiles({ name, mimeType: 'text/plain', buffer: Buffer.alloc(5_000_000, name) });
       await press('Upload');
     };
     await goAfresh(page, '/files');

@@ -48,15 +48,23 @@ describe.runIf(executablePath !== null)(`the dashboard, looked at with ${where}`
     await dashboard.dialog.getByLabel('Kit passphrase').fill(passphrase);
     await dashboard.dialog.getByLabel('Confirm passphrase').fill(passphrase);
     await dashboard.dialog.getByLabel('Current password').fill(readPassword(first));
-    const [download] = await Promise.all([page.waitForEvent('download'), dashboard.dialog.getByRole('button', { name: 'Create and download' }).click()]);
-    const opened = await first.quorated(['recovery-kit', 'open', await download.path(), '--passphrase-stdin', '--json'], { stdin: `${passphrase}\n` });
+    const [download] = await Promise.all([
+      page.waitForEvent('download'),
+      dashboard.dialog.getByRole('button', { name: 'Create and download' }).click(),
+    ]);
+    const opened = await first.quorated(
+      ['recovery-kit', 'open', await download.path(), '--passphrase-stdin', '--json'],
+      { stdin: `${passphrase}\n` },
+    );
     expect(JSON.parse(opened.stdout)).toMatchObject({ createdBy: ADMINISTRATOR, replicas: [{ name: first.name }] });
     await dashboard.dialog.getByRole('button', { name: 'Done' }).click();
     await expectPage(page.getByRole('region', { name: 'Recovery kit' })).toContainText('Up to date');
     await goTo(page, '/');
   });
 
-  it('makes a token whose command joins two replicas, and shows them arrive without a reload', { timeout: 120_000 }, async () => {
+  it('makes a token whose command joins two replicas, and shows them arrive without a reload', {
+    timeout: 120_000,
+  }, async () => {
     const cluster = present();
     await page.evaluate(() => Object.assign(window, { notReloaded: true }));
     const { invitation, command } = await dashboard.createToken({ note: 'two more', uses: 2 });
@@ -64,19 +72,25 @@ describe.runIf(executablePath !== null)(`the dashboard, looked at with ${where}`
     for (const joiner of [cluster.replica(1), cluster.replica(2)]) {
       expectSuccess('quorated join --invite', await cluster.join(joiner, { invitation }));
       joiner.start();
-      await expectPage(dashboard.dialog.getByRole('region', { name: 'Replicas that used this token' })).toContainText(joiner.name, {
-        timeout: JOINED_WITHIN_MS,
-      });
+      await expectPage(dashboard.dialog.getByRole('region', { name: 'Replicas that used this token' })).toContainText(
+        joiner.name,
+        {
+          timeout: JOINED_WITHIN_MS,
+        },
+      );
       await joiner.waitReady();
     }
     await dashboard.dialog.getByRole('button', { name: 'Done' }).click();
-    for (const name of ['quorate-0', 'quorate-1', 'quorate-2']) await expectPage(dashboard.member(name)).toContainText('Voter', { timeout: TOLD_WITHIN_MS });
+    for (const name of ['quorate-0', 'quorate-1', 'quorate-2'])
+      await expectPage(dashboard.member(name)).toContainText('Voter', { timeout: TOLD_WITHIN_MS });
     await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure', { timeout: TOLD_WITHIN_MS });
     expect(await page.evaluate(() => 'notReloaded' in window)).toBe(true);
     expect(problems).toEqual([]);
   });
 
-  it('shows an event of any replica within a moment of its commit, and serves the figures to Prometheus', { timeout: 60_000 }, async () => {
+  it('shows an event of any replica within a moment of its commit, and serves the figures to Prometheus', {
+    timeout: 60_000,
+  }, async () => {
     const cluster = present();
     const records = createRecordsPage(page);
     await goTo(page, '/events');
@@ -94,13 +108,19 @@ describe.runIf(executablePath !== null)(`the dashboard, looked at with ${where}`
     await goTo(page, '/');
   });
 
-  it('shows within five seconds that a replica died, whose certificates are missing then, and that it is back', { timeout: 60_000 }, async () => {
+  it('shows within five seconds that a replica died, whose certificates are missing then, and that it is back', {
+    timeout: 60_000,
+  }, async () => {
     const victim = present().replica(2);
     await victim.killAll();
     await expectPage(dashboard.member(victim.name)).toContainText('Unreachable', { timeout: TOLD_WITHIN_MS });
-    await expectPage(dashboard.tolerance).toContainText('Does not survive another failure', { timeout: TOLD_WITHIN_MS });
+    await expectPage(dashboard.tolerance).toContainText('Does not survive another failure', {
+      timeout: TOLD_WITHIN_MS,
+    });
     await goTo(page, '/certificates');
-    await expectPage(page.getByRole('table', { name: 'Certificates' }).getByRole('row', { name: 'Server of quorate-1' })).toContainText(/9\d days/);
+    await expectPage(
+      page.getByRole('table', { name: 'Certificates' }).getByRole('row', { name: 'Server of quorate-1' }),
+    ).toContainText(/9\d days/);
     await expectPage(page.getByText(`${victim.name} did not respond`)).toBeVisible();
     await goTo(page, '/');
     victim.start();
@@ -108,7 +128,9 @@ describe.runIf(executablePath !== null)(`the dashboard, looked at with ${where}`
     await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure', { timeout: TOLD_WITHIN_MS });
   });
 
-  it('goes on with the last replica when all others die, says that there is no quorum, and when there is one again', { timeout: 60_000 }, async () => {
+  it('goes on with the last replica when all others die, says that there is no quorum, and when there is one again', {
+    timeout: 60_000,
+  }, async () => {
     const gone = [present().replica(0), present().replica(1)];
     await Promise.all(gone.map((replica) => replica.killAll()));
     const noQuorum = page.getByRole('alert').filter({ hasText: 'Quorum lost' });

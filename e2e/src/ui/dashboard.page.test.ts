@@ -55,7 +55,11 @@ describe.runIf(hasBrowser)('the dashboard of three replicas', () => {
 
   it('says that replicas are slow, and keeps its actions enabled', async () => {
     played.replica().setSlow('quorate-1', 'quorate-2');
-    await expectPage(page.getByRole('status').filter({ hasText: /Several replicas are responding slowly: quorate-1(,| and) quorate-2/ })).toBeVisible();
+    await expectPage(
+      page
+        .getByRole('status')
+        .filter({ hasText: /Several replicas are responding slowly: quorate-1(,| and) quorate-2/ }),
+    ).toBeVisible();
     await expectPage(dashboard.member('quorate-2')).toContainText('Slow');
     await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure');
     await expectPage(page.getByRole('button', { name: 'Add replica' }).first()).toBeEnabled();

@@ -27,10 +27,20 @@ const MOST_STREAMS = 5;
 const ROWS: readonly Row[] = [
   { name: 'token-new', path: '/', button: /^Add replica/, shows: 'Create token' },
   { name: 'member', path: '/replicas', button: 'quorate-2', shows: 'Standby replicas require etcd 3.6 or newer' },
-  { name: 'member-transfer', path: '/replicas', menu: ['quorate-1', 'Make leader…'], shows: 'Leadership is transferred from quorate-0 to quorate-1' },
+  {
+    name: 'member-transfer',
+    path: '/replicas',
+    menu: ['quorate-1', 'Make leader…'],
+    shows: 'Leadership is transferred from quorate-0 to quorate-1',
+  },
   { name: 'member-remove', path: '/replicas', menu: ['quorate-2', 'Remove…'], shows: '2 of 2 voters up' },
   { name: 'member-evict', path: '/replicas', button: /^Evict quorate-3/, shows: 'quorate-3' },
-  { name: 'member-drain', path: '/replicas', menu: ['quorate-0', 'Drain…'], shows: 'Leadership is transferred to another voter.' },
+  {
+    name: 'member-drain',
+    path: '/replicas',
+    menu: ['quorate-0', 'Drain…'],
+    shows: 'Leadership is transferred to another voter.',
+  },
   { name: 'alert-channel', path: '/alerts', button: 'Edit pager…', shows: 'Quiet hours' },
   { name: 'key', path: '/keys', button: 'Edit app/settings…', shows: 'Do not store secrets here' },
   { name: 'file-upload', path: '/files', button: 'Upload file', shows: 'Do not upload secrets' },
@@ -49,8 +59,18 @@ const ROWS: readonly Row[] = [
   { name: 'job-retrying', path: '/jobs?id=01jobofphase3retr', shows: 'The job will be retried at' },
   { name: 'job-succeeded', path: '/jobs?id=01jobofphase4succ', shows: 'Attempt 1 succeeded' },
   { name: 'job-quarantined', path: '/jobs?id=01jobofphase7quar', shows: 'Quarantined' },
-  { name: 'job-cancel', path: '/jobs?id=01jobofphase2runn', button: 'Cancel…', shows: 'any processes that it started will be stopped' },
-  { name: 'queue-pause', path: '/jobs?tab=queues', button: 'Pause default…', shows: 'Workers will not start jobs from this queue' },
+  {
+    name: 'job-cancel',
+    path: '/jobs?id=01jobofphase2runn',
+    button: 'Cancel…',
+    shows: 'any processes that it started will be stopped',
+  },
+  {
+    name: 'queue-pause',
+    path: '/jobs?tab=queues',
+    button: 'Pause default…',
+    shows: 'Workers will not start jobs from this queue',
+  },
   { name: 'schedule-new', path: '/jobs?tab=schedules', button: 'Create schedule', shows: 'Cron expression' },
   { name: 'snapshot', path: `/backups?name=${SNAPSHOT}`, shows: 'Records by type' },
   { name: 'snapshot-delete', path: `/backups?name=${SNAPSHOT}`, button: 'Delete…', shows: /permanently deleted from/ },
@@ -58,7 +78,11 @@ const ROWS: readonly Row[] = [
   { name: 'backup-policy', path: '/backups?policy=edit', shows: 'No restart is required.' },
   { name: 'restore', path: `/backups?restore=${SNAPSHOT}`, shows: 'has matching keys and versions' },
   { name: 'browse', path: `/backups?browse=${SNAPSHOT}`, shows: 'schedules/nightly' },
-  { name: 'browse-record', path: `/backups?browse=${SNAPSHOT}&record=schedules%2Fnightly`, shows: 'Differs from the live data' },
+  {
+    name: 'browse-record',
+    path: `/backups?browse=${SNAPSHOT}&record=schedules%2Fnightly`,
+    shows: 'Differs from the live data',
+  },
   { name: 'browse-compare', path: `/backups?browse=${SNAPSHOT}&view=compare`, shows: 'schedules/gone' },
   {
     name: 'restore-records',
@@ -67,7 +91,12 @@ const ROWS: readonly Row[] = [
     shows: '1 record will be created and 1 record will be updated.',
   },
   { name: 'invitation', path: '/join', button: 'Create invitation', shows: 'Shown only once' },
-  { name: 'upgrade', path: '/replicas', button: 'Plan upgrade', shows: 'a cluster backup will be created and verified first' },
+  {
+    name: 'upgrade',
+    path: '/replicas',
+    button: 'Plan upgrade',
+    shows: 'a cluster backup will be created and verified first',
+  },
   { name: 'ca-rotation', path: '/certificates', button: /^Rotate CA/, shows: /Type/ },
 ];
 
@@ -115,37 +144,51 @@ describe.runIf(hasBrowser)('what opens over the pages', () => {
   it.each([
     { where: 'a page', key: 'Escape', part: 'main h1' },
     { where: 'a dialog', key: '?', part: '[role="dialog"] dl' },
-  ])('in $where it would be noticed what is wrong in the dark alone, or on a narrow screen alone', { tags: ['extended'] }, async ({ key, part }) => {
-    await goAfresh(page, '/account');
-    await page.keyboard.press(key);
-    await expectPage(page.locator(part)).toBeVisible();
-    await page.evaluate((spoilt) => {
-      const sheet = new CSSStyleSheet();
-      sheet.replaceSync(`@media (prefers-color-scheme: dark) { ${spoilt} { color: #333 } } @media (width < 40rem) { ${spoilt} { min-width: 60rem } }`);
-      document.adoptedStyleSheets = [sheet];
-    }, part);
-    try {
-      await expectAccessible(page, 'colours');
-      expect(await sidewaysPixels(page)).toBe(0);
-      await page.emulateMedia({ colorScheme: 'dark' });
-      await expect(expectAccessible(page, 'colours')).rejects.toMatchObject({ actual: [expect.stringContaining('color-contrast')] });
-      await page.setViewportSize(NARROW);
-      expect(await sidewaysPixels(page)).toBeGreaterThan(0);
-    } finally {
-      await page.evaluate(() => {
-        document.adoptedStyleSheets = [];
-      });
-      await page.emulateMedia({ colorScheme: 'light' });
-      await page.setViewportSize(USUAL);
-      await page.keyboard.press('Escape');
-    }
-  });
+  ])(
+    'in $where it would be noticed what is wrong in the dark alone, or on a narrow screen alone',
+    { tags: ['extended'] },
+    async ({ key, part }) => {
+      await goAfresh(page, '/account');
+      await page.keyboard.press(key);
+      await expectPage(page.locator(part)).toBeVisible();
+      await page.evaluate((spoilt) => {
+        const sheet = new CSSStyleSheet();
+        sheet.replaceSync(
+          `@media (prefers-color-scheme: dark) { ${spoilt} { color: #333 } } @media (width < 40rem) { ${spoilt} { min-width: 60rem } }`,
+        );
+        document.adoptedStyleSheets = [sheet];
+      }, part);
+      try {
+        await expectAccessible(page, 'colours');
+        expect(await sidewaysPixels(page)).toBe(0);
+        await page.emulateMedia({ colorScheme: 'dark' });
+        await expect(expectAccessible(page, 'colours')).rejects.toMatchObject({
+          actual: [expect.stringContaining('color-contrast')],
+        });
+        await page.setViewportSize(NARROW);
+        expect(await sidewaysPixels(page)).toBeGreaterThan(0);
+      } finally {
+        await page.evaluate(() => {
+          document.adoptedStyleSheets = [];
+        });
+        await page.emulateMedia({ colorScheme: 'light' });
+        await page.setViewportSize(USUAL);
+        await page.keyboard.press('Escape');
+      }
+    },
+  );
 
   it('held as a copy: each page says so, and one word ends it', { tags: ['extended'] }, async () => {
-    const hold = { why: 'restored', what: 'restored from quorate-20260606T031500Z.db on quorate-0', sinceMs: Date.now() - 60_000 } as const;
+    const hold = {
+      why: 'restored',
+      what: 'restored from quorate-20260606T031500Z.db on quorate-0',
+      sinceMs: Date.now() - 60_000,
+    } as const;
     played.replica().tell({ outward: { hold, contested: null, waiting: { schedules: 1, jobs: 14 } } });
     await goAfresh(page, '/jobs');
-    const banner = page.getByText('This cluster may be a clone, so jobs, schedules, alerts and S3 uploads are suspended.').first();
+    const banner = page
+      .getByText('This cluster may be a clone, so jobs, schedules, alerts and S3 uploads are suspended.')
+      .first();
     await expectPage(banner).toBeVisible();
     await expectLooks(page, 'held');
     await page.getByRole('button', { name: 'Take over…' }).click();

@@ -30,7 +30,15 @@ describe.runIf(hasBrowser)('the documents', () => {
     const { page } = opened;
     await page.goto(`${played.replica().url}/docs/guides/virtual-ip`);
     const sidebar = page.getByRole('navigation', { name: 'Documentation' });
-    const sections = ['Getting started', 'Concepts', 'How-to guides', 'Troubleshooting', 'Reference', 'Benchmarks', 'Glossary'];
+    const sections = [
+      'Getting started',
+      'Concepts',
+      'How-to guides',
+      'Troubleshooting',
+      'Reference',
+      'Benchmarks',
+      'Glossary',
+    ];
     await expectPage(sidebar.locator('summary, :scope > a')).toHaveText(sections);
     await expectPage(sidebar.locator('[aria-current="page"]')).toHaveText('Virtual IP (VIP)');
     await expectPage(sidebar.locator('[aria-current="page"]')).toBeInViewport();
@@ -98,7 +106,9 @@ describe.runIf(hasBrowser)('the documents', () => {
       const answer = await page.request.get(next);
       expect([next, answer.status()]).toEqual([next, 200]);
       if (!answer.headers()['content-type']?.startsWith('text/html') || !next.includes('/docs')) continue;
-      const found = [...(await answer.text()).matchAll(/(?:href|src)="([^"#]+)/g)].map(([, to = '']) => new URL(to, next).href);
+      const found = [...(await answer.text()).matchAll(/(?:href|src)="([^"#]+)/g)].map(
+        ([, to = '']) => new URL(to, next).href,
+      );
       left.push(...found.filter((to) => to.startsWith(played.replica().url)));
     }
     expect(seen.size).toBeGreaterThan(40);

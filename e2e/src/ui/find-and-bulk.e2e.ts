@@ -18,7 +18,12 @@ const slow = { timeout: 90_000 };
 const PASSWORD = 'nine lamps along the quay';
 
 describe.runIf(executablePath !== null)('finding, and doing to many', () => {
-  const present = useCluster('find-and-bulk', { count: 1, block: 157, story: true, config: { workers: { backup: { enabled: false } } } });
+  const present = useCluster('find-and-bulk', {
+    count: 1,
+    block: 157,
+    story: true,
+    config: { workers: { backup: { enabled: false } } },
+  });
   let browser: Browser;
   let page: Page;
   beforeAll(async () => {
@@ -31,9 +36,17 @@ describe.runIf(executablePath !== null)('finding, and doing to many', () => {
   });
 
   const home = () => present().replica(0);
-  const call = async (what: `${'GET' | 'PUT' | 'POST' | 'DELETE'} ${string}`, status = 200, body?: Readonly<Record<string, unknown>>) => {
+  const call = async (
+    what: `${'GET' | 'PUT' | 'POST' | 'DELETE'} ${string}`,
+    status = 200,
+    body?: Readonly<Record<string, unknown>>,
+  ) => {
     const [method, path] = what.split(' ') as ['GET', string];
-    return expectStatus(what, await home().call({ method, path, token: present().adminToken(), ...(body ? { body } : {}) }), status);
+    return expectStatus(
+      what,
+      await home().call({ method, path, token: present().adminToken(), ...(body ? { body } : {}) }),
+      status,
+    );
   };
   const jobs = async (query: string) => ListJobsOutputSchema.parse(await call(`GET /v1/jobs?limit=200&${query}`)).jobs;
   const press = (name: string) => page.getByRole('button', { name, exact: true }).click();
@@ -42,22 +55,48 @@ describe.runIf(executablePath !== null)('finding, and doing to many', () => {
 
   it('searches each list, and no secret', slow, async () => {
     await present().found();
-    const reports = Array.from({ length: 100 }, (_, at) => ({ kind: 'report.make', payload: { for: `customer-${at}`, password: 'xyzzy' } }));
+    const reports = Array.from({ length: 100 }, (_, at) => ({
+      kind: 'report.make',
+      payload: { for: `customer-${at}`, password: 'xyzzy' },
+    }));
     await call('POST /v1/jobs/bulk', 202, { jobs: [...reports, { kind: 'report.make', delay: '1h' }] });
     for (const name of ['one', 'two', 'three']) {
-      const job = { kind: 'mail.send', payload: { to: `${name}@${name === 'one' ? 'here' : 'there'}`, password: 'xyzzy' } };
+      const job = {
+        kind: 'mail.send',
+        payload: { to: `${name}@${name === 'one' ? 'here' : 'there'}`, password: 'xyzzy' },
+      };
       await call(`PUT /v1/schedules/${name}`, 200, { timing: { every: '1h' }, job, isPaused: true });
       await call(`PUT /v1/kv/keys/db/${name}`, 200, { value: job.payload.to });
       await call('POST /v1/api-tokens', 201, { name: `script ${name}`, role: 'viewer' });
     }
-    graceId = CreateUserOutputSchema.parse(await call('POST /v1/users', 201, { userName: 'grace', role: 'operator', password: PASSWORD })).user.id;
+    graceId = CreateUserOutputSchema.parse(
+      await call('POST /v1/users', 201, { userName: 'grace', role: 'operator', password: PASSWORD }),
+    ).user.id;
     expect(await jobs('search=customer-77')).toMatchObject([{ payload: { for: 'customer-77' } }]);
-    expect([await jobs('search=xyzzy'), await call('GET /v1/schedules?search=xyzzy')]).toMatchObject([[], { total: 0 }]);
-    expect(await call('GET /v1/schedules?search=there&limit=1')).toMatchObject({ schedules: [{ name: 'three' }], total: 2, nextCursor: 'three' });
-    expect(await call('GET /v1/schedules?search=there&cursor=three')).toMatchObject({ schedules: [{ name: 'two' }], total: 2, nextCursor: null });
+    expect([await jobs('search=xyzzy'), await call('GET /v1/schedules?search=xyzzy')]).toMatchObject([
+      [],
+      { total: 0 },
+    ]);
+    expect(await call('GET /v1/schedules?search=there&limit=1')).toMatchObject({
+      schedules: [{ name: 'three' }],
+      total: 2,
+      nextCursor: 'three',
+    });
+    expect(await call('GET /v1/schedules?search=there&cursor=three')).toMatchObject({
+      schedules: [{ name: 'two' }],
+      total: 2,
+      nextCursor: null,
+    });
     expect(await call('GET /v1/schedules?limit=1')).toMatchObject({ total: 3 });
-    expect(await call('GET /v1/kv/keys?search=there&limit=1')).toMatchObject({ entries: [{ key: 'db/three' }], count: 2, nextCursor: 'db/three' });
-    expect(await call('GET /v1/kv/keys?search=there&cursor=db/three')).toMatchObject({ entries: [{ key: 'db/two' }], nextCursor: null });
+    expect(await call('GET /v1/kv/keys?search=there&limit=1')).toMatchObject({
+      entries: [{ key: 'db/three' }],
+      count: 2,
+      nextCursor: 'db/three',
+    });
+    expect(await call('GET /v1/kv/keys?search=there&cursor=db/three')).toMatchObject({
+      entries: [{ key: 'db/two' }],
+      nextCursor: null,
+    });
     expect(await call('GET /v1/api-tokens?search=two+script')).toMatchObject({ total: 1 });
     expect((await home().quorate(['user', 'list', '--search', 'nobody'])).stdout).toBe('No results match nobody.\n');
     await createDashboardPage(page).open(home().publicUrl, present().adminToken());
@@ -66,7 +105,11 @@ describe.runIf(executablePath !== null)('finding, and doing to many', () => {
 
   it('ends sessions and revokes tokens that a search has found', slow, async () => {
     for (const _ of [1, 2])
-      expectStatus('signing in', await home().call({ method: 'POST', path: '/v1/session', body: { userName: 'grace', password: PASSWORD } }), 201);
+      expectStatus(
+        'signing in',
+        await home().call({ method: 'POST', path: '/v1/session', body: { userName: 'grace', password: PASSWORD } }),
+        201,
+      );
     await goAfresh(page, '/access?tab=sessions&search=grace');
     await press('Revoke 2 sessions…');
     await press('Revoke 2 sessions');
@@ -97,11 +140,18 @@ describe.runIf(executablePath !== null)('finding, and doing to many', () => {
     await expectPage(page.locator('body')).not.toContainText(graceId);
     await press('Restore');
     await expectPage(page.getByRole('row', { name: 'grace' })).toContainText('Operator');
-    expectStatus('signing in', await home().call({ method: 'POST', path: '/v1/session', body: { userName: 'grace', password: PASSWORD } }), 201);
+    expectStatus(
+      'signing in',
+      await home().call({ method: 'POST', path: '/v1/session', body: { userName: 'grace', password: PASSWORD } }),
+      201,
+    );
   });
 
   it('deletes many snapshots, but not the last way back, and says so', slow, async () => {
-    const states = async () => ListSnapshotsOutputSchema.parse(await call('GET /v1/backups?search=on-demand')).snapshots.map(({ state }) => state);
+    const states = async () =>
+      ListSnapshotsOutputSchema.parse(await call('GET /v1/backups?search=on-demand')).snapshots.map(
+        ({ state }) => state,
+      );
     await expect.poll(states, slow).toEqual(['verified', 'verified']);
     await goAfresh(page, '/backups?search=on-demand');
     await press('Delete 2 backups…');
@@ -118,7 +168,9 @@ describe.runIf(executablePath !== null)('finding, and doing to many', () => {
     await expect.poll(() => jobs('stranded=true'), slow).toHaveLength(100);
     await goAfresh(page, '/jobs');
     await page.getByLabel('Status', { exact: true }).selectOption('No worker');
-    await expectPage(page.getByRole('list', { name: 'Jobs', exact: true }).getByRole('listitem').first()).toContainText('No worker');
+    await expectPage(page.getByRole('list', { name: 'Jobs', exact: true }).getByRole('listitem').first()).toContainText(
+      'No worker',
+    );
     await takePicture(page, 'bulk-jobs');
     await press('Cancel 100 jobs…');
     await takePicture(page, 'bulk-jobs-asked');

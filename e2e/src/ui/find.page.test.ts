@@ -88,7 +88,9 @@ describe.runIf(hasBrowser)('finding things', () => {
       await ask(text);
       await page.getByRole('option', { name: option }).click();
       await expectPage(
-        page.locator('[role=dialog]:not([popover]), [role=alertdialog]').filter({ hasText: shown, hasNot: page.getByRole('listbox') }),
+        page
+          .locator('[role=dialog]:not([popover]), [role=alertdialog]')
+          .filter({ hasText: shown, hasNot: page.getByRole('listbox') }),
       ).toBeVisible();
     }
     await ask('data_dir');
@@ -98,7 +100,8 @@ describe.runIf(hasBrowser)('finding things', () => {
 
   it('stops a search of events that finds nothing, until it is asked to go on', async () => {
     played.replica().recordEvent({ type: 'member.promoted', subject: 'needle', detail: '' });
-    for (let number = 0; number < 10_000; number += 1) played.replica().recordEvent({ type: 'member.promoted', subject: 'hay', detail: '' });
+    for (let number = 0; number < 10_000; number += 1)
+      played.replica().recordEvent({ type: 'member.promoted', subject: 'hay', detail: '' });
     await goAfresh(page, '/events?subject=needle');
     await expectPage(page.getByText('Found 0 matching events so far')).toBeVisible();
     await takePicture(page, 'events-halted');
@@ -108,14 +111,30 @@ describe.runIf(hasBrowser)('finding things', () => {
 
   it('says which worker runs what', async () => {
     await goAfresh(page, '/jobs?tab=workers');
-    await expectPage(page.getByRole('row', { name: 'quorate-1' })).toContainText(/http\.\*.*command\.run: \/usr\/local\/bin\/rotate-logs/);
+    await expectPage(page.getByRole('row', { name: 'quorate-1' })).toContainText(
+      /http\.\*.*command\.run: \/usr\/local\/bin\/rotate-logs/,
+    );
     await expectPage(page.getByRole('row', { name: 'thumbnails' })).toContainText('image.thumbnail');
   });
 
   it.each([
-    { at: '/jobs?tab=workers', command: 'worker', search: 'THUMB', found: 'thumbnails', gone: 'quorate-1', region: 'Workers' },
+    {
+      at: '/jobs?tab=workers',
+      command: 'worker',
+      search: 'THUMB',
+      found: 'thumbnails',
+      gone: 'quorate-1',
+      region: 'Workers',
+    },
     { at: '/jobs?tab=queues', command: 'queue', search: 'paused', found: 'images', gone: 'default', region: 'Queues' },
-    { at: '/alerts', command: 'alert channel', search: 'webhook hooks.', found: 'pager', gone: 'ops@example.net', region: 'Alert channels' },
+    {
+      at: '/alerts',
+      command: 'alert channel',
+      search: 'webhook hooks.',
+      found: 'pager',
+      gone: 'ops@example.net',
+      region: 'Alert channels',
+    },
   ])('searches $region, on the page and by command', async ({ at, command, search, found, gone, region }) => {
     await goAfresh(page, at);
     const list = page.getByRole('region', { name: region, exact: true }).first();

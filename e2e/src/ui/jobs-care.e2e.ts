@@ -15,7 +15,12 @@ const executablePath = chromiumPath();
 const shown = { timeout: 30_000 };
 
 describe.runIf(executablePath !== null)('on the page Jobs, somebody', () => {
-  const present = useCluster('jobs-care', { count: 1, block: 89, story: true, config: { workers: { commands: '/bin/sh,/bin/sleep' } } });
+  const present = useCluster('jobs-care', {
+    count: 1,
+    block: 89,
+    story: true,
+    config: { workers: { commands: '/bin/sh,/bin/sleep' } },
+  });
   let browser: Browser;
   let page: Page;
   let jobs: JobsPage;
@@ -36,7 +41,8 @@ describe.runIf(executablePath !== null)('on the page Jobs, somebody', () => {
     if (answer.status >= 300) throw new Error(`POST ${path} answered ${answer.status}: ${answer.text}`);
     return jsonOf(answer);
   };
-  const enqueue = async (job: object): Promise<string> => ((await post('/v1/jobs', job)) as { job: { id: string } }).job.id;
+  const enqueue = async (job: object): Promise<string> =>
+    ((await post('/v1/jobs', job)) as { job: { id: string } }).job.id;
 
   it('sees how far the jobs are that another one comes after', { timeout: 120_000 }, async () => {
     const replica = await present().found();
@@ -61,14 +67,20 @@ describe.runIf(executablePath !== null)('on the page Jobs, somebody', () => {
   });
 
   it('drains a queue, and hears what still runs', { timeout: 120_000 }, async () => {
-    const id = await enqueue({ kind: 'command.run', queue: 'emptying', payload: { command: '/bin/sleep', args: ['600'] } });
+    const id = await enqueue({
+      kind: 'command.run',
+      queue: 'emptying',
+      payload: { command: '/bin/sleep', args: ['600'] },
+    });
     await jobs.goTo('/jobs?tab=queues');
     const queue = page.getByRole('list', { name: 'Queues' }).getByRole('listitem', { name: 'emptying' });
     await expectPage(queue).toContainText(/1\s*running/, shown);
     await queue.getByRole('button', { name: 'Drain' }).click();
     await expectPage(jobs.question).toContainText('waits up to 10 seconds for running jobs to finish');
     await jobs.question.getByRole('button', { name: 'Drain queue' }).click();
-    await expectPage(page.getByRole('status').filter({ hasText: 'Queue emptying was paused. 1 job is still running.' })).toBeVisible(shown);
+    await expectPage(
+      page.getByRole('status').filter({ hasText: 'Queue emptying was paused. 1 job is still running.' }),
+    ).toBeVisible(shown);
     await expectPage(queue).toContainText('Paused', shown);
     await post(`/v1/jobs/${id}/cancel`, {});
     await expectPage(queue).toContainText(/1\s*canceled/, shown);
@@ -97,7 +109,9 @@ describe.runIf(executablePath !== null)('on the page Jobs, somebody', () => {
     await expectPage(schedule).toContainText('30 4 * * 1-5', shown);
     await schedule.getByRole('button', { name: 'Run nightly now' }).click();
     await jobs.question.getByRole('button', { name: /^Run/ }).click();
-    await expectPage(page.getByRole('status').filter({ hasText: 'nightly was triggered. The new job is in the job list.' })).toBeVisible(shown);
+    await expectPage(
+      page.getByRole('status').filter({ hasText: 'nightly was triggered. The new job is in the job list.' }),
+    ).toBeVisible(shown);
     await schedule.getByRole('button', { name: 'Delete nightly' }).click();
     const word = jobs.question.getByRole('textbox');
     if ((await word.count()) > 0) await word.fill('nightly');
@@ -113,7 +127,10 @@ describe.runIf(executablePath !== null)('on the page Jobs, somebody', () => {
     };
     expect(claimed.jobs.map(({ job }) => job.id)).toEqual([id]);
     await jobs.goTo('/jobs?tab=workers');
-    await expectPage(page.getByRole('table', { name: 'Workers' }).getByRole('row', { name: /shouter/ })).toContainText('External', shown);
+    await expectPage(page.getByRole('table', { name: 'Workers' }).getByRole('row', { name: /shouter/ })).toContainText(
+      'External',
+      shown,
+    );
     await jobs.goTo(`/jobs?id=${id}`);
     await expectPage(jobs.attempts).toContainText('Attempt 1 is running', shown);
     await post(`/v1/workers/${worker.id}/jobs/${id}/complete`, { fence: claimed.jobs[0]?.fence, result: 'HELLO' });
@@ -122,7 +139,9 @@ describe.runIf(executablePath !== null)('on the page Jobs, somebody', () => {
     await jobs.close();
   });
 
-  it('finds a job that kills the replica set aside, and lets it run again when it is mended', { timeout: 240_000 }, async () => {
+  it('finds a job that kills the replica set aside, and lets it run again when it is mended', {
+    timeout: 240_000,
+  }, async () => {
     const replica = present().replica(0);
     // It kills the daemon that started it, until somebody says that all is well.
     const file = `${replica.dataDir}/all-is-well`;

@@ -69,11 +69,15 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
     await page.keyboard.press('w');
     await expectPage(page.getByRole('heading', { level: 1, name: 'Jobs' })).toBeVisible();
     await expectPage(page.getByText('No jobs yet')).toBeVisible();
-    await expectPage(page.getByRole('group', { name: 'REST API example' })).toContainText(`curl -X POST ${replica.publicUrl}/v1/jobs`);
+    await expectPage(page.getByRole('group', { name: 'REST API example' })).toContainText(
+      `curl -X POST ${replica.publicUrl}/v1/jobs`,
+    );
     await lookAt('empty');
   });
 
-  it('says what is wrong with the input before it is sent, and what the server refuses', { timeout: 120_000 }, async () => {
+  it('says what is wrong with the input before it is sent, and what the server refuses', {
+    timeout: 120_000,
+  }, async () => {
     await page.getByRole('button', { name: 'Create job' }).click();
     const dialog = page.getByRole('dialog', { name: 'Create job' });
     await dialog.getByLabel('Payload (JSON)').fill('{"url": }');
@@ -110,7 +114,9 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
     await expectPage(jobs.attempts).toContainText('Attempt 1 failed');
     await expectPage(jobs.attempts).toContainText('responded with HTTP status 404: nobody here');
     await jobs.drawer.getByRole('button', { name: 'Retry…' }).click();
-    await expectPage(jobs.question.getByRole('list', { name: 'Consequences' })).toContainText('queued again with the same payload');
+    await expectPage(jobs.question.getByRole('list', { name: 'Consequences' })).toContainText(
+      'queued again with the same payload',
+    );
     await jobs.question.getByRole('button', { name: 'Retry now' }).click();
     await expectPage(jobs.question).toHaveCount(0);
     await expectPage(jobs.attempts.getByRole('listitem').filter({ hasText: 'failed' })).toHaveCount(2, shown);
@@ -127,7 +133,9 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
     await jobs.close();
   });
 
-  it('cancels a job that runs, after it said what that means, and deletes it with a word', { timeout: 120_000 }, async () => {
+  it('cancels a job that runs, after it said what that means, and deletes it with a word', {
+    timeout: 120_000,
+  }, async () => {
     await jobs.enqueue({ kind: 'command.run', payload: { command: '/bin/sleep', args: ['600'] } });
     await expectPage(jobs.drawer).toContainText('Attempt 1 of 25 is running on quorate-0', shown);
     await jobs.drawer.getByRole('button', { name: 'Cancel…' }).click();
@@ -135,7 +143,9 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
     await jobs.question.getByRole('button', { name: 'Cancel job' }).click();
     await expectPage(jobs.drawer).toContainText('Canceled', shown);
     await jobs.drawer.getByRole('button', { name: 'Delete…' }).click();
-    await expectPage(jobs.question.getByRole('button', { name: 'Delete' })).toHaveAccessibleDescription('Type delete to confirm.');
+    await expectPage(jobs.question.getByRole('button', { name: 'Delete' })).toHaveAccessibleDescription(
+      'Type delete to confirm.',
+    );
     await jobs.question.getByRole('textbox').fill('delete');
     await jobs.question.getByRole('button', { name: 'Delete' }).click();
     await expectPage(page.getByRole('status').filter({ hasText: 'The job was deleted.' })).toBeVisible();
@@ -208,15 +218,21 @@ describe.runIf(executablePath !== null)('the page Jobs', () => {
 
   it('shows who works', { timeout: 120_000 }, async () => {
     await jobs.goTo('/jobs?tab=workers');
-    await expectPage(page.getByRole('table', { name: 'Workers' }).getByRole('row', { name: /quorate-0/ })).toContainText('Built-in', shown);
+    await expectPage(
+      page.getByRole('table', { name: 'Workers' }).getByRole('row', { name: /quorate-0/ }),
+    ).toContainText('Built-in', shown);
   });
 
-  it(`scrolls through ${MANY} jobs with a few rows in the page, and stands still while it is read`, { timeout: 120_000 }, async () => {
+  it(`scrolls through ${MANY} jobs with a few rows in the page, and stands still while it is read`, {
+    timeout: 120_000,
+  }, async () => {
     const bulk = (count: number, queue: string) => ({
       jobs: Array.from({ length: count }, (_, index) => ({ kind: 'report.render', queue, payload: { number: index } })),
     });
-    const post = (body: object) => home().call({ method: 'POST', path: '/v1/jobs/bulk', token: present().adminToken(), body });
-    for (let sent = 0; sent < MANY; sent += 1_000) expectStatus('enqueueing a thousand jobs', await post(bulk(1_000, 'reports')), 202);
+    const post = (body: object) =>
+      home().call({ method: 'POST', path: '/v1/jobs/bulk', token: present().adminToken(), body });
+    for (let sent = 0; sent < MANY; sent += 1_000)
+      expectStatus('enqueueing a thousand jobs', await post(bulk(1_000, 'reports')), 202);
     await jobs.goTo('/jobs?queue=reports');
     await expectPage(jobs.tile('Queued')).toContainText(/2.000/, shown);
     await expectPage(jobs.list.getByRole('listitem').first()).toBeVisible(shown);

@@ -32,12 +32,16 @@ describe.runIf(executablePath !== null)('the join page', () => {
   }, 30_000);
   afterAll(() => browser?.close(), 30_000);
 
-  const arrival = (name: string): Locator => page.getByRole('list', { name: 'Hosts that used this invitation' }).getByRole('listitem', { name, exact: true });
-  const shown = async (label: string): Promise<string> => (await page.getByRole('group', { name: label, exact: true }).locator('code').textContent()) ?? '';
+  const arrival = (name: string): Locator =>
+    page.getByRole('list', { name: 'Hosts that used this invitation' }).getByRole('listitem', { name, exact: true });
+  const shown = async (label: string): Promise<string> =>
+    (await page.getByRole('group', { name: label, exact: true }).locator('code').textContent()) ?? '';
   const token = (name: string): Locator => page.getByRole('table', { name: 'Join tokens' }).getByRole('row', { name });
   const way = (name: RegExp): Locator => page.getByRole('radio', { name });
 
-  it('teaches while there is nothing, and makes an invitation in every form, shown once', { timeout: 90_000 }, async () => {
+  it('teaches while there is nothing, and makes an invitation in every form, shown once', {
+    timeout: 90_000,
+  }, async () => {
     const first = await present().found();
     await page.goto(`${first.publicUrl}/join#token=${present().adminToken()}`);
     await expectPage(page.getByRole('heading', { level: 1, name: 'Add replica' })).toBeVisible();
@@ -68,7 +72,9 @@ describe.runIf(executablePath !== null)('the join page', () => {
     const failed = await cluster.join(cluster.replica(1), { invitation, name: 'quorate-0' });
     expect(failed.code).not.toBe(0);
     await expectPage(arrival('quorate-0')).toContainText('Checks failed', { timeout: SHOWN_WITHIN_MS });
-    await expectPage(arrival('quorate-0').getByRole('list', { name: 'Preflight checks for quorate-0' })).toContainText('Choose a different --name');
+    await expectPage(arrival('quorate-0').getByRole('list', { name: 'Preflight checks for quorate-0' })).toContainText(
+      'Choose a different --name',
+    );
     await expectPage(arrival('quorate-0')).toContainText('the invitation is still valid');
     await expectPage(token(NOTE)).toContainText('0 of 1');
     await takePicture(page, 'join-refused-light');
@@ -78,7 +84,9 @@ describe.runIf(executablePath !== null)('the join page', () => {
   it('goes on watching after a reload, and shows the host become a voter', { timeout: 120_000 }, async () => {
     const cluster = present();
     await page.reload();
-    await expectPage(page.getByText('The invitation cannot be displayed again')).toBeVisible({ timeout: SHOWN_WITHIN_MS });
+    await expectPage(page.getByText('The invitation cannot be displayed again')).toBeVisible({
+      timeout: SHOWN_WITHIN_MS,
+    });
     await expect.poll(() => page.content()).not.toContain(invitation);
     const joiner = cluster.replica(1);
     expectSuccess('quorated join', await cluster.join(joiner, { invitation }));
@@ -109,7 +117,9 @@ describe.runIf(executablePath !== null)('the join page', () => {
     await page.getByLabel('Host administrator API token').fill(readApiToken(host));
     await page.getByLabel('Replica name').fill('quorate-0');
     await page.getByRole('button', { name: 'Run checks' }).click();
-    await expectPage(page.getByRole('alert').filter({ hasText: 'HOST_FINGERPRINT_MISMATCH' })).toBeVisible({ timeout: SHOWN_WITHIN_MS });
+    await expectPage(page.getByRole('alert').filter({ hasText: 'HOST_FINGERPRINT_MISMATCH' })).toBeVisible({
+      timeout: SHOWN_WITHIN_MS,
+    });
     await takePicture(page, 'pull-mismatch-light');
     await page.getByLabel('Host CA fingerprint').fill(await fingerprintOf(host));
     await page.getByRole('button', { name: 'Run checks' }).click();
@@ -126,7 +136,9 @@ describe.runIf(executablePath !== null)('the join page', () => {
     await expectPage(page.getByLabel('Host administrator API token')).toHaveValue(readApiToken(host));
   });
 
-  it('checks both sides without changing anything, then pulls the host in and follows it', { timeout: 150_000 }, async () => {
+  it('checks both sides without changing anything, then pulls the host in and follows it', {
+    timeout: 150_000,
+  }, async () => {
     const cluster = present();
     await page.getByLabel('Replica name').fill('third');
     await page.getByRole('button', { name: 'Run checks' }).click();
@@ -169,10 +181,16 @@ const startFresh = async (host: Replica): Promise<void> => {
   host.ensureConfig();
   writeFileSync(host.configFile, readFileSync(host.configFile, 'utf8').replace('tls: "off"', 'tls: "auto"'));
   host.start();
-  await waitFor(() => host.log().some((line) => line.msg === 'ready'), { timeoutMs: 30_000, what: `${host.name} to serve` });
+  await waitFor(() => host.log().some((line) => line.msg === 'ready'), {
+    timeoutMs: 30_000,
+    what: `${host.name} to serve`,
+  });
   await makeAdministrator(host);
 };
 
 const secureUrl = (host: Replica): string => `https://${host.address.host}:${host.address.publicPort}`;
 const fingerprintOf = async (host: Replica): Promise<string> =>
-  expectSuccess('ca fingerprint', await host.quorated(['ca', 'fingerprint', '--config', host.configFile])).stdout.trim();
+  expectSuccess(
+    'ca fingerprint',
+    await host.quorated(['ca', 'fingerprint', '--config', host.configFile]),
+  ).stdout.trim();

@@ -24,7 +24,13 @@ const slow = { timeout: 400_000 };
 const patient = { timeout: 180_000 };
 
 describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX))('a first machine', () => {
-  const present = useCluster('machines-page', { count: 3, founders: 3, block: 164, story: true, config: { node: { enabled: true, accel: 'tcg' } } });
+  const present = useCluster('machines-page', {
+    count: 3,
+    founders: 3,
+    block: 164,
+    story: true,
+    config: { node: { enabled: true, accel: 'tcg' } },
+  });
   let browser: Browser;
   let page: Page;
   let problems: readonly string[];
@@ -154,7 +160,12 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX))('a fir
     };
     const { stdout } = await present()
       .replica(1)
-      .quorate(['vm', 'console', NAME], { stdin: 'echo typed-$KEPT\r', onStdout, interrupt: interrupt.signal, timeoutMs: patient.timeout });
+      .quorate(['vm', 'console', NAME], {
+        stdin: 'echo typed-$KEPT\r',
+        onStdout,
+        interrupt: interrupt.signal,
+        timeoutMs: patient.timeout,
+      });
     expect(stdout).toContain('typed-42');
     await shows('typed-42');
   });
@@ -173,7 +184,9 @@ describe.runIf(executablePath !== null && hasQemu() && existsSync(LINUX))('a fir
     const [backup] = ListVmBackupsOutputSchema.parse(await present().replica(0).ask('vmBackups.list', {})).backups;
     await follow('Nodes');
     await selectAction(page, backup?.place.kind === 'node' ? backup.place.node : '', 'Delete…');
-    await expectPage(page.getByRole('alertdialog')).toContainText(`The node stores the only copy of 1 VM backupAffected VMs: ${NAME}.`);
+    await expectPage(page.getByRole('alertdialog')).toContainText(
+      `The node stores the only copy of 1 VM backupAffected VMs: ${NAME}.`,
+    );
     await takePicture(page, 'first-machine-host-with-backup');
   });
 });

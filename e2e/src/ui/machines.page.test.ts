@@ -30,7 +30,11 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
     services: ({ vms, nodes, consoles, jobs, images, pools, schedules, vmBackups }) => ({
       vms: {
         ...vms,
-        create: noting((input, change) => (told.isUnmade ? Promise.resolve({ name: input.name, node: 'n1', jobId: FAILED_JOB }) : vms.create(input, change))),
+        create: noting((input, change) =>
+          told.isUnmade
+            ? Promise.resolve({ name: input.name, node: 'n1', jobId: FAILED_JOB })
+            : vms.create(input, change),
+        ),
         stop: noting(vms.stop),
         reboot: noting(vms.reboot),
         edit: noting(vms.edit),
@@ -73,9 +77,14 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
   it('says how to get a host, and which package it lacks', async () => {
     await show('/vms', { isEmpty: true, nodes: () => [] });
     await sees('This cluster has no nodes to run VMs on');
-    await expectPage(page.getByRole('button', { name: 'Create your first VM' })).toHaveAccessibleDescription(/No node is ready/);
+    await expectPage(page.getByRole('button', { name: 'Create your first VM' })).toHaveAccessibleDescription(
+      /No node is ready/,
+    );
     await expectLooks(page, 'machines-no-host');
-    await show('/vms', { isEmpty: true, nodes: (all) => all.slice(0, 2).map((node) => ({ ...node, qemuVersion: null, accel: null })) });
+    await show('/vms', {
+      isEmpty: true,
+      nodes: (all) => all.slice(0, 2).map((node) => ({ ...node, qemuVersion: null, accel: null })),
+    });
     await sees('QEMU is not installed on quorate-0 and quorate-1');
     await sees('sudo quorated node enable');
   });
@@ -127,7 +136,9 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
   it('shows the job that works on a machine, refuses all else but its plug meanwhile, and cancels it', async () => {
     await show('/vms?name=web1&tab=snapshots', { vm: { task: { jobId: RUNNING_JOB, kind: 'vm.move' } } });
     await expectPage(page.getByRole('progressbar', { name: 'Migrating' })).toHaveAttribute('aria-valuenow', '62');
-    await expectPage(await openAction(page, 'web1', 'Delete…')).toHaveAccessibleDescription(/The VM is busy \(migrating\)/);
+    await expectPage(await openAction(page, 'web1', 'Delete…')).toHaveAccessibleDescription(
+      /The VM is busy \(migrating\)/,
+    );
     await expectPage(page.getByRole('menuitem', { name: 'Power off…' })).toBeEnabled();
     await page.keyboard.press('Escape');
     await expectLooks(page, 'machine-busy');
@@ -141,7 +152,12 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
     await machines.press('Shut down');
     await expectPage(machines.state).toHaveText('stopped');
     expect(asked.at(-1)).toEqual({ name: 'db1', force: false, wait: 120_000 });
-    const failure = { jobId: RUNNING_JOB, kind: 'vm.stop', code: 'VM_SHUTDOWN_TIMEOUT', message: 'db1 still runs 2m after its power button was pressed' };
+    const failure = {
+      jobId: RUNNING_JOB,
+      kind: 'vm.stop',
+      code: 'VM_SHUTDOWN_TIMEOUT',
+      message: 'db1 still runs 2m after its power button was pressed',
+    };
     await show('/vms?name=db1&tab=events', { vm: { state: 'running', failure } });
     await machines.press('Power off…');
     await takePicture(page, 'page-machine-stop');
@@ -194,7 +210,10 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
     await machines.press('Save');
     await expect
       .poll(() => asked.at(-1))
-      .toEqual({ name: 'web1', nics: [{ network: 'default', forwards: [{ protocol: 'tcp', hostPort: 2222, guestPort: 22 }] }] });
+      .toEqual({
+        name: 'web1',
+        nics: [{ network: 'default', forwards: [{ protocol: 'tcp', hostPort: 2222, guestPort: 22 }] }],
+      });
   });
 
   it('finds machines, starts many, and deletes one by its name', async () => {
@@ -244,7 +263,18 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
   it('opens a VM on its summary, and reboots the VM to apply pending changes', async () => {
     await show('/vms?name=web1', { vm: { isRestartNeeded: true } });
     const terms = page.getByRole('main').getByRole('term');
-    await expectPage(terms).toContainText(['State', 'Node', 'IP addresses', 'Uptime', 'Pending changes', 'Last backup', 'vCPUs', 'Memory', 'Disks', 'Image']);
+    await expectPage(terms).toContainText([
+      'State',
+      'Node',
+      'IP addresses',
+      'Uptime',
+      'Pending changes',
+      'Last backup',
+      'vCPUs',
+      'Memory',
+      'Disks',
+      'Image',
+    ]);
     await sees('High availability (HA)');
     await sees('Reboot required');
     await machines.press('Reboot…');
@@ -272,7 +302,9 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
 
   it('uploads an image as a file of its own', async () => {
     await show('/images?new=1');
-    await page.getByLabel('File', { exact: true }).setInputFiles({ name: 'My Router.qcow2', mimeType: 'application/octet-stream', buffer: Buffer.from('QFI') });
+    await page
+      .getByLabel('File', { exact: true })
+      .setInputFiles({ name: 'My Router.qcow2', mimeType: 'application/octet-stream', buffer: Buffer.from('QFI') });
     await machines.press('Add');
     await expectPage(page.getByRole('rowheader', { name: 'my-router' })).toBeVisible();
     expect(asked.at(-1)).toEqual({ name: 'my-router', file: 'my-router.image' });
@@ -349,7 +381,11 @@ describe.runIf(hasBrowser)('machines and hosts', () => {
     await release();
     await sees('Your earlier change (audit log action vms.create) was applied.');
     await sees(password);
-    await page.getByRole('status').filter({ hasText: 'Change applied' }).getByRole('button', { name: 'Dismiss' }).click();
+    await page
+      .getByRole('status')
+      .filter({ hasText: 'Change applied' })
+      .getByRole('button', { name: 'Dismiss' })
+      .click();
     await expectPage(page.getByText('Your earlier change')).toHaveCount(0);
   });
 });

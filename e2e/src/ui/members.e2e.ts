@@ -43,19 +43,27 @@ describe.runIf(executablePath !== null)('the members page', () => {
     await expectPage(leads).toHaveAccessibleDescription('This member is already the leader.');
     await page.keyboard.press('Escape');
     await selectAction(page, next, 'Make leader…');
-    await expectPage(dashboard.dialog.getByRole('list', { name: 'Consequences' })).toContainText(`Leadership is transferred from ${leader} to ${next}`);
+    await expectPage(dashboard.dialog.getByRole('list', { name: 'Consequences' })).toContainText(
+      `Leadership is transferred from ${leader} to ${next}`,
+    );
     await dashboard.dialog.getByRole('button', { name: `Make ${next} the leader` }).click();
     await expectPage(page.getByRole('status').filter({ hasText: `${next} is now the leader` })).toBeVisible(shown);
     await expectPage(dashboard.member(next)).toContainText('Leader', shown);
   });
 
-  it('opens a member by its address, with figures, links, actions and what happened to it', { timeout: 60_000 }, async () => {
+  it('opens a member by its address, with figures, links, actions and what happened to it', {
+    timeout: 60_000,
+  }, async () => {
     await page.getByRole('button', { name: 'quorate-2', exact: true }).click();
     await expectPage(page).toHaveURL(/\?id=[0-9a-f]+$/);
     await page.reload();
     await expectPage(dashboard.dialog.getByRole('region', { name: 'Raft links' })).toContainText('quorate-0');
-    await expectPage(dashboard.dialog.getByRole('region', { name: 'Actions' })).toContainText('Standby replicas require etcd 3.6 or newer');
-    await expectPage(dashboard.dialog.getByRole('list', { name: 'Events of quorate-2' })).toContainText('quorate-2 started');
+    await expectPage(dashboard.dialog.getByRole('region', { name: 'Actions' })).toContainText(
+      'Standby replicas require etcd 3.6 or newer',
+    );
+    await expectPage(dashboard.dialog.getByRole('list', { name: 'Events of quorate-2' })).toContainText(
+      'quorate-2 started',
+    );
     await page.keyboard.press('Escape');
     await expectPage(page).toHaveURL(/\/replicas$/);
   });
@@ -78,16 +86,23 @@ describe.runIf(executablePath !== null)('the members page', () => {
     await cluster.waitVoters(cluster.replica(0), ['quorate-0', 'quorate-1', 'quorate-2']);
   });
 
-  it('removes a voter only with the loss accepted and the name typed; its own page goes on at another replica, signed in', { timeout: 120_000 }, async () => {
+  it('removes a voter only with the loss accepted and the name typed; its own page goes on at another replica, signed in', {
+    timeout: 120_000,
+  }, async () => {
     const cluster = present();
     const leaving = cluster.replica(2);
     const there = (await browser.openPage()).page;
     const { tolerance } = createDashboardPage(there);
-    await createSignInPage(there).signIn(leaving.publicUrl, { name: ADMINISTRATOR, password: readPassword(cluster.replica(0)) });
+    await createSignInPage(there).signIn(leaving.publicUrl, {
+      name: ADMINISTRATOR,
+      password: readPassword(cluster.replica(0)),
+    });
     await expectPage(tolerance).toContainText('Survives 1 more failure', shown);
     await selectAction(page, 'quorate-2', 'Remove…');
     const { dialog } = dashboard;
-    await expectPage(dialog.getByRole('group', { name: 'Failure tolerance after the change' })).toContainText('2 of 2 voters up');
+    await expectPage(dialog.getByRole('group', { name: 'Failure tolerance after the change' })).toContainText(
+      '2 of 2 voters up',
+    );
     const confirm = dialog.getByRole('button', { name: 'Remove quorate-2' });
     await expectPage(confirm).toHaveAccessibleDescription(/unsafe/);
     await dialog.getByRole('checkbox').check();
@@ -96,9 +111,11 @@ describe.runIf(executablePath !== null)('the members page', () => {
     await confirm.click();
     await expectPage(dashboard.member('quorate-2')).toHaveCount(0, shown);
     await cluster.waitVoters(cluster.replica(0), ['quorate-0', 'quorate-1']);
-    await expectPage(there.getByRole('status').filter({ hasText: 'quorate-2 was removed from the cluster. The dashboard is now served by' })).toBeVisible(
-      shown,
-    );
+    await expectPage(
+      there
+        .getByRole('status')
+        .filter({ hasText: 'quorate-2 was removed from the cluster. The dashboard is now served by' }),
+    ).toBeVisible(shown);
     await expectPage(tolerance).toContainText('Does not survive another failure', shown);
     await expectPage(there.getByRole('alert').filter({ hasText: 'No replica is responding' })).toBeHidden();
     await takePicture(there, 'removed-host-light');

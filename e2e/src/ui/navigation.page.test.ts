@@ -18,7 +18,8 @@ describe.runIf(hasBrowser)('the structure of the dashboard', () => {
   beforeAll(async () => {
     ({ page, problems } = await played.signIn(DESKTOP));
   });
-  const navLink = (name: string) => page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name, exact: true });
+  const navLink = (name: string) =>
+    page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name, exact: true });
   const button = (name: string) => page.getByRole('button', { name, exact: true });
 
   it.each([
@@ -27,9 +28,21 @@ describe.runIf(hasBrowser)('the structure of the dashboard', () => {
       clicks: () => [navLink('Replicas')],
       result: () => page.getByRole('row', { name: 'quorate-3' }).filter({ hasText: /Learner/ }),
     },
-    { task: 'the list of join tokens', clicks: () => [button('Join tokens')], result: () => page.getByRole('row', { name: 'first rack' }) },
-    { task: 'creating a join token', clicks: () => [button('Add replica')], result: () => page.getByRole('dialog').getByLabel('Uses') },
-    { task: 'the guided join', clicks: () => [navLink('Add replica')], result: () => page.getByRole('button', { name: /invitation/ }).first() },
+    {
+      task: 'the list of join tokens',
+      clicks: () => [button('Join tokens')],
+      result: () => page.getByRole('row', { name: 'first rack' }),
+    },
+    {
+      task: 'creating a join token',
+      clicks: () => [button('Add replica')],
+      result: () => page.getByRole('dialog').getByLabel('Uses'),
+    },
+    {
+      task: 'the guided join',
+      clicks: () => [navLink('Add replica')],
+      result: () => page.getByRole('button', { name: /invitation/ }).first(),
+    },
     {
       task: 'evicting a learner',
       clicks: () => [navLink('Replicas'), button('Evict quorate-3…')],
@@ -73,7 +86,8 @@ describe.runIf(hasBrowser)('the structure of the dashboard', () => {
   ])('$name: fits a desktop and a phone without hiding data or row actions', async ({ name, path, text }) => {
     await goAfresh(page, path);
     const tables = page.locator('main section:has(> table [data-actions])');
-    const hiddenPixels = () => tables.evaluateAll((all) => Math.max(0, ...all.map(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth)));
+    const hiddenPixels = () =>
+      tables.evaluateAll((all) => Math.max(0, ...all.map(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth)));
     for (const size of [PHONE, DESKTOP]) {
       await page.setViewportSize(size);
       await expectPage(page.getByRole('main').getByText(text).first()).toBeVisible();

@@ -83,7 +83,9 @@ describe.runIf(executablePath !== null)(`signing in at an identity provider, loo
     expect(events.find(({ type }) => type === 'user.created')).toMatchObject({ subject: 'grace' });
   });
 
-  it('links an account with a password, opens it, and offers to sign out there as well', { timeout: 90_000 }, async () => {
+  it('links an account with a password, opens it, and offers to sign out there as well', {
+    timeout: 90_000,
+  }, async () => {
     const first = present().replica(0);
     const page = await openPage();
     const door = createSignInPage(page);
@@ -98,7 +100,9 @@ describe.runIf(executablePath !== null)(`signing in at an identity provider, loo
     await page.getByRole('dialog').getByRole('button', { name: 'Continue' }).click();
     await signInAtProvider(page, 'lovelace');
     await consent(page);
-    await expectPage(panel.getByRole('status')).toContainText('Your account is linked to Example ID', { timeout: WITHIN_MS });
+    await expectPage(panel.getByRole('status')).toContainText('Your account is linked to Example ID', {
+      timeout: WITHIN_MS,
+    });
     expect(page.url()).toBe(`${first.publicUrl}/account`);
     await expectAccessible(page);
     await takePicture(page, 'oidc-linked-light');
@@ -123,7 +127,9 @@ describe.runIf(executablePath !== null)(`signing in at an identity provider, loo
     await button(page).click();
     await signInAtProvider(page, 'eve');
     await consent(page);
-    await expectPage(page.getByRole('alert').filter({ hasText: 'none of your groups has a role in this cluster' })).toBeVisible({ timeout: WITHIN_MS });
+    await expectPage(
+      page.getByRole('alert').filter({ hasText: 'none of your groups has a role in this cluster' }),
+    ).toBeVisible({ timeout: WITHIN_MS });
     await takePicture(page, 'oidc-refused-light');
     await page.getByRole('button', { name: 'Try again' }).click();
     await expectPage(createSignInPage(page).heading).toBeVisible();
@@ -140,7 +146,9 @@ describe.runIf(executablePath !== null)(`signing in at an identity provider, loo
     await consent(page).catch(() => undefined);
     const victim = await openPage();
     await victim.goto((await answered).url());
-    await expectPage(victim.getByRole('alert').filter({ hasText: 'was not started in this browser tab' })).toBeVisible({ timeout: WITHIN_MS });
+    await expectPage(victim.getByRole('alert').filter({ hasText: 'was not started in this browser tab' })).toBeVisible({
+      timeout: WITHIN_MS,
+    });
   });
 
   it('goes on at another replica when the one that began has died meanwhile', { timeout: 90_000 }, async () => {

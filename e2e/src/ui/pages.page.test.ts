@@ -25,7 +25,8 @@ describe.runIf(hasBrowser)('every page of the dashboard', () => {
     ({ page, problems } = await played.signIn({ timezoneId: ZONE }));
   });
 
-  const expectHeading = (on: Page, { heading }: PageRow): Promise<void> => expectPage(on.getByRole('heading', { level: 1, name: heading })).toBeVisible();
+  const expectHeading = (on: Page, { heading }: PageRow): Promise<void> =>
+    expectPage(on.getByRole('heading', { level: 1, name: heading })).toBeVisible();
 
   it.each(ALL_PAGES)('$name: opens without errors and passes the accessibility scan', async (row) => {
     const before = problems.length;
@@ -39,14 +40,18 @@ describe.runIf(hasBrowser)('every page of the dashboard', () => {
     expect(problems.slice(before)).toEqual([]);
   });
 
-  it.each(ALL_PAGES)('$name: is accessible in both themes, at every width and by keyboard', { tags: ['extended'] }, async (row) => {
-    const before = problems.length;
-    await goAfresh(page, row.path);
-    await expectHeading(page, row);
-    await expectLooks(page, row.name);
-    await expectTabOrder(page);
-    expect(problems.slice(before)).toEqual([]);
-  });
+  it.each(ALL_PAGES)(
+    '$name: is accessible in both themes, at every width and by keyboard',
+    { tags: ['extended'] },
+    async (row) => {
+      const before = problems.length;
+      await goAfresh(page, row.path);
+      await expectHeading(page, row);
+      await expectLooks(page, row.name);
+      await expectTabOrder(page);
+      expect(problems.slice(before)).toEqual([]);
+    },
+  );
 
   it('goes to a page by the palette and by keys alone', async () => {
     await page.goto(played.replica().url);
@@ -70,7 +75,8 @@ describe.runIf(hasBrowser)('every page of the dashboard', () => {
   it('prints times in the zone of the reader or in UTC, as they choose', async () => {
     await page.goto(`${played.replica().url}/events`);
     const time = page.locator('main time').first();
-    const printed = async (timeZone: string) => new Date((await time.getAttribute('datetime')) ?? '').toLocaleTimeString('en-GB', { timeZone, hour12: false });
+    const printed = async (timeZone: string) =>
+      new Date((await time.getAttribute('datetime')) ?? '').toLocaleTimeString('en-GB', { timeZone, hour12: false });
     await expectPage(time).toContainText(await printed(ZONE));
     await page.getByRole('button', { name: 'Account:' }).click();
     await page.getByRole('radio', { name: 'UTC' }).check();

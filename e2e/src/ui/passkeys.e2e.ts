@@ -16,7 +16,13 @@ import { createSignInPage } from '../pages/sign-in-page';
 
 /** Browsers take what ends with "localhost" for secure without a certificate. */
 const DOMAIN = 'cluster.localhost';
-const AUTHENTICATOR = { protocol: 'ctap2', transport: 'internal', hasResidentKey: true, hasUserVerification: true, isUserVerified: true } as const;
+const AUTHENTICATOR = {
+  protocol: 'ctap2',
+  transport: 'internal',
+  hasResidentKey: true,
+  hasUserVerification: true,
+  isUserVerified: true,
+} as const;
 const within = { timeout: 15_000 };
 const executablePath = chromiumPath();
 const urlOf = ({ name, address }: Replica): string => `http://${name}.${DOMAIN}:${address.publicPort}`;
@@ -30,7 +36,8 @@ describe.runIf(executablePath !== null)('passkeys', () => {
 
   const press = (name: string) => page.getByRole('button', { name, exact: true }).click(within);
   const person = () => ({ name: ADMINISTRATOR, password: readPassword(present().replica(0)) });
-  const signedIn = () => expectPage(page.getByRole('button', { name: `Account: ${ADMINISTRATOR}` })).toBeVisible(within);
+  const signedIn = () =>
+    expectPage(page.getByRole('button', { name: `Account: ${ADMINISTRATOR}` })).toBeVisible(within);
   const add = async (name: string) => {
     await press('Add passkey…');
     await page.getByRole('dialog').getByLabel('Name').fill(name);
@@ -43,7 +50,10 @@ describe.runIf(executablePath !== null)('passkeys', () => {
     const { replicas } = present();
     for (const replica of replicas) {
       replica.ensureConfig();
-      writeFileSync(replica.configFile, readFileSync(replica.configFile, 'utf8').replace('  public:\n', `$&    advertise_url: ${urlOf(replica)}\n`));
+      writeFileSync(
+        replica.configFile,
+        readFileSync(replica.configFile, 'utf8').replace('  public:\n', `$&    advertise_url: ${urlOf(replica)}\n`),
+      );
       appendFileSync(replica.configFile, `access:\n  passkey_domain: ${DOMAIN}\n`);
     }
     const first = await present().found();
@@ -56,7 +66,10 @@ describe.runIf(executablePath !== null)('passkeys', () => {
     await devtools.send('WebAuthn.addVirtualAuthenticator', { options: AUTHENTICATOR });
 
     await createSignInPage(page).signIn(`${first.publicUrl}/account`, person());
-    await expectPage(page.getByRole('region', { name: 'Passkeys' })).toContainText('Browsers do not allow passkeys on an IP address', within);
+    await expectPage(page.getByRole('region', { name: 'Passkeys' })).toContainText(
+      'Browsers do not allow passkeys on an IP address',
+      within,
+    );
     await takePicture(page, 'passkeys-at-an-address');
 
     await createSignInPage(page).signIn(`${urlOf(first)}/account`, person());
@@ -90,7 +103,9 @@ describe.runIf(executablePath !== null)('passkeys', () => {
     await press('Use a passkey');
     await signedIn();
     expect(dying.isRunning()).toBe(false);
-    const log = jsonOf(await present().replica(1).call({ path: '/v1/audit?limit=50', token: present().adminToken() })) as { entries: object[] };
+    const log = jsonOf(
+      await present().replica(1).call({ path: '/v1/audit?limit=50', token: present().adminToken() }),
+    ) as { entries: object[] };
     expect(log.entries).toEqual(
       expect.arrayContaining([
         expect.objectContaining({
@@ -98,7 +113,11 @@ describe.runIf(executablePath !== null)('passkeys', () => {
           actor: expect.objectContaining({ name: ADMINISTRATOR }),
           input: '{"assertion":"[redacted]"}',
         }),
-        expect.objectContaining({ action: 'account.passkeys.add', target: 'laptop', input: '{"name":"laptop","credential":"[redacted]"}' }),
+        expect.objectContaining({
+          action: 'account.passkeys.add',
+          target: 'laptop',
+          input: '{"name":"laptop","credential":"[redacted]"}',
+        }),
       ]),
     );
   });
@@ -106,10 +125,15 @@ describe.runIf(executablePath !== null)('passkeys', () => {
   it('do as the second factor', async () => {
     const replica = present().replica(1);
     const { password } = person();
-    const post = async (path: string, body: object, token?: string) => jsonOf(await replica.call({ method: 'POST', path, body, ...(token ? { token } : {}) }));
-    const { accessToken } = (await post('/v1/session', { userName: ADMINISTRATOR, password })) as { accessToken: string };
+    const post = async (path: string, body: object, token?: string) =>
+      jsonOf(await replica.call({ method: 'POST', path, body, ...(token ? { token } : {}) }));
+    const { accessToken } = (await post('/v1/session', { userName: ADMINISTRATOR, password })) as {
+      accessToken: string;
+    };
     const { secret } = (await post('/v1/account/2fa', { password }, accessToken)) as { secret: string };
-    ({ recoveryCodes } = (await post('/v1/account/2fa/confirm', { code: codeNow(secret) }, accessToken)) as { recoveryCodes: string[] });
+    ({ recoveryCodes } = (await post('/v1/account/2fa/confirm', { code: codeNow(secret) }, accessToken)) as {
+      recoveryCodes: string[];
+    });
     await createSignInPage(page).signIn(`${urlOf(replica)}/account`, person());
     await expectPage(page.getByLabel('Code')).toBeVisible(within);
     await press('Use a passkey');
@@ -119,7 +143,18 @@ describe.runIf(executablePath !== null)('passkeys', () => {
 
   it('are listed by the command, and open nothing once they are removed', async () => {
     const replica = present().replica(1);
-    const args = ['--endpoint', replica.publicUrl, 'account', 'passkey', 'list', '--user', ADMINISTRATOR, '--password-stdin', '--code', recoveryCodes[0] ?? ''];
+    const args = [
+      '--endpoint',
+      replica.publicUrl,
+      'account',
+      'passkey',
+      'list',
+      '--user',
+      ADMINISTRATOR,
+      '--password-stdin',
+      '--code',
+      recoveryCodes[0] ?? '',
+    ];
     const result = await runCommand([process.execPath, OWN_PROGRAMS.executable('quorate'), ...args], {
       env: OWN_PROGRAMS.childEnv(),
       stdin: person().password,
@@ -131,13 +166,17 @@ describe.runIf(executablePath !== null)('passkeys', () => {
     await expectPage(page.getByText('You have no passkeys.')).toBeVisible(within);
     await createSignInPage(page).signOut();
     await press('Use a passkey');
-    await expectPage(page.getByRole('alert').filter({ hasText: 'This passkey is not registered for any account' })).toBeVisible(within);
+    await expectPage(
+      page.getByRole('alert').filter({ hasText: 'This passkey is not registered for any account' }),
+    ).toBeVisible(within);
   });
 });
 
 /** RFC 6238, from a secret in base32. */
 const codeNow = (secret: string): string => {
-  const bits = [...secret.replaceAll(' ', '')].map((letter) => 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567'.indexOf(letter).toString(2).padStart(5, '0')).join('');
+  const bits = [...secret.replaceAll(' ', '')]
+    .map((letter) => 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567'.indexOf(letter).toString(2).padStart(5, '0'))
+    .join('');
   const step = Buffer.alloc(8);
   step.writeUInt32BE(Math.floor(Date.now() / 30_000), 4);
   const mac = createHmac('sha1', Buffer.from((bits.match(/.{8}/g) ?? []).map((byte) => Number.parseInt(byte, 2))))

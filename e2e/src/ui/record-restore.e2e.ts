@@ -38,7 +38,12 @@ describe.runIf(executablePath !== null)('restoring single records in the page', 
     present();
   });
 
-  const call = async (method: 'GET' | 'PUT' | 'DELETE', where: string, status: number, body?: Readonly<Record<string, unknown>>) =>
+  const call = async (
+    method: 'GET' | 'PUT' | 'DELETE',
+    where: string,
+    status: number,
+    body?: Readonly<Record<string, unknown>>,
+  ) =>
     expectStatus(
       `${method} ${where}`,
       await present()
@@ -47,7 +52,11 @@ describe.runIf(executablePath !== null)('restoring single records in the page', 
       status,
     );
   const putSchedule = (schedule: string, every: string) =>
-    call('PUT', `/v1/schedules/${schedule}`, 200, { timing: { every }, job: { kind: 'mail.send', payload: {} }, isPaused: true });
+    call('PUT', `/v1/schedules/${schedule}`, 200, {
+      timing: { every },
+      job: { kind: 'mail.send', payload: {} },
+      isPaused: true,
+    });
   const lookAt = async (what: string, schemes: readonly ('light' | 'dark')[] = ['light']): Promise<void> => {
     for (const colorScheme of schemes) {
       await page.emulateMedia({ colorScheme });
@@ -98,23 +107,42 @@ describe.runIf(executablePath !== null)('restoring single records in the page', 
 
   it('does not overwrite what somebody changed while the plan was read', { timeout: 120_000 }, async () => {
     await openAll();
-    await expectPage(dialog.getByRole('button', { name: 'Restore 2 records' })).not.toHaveAttribute('aria-disabled', 'true', shown);
+    await expectPage(dialog.getByRole('button', { name: 'Restore 2 records' })).not.toHaveAttribute(
+      'aria-disabled',
+      'true',
+      shown,
+    );
     await putSchedule('nightly', '5h');
     await dialog.getByRole('button', { name: 'Restore 2 records' }).click();
     await expectPage(dialog.getByRole('alert')).toContainText('Failed to restore the records', shown);
     await expectPage(dialog.getByRole('alert')).toContainText('schedules/nightly');
-    await expectPage(dialog.getByRole('button', { name: 'Restore 2 records' })).toHaveAttribute('aria-disabled', 'true');
+    await expectPage(dialog.getByRole('button', { name: 'Restore 2 records' })).toHaveAttribute(
+      'aria-disabled',
+      'true',
+    );
     await lookAt('changed-since', ['light', 'dark']);
     await call('GET', '/v1/schedules/gone', 404);
     await dialog.getByRole('button', { name: 'Refresh preview' }).click();
-    await expectPage(dialog.getByRole('button', { name: 'Restore 2 records' })).not.toHaveAttribute('aria-disabled', 'true', shown);
+    await expectPage(dialog.getByRole('button', { name: 'Restore 2 records' })).not.toHaveAttribute(
+      'aria-disabled',
+      'true',
+      shown,
+    );
     await dialog.getByRole('button', { name: 'Cancel' }).click();
   });
 
   it('does the same at the command line', { timeout: 120_000 }, async () => {
     const home = present().replica(0);
     const records = (...args: string[]) => home.quorate(['backup', ...args]);
-    const plan = await records('restore-records', name, '--path', 'schedules/gone', 'schedules/nightly', 'access/admins', '--dry-run');
+    const plan = await records(
+      'restore-records',
+      name,
+      '--path',
+      'schedules/gone',
+      'schedules/nightly',
+      'access/admins',
+      '--dry-run',
+    );
     expectSuccess('a dry run', plan);
     expect(plan.stdout).toMatch(/\+ schedules\/gone\n~ schedules\/nightly {2}timing\.everyMs\n! access\/admins/);
     await call('GET', '/v1/schedules/gone', 404);
@@ -132,7 +160,9 @@ describe.runIf(executablePath !== null)('restoring single records in the page', 
     await openAll();
     await expectPage(dialog.getByRole('button', { name: 'Restore 2 records' })).toBeVisible(shown);
     await takePicture(page, 'record-restore-narrow');
-    expect(await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth)).toBe(0);
+    expect(await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth)).toBe(
+      0,
+    );
     await dialog.getByRole('button', { name: 'Restore 2 records' }).click();
     await expectPage(dialog.getByRole('button', { name: 'Undo' })).toBeVisible(shown);
     await takePicture(page, 'record-restore-narrow-done');
@@ -140,7 +170,10 @@ describe.runIf(executablePath !== null)('restoring single records in the page', 
     await page.setViewportSize({ width: 1280, height: 900 });
     await openAll();
     await expectPage(dialog.getByText('2 records are unchanged.')).toBeVisible(shown);
-    await expectPage(dialog.getByRole('button', { name: 'Restore', exact: true })).toHaveAttribute('aria-disabled', 'true');
+    await expectPage(dialog.getByRole('button', { name: 'Restore', exact: true })).toHaveAttribute(
+      'aria-disabled',
+      'true',
+    );
     // What was put back before is still undone from here.
     const earlier = dialog.getByRole('region', { name: 'Recent restores' });
     await expectPage(earlier).toContainText('schedules/*: 2 records restored', shown);

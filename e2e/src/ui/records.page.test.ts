@@ -29,7 +29,11 @@ describe.runIf(hasBrowser)('the records of a cluster', () => {
 
   /** Its id: the event that tells of it names it. */
   const mint = async (name: string): Promise<string> => {
-    const answer = await played.call({ method: 'POST', path: '/v1/nodes/join-tokens', body: { kind: 'cluster', name } });
+    const answer = await played.call({
+      method: 'POST',
+      path: '/v1/nodes/join-tokens',
+      body: { kind: 'cluster', name },
+    });
     return CreateJoinTokenOutputSchema.parse(expectStatus('minting a join token', answer, 201)).token.id;
   };
   const event = (text: string) => records.events.getByRole('listitem').filter({ hasText: text });
@@ -65,8 +69,12 @@ describe.runIf(hasBrowser)('the records of a cluster', () => {
     await goTo(page, '/events?tab=timeline');
     await page.getByText('Show the timeline as tables').click();
     await expectPage(page.getByRole('table', { name: 'Leader history' }).getByRole('row')).not.toHaveCount(1);
-    await expectPage(page.getByRole('table', { name: 'Membership changes' })).toContainText('quorate-2 was promoted to voter');
-    await expectPage(page.getByRole('region', { name: 'Membership and leadership' })).toContainText('4 membership changes');
+    await expectPage(page.getByRole('table', { name: 'Membership changes' })).toContainText(
+      'quorate-2 was promoted to voter',
+    );
+    await expectPage(page.getByRole('region', { name: 'Membership and leadership' })).toContainText(
+      '4 membership changes',
+    );
   });
 
   it('tells who minted a token, with the input and its place in the chain, and that the chain is intact', async () => {
@@ -82,7 +90,9 @@ describe.runIf(hasBrowser)('the records of a cluster', () => {
     await expectAccessible(page);
     await drawer.getByRole('button', { name: 'Close' }).click();
     await page.getByRole('button', { name: 'Verify' }).click();
-    await expectPage(page.getByRole('status').filter({ hasText: 'The audit log is intact' })).toContainText('No entries are missing or modified');
+    await expectPage(page.getByRole('status').filter({ hasText: 'The audit log is intact' })).toContainText(
+      'No entries are missing or modified',
+    );
     await page.getByLabel('Action prefix').fill('access');
     await expectPage(line).toHaveCount(0);
     await page.getByRole('button', { name: 'Clear', exact: true }).click();
@@ -90,7 +100,10 @@ describe.runIf(hasBrowser)('the records of a cluster', () => {
   });
 
   it('saves the audit log in the form of the command line', async () => {
-    const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Export' }).click()]);
+    const [download] = await Promise.all([
+      page.waitForEvent('download'),
+      page.getByRole('button', { name: 'Export' }).click(),
+    ]);
     expect(download.suggestedFilename()).toMatch(/^audit-\d{4}-\d{2}-\d{2}\.ndjson$/);
     const saved = testDir('pages', download.suggestedFilename());
     await download.saveAs(saved);
@@ -101,7 +114,9 @@ describe.runIf(hasBrowser)('the records of a cluster', () => {
     await goTo(page, '/certificates');
     const table = page.getByRole('table', { name: 'Certificates' });
     await expectPage(table.getByRole('row', { name: 'Server of quorate-2' })).toContainText(/36\d days/);
-    await expectPage(page.getByRole('region', { name: 'Cluster CA', exact: true })).toContainText(/sha256:[0-9a-f]{64}/);
+    await expectPage(page.getByRole('region', { name: 'Cluster CA', exact: true })).toContainText(
+      /sha256:[0-9a-f]{64}/,
+    );
     played.replica().setAway('quorate-2');
     await page.getByRole('button', { name: 'Refresh' }).click();
     await expectPage(page.getByText('quorate-2 did not respond')).toBeVisible();
@@ -120,7 +135,9 @@ describe.runIf(hasBrowser)('the records of a cluster', () => {
     await page.getByRole('textbox', { name: 'Search settings' }).fill('logging');
     await expectPage(logLevel).toBeVisible();
     await page.getByRole('textbox', { name: 'Search settings' }).fill('etcd.peer_url');
-    await expectPage(list.getByRole('group', { name: 'Changed from the default' }).getByRole('definition').first()).toContainText(':2380');
+    await expectPage(
+      list.getByRole('group', { name: 'Changed from the default' }).getByRole('definition').first(),
+    ).toContainText(':2380');
     await page.getByRole('textbox', { name: 'Search settings' }).fill('no such key');
     await expectPage(list).toContainText('No settings match');
     await expectPage(page.getByRole('link', { name: 'quorate-1' })).toHaveAttribute('href', /quorate-1.*\/settings$/);
@@ -130,7 +147,9 @@ describe.runIf(hasBrowser)('the records of a cluster', () => {
 
   it(`stays smooth with ${PAST_EVENTS} events`, async () => {
     for (let number = 0; number < PAST_EVENTS; number += 1)
-      played.replica().recordEvent({ type: 'member.promoted', subject: `past-${number % 5}`, detail: `event ${number}` });
+      played
+        .replica()
+        .recordEvent({ type: 'member.promoted', subject: `past-${number % 5}`, detail: `event ${number}` });
     const opened = await played.signIn();
     const there = createRecordsPage(opened.page);
     await expectPage(createDashboardPage(opened.page).stream).toContainText('Live');

@@ -31,7 +31,8 @@ describe.runIf(executablePath !== null)('the page of the last survivor', () => {
   afterAll(() => browser?.close(), 30_000);
 
   const survivor = () => present().replica(0);
-  const generationOnDisk = (): unknown => JSON.parse(readFileSync(path.join(survivor().dataDir, 'identity.json'), 'utf8')).generation;
+  const generationOnDisk = (): unknown =>
+    JSON.parse(readFileSync(path.join(survivor().dataDir, 'identity.json'), 'utf8')).generation;
   const steps = () => page.getByRole('list', { name: 'Recovery steps' });
   const goOn = () => page.getByRole('button', { name: 'Recover from quorate-0' });
 
@@ -40,7 +41,8 @@ describe.runIf(executablePath !== null)('the page of the last survivor', () => {
     await cluster.found();
     writes = createWriteLog(cluster.adminToken);
     for (let round = 0; round < 3; round += 1)
-      for (const replica of cluster.replicas) expect(await writes.write(replica)).toMatchObject({ kind: 'acknowledged' });
+      for (const replica of cluster.replicas)
+        expect(await writes.write(replica)).toMatchObject({ kind: 'acknowledged' });
     // It dies in the middle of what is to come, with its old data set aside in part.
     await survivor().stop();
     survivor().start(dieAt('recover:clearing'));
@@ -52,7 +54,9 @@ describe.runIf(executablePath !== null)('the page of the last survivor', () => {
     expect([early.code === 0, early.stderr]).toEqual([false, expect.stringContaining('RECOVERY_REFUSED')]);
   });
 
-  it('leads from the notice to who is left and what may be lost, and waits until the quorum is really gone', { timeout: 120_000 }, async () => {
+  it('leads from the notice to who is left and what may be lost, and waits until the quorum is really gone', {
+    timeout: 120_000,
+  }, async () => {
     const cluster = present();
     await page.goto(`${survivor().publicUrl}/#token=${cluster.adminToken()}`);
     await Promise.all([1, 2].map((index) => cluster.replica(index).killAll()));
@@ -61,20 +65,29 @@ describe.runIf(executablePath !== null)('the page of the last survivor', () => {
     await expectPage(page.getByRole('heading', { level: 1, name: 'Disaster recovery' })).toBeVisible();
     const members = page.getByRole('list', { name: 'Replica status' });
     await expectPage(members.getByRole('listitem', { name: 'quorate-0' })).toContainText('This replica');
-    for (const name of ['quorate-1', 'quorate-2']) await expectPage(members.getByRole('listitem', { name })).toContainText('Unreachable');
+    for (const name of ['quorate-1', 'quorate-2'])
+      await expectPage(members.getByRole('listitem', { name })).toContainText('Unreachable');
     await expectPage(page.getByText(/Writes acknowledged only by quorate-1 and quorate-2 after/)).toBeVisible();
     await expectPage(goOn()).toHaveAccessibleDescription(/Type quorate-0-g2 to confirm/, { timeout: LOST_WITHIN_MS });
   });
 
-  it('follows it through a kill and a restart, to the one voter of the next generation', { timeout: 180_000 }, async () => {
+  it('follows it through a kill and a restart, to the one voter of the next generation', {
+    timeout: 180_000,
+  }, async () => {
     await page.getByLabel(/^Type quorate-0-g2/).fill('quorate-0-g2');
     await goOn().click();
-    await expectPage(steps()).toContainText('requested recovery as a single-replica cluster', { timeout: DONE_WITHIN_MS });
+    await expectPage(steps()).toContainText('requested recovery as a single-replica cluster', {
+      timeout: DONE_WITHIN_MS,
+    });
     await expectKilled(survivor(), DONE_WITHIN_MS);
-    await expectPage(page.getByRole('status').filter({ hasText: 'The dashboard will reconnect automatically' })).toBeVisible({ timeout: DONE_WITHIN_MS });
+    await expectPage(
+      page.getByRole('status').filter({ hasText: 'The dashboard will reconnect automatically' }),
+    ).toBeVisible({ timeout: DONE_WITHIN_MS });
     await takePicture(page, 'recovery-away-light');
     survivor().start();
-    await expectPage(page.getByRole('status').filter({ hasText: 'quorate-0 is running as a single-replica cluster' })).toBeVisible({ timeout: DONE_WITHIN_MS });
+    await expectPage(
+      page.getByRole('status').filter({ hasText: 'quorate-0 is running as a single-replica cluster' }),
+    ).toBeVisible({ timeout: DONE_WITHIN_MS });
     await expectPage(steps()).toContainText('Done');
     await takePicture(page, 'recovery-done-light');
     await expectAccessible(page);
@@ -90,7 +103,8 @@ describe.runIf(executablePath !== null)('the page of the last survivor', () => {
     await expect
       .poll(async () => (await cluster.status(survivor())).healthChecks.map(({ code }) => code), { timeout: 30_000 })
       .toContain('RECOVERED_SINGLE_REPLICA');
-    const told = async (route: string): Promise<string> => (await survivor().call({ path: route, token: cluster.adminToken() })).text;
+    const told = async (route: string): Promise<string> =>
+      (await survivor().call({ path: route, token: cluster.adminToken() })).text;
     await expect.poll(() => told('/v1/events'), { timeout: 30_000 }).toContain('cluster.recovered');
     expect(await told('/v1/audit?action=recovery')).toContain('recovery.start');
   });
@@ -107,6 +121,10 @@ describe.runIf(executablePath !== null)('the page of the last survivor', () => {
     await takePicture(page, 'recovery-undone-light');
     expect(generationOnDisk()).toBe(1);
     const plan = await survivor().quorate(['recover', 'plan', '--json']);
-    expect(JSON.parse(plan.stdout)).toMatchObject({ fromGeneration: 1, toGeneration: 3, missing: ['quorate-1', 'quorate-2'] });
+    expect(JSON.parse(plan.stdout)).toMatchObject({
+      fromGeneration: 1,
+      toGeneration: 3,
+      missing: ['quorate-1', 'quorate-2'],
+    });
   });
 });

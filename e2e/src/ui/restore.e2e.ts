@@ -52,7 +52,10 @@ describe.runIf(executablePath !== null)('a restore of the whole cluster from the
   const administrator = () => ({ name: ADMINISTRATOR, password: readPassword(present().replica(0)) });
   const giveDirectory = (replica: Replica): void => {
     replica.ensureConfig();
-    writeFileSync(replica.configFile, readFileSync(replica.configFile, 'utf8').replace(PLACEHOLDER, path.join(replica.dir, 'backups')));
+    writeFileSync(
+      replica.configFile,
+      readFileSync(replica.configFile, 'utf8').replace(PLACEHOLDER, path.join(replica.dir, 'backups')),
+    );
   };
   const lookAt = async (name: string): Promise<void> => {
     for (const colorScheme of ['dark', 'light'] as const) {
@@ -69,7 +72,8 @@ describe.runIf(executablePath !== null)('a restore of the whole cluster from the
     await takePicture(page, 'restore-signed-in');
     await expectPage(panel().getByRole('list', { name: 'Report' })).toBeVisible(restored);
   };
-  const missing = async (log: WriteLog): Promise<number> => log.missingFrom(await present().tokens(present().replica(1))).length;
+  const missing = async (log: WriteLog): Promise<number> =>
+    log.missingFrom(await present().tokens(present().replica(1))).length;
   const audited = async (): Promise<string[]> => {
     const answer = await present().replica(2).call({ path: '/v1/audit?action=restore', token: present().adminToken() });
     return ListAuditOutputSchema.parse(expectStatus('the audit log', answer, 200)).entries.map(
@@ -102,10 +106,14 @@ describe.runIf(executablePath !== null)('a restore of the whole cluster from the
     await planned();
     await expectPage(question().getByRole('list', { name: 'Checks' })).toContainText('matching CA, keys and versions');
     await expectPage(question().getByRole('table', { name: 'Changes by record type' })).toContainText('join-tokens');
-    await expectPage(question().getByRole('button', { name: 'Restore', exact: true })).toHaveAccessibleDescription(/^Type quorate-/);
+    await expectPage(question().getByRole('button', { name: 'Restore', exact: true })).toHaveAccessibleDescription(
+      /^Type quorate-/,
+    );
   });
 
-  it('is followed while the serving replica freezes, all others restart and the session ends; nothing untrue is said', { timeout: 240_000 }, async () => {
+  it('is followed while the serving replica freezes, all others restart and the session ends; nothing untrue is said', {
+    timeout: 240_000,
+  }, async () => {
     const name = new URL(page.url()).searchParams.get('restore') ?? '';
     await planned();
     await question().getByRole('textbox').fill(name);
@@ -142,7 +150,9 @@ describe.runIf(executablePath !== null)('a restore of the whole cluster from the
     });
     await page.setViewportSize({ width: 360, height: 780 });
     await takePicture(page, 'restore-report-narrow');
-    expect(await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth)).toBe(0);
+    expect(await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth)).toBe(
+      0,
+    );
   });
 });
 
@@ -152,6 +162,7 @@ const watchForWords = (page: Page, words: readonly string[]): Promise<void> =>
     const untrue: string[] = [];
     Object.assign(window, { untrue });
     // biome-ignore lint/performance/useDomNodeTextContent: what is hidden is not said
-    const look = () => untrue.push(...wanted.filter((one) => document.body.innerText.includes(one) && !untrue.includes(one)));
+    const look = () =>
+      untrue.push(...wanted.filter((one) => document.body.innerText.includes(one) && !untrue.includes(one)));
     new MutationObserver(look).observe(document.body, { childList: true, subtree: true, characterData: true });
   }, words);

@@ -12,7 +12,9 @@ import { hasBrowser, usePlayedReplica } from './testing/use-played-replica';
 const dialogFile = (): string => {
   const chunks = path.join(repoRoot(), 'apps/web/out/_next/static/chunks');
   const found = readdirSync(chunks).find(
-    (name) => name.endsWith('.js') && readFileSync(path.join(chunks, name), 'utf8').includes('and then runs on any available worker'),
+    (name) =>
+      name.endsWith('.js') &&
+      readFileSync(path.join(chunks, name), 'utf8').includes('and then runs on any available worker'),
   );
   if (found === undefined) throw new Error('no file holds the dialog for new jobs');
   return found;
@@ -41,7 +43,9 @@ describe.runIf(hasBrowser)('a page whose own replica gives no more code', () => 
     ['dead', refuse],
   ] as const)('opens a dialog all the same, with the code of another replica, when it is %s', async (_how, answer) => {
     const page = await openJobs(played.replica().url, answer);
-    const elsewhere = page.waitForRequest((request) => request.url().endsWith(dialogFile()) && !request.url().startsWith(played.replica().url));
+    const elsewhere = page.waitForRequest(
+      (request) => request.url().endsWith(dialogFile()) && !request.url().startsWith(played.replica().url),
+    );
     await press(page);
     await expectPage(dialog(page)).toBeVisible();
     expect(new URL((await elsewhere).url()).hostname).toMatch(/^quorate-\d\.localhost$/);

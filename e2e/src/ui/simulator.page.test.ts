@@ -30,7 +30,8 @@ describe.runIf(hasBrowser)('the simulator of three replicas', () => {
   const played = usePlayedReplica({ hasPast: false });
   let page: Page;
   let problems: readonly string[];
-  const replica = (name: string): Locator => page.getByRole('list', { name: 'Simulated replicas' }).getByRole('listitem', { name, exact: true });
+  const replica = (name: string): Locator =>
+    page.getByRole('list', { name: 'Simulated replicas' }).getByRole('listitem', { name, exact: true });
 
   beforeAll(async () => {
     ({ page, problems } = await played.signIn());
@@ -64,7 +65,10 @@ describe.runIf(hasBrowser)('the simulator of three replicas', () => {
 
   it('loses nothing of what is pressed before the page has drawn the last thing', async () => {
     await page.getByRole('button', { name: 'Reset' }).click();
-    const switches = [page.getByRole('switch', { name: 'quorate-1', exact: true }), page.getByRole('switch', { name: 'quorate-2', exact: true })];
+    const switches = [
+      page.getByRole('switch', { name: 'quorate-1', exact: true }),
+      page.getByRole('switch', { name: 'quorate-2', exact: true }),
+    ];
     const [one, other] = await Promise.all(switches.map((found) => found.elementHandle()));
     await page.evaluate(
       (pressed) => {
@@ -78,8 +82,13 @@ describe.runIf(hasBrowser)('the simulator of three replicas', () => {
   it('gives the same answer over REST and on the command line', async () => {
     const body = { down: ['quorate-2'], links: ['quorate-0-quorate-1'] };
     const answer = await played.call({ method: 'POST', path: '/v1/cluster/simulate', body });
-    expect(SimulateOutputSchema.parse(jsonOf(answer)).then.summary).toBe('cannot write: no replica reaches 2 of 3 voters');
-    const told = expectSuccess('quorate cluster simulate', await played.quorate(['cluster', 'simulate', '--links', 'quorate-0-quorate-1']));
+    expect(SimulateOutputSchema.parse(jsonOf(answer)).then.summary).toBe(
+      'cannot write: no replica reaches 2 of 3 voters',
+    );
+    const told = expectSuccess(
+      'quorate cluster simulate',
+      await played.quorate(['cluster', 'simulate', '--links', 'quorate-0-quorate-1']),
+    );
     expect(told.stdout).toContain('links down: quorate-0 - quorate-1');
   });
 });

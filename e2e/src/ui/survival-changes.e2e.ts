@@ -49,10 +49,14 @@ describe.runIf(executablePath !== null)('work at the dashboard that replicas die
   };
   const audited = async (via: Replica, action: string) => {
     const answer = await via.call({ path: '/v1/audit?limit=200', token: present().adminToken() });
-    return ListAuditOutputSchema.parse(expectStatus('reading the audit log', answer, 200)).entries.filter((entry) => entry.action === action);
+    return ListAuditOutputSchema.parse(expectStatus('reading the audit log', answer, 200)).entries.filter(
+      (entry) => entry.action === action,
+    );
   };
 
-  it('evicts a learner exactly once when the replica dies after it was done and before it was answered', { timeout: 180_000 }, async () => {
+  it('evicts a learner exactly once when the replica dies after it was done and before it was answered', {
+    timeout: 180_000,
+  }, async () => {
     const cluster = present();
     const first = await cluster.found();
     const dying = cluster.replica(1);
@@ -68,13 +72,17 @@ describe.runIf(executablePath !== null)('work at the dashboard that replicas die
     await page.getByRole('button', { name: 'Evict quorate-3…' }).click({ timeout: TOLD_WITHIN_MS });
     await dashboard.dialog.getByRole('textbox').fill('quorate-3');
     await dashboard.dialog.getByRole('button', { name: 'Evict quorate-3' }).click();
-    await expectPage(page.getByRole('status').filter({ hasText: 'quorate-3 was evicted.' })).toBeVisible({ timeout: TOLD_WITHIN_MS });
+    await expectPage(page.getByRole('status').filter({ hasText: 'quorate-3 was evicted.' })).toBeVisible({
+      timeout: TOLD_WITHIN_MS,
+    });
     await expectPage(dashboard.dialog).toHaveCount(0);
     await expectPage(dashboard.member('quorate-3')).toHaveCount(0, { timeout: TOLD_WITHIN_MS });
     expect(dying.isRunning()).toBe(false);
     await surviving.expectMovedFrom(dying);
     await takePicture(page, 'evicted-over-a-death-light');
-    const ended = (await cluster.events(first)).filter(({ type }) => type === 'learner.evicted' || type === 'member.removed');
+    const ended = (await cluster.events(first)).filter(
+      ({ type }) => type === 'learner.evicted' || type === 'member.removed',
+    );
     expect(ended).toHaveLength(1);
     expect((await audited(first, 'cluster.removeMember')).map(({ result }) => result)).toEqual(['done']);
     learner.wipe();
@@ -83,7 +91,9 @@ describe.runIf(executablePath !== null)('work at the dashboard that replicas die
     await page.close();
   });
 
-  it('is read-only without a quorum, says why, and heals without being loaded again', { timeout: 180_000 }, async () => {
+  it('is read-only without a quorum, says why, and heals without being loaded again', {
+    timeout: 180_000,
+  }, async () => {
     const cluster = present();
     const first = cluster.replica(0);
     const lost = [cluster.replica(1), cluster.replica(2)];
@@ -96,7 +106,9 @@ describe.runIf(executablePath !== null)('work at the dashboard that replicas die
     const create = dashboard.dialog.getByRole('button', { name: 'Create token' });
     const killed = Promise.all(lost.map((replica) => replica.killAll()));
     // Behind the dialog it has no role.
-    const told = expectPage(page.getByText('Quorum lost: the cluster is read-only', { exact: true })).toBeVisible({ timeout: TOLD_WITHIN_MS });
+    const told = expectPage(page.getByText('Quorum lost: the cluster is read-only', { exact: true })).toBeVisible({
+      timeout: TOLD_WITHIN_MS,
+    });
     await create.click();
     await expectPage(dashboard.dialog.getByRole('alert')).toContainText('NO_QUORUM', { timeout: TOLD_WITHIN_MS });
     await takePicture(page, 'click-without-quorum-light');
@@ -126,7 +138,9 @@ describe.runIf(executablePath !== null)('work at the dashboard that replicas die
     await page.close();
   });
 
-  it('watches a join to its end at another replica when the serving one dies, without a gap', { timeout: 180_000 }, async () => {
+  it('watches a join to its end at another replica when the serving one dies, without a gap', {
+    timeout: 180_000,
+  }, async () => {
     const cluster = present();
     const first = cluster.replica(0);
     const dying = cluster.replica(1);
@@ -139,7 +153,9 @@ describe.runIf(executablePath !== null)('work at the dashboard that replicas die
     expectSuccess('quorated join --invite', await cluster.join(joiner, { invitation, via: dying }));
     joiner.start(dieAt('joiner:installed'));
     await expectKilled(joiner);
-    const arrival = page.getByRole('list', { name: 'Hosts that used this invitation' }).getByRole('listitem', { name: joiner.name, exact: true });
+    const arrival = page
+      .getByRole('list', { name: 'Hosts that used this invitation' })
+      .getByRole('listitem', { name: joiner.name, exact: true });
     await expectPage(arrival).toContainText('Joining', { timeout: TOLD_WITHIN_MS });
     await watchForGaps(page, joiner.name);
     await surviving.leave(dying, { what: 'killed while a join was watched', harm: dying.killAll });
@@ -163,7 +179,9 @@ const goTo = async (page: Page, name: string): Promise<void> => {
 /** Buttons of the page that would change something and can be pressed. */
 const enabledChanges = async (page: Page): Promise<readonly string[]> => {
   const buttons = await page.getByRole('main').getByRole('button', { name: CHANGES, disabled: false }).all();
-  return Promise.all(buttons.map(async (button) => (await button.getAttribute('aria-label')) ?? (await button.textContent()) ?? ''));
+  return Promise.all(
+    buttons.map(async (button) => (await button.getAttribute('aria-label')) ?? (await button.textContent()) ?? ''),
+  );
 };
 
 /** Notes whether the host is ever missing from the list from now on. */

@@ -52,14 +52,18 @@ describe.runIf(executablePath !== null)(`a page whose replica is cut off (${how}
   it('moves when its replica goes silent, signed in, and can change things there', { timeout: 60_000 }, async () => {
     const first = present().replica(0);
     await surviving.leave(first, { what: 'cut off from everybody', harm: () => cut(0) });
-    await expectPage(dashboard.tolerance).toContainText('Does not survive another failure', { timeout: TOLD_WITHIN_MS });
+    await expectPage(dashboard.tolerance).toContainText('Does not survive another failure', {
+      timeout: TOLD_WITHIN_MS,
+    });
     await takePicture(page, 'partition-light');
     await dashboard.createToken({ note: 'during the partition', uses: 1 });
     await dashboard.dialog.getByRole('button', { name: 'Done' }).click();
     await expectPage(again(first.name)).toHaveCount(0);
   });
 
-  it('offers the way back when its home replica answers again, and goes there only when asked', { timeout: 60_000 }, async () => {
+  it('offers the way back when its home replica answers again, and goes there only when asked', {
+    timeout: 60_000,
+  }, async () => {
     const first = present().replica(0);
     await heal(0);
     await expectPage(again(first.name)).toBeVisible({ timeout: TOLD_WITHIN_MS });
@@ -74,25 +78,34 @@ describe.runIf(executablePath !== null)(`a page whose replica is cut off (${how}
     await expectPage(again(first.name)).toHaveCount(0);
   });
 
-  it.runIf(isolated)('leaves a replica that answers but is cut off from the others, and says that it had no quorum', { timeout: 90_000 }, async () => {
-    const cluster = present();
-    const first = cluster.replica(0);
-    const second = cluster.replica(1);
-    await surviving.leave(first, {
-      what: 'cut off from the other replicas',
-      harm: () => cluster.namespaces?.cutFromOthers(0),
-      withinMs: LEFT_WITHIN_MS,
-    });
-    await expectPage(surviving.banner).toContainText(`${first.name} had no quorum`);
-    expect((await first.call({ path: '/healthz' })).status).toBe(200);
-    await expectPage(dashboard.tolerance).toContainText('Does not survive another failure', { timeout: TOLD_WITHIN_MS });
-    await expectPage(again(first.name)).toHaveCount(0);
-    await dashboard.createToken({ note: 'by the majority', uses: 1 });
-    await dashboard.dialog.getByRole('button', { name: 'Done' }).click();
-    expect((await cluster.tokens(second)).map((token) => token.name)).toContain('by the majority');
-    await cluster.namespaces?.healFromOthers(0);
-    await waitFor(async () => (await first.call({ path: '/readyz' })).status === 200, { timeoutMs: 20_000, what: `${first.name} to be ready again` });
-    await expectPage(again(first.name)).toBeVisible({ timeout: TOLD_WITHIN_MS });
-    expect(await page.evaluate(() => 'notReloaded' in window)).toBe(true);
-  });
+  it.runIf(isolated)(
+    'leaves a replica that answers but is cut off from the others, and says that it had no quorum',
+    { timeout: 90_000 },
+    async () => {
+      const cluster = present();
+      const first = cluster.replica(0);
+      const second = cluster.replica(1);
+      await surviving.leave(first, {
+        what: 'cut off from the other replicas',
+        harm: () => cluster.namespaces?.cutFromOthers(0),
+        withinMs: LEFT_WITHIN_MS,
+      });
+      await expectPage(surviving.banner).toContainText(`${first.name} had no quorum`);
+      expect((await first.call({ path: '/healthz' })).status).toBe(200);
+      await expectPage(dashboard.tolerance).toContainText('Does not survive another failure', {
+        timeout: TOLD_WITHIN_MS,
+      });
+      await expectPage(again(first.name)).toHaveCount(0);
+      await dashboard.createToken({ note: 'by the majority', uses: 1 });
+      await dashboard.dialog.getByRole('button', { name: 'Done' }).click();
+      expect((await cluster.tokens(second)).map((token) => token.name)).toContain('by the majority');
+      await cluster.namespaces?.healFromOthers(0);
+      await waitFor(async () => (await first.call({ path: '/readyz' })).status === 200, {
+        timeoutMs: 20_000,
+        what: `${first.name} to be ready again`,
+      });
+      await expectPage(again(first.name)).toBeVisible({ timeout: TOLD_WITHIN_MS });
+      expect(await page.evaluate(() => 'notReloaded' in window)).toBe(true);
+    },
+  );
 });

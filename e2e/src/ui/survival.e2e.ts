@@ -49,10 +49,14 @@ describe.runIf(executablePath !== null)(`a page that outlives its replica, looke
     await page.evaluate(() => navigator.serviceWorker.ready.then(() => undefined));
   });
 
-  it('moves calls and stream when the serving replica is killed, and names the new one', { timeout: 60_000 }, async () => {
+  it('moves calls and stream when the serving replica is killed, and names the new one', {
+    timeout: 60_000,
+  }, async () => {
     const left = await surviving.serving();
     await surviving.leave(left, { what: 'killed', harm: left.killAll });
-    await expectPage(dashboard.tolerance).toContainText('Does not survive another failure', { timeout: TOLD_WITHIN_MS });
+    await expectPage(dashboard.tolerance).toContainText('Does not survive another failure', {
+      timeout: TOLD_WITHIN_MS,
+    });
     await takePicture(page, 'moved-light');
   });
 
@@ -60,7 +64,9 @@ describe.runIf(executablePath !== null)(`a page that outlives its replica, looke
     const dead = present().replica(0);
     expect(dead.isRunning()).toBe(false);
     await page.reload();
-    await expectPage(dashboard.tolerance).toContainText('Does not survive another failure', { timeout: TOLD_WITHIN_MS });
+    await expectPage(dashboard.tolerance).toContainText('Does not survive another failure', {
+      timeout: TOLD_WITHIN_MS,
+    });
     await surviving.expectMovedFrom(dead);
     dead.start();
     await dead.waitReady();
@@ -77,7 +83,9 @@ describe.runIf(executablePath !== null)(`a page that outlives its replica, looke
     await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure', { timeout: 30_000 });
   });
 
-  it('mints exactly one token when the replica dies after it was made and before it was answered', { timeout: 120_000 }, async () => {
+  it('mints exactly one token when the replica dies after it was made and before it was answered', {
+    timeout: 120_000,
+  }, async () => {
     const cluster = present();
     const dying = cluster.replica(1);
     await dying.stop();
@@ -102,17 +110,23 @@ describe.runIf(executablePath !== null)(`a page that outlives its replica, looke
   it('says with nobody there that nobody is there, and goes on by itself', { timeout: 120_000 }, async () => {
     const cluster = present();
     await Promise.all(cluster.replicas.map((replica) => replica.killAll()));
-    await expectPage(page.getByRole('alert').filter({ hasText: 'No replica is responding' })).toBeVisible({ timeout: MOVED_WITHIN_MS });
+    await expectPage(page.getByRole('alert').filter({ hasText: 'No replica is responding' })).toBeVisible({
+      timeout: MOVED_WITHIN_MS,
+    });
     await takePicture(page, 'nobody-light');
     await page.goto(cluster.replica(0).publicUrl);
-    await expectPage(page.getByRole('heading', { name: 'No replica is responding' })).toBeVisible({ timeout: MOVED_WITHIN_MS });
+    await expectPage(page.getByRole('heading', { name: 'No replica is responding' })).toBeVisible({
+      timeout: MOVED_WITHIN_MS,
+    });
     await takePicture(page, 'nobody-loaded-again-light');
     for (const replica of cluster.replicas) replica.start();
     for (const replica of cluster.replicas) await replica.waitReady();
     await expectPage(dashboard.tolerance).toContainText('Survives 1 more failure', { timeout: 30_000 });
   });
 
-  it('ends at once on a page of the same session that another replica serves, when it is signed out here', { timeout: 60_000 }, async () => {
+  it('ends at once on a page of the same session that another replica serves, when it is signed out here', {
+    timeout: 60_000,
+  }, async () => {
     const home = present().replica(0);
     const away = await page.context().newPage();
     // For this page alone the home replica is out of reach, once it is loaded.
@@ -121,12 +135,18 @@ describe.runIf(executablePath !== null)(`a page that outlives its replica, looke
     const awaySurviving = createSurvivingPage(away, present);
     const here = await surviving.serving();
     if ((await awaySurviving.serving()) === here)
-      await awaySurviving.leave(here, { what: 'out of reach', harm: () => away.route(`${here.publicUrl}/**`, (route) => route.abort()), withinMs: 60_000 });
+      await awaySurviving.leave(here, {
+        what: 'out of reach',
+        harm: () => away.route(`${here.publicUrl}/**`, (route) => route.abort()),
+        withinMs: 60_000,
+      });
     expect(await awaySurviving.serving()).not.toBe(here);
     await door.signOut();
     const since = performance.now();
     await expectPage(createSignInPage(away).heading).toBeVisible({ timeout: SIGNED_OUT_WITHIN_MS });
-    process.stdout.write(`signed out elsewhere: the other page knew after ${Math.round(performance.now() - since)} ms\n`);
+    process.stdout.write(
+      `signed out elsewhere: the other page knew after ${Math.round(performance.now() - since)} ms\n`,
+    );
     await expectPage(door.heading).toBeVisible();
     await away.close();
     await door.signIn(home.publicUrl, administrator());

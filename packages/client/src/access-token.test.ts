@@ -1,9 +1,12 @@
-import { describe, expect, it, vi } from 'vitest';
 import { AppError } from '@quorate/core/errors/app-error';
+import { describe, expect, it, vi } from 'vitest';
 import { createAccessTokenKeeper } from './access-token';
 
 const NOW = Date.parse('2026-01-02T03:04:05.000Z');
-const tokenOf = (accessToken: string, lifeMs: number) => ({ accessToken, accessTokenExpiresAt: new Date(NOW + lifeMs).toISOString() });
+const tokenOf = (accessToken: string, lifeMs: number) => ({
+  accessToken,
+  accessTokenExpiresAt: new Date(NOW + lifeMs).toISOString(),
+});
 
 /** A keeper whose sleeps are recorded and end when the test says so. */
 const keep = (refresh: () => Promise<ReturnType<typeof tokenOf>>) => {
@@ -37,14 +40,20 @@ describe('the access token', () => {
     const refresh = vi.fn(async () => tokenOf('second', 300_000));
     const { keeper } = keep(refresh);
     keeper.set(tokenOf('first', 300_000));
-    expect(await Promise.all([keeper.renew('first'), keeper.renew('first'), keeper.renew('first')])).toEqual([true, true, true]);
+    expect(await Promise.all([keeper.renew('first'), keeper.renew('first'), keeper.renew('first')])).toEqual([
+      true,
+      true,
+      true,
+    ]);
     expect(refresh).toHaveBeenCalledOnce();
     expect(await keeper.renew('first')).toBe(true);
     expect(refresh).toHaveBeenCalledOnce();
   });
 
   it('is tried for again while nobody answers', async () => {
-    const refresh = vi.fn(async () => tokenOf('second', 300_000)).mockRejectedValueOnce(new AppError('DAEMON_UNREACHABLE', { message: 'x' }));
+    const refresh = vi
+      .fn(async () => tokenOf('second', 300_000))
+      .mockRejectedValueOnce(new AppError('DAEMON_UNREACHABLE', { message: 'x' }));
     const { keeper, sleeps, onEnded } = keep(refresh);
     keeper.set(tokenOf('first', 300_000));
     sleeps[0]?.wake();

@@ -7,7 +7,10 @@ import { toClientError } from './client-error';
 import type { ClientPorts } from './ports';
 
 /** Part of a session answer. */
-export type AccessToken = { readonly accessToken: string /** ISO 8601, by the clock of the replica. */; readonly accessTokenExpiresAt: string };
+export type AccessToken = {
+  readonly accessToken: string /** ISO 8601, by the clock of the replica. */;
+  readonly accessTokenExpiresAt: string;
+};
 
 /** The clock here may differ from the replica's: a life outside these bounds is not believed. */
 const SHORTEST_LIFE_MS = 30_000;
@@ -37,7 +40,9 @@ type KeeperOptions<Token> = {
 };
 
 /** Without a token until `set`. */
-export const createAccessTokenKeeper = <Token extends AccessToken>(options: KeeperOptions<Token>): AccessTokenKeeper<Token> => {
+export const createAccessTokenKeeper = <Token extends AccessToken>(
+  options: KeeperOptions<Token>,
+): AccessTokenKeeper<Token> => {
   const { ports } = options;
   let token: Token | null = null;
   let renewal: Promise<boolean> | null = null;
@@ -81,7 +86,10 @@ export const createAccessTokenKeeper = <Token extends AccessToken>(options: Keep
   };
 
   const renewInTime = async (of: Token, signal: AbortSignal): Promise<void> => {
-    const lifeMs = Math.min(LONGEST_LIFE_MS, Math.max(SHORTEST_LIFE_MS, Date.parse(of.accessTokenExpiresAt) - ports.now()));
+    const lifeMs = Math.min(
+      LONGEST_LIFE_MS,
+      Math.max(SHORTEST_LIFE_MS, Date.parse(of.accessTokenExpiresAt) - ports.now()),
+    );
     await ports.sleep(lifeMs * RENEW_AT, signal);
     while (!signal.aborted && !(await renew())) await ports.sleep(RETRY_MS, signal);
   };

@@ -24,7 +24,12 @@ export type Credentials = {
   readonly renew?: (refused: string | null) => Promise<boolean>;
 };
 
-export type CallDeps = { readonly ports: ClientPorts; readonly serving: Serving; readonly watchdog: Watchdog; readonly credentials: Credentials };
+export type CallDeps = {
+  readonly ports: ClientPorts;
+  readonly serving: Serving;
+  readonly watchdog: Watchdog;
+  readonly credentials: Credentials;
+};
 export type CallOptions = {
   readonly signal: AbortSignal;
   /** False for the call that renews the token itself. */
@@ -34,7 +39,11 @@ export type CallOptions = {
 };
 
 /** The answer. Throws AppError, or the reason of the signal. */
-export const call = async (deps: CallDeps, question: Question, { signal, mayRenew, isResend = false }: CallOptions): Promise<unknown> => {
+export const call = async (
+  deps: CallDeps,
+  question: Question,
+  { signal, mayRenew, isResend = false }: CallOptions,
+): Promise<unknown> => {
   const past: Past = { firstFailureMs: null, failures: 0, canRenew: mayRenew, canSeek: true, maybeDone: isResend };
   for (;;) {
     const { url } = deps.serving.current();
@@ -53,11 +62,21 @@ export const call = async (deps: CallDeps, question: Question, { signal, mayRene
 };
 
 /** What became of the tries so far. */
-type Past = { firstFailureMs: number | null; failures: number; canRenew: boolean; canSeek: boolean; maybeDone: boolean };
+type Past = {
+  firstFailureMs: number | null;
+  failures: number;
+  canRenew: boolean;
+  canSeek: boolean;
+  maybeDone: boolean;
+};
 type Failure = Try & { readonly past: Past; readonly error: AppError };
 
 /** Resolves when another try makes sense, with whoever serves by then; throws what the caller has to be told. */
-const recover = async (deps: CallDeps, question: Question, { past, url, token, signal, error }: Failure): Promise<void> => {
+const recover = async (
+  deps: CallDeps,
+  question: Question,
+  { past, url, token, signal, error }: Failure,
+): Promise<void> => {
   const { ports, serving } = deps;
   if (past.canRenew && error.code === 'UNAUTHENTICATED') {
     past.canRenew = false;
@@ -79,10 +98,12 @@ const recover = async (deps: CallDeps, question: Question, { past, url, token, s
 };
 
 /** Milliseconds to wait after so many failures in a row at one place: 100, 200, 400 … 1000. */
-export const pauseAfter = (failures: number): number => Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** Math.max(0, failures - 1));
+export const pauseAfter = (failures: number): number =>
+  Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** Math.max(0, failures - 1));
 
 /** A word or two for the record: "silent", "STOPPING". */
-export const reasonOf = (error: AppError): string => (error.code === 'DAEMON_UNREACHABLE' ? String(error.data.reason ?? 'no answer') : error.code);
+export const reasonOf = (error: AppError): string =>
+  error.code === 'DAEMON_UNREACHABLE' ? String(error.data.reason ?? 'no answer') : error.code;
 
 /** True when there is another token by now, or one could be had. */
 export const mayTryAgain = async (credentials: Credentials, refused: string | null): Promise<boolean> =>
@@ -90,7 +111,11 @@ export const mayTryAgain = async (credentials: Credentials, refused: string | nu
 
 type Try = { readonly url: string; readonly token: string | null; readonly signal: AbortSignal };
 
-const tryOnce = async ({ ports, serving, watchdog }: CallDeps, question: Question, { url, token, signal }: Try): Promise<unknown> => {
+const tryOnce = async (
+  { ports, serving, watchdog }: CallDeps,
+  question: Question,
+  { url, token, signal }: Try,
+): Promise<unknown> => {
   const { left } = serving.current();
   const late = AbortSignal.timeout(ANSWER_MS[question.kind]);
   const watch = watchdog.watch(url);
@@ -105,7 +130,8 @@ const tryOnce = async ({ ports, serving, watchdog }: CallDeps, question: Questio
     if (isAppError(error) && error.code !== 'DAEMON_UNREACHABLE') serving.heard(url);
     if (signal.aborted) throw error;
     if (left.aborted) throw unreachable(url, 'left', error);
-    if (late.aborted) throw new AppError('TIMEOUT', { message: `the request to ${url} timed out`, cause: error, data: { url } });
+    if (late.aborted)
+      throw new AppError('TIMEOUT', { message: `the request to ${url} timed out`, cause: error, data: { url } });
     throw error;
   } finally {
     watch.stop();
@@ -115,6 +141,12 @@ const tryOnce = async ({ ports, serving, watchdog }: CallDeps, question: Questio
 /** Nobody answered: says who was asked and with what result. */
 const silence = (serving: Serving, last: AppError): AppError => {
   if (last.code !== 'DAEMON_UNREACHABLE') return last;
-  const asked = serving.state().endpoints.map(({ url, name, failure }) => `${name ?? url} (${describeReason(failure?.reason)})`);
-  return new AppError('DAEMON_UNREACHABLE', { message: `cannot reach any replica: ${asked.join(', ')}`, cause: last, data: last.data });
+  const asked = serving
+    .state()
+    .endpoints.map(({ url, name, failure }) => `${name ?? url} (${describeReason(failure?.reason)})`);
+  return new AppError('DAEMON_UNREACHABLE', {
+    message: `cannot reach any replica: ${asked.join(', ')}`,
+    cause: last,
+    data: last.data,
+  });
 };

@@ -18,7 +18,8 @@ export const readClose = (status: number, reason: string): AppError | null => {
 
 /** What was typed or pasted, in messages that are taken. */
 export function* inMessages(bytes: Uint8Array): Generator<Uint8Array<ArrayBuffer>> {
-  for (let at = 0; at < bytes.length; at += CONSOLE_MESSAGE_BYTES) yield new Uint8Array(bytes.subarray(at, at + CONSOLE_MESSAGE_BYTES));
+  for (let at = 0; at < bytes.length; at += CONSOLE_MESSAGE_BYTES)
+    yield new Uint8Array(bytes.subarray(at, at + CONSOLE_MESSAGE_BYTES));
 }
 
 /** A serial console begins with what was said before. For so long a terminal must not answer the questions in it: nobody waits for that any more. */
@@ -26,4 +27,5 @@ export const REPLAY_MS = 1_000;
 
 /** What a terminal sends, without what it answers by itself: where its cursor is, what it is, its colours. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: escape sequences are what it looks for
-export const withoutAnswers = (keys: string): string => keys.replaceAll(/\u001b(?:\[[?>]?[\d;$]*[Rcnty]|[\]P][^\u0007\u001b]*(?:\u0007|\u001b\\))/g, '');
+export const withoutAnswers = (keys: string): string =>
+  keys.replaceAll(/\u001b(?:\[[?>]?[\d;$]*[Rcnty]|[\]P][^\u0007\u001b]*(?:\u0007|\u001b\\))/g, '');

@@ -1,5 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { createEndpointList, learnReplicas, noteAnswer, noteFailure, otherEndpoints, servingEndpoint } from './endpoints';
+import {
+  createEndpointList,
+  learnReplicas,
+  noteAnswer,
+  noteFailure,
+  otherEndpoints,
+  servingEndpoint,
+} from './endpoints';
 
 const r1 = 'http://r1.example:8080';
 const r2 = 'http://r2.example:8080';
@@ -9,7 +16,13 @@ const urls = (list: ReturnType<typeof otherEndpoints>) => list.map((endpoint) =>
 
 describe('the list of endpoints', () => {
   it('begins with the first as the serving one, and counts each address once, with the path that a proxy puts it below', () => {
-    const list = createEndpointList([`${r1}/`, `${r1}?x=1`, r2, 'https://h.example:443/quorate/', 'https://h.example/quorate']);
+    const list = createEndpointList([
+      `${r1}/`,
+      `${r1}?x=1`,
+      r2,
+      'https://h.example:443/quorate/',
+      'https://h.example/quorate',
+    ]);
     expect(list.endpoints.map((endpoint) => endpoint.url)).toEqual([r1, r2, 'https://h.example/quorate']);
     expect(servingEndpoint(list).url).toBe(r1);
   });
@@ -24,11 +37,16 @@ describe('the list of endpoints', () => {
     const list = createEndpointList(['unix:/run/quorate/admin.sock']);
     expect(servingEndpoint(list).url).toBe('unix:/run/quorate/admin.sock');
     const replicas = [{ name: 'r2', publicUrl: 'unix:/tmp/evil' }];
-    expect(learnReplicas(list, { from: 'unix:/run/quorate/admin.sock', self: 'r1', replicas }).endpoints).toHaveLength(1);
+    expect(learnReplicas(list, { from: 'unix:/run/quorate/admin.sock', self: 'r1', replicas }).endpoints).toHaveLength(
+      1,
+    );
   });
 
   it('offers first who never failed, then whose failure is longest ago', () => {
-    const list = noteFailure(noteFailure(three, r2, { atMs: 200, reason: 'reset' }), r1, { atMs: 100, reason: 'silent' });
+    const list = noteFailure(noteFailure(three, r2, { atMs: 200, reason: 'reset' }), r1, {
+      atMs: 100,
+      reason: 'silent',
+    });
     expect(urls(otherEndpoints(noteAnswer(list, r3)))).toEqual([r1, r2]);
     expect(urls(otherEndpoints(list))).toEqual([r3, r2]);
   });
@@ -68,7 +86,11 @@ describe('the list of endpoints', () => {
   });
 
   it('keeps the address that was named by hand and the one that serves, whatever the cluster says', () => {
-    const learnt = learnReplicas(createEndpointList([r1]), { from: r1, self: 'r1', replicas: [{ name: 'r2', publicUrl: r2 }] });
+    const learnt = learnReplicas(createEndpointList([r1]), {
+      from: r1,
+      self: 'r1',
+      replicas: [{ name: 'r2', publicUrl: r2 }],
+    });
     const moved = learnReplicas(noteAnswer(learnt, r2), { from: r2, self: 'r2', replicas: [] });
     expect(moved.endpoints.map((endpoint) => endpoint.url)).toEqual([r1, r2]);
   });

@@ -28,13 +28,23 @@ export const createEndpointList = (seeds: readonly string[], known: readonly str
   const [first] = given;
   if (first === undefined) throw new AppError('INVALID_INPUT', { message: 'no endpoint is configured for the client' });
   const others = [...new Set(known.flatMap((url) => addressOf(url) ?? []))].filter((url) => !given.includes(url));
-  const endpoints = [...given, ...others].map((url) => ({ url, name: null, isSeed: given.includes(url), failure: null }));
+  const endpoints = [...given, ...others].map((url) => ({
+    url,
+    name: null,
+    isSeed: given.includes(url),
+    failure: null,
+  }));
   return { endpoints, servingUrl: first };
 };
 
 /** The endpoint that serves. */
 export const servingEndpoint = ({ endpoints, servingUrl }: EndpointList): Endpoint =>
-  endpoints.find((endpoint) => endpoint.url === servingUrl) ?? { url: servingUrl, name: null, isSeed: false, failure: null };
+  endpoints.find((endpoint) => endpoint.url === servingUrl) ?? {
+    url: servingUrl,
+    name: null,
+    isSeed: false,
+    failure: null,
+  };
 
 /** It answered: it serves from now on, and what it failed with before is forgotten. */
 export const noteAnswer = (list: EndpointList, url: string): EndpointList => ({
@@ -43,7 +53,11 @@ export const noteAnswer = (list: EndpointList, url: string): EndpointList => ({
 });
 
 /** It did not answer. It goes on serving until another is found. */
-export const noteFailure = (list: EndpointList, url: string, failure: { readonly atMs: number; readonly reason: string }): EndpointList => ({
+export const noteFailure = (
+  list: EndpointList,
+  url: string,
+  failure: { readonly atMs: number; readonly reason: string },
+): EndpointList => ({
   ...list,
   endpoints: list.endpoints.map((endpoint) => (endpoint.url === url ? { ...endpoint, failure } : endpoint)),
 });
@@ -63,9 +77,13 @@ export const learnReplicas = (
     }),
   );
   const kept = list.endpoints.filter(
-    (endpoint) => endpoint.isSeed || endpoint.url === list.servingUrl || byUrl.has(endpoint.url) || endpoint.url === known.from,
+    (endpoint) =>
+      endpoint.isSeed || endpoint.url === list.servingUrl || byUrl.has(endpoint.url) || endpoint.url === known.from,
   );
-  const named = kept.map((endpoint) => ({ ...endpoint, name: endpoint.url === known.from ? known.self : (byUrl.get(endpoint.url) ?? endpoint.name) }));
+  const named = kept.map((endpoint) => ({
+    ...endpoint,
+    name: endpoint.url === known.from ? known.self : (byUrl.get(endpoint.url) ?? endpoint.name),
+  }));
   const added = [...byUrl]
     .filter(([url]) => !kept.some((endpoint) => endpoint.url === url))
     .map(([url, name]) => ({ url, name, isSeed: false, failure: null }));
@@ -74,12 +92,17 @@ export const learnReplicas = (
 
 /** The other endpoints, best first: those that have not failed, then those whose failure is longest ago. */
 export const otherEndpoints = ({ endpoints, servingUrl }: EndpointList): readonly Endpoint[] =>
-  endpoints.filter((endpoint) => endpoint.url !== servingUrl).sort((a, b) => (a.failure?.atMs ?? 0) - (b.failure?.atMs ?? 0));
+  endpoints
+    .filter((endpoint) => endpoint.url !== servingUrl)
+    .sort((a, b) => (a.failure?.atMs ?? 0) - (b.failure?.atMs ?? 0));
 
 const requireAddress = (text: string): string => {
   // Only by whoever makes the client: what the cluster says never leads to a socket.
   const address = text.startsWith('unix:/') ? text : addressOf(text);
-  if (address === null) throw new AppError('INVALID_INPUT', { message: `invalid endpoint "${text}": expected http://host:port or https://host:port` });
+  if (address === null)
+    throw new AppError('INVALID_INPUT', {
+      message: `invalid endpoint "${text}": expected http://host:port or https://host:port`,
+    });
   return address;
 };
 

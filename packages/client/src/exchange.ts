@@ -54,9 +54,14 @@ export async function* openStream(
   const query = queryOf(stream.input);
   // Every page has this one stream. With its pings the watchdog has nothing to ask; a replica that does not know the word is asked as ever.
   const pulse = stream.path === 'cluster.watch' ? `${query ? '&' : '?'}pulse` : '';
-  const response = await request(ports, to, { path: stream.path + query + pulse, method: 'GET', headers: { accept: 'text/event-stream' } });
+  const response = await request(ports, to, {
+    path: stream.path + query + pulse,
+    method: 'GET',
+    headers: { accept: 'text/event-stream' },
+  });
   const isStream = response.headers.get('content-type')?.startsWith('text/event-stream') ?? false;
-  if (!response.ok || !isStream || response.body === null) throw refusalOf(response, await readBody(response, to), to.url);
+  if (!response.ok || !isStream || response.body === null)
+    throw refusalOf(response, await readBody(response, to), to.url);
   stream.onOpen();
   const parser = createSseParser();
   const reader = response.body.getReader();
@@ -79,14 +84,21 @@ export async function* openStream(
 /** The AppError for silence, a refused or broken connection, or an answer that comes from something in between. */
 export const unreachable = (url: string, reason: string, cause?: unknown): AppError =>
   new AppError('DAEMON_UNREACHABLE', {
-    message: reason === 'left' ? `the client switched to another replica before ${url} responded` : `cannot reach ${url} (${describeReason(reason)})`,
+    message:
+      reason === 'left'
+        ? `the client switched to another replica before ${url} responded`
+        : `cannot reach ${url} (${describeReason(reason)})`,
     cause,
     data: { url, reason },
   });
 
 type Sent = Pick<FetchInit, 'method' | 'headers' | 'body'> & { readonly path: string };
 
-const request = async (ports: Pick<ClientPorts, 'fetch'>, to: Exchange, { path, headers, ...rest }: Sent): Promise<Response> => {
+const request = async (
+  ports: Pick<ClientPorts, 'fetch'>,
+  to: Exchange,
+  { path, headers, ...rest }: Sent,
+): Promise<Response> => {
   try {
     return await ports.fetch(to.url + TRPC_PATH + path, {
       ...rest,
@@ -124,7 +136,8 @@ const readPart = async (reader: ReadableStreamDefaultReader<Uint8Array>, to: Exc
   }
 };
 
-const queryOf = (input: unknown): string => (input === undefined ? '' : `?input=${encodeURIComponent(JSON.stringify(input))}`);
+const queryOf = (input: unknown): string =>
+  input === undefined ? '' : `?input=${encodeURIComponent(JSON.stringify(input))}`;
 
 /** The AppError that an answer stands for which is not what was asked for. */
 export const refusalOf = (response: Response, body: unknown, url: string): AppError => {
@@ -153,6 +166,7 @@ const errorOfProblem = (problem: Problem, response: Response | null): AppError =
   const data = { ...problem.data, requestId: problem.requestId, ...(retryAfter === null ? {} : { retryAfter }) };
   const code = currentErrorCode(problem.code);
   // A newer daemon may know more codes; what it says is passed on as it is.
-  if (!isErrorCode(code)) return new AppError('INTERNAL', { message: `${problem.code}: ${problem.detail}`, hint: problem.hint, data });
+  if (!isErrorCode(code))
+    return new AppError('INTERNAL', { message: `${problem.code}: ${problem.detail}`, hint: problem.hint, data });
   return new AppError(code, { message: problem.detail, hint: problem.hint, data });
 };

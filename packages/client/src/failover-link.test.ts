@@ -1,7 +1,7 @@
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isTRPCClientError } from '@trpc/client';
 import type { AnyRouter } from '@trpc/server';
 import { describe, expect, it, vi } from 'vitest';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { toClientError } from './client-error';
 import type { CallContext } from './failover-link';
 import { createQuorateClient } from './quorate-client';
@@ -28,7 +28,11 @@ type Api = { readonly noun: { readonly verb: Leaf; readonly deep: { readonly ver
 
 const open = () => {
   const cluster = createFakeCluster([r1, r2]);
-  const client = createQuorateClient<AnyRouter>({ endpoints: [r1, r2], credentials: 'qrt_api_x', ports: { fetch: cluster.fetch } });
+  const client = createQuorateClient<AnyRouter>({
+    endpoints: [r1, r2],
+    credentials: 'qrt_api_x',
+    ports: { fetch: cluster.fetch },
+  });
   return { cluster, api: client.api as unknown as Api };
 };
 
@@ -40,7 +44,8 @@ const listen = (api: Api, signal?: AbortSignal) => {
     onData: (data) => told.push(data),
     onError: (error) => told.push(toClientError(error).code),
     onComplete: () => told.push('complete'),
-    onConnectionStateChange: ({ state, error }) => told.push(error ? `${state} after ${toClientError(error).code}` : state),
+    onConnectionStateChange: ({ state, error }) =>
+      told.push(error ? `${state} after ${toClientError(error).code}` : state),
   });
   return { told, subscription };
 };
@@ -119,7 +124,9 @@ describe('a subscription through the failover link', () => {
     cluster.replica(r1).answer = () => stream.response;
     const { told, subscription } = listen(api);
     stream.send('event: connected\ndata: {}\n\ndata: "plain"\n\nid: 7\ndata: "with an id"\n\n');
-    await vi.waitFor(() => expect(told).toEqual(['connecting', 'started', 'pending', 'plain', { id: '7', data: 'with an id' }]));
+    await vi.waitFor(() =>
+      expect(told).toEqual(['connecting', 'started', 'pending', 'plain', { id: '7', data: 'with an id' }]),
+    );
     subscription.unsubscribe();
   });
 
@@ -135,7 +142,9 @@ describe('a subscription through the failover link', () => {
     told.length = 0;
     cluster.replica(r1).set('dead');
     second.send('event: connected\ndata: {}\n\n');
-    await vi.waitFor(() => expect(told).toEqual([expect.stringMatching(/^connecting after [A-Z_]+$/), 'started', 'pending']));
+    await vi.waitFor(() =>
+      expect(told).toEqual([expect.stringMatching(/^connecting after [A-Z_]+$/), 'started', 'pending']),
+    );
     subscription.unsubscribe();
   });
 

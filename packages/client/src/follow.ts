@@ -38,7 +38,11 @@ export const follow = async (deps: CallDeps, stream: Stream): Promise<void> => {
         canRenew = true;
         stream.onOpen();
       };
-      for await (const event of followOne(deps, { ...stream, onOpen, input: resumeFrom(stream.input, lastEventId) }, { url, token })) {
+      for await (const event of followOne(
+        deps,
+        { ...stream, onOpen, input: resumeFrom(stream.input, lastEventId) },
+        { url, token },
+      )) {
         failures = 0;
         if (event.lastEventId !== '') lastEventId = event.lastEventId;
         stream.onEvent(event);
@@ -57,7 +61,11 @@ export const follow = async (deps: CallDeps, stream: Stream): Promise<void> => {
 };
 
 /** Resolves when the next try makes sense; throws what is final. */
-const recover = async (deps: CallDeps, stream: Stream, { url, error, failures }: { url: string; error: AppError; failures: number }): Promise<void> => {
+const recover = async (
+  deps: CallDeps,
+  stream: Stream,
+  { url, error, failures }: { url: string; error: AppError; failures: number },
+): Promise<void> => {
   if (decideRetry({ kind: 'subscription', hasKey: false, code: error.code }).next === 'give-up') throw error;
   stream.onLost(error);
   if (blamesEndpoint(error.code)) await deps.serving.suspect(url, reasonOf(error));
@@ -65,7 +73,11 @@ const recover = async (deps: CallDeps, stream: Stream, { url, error, failures }:
   if (deps.serving.current().url === url || failures > 1) await deps.ports.sleep(pauseAfter(failures), stream.signal);
 };
 
-async function* followOne({ ports, serving, watchdog }: CallDeps, stream: Stream, from: { readonly url: string; readonly token: string | null }) {
+async function* followOne(
+  { ports, serving, watchdog }: CallDeps,
+  stream: Stream,
+  from: { readonly url: string; readonly token: string | null },
+) {
   const { left } = serving.current();
   const quiet = new AbortController();
   const watch = watchdog.watch(from.url);

@@ -16,7 +16,11 @@ export type Prober = {
   /** Resolves to whether the route answered with a success status within PROBE_LIMIT_MS. Never rejects. Call it within `during`. */
   readonly ask: (url: string, route: '/healthz' | '/readyz') => Promise<boolean>;
   /** The same, but resolves to false after `leastMs`, or later if this endpoint has been slow recently. */
-  readonly askBriefly: (url: string, route: '/healthz' | '/readyz', wait: { readonly leastMs: number; readonly signal?: AbortSignal }) => Promise<boolean>;
+  readonly askBriefly: (
+    url: string,
+    route: '/healthz' | '/readyz',
+    wait: { readonly leastMs: number; readonly signal?: AbortSignal },
+  ) => Promise<boolean>;
   /** Runs work that sends probes. Open probes are cancelled when no such work is left, so that they keep no program alive. */
   readonly during: <T>(work: () => Promise<T>) => Promise<T>;
 };
@@ -33,7 +37,12 @@ export const createProber = (ports: ClientPorts): Prober => {
 
   const send = async (url: string, route: string, signal: AbortSignal): Promise<boolean> => {
     const sentAtMs = ports.now();
-    const response = await ports.fetch(url + route, { cache: 'no-store', credentials: 'omit', redirect: 'error', signal });
+    const response = await ports.fetch(url + route, {
+      cache: 'no-store',
+      credentials: 'omit',
+      redirect: 'error',
+      signal,
+    });
     // The connection is reused only after the body has been read.
     await response.text();
     const tookMs = ports.now() - sentAtMs;
@@ -47,7 +56,9 @@ export const createProber = (ports: ClientPorts): Prober => {
     if (running !== undefined && !running.cancel.signal.aborted) return running.result;
     const cancel = new AbortController();
     const answer = send(url, route, cancel.signal).catch(() => false);
-    const result = Promise.race([answer, ports.sleep(PROBE_LIMIT_MS, cancel.signal).then(() => false)]).finally(() => cancel.abort());
+    const result = Promise.race([answer, ports.sleep(PROBE_LIMIT_MS, cancel.signal).then(() => false)]).finally(() =>
+      cancel.abort(),
+    );
     open.set(url + route, { result, cancel });
     return result;
   };

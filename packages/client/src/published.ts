@@ -32,23 +32,32 @@ export type StreamOptions<Data> = {
   readonly signal?: AbortSignal;
   readonly onData?: (event: { readonly id: string; readonly data: Data }) => void;
   /** Called when the connection is lost (`connecting`, with the error) and when it is restored (`pending`). */
-  readonly onConnectionStateChange?: (state: { readonly state: 'connecting' | 'pending'; readonly error: QuorateError | null }) => void;
+  readonly onConnectionStateChange?: (state: {
+    readonly state: 'connecting' | 'pending';
+    readonly error: QuorateError | null;
+  }) => void;
   readonly onError?: (error: QuorateError) => void;
   readonly onComplete?: () => void;
 };
 
-type Given<Input> = undefined extends Input ? [input?: Input, options?: CallOptions] : [input: Input, options?: CallOptions];
+type Given<Input> = undefined extends Input
+  ? [input?: Input, options?: CallOptions]
+  : [input: Input, options?: CallOptions];
 
 export type Query<Input, Output> = { readonly query: (...given: Given<Input>) => Promise<Output> };
 export type Mutation<Input, Output> = { readonly mutate: (...given: Given<Input>) => Promise<Output> };
 /** A stream that fails over between replicas until you unsubscribe. */
-export type Subscription<Input, Data> = { readonly subscribe: (input: Input, on: StreamOptions<Data>) => { readonly unsubscribe: () => void } };
+export type Subscription<Input, Data> = {
+  readonly subscribe: (input: Input, on: StreamOptions<Data>) => { readonly unsubscribe: () => void };
+};
 
 export type QuorateClientOptions = {
   /** Public URLs of replicas in order of preference, such as "https://r1.example:8080". Other replicas are discovered automatically. */
   readonly endpoints: readonly string[];
   /** An API token, or a provider that returns and renews the current token. */
-  readonly credentials: string | { readonly get: () => string | null; readonly renew?: (refused: string | null) => Promise<boolean> };
+  readonly credentials:
+    | string
+    | { readonly get: () => string | null; readonly renew?: (refused: string | null) => Promise<boolean> };
   /** Whether to discover other replicas. If false, the client uses only `endpoints`. Default: true. */
   readonly learns?: boolean;
 };
@@ -59,7 +68,12 @@ export type Serving = {
   /** `unreachable` means that no replica responded to the last round of probes. */
   readonly phase: 'serving' | 'unreachable';
   /** The replica that the client used before, and why the client switched. */
-  readonly left: { readonly url: string; readonly name: string | null; readonly atMs: number; readonly reason: string } | null;
+  readonly left: {
+    readonly url: string;
+    readonly name: string | null;
+    readonly atMs: number;
+    readonly reason: string;
+  } | null;
 };
 
 export type QuorateClient<Api> = {
@@ -87,7 +101,9 @@ export type WorkerOptions = {
   /** The display name of the worker, such as a host or application name. */
   readonly name: string;
   /** Handlers by job kind. The return value becomes the job's result. If a handler throws an error with `isFinal: true`, the job is not retried. */
-  readonly kinds: Readonly<Record<string, (payload: Record<string, Json>, run: WorkerRun) => Promise<Json | undefined> | Json | undefined>>;
+  readonly kinds: Readonly<
+    Record<string, (payload: Record<string, Json>, run: WorkerRun) => Promise<Json | undefined> | Json | undefined>
+  >;
   /** Claim jobs only from these queues. */
   readonly queues?: readonly string[];
   /** The maximum number of concurrent jobs. Default: 1. */

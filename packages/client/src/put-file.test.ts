@@ -1,10 +1,20 @@
-import { describe, expect, it } from 'vitest';
 import type { StoredFile } from '@quorate/core/api/files';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
+import { describe, expect, it } from 'vitest';
 import { putFile } from './put-file';
 
-const NOT_YET: StoredFile = { name: 'a', sha256: '', sizeBytes: 100, phase: 'copying', isSafe: false, createdAt: '', createdBy: '', copies: 1, replicas: [] };
+const NOT_YET: StoredFile = {
+  name: 'a',
+  sha256: '',
+  sizeBytes: 100,
+  phase: 'copying',
+  isSafe: false,
+  createdAt: '',
+  createdBy: '',
+  copies: 1,
+  replicas: [],
+};
 
 /** Each step: what the cluster has, and how sending the rest ends. */
 const play = (steps: readonly [number, ErrorCode | null][], copied: StoredFile = { ...NOT_YET, isSafe: true }) => {

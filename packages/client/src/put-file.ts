@@ -50,7 +50,9 @@ export const putFile = async (ports: PutFilePorts): Promise<StoredFile> => {
 
 /** What the cluster had of it may be what was wrong, or be gone with its replica. */
 const mayGoBetter = ({ code }: AppError, offset: number): boolean =>
-  code === 'FILE_CORRUPT' || code === 'FILE_UNAVAILABLE' ? offset > 0 : decideRetry({ kind: 'query', hasKey: false, code }).next !== 'give-up';
+  code === 'FILE_CORRUPT' || code === 'FILE_UNAVAILABLE'
+    ? offset > 0
+    : decideRetry({ kind: 'query', hasKey: false, code }).next !== 'give-up';
 
 /** Resolves when it is safe, or when nobody has it whole any more. */
 const untilCopied = async ({ look, sleep }: PutFilePorts): Promise<StoredFile> => {

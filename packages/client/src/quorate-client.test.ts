@@ -13,7 +13,10 @@ type Api = {
   readonly read: { readonly query: (input?: unknown) => Promise<unknown> };
   readonly change: { readonly mutate: (input?: unknown, options?: { context: object }) => Promise<unknown> };
   readonly watch: {
-    readonly subscribe: (input: unknown, on: { onData?: (data: unknown) => void; onError?: (error: unknown) => void }) => { unsubscribe: () => void };
+    readonly subscribe: (
+      input: unknown,
+      on: { onData?: (data: unknown) => void; onError?: (error: unknown) => void },
+    ) => { unsubscribe: () => void };
   };
 };
 
@@ -92,16 +95,24 @@ describe('a call', () => {
     const { api, cluster } = open();
     cluster.replica(r1).answer = () => refusalBody('MEMBER_NOT_FOUND', 404);
     const error = toClientError(await api.read.query().catch((thrown: unknown) => thrown));
-    expect(error).toMatchObject({ code: 'MEMBER_NOT_FOUND', message: 'said MEMBER_NOT_FOUND', hint: 'do this', data: { requestId: 'req-1' } });
+    expect(error).toMatchObject({
+      code: 'MEMBER_NOT_FOUND',
+      message: 'said MEMBER_NOT_FOUND',
+      hint: 'do this',
+      data: { requestId: 'req-1' },
+    });
     expect(cluster.asked).toHaveLength(1);
   });
 
-  it.each(['STARTING', 'STOPPING', 'LEARNER_READ_ONLY', 'ETCD_UNAVAILABLE'])('goes elsewhere after %s', async (code) => {
-    const { api, cluster } = open();
-    cluster.replica(r1).answer = () => refusalBody(code, 503);
-    cluster.replica(r1).isReady = false;
-    expect(await api.change.mutate({})).toBe(r2);
-  });
+  it.each(['STARTING', 'STOPPING', 'LEARNER_READ_ONLY', 'ETCD_UNAVAILABLE'])(
+    'goes elsewhere after %s',
+    async (code) => {
+      const { api, cluster } = open();
+      cluster.replica(r1).answer = () => refusalBody(code, 503);
+      cluster.replica(r1).isReady = false;
+      expect(await api.change.mutate({})).toBe(r2);
+    },
+  );
 
   it('shows that there is no quorum when no replica has one', async () => {
     const { api, cluster } = open();
@@ -124,7 +135,9 @@ describe('a call', () => {
   it('takes an answer of something in between for what it is', async () => {
     const { api, cluster } = open();
     cluster.replica(r1).answer = () => new Response('<html>log in</html>', { status: 200 });
-    expect(toClientError(await api.read.query().catch((thrown: unknown) => thrown)).data).toMatchObject({ reason: 'not-quorate' });
+    expect(toClientError(await api.read.query().catch((thrown: unknown) => thrown)).data).toMatchObject({
+      reason: 'not-quorate',
+    });
     cluster.replica(r1).answer = () => new Response('bad gateway', { status: 502 });
     cluster.replica(r1).isReady = false;
     expect(await api.read.query()).toBe(r2);
@@ -140,23 +153,27 @@ describe('slow replicas', () => {
     const opened = open(urls);
     for (const url of urls) {
       opened.cluster.replica(url).probeDelayMs = 2_000;
-      opened.cluster.replica(url).answer = () => new Promise((resolve) => setTimeout(() => resolve(okBody(url)), 20_000));
+      opened.cluster.replica(url).answer = () =>
+        new Promise((resolve) => setTimeout(() => resolve(okBody(url)), 20_000));
     }
     const phases = new Set<string>();
     opened.serving.subscribe(() => phases.add(opened.serving.state().phase));
     return { ...opened, phases, answer: opened.api.read.query() };
   };
 
-  it.each([[[r1]], [[r1, r2, r3]]])('are neither left nor called unreachable, and their probes are not cancelled: %j', async (urls) => {
-    const { answer, cluster, phases, serving } = openSlow(urls);
-    await vi.advanceTimersByTimeAsync(19_000);
-    expect(urls.map((url) => cluster.replica(url).cancelledProbes)).toEqual(urls.map(() => 0));
-    await vi.advanceTimersByTimeAsync(1_000);
-    expect(await answer).toBe(r1);
-    expect(phases).not.toContain('unreachable');
-    expect(serving.state().left).toBeNull();
-    expect(cluster.asked).toHaveLength(1);
-  });
+  it.each([[[r1]], [[r1, r2, r3]]])(
+    'are neither left nor called unreachable, and their probes are not cancelled: %j',
+    async (urls) => {
+      const { answer, cluster, phases, serving } = openSlow(urls);
+      await vi.advanceTimersByTimeAsync(19_000);
+      expect(urls.map((url) => cluster.replica(url).cancelledProbes)).toEqual(urls.map(() => 0));
+      await vi.advanceTimersByTimeAsync(1_000);
+      expect(await answer).toBe(r1);
+      expect(phases).not.toContain('unreachable');
+      expect(serving.state().left).toBeNull();
+      expect(cluster.asked).toHaveLength(1);
+    },
+  );
 
   it('are left when they freeze', async () => {
     const { answer, cluster } = openSlow([r1, r2]);
@@ -233,7 +250,8 @@ describe('credentials', () => {
       return true;
     });
     const { api, cluster } = open(undefined, { get: () => token, renew });
-    cluster.replica(r1).answer = ({ headers }) => (headers.get('authorization') === 'Bearer new' ? okBody('in') : refusalBody('UNAUTHENTICATED', 401));
+    cluster.replica(r1).answer = ({ headers }) =>
+      headers.get('authorization') === 'Bearer new' ? okBody('in') : refusalBody('UNAUTHENTICATED', 401);
     expect(await api.read.query()).toBe('in');
     cluster.replica(r1).answer = () => refusalBody('UNAUTHENTICATED', 401);
     expect(await codeOf(api.read.query())).toBe('UNAUTHENTICATED');
@@ -270,7 +288,10 @@ describe('a stream', () => {
   const follow = (api: Api) => {
     const seen: unknown[] = [];
     const errors: unknown[] = [];
-    const subscription = api.watch.subscribe(undefined, { onData: (data) => seen.push(data), onError: (error) => errors.push(toClientError(error).code) });
+    const subscription = api.watch.subscribe(undefined, {
+      onData: (data) => seen.push(data),
+      onError: (error) => errors.push(toClientError(error).code),
+    });
     return { seen, errors, stop: () => subscription.unsubscribe() };
   };
   const event = (id: string, data: unknown): string => `id: ${id}\ndata: ${JSON.stringify(data)}\n\n`;
@@ -292,7 +313,10 @@ describe('a stream', () => {
         { id: '8', data: 'b' },
       ]),
     );
-    expect(cluster.asked[1]).toMatchObject({ url: r2, path: `/trpc/watch?input=${encodeURIComponent('{"lastEventId":"7"}')}` });
+    expect(cluster.asked[1]).toMatchObject({
+      url: r2,
+      path: `/trpc/watch?input=${encodeURIComponent('{"lastEventId":"7"}')}`,
+    });
     stop();
   });
 
@@ -318,7 +342,16 @@ describe('a stream', () => {
       return true;
     });
     const { api, cluster } = open(undefined, { get: () => String(token), renew });
-    const problem = { type: 't', title: 't', status: 401, code: 'UNAUTHENTICATED', detail: 'd', hint: 'h', requestId: 'r', data: {} };
+    const problem = {
+      type: 't',
+      title: 't',
+      status: 401,
+      code: 'UNAUTHENTICATED',
+      detail: 'd',
+      hint: 'h',
+      requestId: 'r',
+      data: {},
+    };
     cluster.replica(r1).answer = () => {
       const stream = createStream();
       if (token < 3) stream.send(`event: serialized-error\ndata: ${JSON.stringify({ data: { problem } })}\n\n`);
@@ -342,7 +375,16 @@ describe('a stream', () => {
 
   it('goes on when the replica says in the stream that it is stopping', async () => {
     const { api, cluster } = open();
-    const problem = { type: 't', title: 't', status: 503, code: 'STOPPING', detail: 'd', hint: 'h', requestId: 'r', data: {} };
+    const problem = {
+      type: 't',
+      title: 't',
+      status: 503,
+      code: 'STOPPING',
+      detail: 'd',
+      hint: 'h',
+      requestId: 'r',
+      data: {},
+    };
     const first = createStream();
     const second = createStream();
     cluster.replica(r1).answer = () => first.response;

@@ -38,7 +38,10 @@ export type ServingView = {
   readonly search: () => Promise<boolean>;
 };
 
-export type QuorateClient<Router extends AnyRouter> = { readonly api: TRPCClient<Router>; readonly serving: ServingView };
+export type QuorateClient<Router extends AnyRouter> = {
+  readonly api: TRPCClient<Router>;
+  readonly serving: ServingView;
+};
 
 /** Throws INVALID_INPUT for a missing or false address. For a failed call, `toClientError` returns the AppError. */
 export const createQuorateClient = <Router extends AnyRouter>({

@@ -1,10 +1,21 @@
-import { describe, expect, it } from 'vitest';
 import { AppError } from '@quorate/core/errors/app-error';
 import { ProblemSchema, toProblem } from '@quorate/core/errors/problem';
+import { describe, expect, it } from 'vitest';
 import { readJson, readRefusal, readReplicas, readResult, readShape } from './read-answer';
 
 const problem = toProblem(new AppError('NO_QUORUM', { message: 'no', data: { voters: 3 } }), 'req-1');
-const nonsense = [null, undefined, 7, 'x', [], [problem], {}, { error: null }, { result: 'x' }, { data: { problem: null } }];
+const nonsense = [
+  null,
+  undefined,
+  7,
+  'x',
+  [],
+  [problem],
+  {},
+  { error: null },
+  { result: 'x' },
+  { data: { problem: null } },
+];
 
 describe('answers on the wire', () => {
   it('reads a result, also an empty one', () => {

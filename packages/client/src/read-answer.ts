@@ -20,14 +20,18 @@ export const readRefusal = (body: unknown): Problem | null => {
 };
 
 /** The problem document in an error shape, as event streams send it. */
-export const readShape = (shape: unknown): Problem | null => readProblem(fieldsOf(fieldsOf(fieldsOf(shape)?.data)?.problem));
+export const readShape = (shape: unknown): Problem | null =>
+  readProblem(fieldsOf(fieldsOf(fieldsOf(shape)?.data)?.problem));
 
 /** What an answer tells about the replicas of the cluster: its status and every session answer do; null for all others. */
-export const readReplicas = (answer: unknown): { readonly self: string; readonly replicas: readonly KnownReplica[] } | null => {
+export const readReplicas = (
+  answer: unknown,
+): { readonly self: string; readonly replicas: readonly KnownReplica[] } | null => {
   const fields = fieldsOf(answer);
   if (fields === null) return null;
   const servedBy = fieldsOf(fields.servedBy)?.name;
-  if (typeof servedBy === 'string' && Array.isArray(fields.members)) return { self: servedBy, replicas: fields.members.flatMap(readReplica) };
+  if (typeof servedBy === 'string' && Array.isArray(fields.members))
+    return { self: servedBy, replicas: fields.members.flatMap(readReplica) };
   if (!Array.isArray(fields.replicas)) return null;
   const self = fields.replicas.map(fieldsOf).find((replica) => replica?.isSelf === true)?.name;
   return typeof self === 'string' ? { self, replicas: fields.replicas.flatMap(readReplica) } : null;
@@ -52,8 +56,15 @@ const readProblem = (fields: Fields | null): Problem | null => {
   if (fields === null) return null;
   const { type, title, status, code, detail, hint, requestId, data } = fields;
   if (typeof type !== 'string' || typeof title !== 'string' || typeof status !== 'number') return null;
-  if (typeof code !== 'string' || typeof detail !== 'string' || typeof hint !== 'string' || typeof requestId !== 'string') return null;
+  if (
+    typeof code !== 'string' ||
+    typeof detail !== 'string' ||
+    typeof hint !== 'string' ||
+    typeof requestId !== 'string'
+  )
+    return null;
   return { type, title, status, code, detail, hint, requestId, data: { ...fieldsOf(data) } };
 };
 
-const fieldsOf = (value: unknown): Fields | null => (typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Fields) : null);
+const fieldsOf = (value: unknown): Fields | null =>
+  typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Fields) : null;

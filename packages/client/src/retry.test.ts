@@ -1,8 +1,18 @@
-import { describe, expect, it } from 'vitest';
 import { errorTable } from '@quorate/core/errors/codes';
+import { describe, expect, it } from 'vitest';
 import { blamesEndpoint, decideRetry } from './retry';
 
-const PASSING = ['NOT_ACTIVE', 'DAEMON_UNREACHABLE', 'TIMEOUT', 'STARTING', 'STOPPING', 'LEARNER_READ_ONLY', 'CA_KEY_MISSING', 'ETCD_UNAVAILABLE', 'NO_LEADER'];
+const PASSING = [
+  'NOT_ACTIVE',
+  'DAEMON_UNREACHABLE',
+  'TIMEOUT',
+  'STARTING',
+  'STOPPING',
+  'LEARNER_READ_ONLY',
+  'CA_KEY_MISSING',
+  'ETCD_UNAVAILABLE',
+  'NO_LEADER',
+];
 
 describe('what is tried again', () => {
   it.each(PASSING)('repeats a query elsewhere after %s', (code) => {
@@ -31,7 +41,10 @@ describe('what is tried again', () => {
   });
 
   it('waits for an election, and blames nobody for it', () => {
-    expect(decideRetry({ kind: 'query', hasKey: false, code: 'NO_LEADER' })).toEqual({ next: 'elsewhere', afterMs: 250 });
+    expect(decideRetry({ kind: 'query', hasKey: false, code: 'NO_LEADER' })).toEqual({
+      next: 'elsewhere',
+      afterMs: 250,
+    });
     expect(blamesEndpoint('NO_LEADER')).toBe(false);
     expect(blamesEndpoint('DAEMON_UNREACHABLE')).toBe(true);
   });

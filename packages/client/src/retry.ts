@@ -9,7 +9,10 @@ import type { ErrorCode } from '@quorate/core/errors/codes';
 export type CallKind = 'query' | 'mutation' | 'subscription';
 
 /** What to do after a failure. `look-for-quorum`: ask the others once whether they are ready; when none is, it is what it is. */
-export type Verdict = { readonly next: 'give-up' } | { readonly next: 'elsewhere'; readonly afterMs: number } | { readonly next: 'look-for-quorum' };
+export type Verdict =
+  | { readonly next: 'give-up' }
+  | { readonly next: 'elsewhere'; readonly afterMs: number }
+  | { readonly next: 'look-for-quorum' };
 
 type Row = {
   /** False: the replica refused before it looked at what was asked. True: it may have been done. */
@@ -47,7 +50,8 @@ export const decideRetry = ({ kind, hasKey, code }: Failed): Verdict => {
 };
 
 /** True when the replica is to blame, so that it is left; an election is nobody's fault. */
-export const blamesEndpoint = (code: string): boolean => isPassing(code) && code !== 'NO_LEADER' && code !== 'NO_QUORUM';
+export const blamesEndpoint = (code: string): boolean =>
+  isPassing(code) && code !== 'NO_LEADER' && code !== 'NO_QUORUM';
 
 /** Whether another attempt may get a different response. */
 export const isTransient = (code: string): boolean => isPassing(code);

@@ -2,7 +2,15 @@
  * Who serves now: the one piece of mutable state of the client. Moves when the serving replica is silent, refuses, or is dead, and never without having
  * asked: all endpoints are asked at once, the suspect among them, and the first that is ready is taken. So a slow moment of everybody moves nobody.
  */
-import { type EndpointList, type KnownReplica, learnReplicas, noteAnswer, noteFailure, otherEndpoints, servingEndpoint } from './endpoints';
+import {
+  type EndpointList,
+  type KnownReplica,
+  learnReplicas,
+  noteAnswer,
+  noteFailure,
+  otherEndpoints,
+  servingEndpoint,
+} from './endpoints';
 import type { ClientPorts } from './ports';
 import type { Prober } from './prober';
 
@@ -24,7 +32,12 @@ export type ServingState = {
   /** `unreachable`: nobody answered the last time all were asked; the same endpoint is asked on. */
   readonly phase: 'serving' | 'unreachable';
   /** Whom it took over from, when (wall clock), and why; null while nobody has been left. */
-  readonly left: { readonly url: string; readonly name: string | null; readonly atMs: number; readonly reason: string } | null;
+  readonly left: {
+    readonly url: string;
+    readonly name: string | null;
+    readonly atMs: number;
+    readonly reason: string;
+  } | null;
   /** Every endpoint with what it last failed with; null for those that have not. */
   readonly endpoints: readonly {
     readonly url: string;
@@ -100,7 +113,8 @@ export const createServing = (ports: ClientPorts, first: EndpointList, prober: P
     return found !== null;
   };
 
-  const isReady = async (url: string): Promise<boolean> => (await prober.during(() => findReady(prober, [url]))) !== null;
+  const isReady = async (url: string): Promise<boolean> =>
+    (await prober.during(() => findReady(prober, [url]))) !== null;
 
   return Object.freeze({
     state: () => state,
@@ -143,20 +157,32 @@ export const createServing = (ports: ClientPorts, first: EndpointList, prober: P
 
 const describe = (list: EndpointList, phase: ServingState['phase'], left: ServingState['left']): ServingState => {
   const { url, name } = servingEndpoint(list);
-  return { url, name, phase, left, endpoints: list.endpoints.map(({ url, name, failure }) => ({ url, name, failure })) };
+  return {
+    url,
+    name,
+    phase,
+    left,
+    endpoints: list.endpoints.map(({ url, name, failure }) => ({ url, name, failure })),
+  };
 };
 
 /**
  * The first that is ready; else, a moment after the first sign of life, whoever gave it. Null when every endpoint has refused the
  * connection or has been silent for the whole time that a probe may take: a slow replica is better than none.
  */
-const findServing = async ({ ports, prober }: { readonly ports: ClientPorts; readonly prober: Prober }, list: EndpointList): Promise<string | null> => {
+const findServing = async (
+  { ports, prober }: { readonly ports: ClientPorts; readonly prober: Prober },
+  list: EndpointList,
+): Promise<string | null> => {
   const urls = [...otherEndpoints(list).map((endpoint) => endpoint.url), list.servingUrl];
   const alive = firstWhere(urls, (url) => prober.ask(url, '/healthz'));
   if (urls.length === 1) return alive;
   const stop = new AbortController();
   const ready = firstWhere(urls, (url) => prober.ask(url, '/readyz'));
-  const isSoonReady = Promise.race([ready, alive.then((found) => ports.sleep(found === null ? 0 : READY_GRACE_MS, stop.signal)).then(() => null)]);
+  const isSoonReady = Promise.race([
+    ready,
+    alive.then((found) => ports.sleep(found === null ? 0 : READY_GRACE_MS, stop.signal)).then(() => null),
+  ]);
   const found = (await isSoonReady) ?? (await alive);
   stop.abort();
   return found;
@@ -164,10 +190,14 @@ const findServing = async ({ ports, prober }: { readonly ports: ClientPorts; rea
 
 const findReady = async (prober: Prober, urls: readonly string[]): Promise<string | null> => {
   const stop = new AbortController();
-  const found = await firstWhere(urls, (url) => prober.askBriefly(url, '/readyz', { leastMs: SEARCH_MS, signal: stop.signal }));
+  const found = await firstWhere(urls, (url) =>
+    prober.askBriefly(url, '/readyz', { leastMs: SEARCH_MS, signal: stop.signal }),
+  );
   stop.abort();
   return found;
 };
 
 const firstWhere = (urls: readonly string[], holds: (url: string) => Promise<boolean>): Promise<string | null> =>
-  Promise.any(urls.map(async (url) => ((await holds(url)) ? url : Promise.reject(new Error(`${url} failed its probe`))))).catch(() => null);
+  Promise.any(
+    urls.map(async (url) => ((await holds(url)) ? url : Promise.reject(new Error(`${url} failed its probe`)))),
+  ).catch(() => null);

@@ -1,6 +1,6 @@
+import { AppError } from '@quorate/core/errors/app-error';
 import type { AnyRouter } from '@trpc/server';
 import { describe, expect, it } from 'vitest';
-import { AppError } from '@quorate/core/errors/app-error';
 import { toClientError } from './client-error';
 import { platformPorts } from './ports';
 import { createQuorateClient } from './quorate-client';
@@ -14,15 +14,21 @@ type Api = { readonly change: { readonly mutate: (input: unknown, options: { con
 const changeAgainst = (responses: readonly (() => Response)[], forMs?: number) => {
   const cluster = createFakeCluster([url]);
   cluster.replica(url).isReady = false;
-  cluster.replica(url).answer = () => (responses[cluster.asked.length - 1] ?? responses.at(-1) ?? (() => okBody(null)))();
+  cluster.replica(url).answer = () =>
+    (responses[cluster.asked.length - 1] ?? responses.at(-1) ?? (() => okBody(null)))();
   let nowMs = 0;
   const sleep = async (ms: number, signal?: AbortSignal): Promise<void> => {
     if (ms === RESEND_PAUSE_MS) nowMs += 60_000;
     else await platformPorts.sleep(ms, signal);
   };
-  const client = createQuorateClient<AnyRouter>({ endpoints: [url], credentials: 'token', ports: { fetch: cluster.fetch, now: () => nowMs, sleep } });
+  const client = createQuorateClient<AnyRouter>({
+    endpoints: [url],
+    credentials: 'token',
+    ports: { fetch: cluster.fetch, now: () => nowMs, sleep },
+  });
   const notices: string[] = [];
-  const context = forMs === undefined ? {} : { checkOutcome: { forMs, onStart: ({ code }: AppError) => void notices.push(code) } };
+  const context =
+    forMs === undefined ? {} : { checkOutcome: { forMs, onStart: ({ code }: AppError) => void notices.push(code) } };
   const result = (client.api as unknown as Api).change.mutate({}, { context }).catch(toClientError);
   return { result, notices, keys: () => cluster.asked.map(({ headers }) => headers.get('idempotency-key')) };
 };
@@ -31,11 +37,17 @@ const lost = () => refusalBody('NO_QUORUM', 503);
 describe('a change whose outcome is unknown', () => {
   it('throws an error that says so and names the idempotency key', async () => {
     const { result, keys } = changeAgainst([lost]);
-    expect(await result).toMatchObject({ code: 'NO_QUORUM', data: { mayBeApplied: true, procedure: 'change', idempotencyKey: keys()[0] } });
+    expect(await result).toMatchObject({
+      code: 'NO_QUORUM',
+      data: { mayBeApplied: true, procedure: 'change', idempotencyKey: keys()[0] },
+    });
   });
 
   it('is resent with the same key until the replica returns the result', async () => {
-    const { result, notices, keys } = changeAgainst([lost, () => refusalBody('RATE_LIMITED', 429), lost, () => okBody('done')], 600_000);
+    const { result, notices, keys } = changeAgainst(
+      [lost, () => refusalBody('RATE_LIMITED', 429), lost, () => okBody('done')],
+      600_000,
+    );
     expect(await result).toBe('done');
     expect(notices).toEqual(['NO_QUORUM']);
     expect(keys()).toHaveLength(4);
@@ -50,11 +62,15 @@ describe('a change whose outcome is unknown', () => {
 
   it('stays unknown if the first attempt may be the reason why the replica rejects the second one', () => {
     const rejected = new AppError('RECOVERY_REFUSED', { message: 'a recovery is in progress' });
-    expect(isOutcomeUnknown(markIfUnknown({ kind: 'mutation', path: 'recovery.start', input: {}, key: 'k' }, rejected))).toBe(true);
+    expect(
+      isOutcomeUnknown(markIfUnknown({ kind: 'mutation', path: 'recovery.start', input: {}, key: 'k' }, rejected)),
+    ).toBe(true);
   });
 
   it('stays unknown when the session ends or the time runs out', async () => {
-    expect(isOutcomeUnknown(await changeAgainst([lost, () => refusalBody('SESSION_EXPIRED', 401)], 600_000).result)).toBe(true);
+    expect(
+      isOutcomeUnknown(await changeAgainst([lost, () => refusalBody('SESSION_EXPIRED', 401)], 600_000).result),
+    ).toBe(true);
     expect(isOutcomeUnknown(await changeAgainst([lost], 120_000).result)).toBe(true);
   });
 });
@@ -73,7 +89,10 @@ describe('a failed attempt', () => {
   });
 
   it('changed nothing if it only requested a ticket or a plan', () => {
-    expect([applies('TIMEOUT', {}, 'vms.console'), applies('TIMEOUT', {}, 'recordRestore.plan')]).toEqual([false, false]);
+    expect([applies('TIMEOUT', {}, 'vms.console'), applies('TIMEOUT', {}, 'recordRestore.plan')]).toEqual([
+      false,
+      false,
+    ]);
   });
 
   it('was not applied if the replica says so, the request was never sent, or it was a sign-in', () => {

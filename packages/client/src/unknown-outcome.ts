@@ -13,9 +13,20 @@ const NEVER_SENT: ReadonlySet<unknown> = new Set(['refused', 'dns', 'no-route', 
 const OVERLOADED: ReadonlySet<string> = new Set(['RATE_LIMITED', 'TOO_MANY_UPDATES', 'CLUSTER_KEY_MISSING']);
 const DENIED: ReadonlySet<string> = new Set(['UNAUTHENTICATED', 'SESSION_EXPIRED', 'FORBIDDEN']);
 /** These mutations only check something or issue a ticket. After a lost response, there is no result to find out. */
-const WITHOUT_EFFECT: ReadonlySet<string> = new Set(['audit.verify', 'backups.download', 'backups.upload', 'recordRestore.plan', 'vms.console']);
+const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
+  'audit.verify',
+  'backups.download',
+  'backups.upload',
+  'recordRestore.plan',
+  'vms.console',
+]);
 /** A replica stores no result for these changes, so it may reject a second attempt because the first attempt succeeded. */
-const WITHOUT_STORED_RESULT: ReadonlySet<string> = new Set(['host.join', 'recovery.start', 'recovery.undo', 'session.setup']);
+const WITHOUT_STORED_RESULT: ReadonlySet<string> = new Set([
+  'host.join',
+  'recovery.start',
+  'recovery.undo',
+  'session.setup',
+]);
 /** The pause before a change is resent, in milliseconds. */
 export const RESEND_PAUSE_MS = 2_000;
 
@@ -55,7 +66,11 @@ export type OutcomeCheck = {
   readonly onStart: (error: AppError) => void;
 };
 
-type Resending = { readonly ports: Pick<ClientPorts, 'now' | 'sleep'>; readonly check: OutcomeCheck; readonly signal: AbortSignal };
+type Resending = {
+  readonly ports: Pick<ClientPorts, 'now' | 'sleep'>;
+  readonly check: OutcomeCheck;
+  readonly signal: AbortSignal;
+};
 
 /**
  * Sends a change, and sends it again while its outcome is unknown.
@@ -63,7 +78,10 @@ type Resending = { readonly ports: Pick<ClientPorts, 'now' | 'sleep'>; readonly 
  * @param send - Sends the change with the same idempotency key each time. `isResend` is false the first time.
  * @throws The replica's final error, the signal's reason, or an error that `isOutcomeUnknown` accepts after `check.forMs`.
  */
-export const sendUntilKnown = async (send: (isResend: boolean) => Promise<unknown>, { ports, check, signal }: Resending): Promise<unknown> => {
+export const sendUntilKnown = async (
+  send: (isResend: boolean) => Promise<unknown>,
+  { ports, check, signal }: Resending,
+): Promise<unknown> => {
   let startedAtMs: number | null = null;
   for (;;) {
     try {

@@ -17,7 +17,11 @@ export const PROBE_MS = 600;
 export type Watch = { /** Bytes have come. */ readonly heard: () => void; readonly stop: () => void };
 export type Watchdog = { /** Begins to wait for this endpoint. */ readonly watch: (url: string) => Watch };
 
-export const createWatchdog = (ports: ClientPorts, serving: Pick<Serving, 'current' | 'suspect'>, prober: Prober): Watchdog => {
+export const createWatchdog = (
+  ports: ClientPorts,
+  serving: Pick<Serving, 'current' | 'suspect'>,
+  prober: Prober,
+): Watchdog => {
   const waiting = new Map<string, { count: number; heardAtMs: number }>();
   let idle = new AbortController();
   let isRunning = false;

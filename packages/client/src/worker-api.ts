@@ -1,7 +1,7 @@
 /** What the worker helper asks of a client: `createQuorateClient<AppRouter>(…)` has it, and tests bring their own. */
 
-import type { z } from 'zod';
 import type { ClaimJobsOutputSchema, HeartbeatOutputSchema } from '@quorate/core/api/workers';
+import type { z } from 'zod';
 
 type Json = z.infer<ReturnType<typeof z.json>>;
 type Call<I, O> = { readonly mutate: (input: I, options?: { readonly signal?: AbortSignal }) => Promise<O> };
@@ -19,7 +19,10 @@ export type WorkerApi = {
     readonly heartbeat: Call<{ id: string }, z.infer<typeof HeartbeatOutputSchema>>;
     readonly progress: Call<Attempt & { percent?: number | null; message?: string; lines: Line[] }, unknown>;
     readonly complete: Call<Attempt & { result: Json }, unknown>;
-    readonly fail: Call<Attempt & { error: { code: string; message: string; hint?: string }; isFinal: boolean }, unknown>;
+    readonly fail: Call<
+      Attempt & { error: { code: string; message: string; hint?: string }; isFinal: boolean },
+      unknown
+    >;
     readonly release: Call<Attempt, unknown>;
   };
 };

@@ -33,7 +33,11 @@ export type AttemptDeps = {
 };
 
 /** Resolves when the cluster knows how it ended, or the job is not ours any more. Never rejects. */
-export const runClaimed = async (deps: AttemptDeps, claimed: ClaimedJob, controller: AbortController): Promise<void> => {
+export const runClaimed = async (
+  deps: AttemptDeps,
+  claimed: ClaimedJob,
+  controller: AbortController,
+): Promise<void> => {
   const teller = createTeller(deps, claimed, controller);
   const timeout = new Error(`the attempt timed out after ${claimed.timeoutMs} ms`);
   const timer = claimed.timeoutMs === null ? null : setTimeout(() => controller.abort(timeout), claimed.timeoutMs);
@@ -44,14 +48,23 @@ export const runClaimed = async (deps: AttemptDeps, claimed: ClaimedJob, control
 };
 
 type Answer = (() => Promise<unknown>) | null;
-type Running = { readonly controller: AbortController; readonly timeout: Error; readonly teller: Pick<WorkerRun, 'progress' | 'log'> };
+type Running = {
+  readonly controller: AbortController;
+  readonly timeout: Error;
+  readonly teller: Pick<WorkerRun, 'progress' | 'log'>;
+};
 
-const answerOf = async ({ api, worker, handler }: AttemptDeps, { job, fence, attempt }: ClaimedJob, running: Running): Promise<Answer> => {
+const answerOf = async (
+  { api, worker, handler }: AttemptDeps,
+  { job, fence, attempt }: ClaimedJob,
+  running: Running,
+): Promise<Answer> => {
   const { signal } = running.controller;
   const at = { id: worker, jobId: job.id, fence };
   const { progress, log } = running.teller;
   try {
-    const result = (await handler(job.payload, { id: job.id, kind: job.kind, attempt, fence, signal, progress, log })) ?? null;
+    const result =
+      (await handler(job.payload, { id: job.id, kind: job.kind, attempt, fence, signal, progress, log })) ?? null;
     return signal.reason === ENDED.lost ? null : () => api.workers.complete.mutate({ ...at, result });
   } catch (thrown) {
     if (signal.reason === ENDED.lost) return null;
@@ -76,7 +89,14 @@ const tell = async ({ ports, failed, lost }: AttemptDeps, answer: Answer): Promi
   }
 };
 
-const FINAL: ReadonlySet<string> = new Set(['JOB_LEASE_LOST', 'WORKER_UNKNOWN', 'INVALID_INPUT', 'PAYLOAD_TOO_LARGE', 'NOT_FOUND', 'FORBIDDEN']);
+const FINAL: ReadonlySet<string> = new Set([
+  'JOB_LEASE_LOST',
+  'WORKER_UNKNOWN',
+  'INVALID_INPUT',
+  'PAYLOAD_TOO_LARGE',
+  'NOT_FOUND',
+  'FORBIDDEN',
+]);
 const isFinalRefusal = (thrown: unknown): boolean => FINAL.has(toClientError(thrown).code);
 
 const codeOf = (failure: unknown, timeout: Error): string => {
@@ -86,7 +106,8 @@ const codeOf = (failure: unknown, timeout: Error): string => {
   const code = failure instanceof Error && 'code' in failure ? failure.code : null;
   return typeof code === 'string' && code !== '' ? code.slice(0, 64) : 'FAILED';
 };
-const messageOf = (failure: unknown): string => (failure instanceof Error ? failure.message : String(failure)).slice(0, MESSAGE_CHARS_MAX);
+const messageOf = (failure: unknown): string =>
+  (failure instanceof Error ? failure.message : String(failure)).slice(0, MESSAGE_CHARS_MAX);
 const HINT_CHARS_MAX = 1_000;
 const hintOf = (failure: unknown): { hint?: string } =>
   failure instanceof Error && 'hint' in failure && typeof failure.hint === 'string' && failure.hint !== ''
@@ -127,7 +148,11 @@ const createTeller = (deps: AttemptDeps, { job, fence }: ClaimedJob, controller:
   };
   return {
     progress: (at: { readonly percent?: number | null; readonly message?: string }): void => {
-      shown = { ...shown, ...at, ...(at.message === undefined ? {} : { message: at.message.slice(0, WORDS_CHARS_MAX) }) };
+      shown = {
+        ...shown,
+        ...at,
+        ...(at.message === undefined ? {} : { message: at.message.slice(0, WORDS_CHARS_MAX) }),
+      };
       poke();
     },
     log: (text: string, stream: 'out' | 'err' = 'out'): void => {

@@ -1,6 +1,6 @@
-import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { ClaimedJob } from '@quorate/core/api/workers';
 import { AppError } from '@quorate/core/errors/app-error';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { type RunWorkerOptions, runWorker } from './worker';
 import type { WorkerApi } from './worker-api';
 
@@ -82,11 +82,22 @@ const ports = {
       if (signal?.aborted === true) resolve();
     }),
 };
-const start = (cluster: ReturnType<typeof createCluster>, handler: RunWorkerOptions['kinds'][string], part: Partial<RunWorkerOptions> = {}) => {
+const start = (
+  cluster: ReturnType<typeof createCluster>,
+  handler: RunWorkerOptions['kinds'][string],
+  part: Partial<RunWorkerOptions> = {},
+) => {
   const stop = new AbortController();
   const errors: unknown[] = [];
   const done = runWorker({
-    ...{ client: cluster.client, name: 'gpu-1', kinds: { 'video.encode': handler }, leaseSeconds: 5, ports, signal: stop.signal },
+    ...{
+      client: cluster.client,
+      name: 'gpu-1',
+      kinds: { 'video.encode': handler },
+      leaseSeconds: 5,
+      ports,
+      signal: stop.signal,
+    },
     onError: (error) => errors.push(error),
     ...part,
   });
@@ -97,7 +108,8 @@ const start = (cluster: ReturnType<typeof createCluster>, handler: RunWorkerOpti
   ends.push(end);
   return { end, done, errors };
 };
-const untilAborted = (signal: AbortSignal) => new Promise<never>((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
+const untilAborted = (signal: AbortSignal) =>
+  new Promise<never>((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
 
 describe('a worker', () => {
   it('runs what it claims, and answers with the result under the fence', async () => {
@@ -143,13 +155,25 @@ describe('a worker', () => {
 
   it.each([
     ['an error', new Error('no luck'), { code: 'FAILED', message: 'no luck' }, false],
-    ['an error with a code', Object.assign(new Error('no disk'), { code: 'ENOSPC' }), { code: 'ENOSPC', message: 'no disk' }, false],
-    ['an error that is final', Object.assign(new Error('never'), { isFinal: true }), { code: 'FAILED', message: 'never' }, true],
+    [
+      'an error with a code',
+      Object.assign(new Error('no disk'), { code: 'ENOSPC' }),
+      { code: 'ENOSPC', message: 'no disk' },
+      false,
+    ],
+    [
+      'an error that is final',
+      Object.assign(new Error('never'), { isFinal: true }),
+      { code: 'FAILED', message: 'never' },
+      true,
+    ],
   ])('fails a job whose handler throws %s', async (_, thrown, error, isFinal) => {
     const cluster = createCluster();
     start(cluster, () => Promise.reject(thrown));
     cluster.give(1);
-    await vi.waitFor(() => expect(cluster.told('fail')).toEqual([{ id: 'worker-1', jobId: 'job00001', fence: '101', error, isFinal }]));
+    await vi.waitFor(() =>
+      expect(cluster.told('fail')).toEqual([{ id: 'worker-1', jobId: 'job00001', fence: '101', error, isFinal }]),
+    );
   });
 
   it('aborts a handler whose time is over, and one whose job is cancelled', async () => {
@@ -177,7 +201,14 @@ describe('a worker', () => {
     cluster.give(1);
     await vi.waitFor(() => expect(errors).toHaveLength(3));
     cluster.give(2);
-    await vi.waitFor(() => expect(cluster.told('complete').map(({ jobId }) => jobId)).toEqual(['job00001', 'job00001', 'job00001', 'job00002']));
+    await vi.waitFor(() =>
+      expect(cluster.told('complete').map(({ jobId }) => jobId)).toEqual([
+        'job00001',
+        'job00001',
+        'job00001',
+        'job00002',
+      ]),
+    );
   });
 
   it('tells progress and lines before the end', async () => {

@@ -45,13 +45,17 @@ export const runWorker = async (options: RunWorkerOptions): Promise<void> => {
     } catch (thrown) {
       onError(thrown);
       // Trying again does not make these right.
-      if (['INVALID_INPUT', 'FORBIDDEN', 'UNAUTHENTICATED'].includes(toClientError(thrown).code) && !signal.aborted) throw thrown;
+      if (['INVALID_INPUT', 'FORBIDDEN', 'UNAUTHENTICATED'].includes(toClientError(thrown).code) && !signal.aborted)
+        throw thrown;
       await ports.sleep(AGAIN_AFTER_MS, signal);
     }
   }
 };
 
-type Live = RunWorkerOptions & { readonly ports: Pick<ClientPorts, 'now' | 'sleep'>; readonly onError: (error: unknown) => void };
+type Live = RunWorkerOptions & {
+  readonly ports: Pick<ClientPorts, 'now' | 'sleep'>;
+  readonly onError: (error: unknown) => void;
+};
 type Running = { readonly controller: AbortController; readonly done: Promise<void> };
 type State = { readonly id: string; readonly running: Map<string, Running>; readonly lost: AbortController };
 
@@ -72,7 +76,11 @@ const live = async (options: Live): Promise<void> => {
 };
 
 /** Keeps the lease. Sure of it only for as long as it lasts from the last heartbeat that was sent and answered. */
-const beat = async ({ client, leaseSeconds = 30, ports, onError }: Live, { id, running, lost }: State, over: AbortSignal): Promise<void> => {
+const beat = async (
+  { client, leaseSeconds = 30, ports, onError }: Live,
+  { id, running, lost }: State,
+  over: AbortSignal,
+): Promise<void> => {
   const leaseMs = leaseSeconds * 1_000;
   let sureUntil = ports.now() + leaseMs;
   while (!over.aborted && !lost.signal.aborted) {
@@ -107,9 +115,18 @@ const claimUntilOver = async (options: Live, state: State): Promise<void> => {
       await Promise.race([...[...running.values()].map(({ done }) => done), untilAborted(over)]);
       continue;
     }
-    const wish = { id, kinds: Object.keys(kinds), max: Math.min(CLAIM_MAX, free), wait: WAIT_SECONDS, holding: [...running.keys()] };
+    const wish = {
+      id,
+      kinds: Object.keys(kinds),
+      max: Math.min(CLAIM_MAX, free),
+      wait: WAIT_SECONDS,
+      holding: [...running.keys()],
+    };
     try {
-      const { jobs } = await client.api.workers.claim.mutate({ ...wish, ...(queues === undefined ? {} : { queues: [...queues] }) }, { signal: over });
+      const { jobs } = await client.api.workers.claim.mutate(
+        { ...wish, ...(queues === undefined ? {} : { queues: [...queues] }) },
+        { signal: over },
+      );
       for (const claimed of jobs) begin(options, state, claimed);
     } catch (thrown) {
       if (over.aborted) return;

@@ -117,7 +117,11 @@ export type EtcdClient = {
    * a lost connection; ends when the signal aborts. Throws AppError TIMEOUT with data.compactRevision when the history is
    * compacted: the caller lists again. On a learner one from now on waits until it is served; any other throws LEARNER_READ_ONLY.
    */
-  readonly watch: (options: { readonly prefix: string; readonly fromRevision?: bigint; readonly signal: AbortSignal }) => AsyncIterable<WatchBatch>;
+  readonly watch: (options: {
+    readonly prefix: string;
+    readonly fromRevision?: bigint;
+    readonly signal: AbortSignal;
+  }) => AsyncIterable<WatchBatch>;
   /** `id`: of a lease that records name and these data do not have. */
   readonly leaseGrant: (ttlSeconds: number, call?: CallOptions & { readonly id?: bigint }) => Promise<bigint>;
   /** Seconds that it has left; null: it has ended. */
@@ -194,7 +198,12 @@ export type EtcdFlags = {
   readonly client: { readonly certFile: string; readonly keyFile: string; readonly caFile: string };
 };
 
-export type EtcdExit = { readonly code: number | null; readonly signal: string | null; readonly planned: boolean; readonly lastLines: readonly string[] };
+export type EtcdExit = {
+  readonly code: number | null;
+  readonly signal: string | null;
+  readonly planned: boolean;
+  readonly lastLines: readonly string[];
+};
 
 /** A running etcd child. */
 export type EtcdProcess = {

@@ -76,7 +76,9 @@ const named = ({ version, comparesFirst = true, defragmentsFirst = false }: Etcd
   return [
     // Before a member with data serves, it compares its hash with the others' and refuses to start when it is the odd one out. It waits seven seconds for
     // each that has opened its port and does not serve yet: members that all start at once would keep each other waiting.
-    isOld ? `--experimental-initial-corrupt-check=${comparesFirst}` : `--feature-gates=InitialCorruptCheck=${comparesFirst}`,
+    isOld
+      ? `--experimental-initial-corrupt-check=${comparesFirst}`
+      : `--feature-gates=InitialCorruptCheck=${comparesFirst}`,
     // The leader compares all members every four hours. A mismatch raises CORRUPT, which stops every write of the whole cluster until the alarm is
     // disarmed; reads go on, wrong ones too. An outage, but the alternative is to build on wrong values in silence. Four hours keep the cost of hashing
     // the database (one full read on every member) negligible.

@@ -52,4 +52,5 @@ export const retryRead = async <T>(call: UnaryCall, attempt: (call: UnaryCall) =
   }
 };
 
-const isWorthRepeating = (error: unknown): boolean => isTransient(error) && isEtcdFailure(error, 'unavailable', 'not-connected', 'stopped', 'leader-changed');
+const isWorthRepeating = (error: unknown): boolean =>
+  isTransient(error) && isEtcdFailure(error, 'unavailable', 'not-connected', 'stopped', 'leader-changed');

@@ -38,12 +38,21 @@ describe('transactions', () => {
     expect(first).toMatchObject({ succeeded: true, gets: [] });
     const second = await client.txn(txn);
     expect(second.succeeded).toBe(false);
-    expect(second.gets[0]).toMatchObject({ key: 'txn/a', value: bytes('txn/a'), createRevision: first.revision, modRevision: first.revision });
+    expect(second.gets[0]).toMatchObject({
+      key: 'txn/a',
+      value: bytes('txn/a'),
+      createRevision: first.revision,
+      modRevision: first.revision,
+    });
   });
 
   it('compare the last change of a key', async () => {
     const { revision } = await client.txn({ compares: [], then: [put('txn/mod', '1')] });
-    const change = (value: string) => client.txn({ compares: [{ kind: 'mod-revision', key: 'txn/mod', equals: revision }], then: [put('txn/mod', value)] });
+    const change = (value: string) =>
+      client.txn({
+        compares: [{ kind: 'mod-revision', key: 'txn/mod', equals: revision }],
+        then: [put('txn/mod', value)],
+      });
     expect((await change('2')).succeeded).toBe(true);
     expect((await change('3')).succeeded).toBe(false);
     expect(text((await client.get('txn/mod'))?.value ?? bytes(''))).toBe('2');
@@ -51,7 +60,11 @@ describe('transactions', () => {
 
   it('compare when the newest key of a prefix was created, and hold when there is none', async () => {
     const before = (await client.status()).revision;
-    const write = (revision: bigint) => client.txn({ compares: [{ kind: 'none-created-after', prefix: 'txn/many/', revision }], then: [put('txn/other')] });
+    const write = (revision: bigint) =>
+      client.txn({
+        compares: [{ kind: 'none-created-after', prefix: 'txn/many/', revision }],
+        then: [put('txn/other')],
+      });
     expect((await write(before)).succeeded).toBe(true);
     const { revision } = await client.txn({ compares: [], then: [put('txn/many/a'), put('txn/many0')] });
     await client.txn({ compares: [], then: [put('txn/many/a', 'changed'), put('txn/many0')] });
@@ -63,7 +76,12 @@ describe('transactions', () => {
     await client.txn({ compares: [], then: [put('txn/x')] });
     const { gets } = await client.txn({
       compares: [],
-      then: [{ kind: 'get', key: 'txn/none' }, put('txn/y'), { kind: 'get', key: 'txn/x' }, { kind: 'delete', key: 'txn/x' }],
+      then: [
+        { kind: 'get', key: 'txn/none' },
+        put('txn/y'),
+        { kind: 'get', key: 'txn/x' },
+        { kind: 'delete', key: 'txn/x' },
+      ],
     });
     expect(gets.map((kv) => kv?.key ?? null)).toEqual([null, 'txn/x']);
     expect(await client.get('txn/x')).toBeNull();
@@ -90,7 +108,9 @@ describe('transactions', () => {
   });
 
   it('larger than etcd takes are refused by name', async () => {
-    await expect(client.txn({ compares: [], then: [put('txn/large', 'x'.repeat(1_600_000))] })).rejects.toMatchObject({ code: 'PAYLOAD_TOO_LARGE' });
+    await expect(client.txn({ compares: [], then: [put('txn/large', 'x'.repeat(1_600_000))] })).rejects.toMatchObject({
+      code: 'PAYLOAD_TOO_LARGE',
+    });
   });
 });
 
@@ -156,7 +176,10 @@ describe('leases', () => {
 
   it('are refused to a write once they are gone', async () => {
     const then: Op[] = [{ kind: 'put', key: 'lease/b', value: bytes('b'), lease: 12345n }];
-    await expect(client.txn({ compares: [], then })).rejects.toMatchObject({ code: 'NOT_FOUND', data: { etcd: 'lease-not-found' } });
+    await expect(client.txn({ compares: [], then })).rejects.toMatchObject({
+      code: 'NOT_FOUND',
+      data: { etcd: 'lease-not-found' },
+    });
   });
 });
 

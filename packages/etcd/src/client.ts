@@ -32,12 +32,24 @@ export const clientOver = (transport: Transport): EtcdClient =>
   });
 
 /** Leases: etcd's own clocks. Keeping one alive is a loop of the caller's. */
-const createLeases = (deps: { readonly transport: Transport }): Pick<EtcdClient, 'leaseGrant' | 'leaseLeft' | 'leaseKeepAliveOnce' | 'leaseRevoke'> => ({
+const createLeases = (deps: {
+  readonly transport: Transport;
+}): Pick<EtcdClient, 'leaseGrant' | 'leaseLeft' | 'leaseKeepAliveOnce' | 'leaseRevoke'> => ({
   leaseGrant: async (ttlSeconds, call) =>
-    (await deps.transport.unary(Lease.method.leaseGrant, { TTL: BigInt(ttlSeconds), ID: call?.id ?? 0n }, writeCall(call))).ID,
+    (
+      await deps.transport.unary(
+        Lease.method.leaseGrant,
+        { TTL: BigInt(ttlSeconds), ID: call?.id ?? 0n },
+        writeCall(call),
+      )
+    ).ID,
 
   leaseLeft: async (lease, call) => {
-    const { TTL } = await deps.transport.unary(Lease.method.leaseTimeToLive, { ID: lease }, readCall({ ...call, requireLeader: true }));
+    const { TTL } = await deps.transport.unary(
+      Lease.method.leaseTimeToLive,
+      { ID: lease },
+      readCall({ ...call, requireLeader: true }),
+    );
     return TTL < 0n ? null : Number(TTL);
   },
 
@@ -45,7 +57,10 @@ const createLeases = (deps: { readonly transport: Transport }): Pick<EtcdClient,
     const stream = deps.transport.stream(Lease.method.leaseKeepAlive, writeCall(call));
     stream.send({ ID: lease });
     for await (const answer of stream.messages) return { ttlSeconds: Number(answer.TTL) };
-    throw new AppError('ETCD_UNAVAILABLE', { message: 'etcd closed the lease keep-alive stream without a response', data: { outcome: 'unknown' } });
+    throw new AppError('ETCD_UNAVAILABLE', {
+      message: 'etcd closed the lease keep-alive stream without a response',
+      data: { outcome: 'unknown' },
+    });
   },
 
   leaseRevoke: async (lease, call) => {
@@ -54,17 +69,26 @@ const createLeases = (deps: { readonly transport: Transport }): Pick<EtcdClient,
 });
 
 /** The key space: ranges and transactions. */
-const createKv = (deps: { readonly transport: Pick<Transport, 'bytes'> }): Pick<EtcdClient, 'range' | 'get' | 'txn'> => {
-  const range = async (input: MessageInitShape<typeof RangeRequestSchema>, call: Parameters<typeof readCall>[0]): Promise<RangeResult> => {
+const createKv = (deps: {
+  readonly transport: Pick<Transport, 'bytes'>;
+}): Pick<EtcdClient, 'range' | 'get' | 'txn'> => {
+  const range = async (
+    input: MessageInitShape<typeof RangeRequestSchema>,
+    call: Parameters<typeof readCall>[0],
+  ): Promise<RangeResult> => {
     const request = toBinary(RangeRequestSchema, create(RangeRequestSchema, input));
-    return decodeRangeResult(await retryRead(readCall(call), (attempt) => deps.transport.bytes(KV.method.range, request, attempt)));
+    return decodeRangeResult(
+      await retryRead(readCall(call), (attempt) => deps.transport.bytes(KV.method.range, request, attempt)),
+    );
   };
 
   return {
     range: (options, call) => range(rangeRequest(options), { ...call, requireLeader: options.serializable !== true }),
     get: async (key, call = {}) => {
       const serializable = call.serializable ?? false;
-      return (await range({ key: keyBytes(key), serializable }, { ...call, requireLeader: !serializable })).kvs[0] ?? null;
+      return (
+        (await range({ key: keyBytes(key), serializable }, { ...call, requireLeader: !serializable })).kvs[0] ?? null
+      );
     },
     txn: async ({ compares, then, otherwise = [] }, call) => {
       const txn = { compares, then, otherwise };
@@ -103,8 +127,13 @@ const createMembers = (deps: { readonly transport: Pick<Transport, 'unary'> }): 
   },
 
   memberAddLearner: async (peerUrl, call) => {
-    const answer = await deps.transport.unary(Cluster.method.memberAdd, { peerURLs: [peerUrl], isLearner: true }, writeCall(call));
-    if (!answer.member) throw new AppError('INTERNAL', { message: 'etcd added a member but did not return it in the response' });
+    const answer = await deps.transport.unary(
+      Cluster.method.memberAdd,
+      { peerURLs: [peerUrl], isLearner: true },
+      writeCall(call),
+    );
+    if (!answer.member)
+      throw new AppError('INTERNAL', { message: 'etcd added a member but did not return it in the response' });
     return toMember(answer.member);
   },
 

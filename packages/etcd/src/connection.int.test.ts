@@ -22,7 +22,10 @@ describe('a call', () => {
     try {
       const startedAt = performance.now();
       await expect(write('frozen')).rejects.toMatchObject({ code: 'TIMEOUT' });
-      await expect(client.get('frozen', { timeoutMs: 300 })).rejects.toMatchObject({ code: 'TIMEOUT', data: { etcd: 'deadline', outcome: 'unknown' } });
+      await expect(client.get('frozen', { timeoutMs: 300 })).rejects.toMatchObject({
+        code: 'TIMEOUT',
+        data: { etcd: 'deadline', outcome: 'unknown' },
+      });
       expect(performance.now() - startedAt).toBeLessThan(7_000);
     } finally {
       thaw(etcd.pid());
@@ -149,12 +152,19 @@ describe('the connection', () => {
   it('once closed ends its calls and watches, and takes no more', async () => {
     const closing = etcd.connect();
     await closing.status();
-    const watch = closing.watch({ prefix: 'closed/', signal: new AbortController().signal })[Symbol.asyncIterator]().next();
+    const watch = closing
+      .watch({ prefix: 'closed/', signal: new AbortController().signal })
+      [Symbol.asyncIterator]()
+      .next();
     await freeze(etcd.pid());
     const call = closing.get('x');
     closing.close();
     thaw(etcd.pid());
-    await Promise.all([call, watch].map((ended) => expect(ended).rejects.toMatchObject({ code: 'ETCD_UNAVAILABLE', data: { etcd: 'closed' } })));
+    await Promise.all(
+      [call, watch].map((ended) =>
+        expect(ended).rejects.toMatchObject({ code: 'ETCD_UNAVAILABLE', data: { etcd: 'closed' } }),
+      ),
+    );
     await expect(closing.status()).rejects.toMatchObject({ code: 'ETCD_UNAVAILABLE', data: { etcd: 'closed' } });
   });
 });

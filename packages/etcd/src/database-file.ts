@@ -41,7 +41,8 @@ export const readBuckets = async (file: string, names: readonly string[]): Promi
       // etcd writes over pages of this tree with the second change after it, at the earliest; and does so before the head tells of that change.
       const isSteady = (await readHead(read, file)).change - head.change < (attempt === TRIES ? 2n : 1n);
       if (isSteady && 'buckets' in found) return found.buckets;
-      if (isSteady || attempt === TRIES) throw damaged(file, 'the database pages are inconsistent', 'cause' in found ? found.cause : undefined);
+      if (isSteady || attempt === TRIES)
+        throw damaged(file, 'the database pages are inconsistent', 'cause' in found ? found.cause : undefined);
     }
   } finally {
     await handle.close();
@@ -80,7 +81,8 @@ export async function* readNewestFirst(file: string, isWanted: (key: string) => 
       // Where a restore has raised the revision there is no record.
       if (value.length === 0) continue;
       const key = keyIn(value);
-      if (isWanted(key)) yield { key, value: revision.length > REVISION_BYTES ? null : fromBinary(KeyValueSchema, value).value };
+      if (isWanted(key))
+        yield { key, value: revision.length > REVISION_BYTES ? null : fromBinary(KeyValueSchema, value).value };
     }
   } catch (cause) {
     throw cause instanceof RangeError ? damaged(file, 'the database pages are inconsistent', cause) : cause;
@@ -96,7 +98,8 @@ export const readRevision = async (file: string): Promise<bigint> => {
   try {
     const head = await readHead(read, file);
     const root = await findBucket(read, head, HISTORY);
-    if (root !== null) for await (const { key } of walk(read, { head, page: root, isReversed: true })) return key.readBigUInt64BE(0);
+    if (root !== null)
+      for await (const { key } of walk(read, { head, page: root, isReversed: true })) return key.readBigUInt64BE(0);
     return 0n;
   } finally {
     await handle.close();
@@ -129,8 +132,18 @@ const readHead = async (read: Read, file: string): Promise<Head> => {
 const parseHead = (page: Buffer): Head | null => {
   if (page.length < PAGE_HEAD + 64) return null;
   const head = page.subarray(PAGE_HEAD);
-  if (head.readUInt32LE(0) !== MAGIC || head.readUInt32LE(4) !== VERSION || head.readBigUInt64LE(56) !== fnv1a(head.subarray(0, 56))) return null;
-  return { pageSize: head.readUInt32LE(8), root: head.readBigUInt64LE(16), pages: head.readBigUInt64LE(40), change: head.readBigUInt64LE(48) };
+  if (
+    head.readUInt32LE(0) !== MAGIC ||
+    head.readUInt32LE(4) !== VERSION ||
+    head.readBigUInt64LE(56) !== fnv1a(head.subarray(0, 56))
+  )
+    return null;
+  return {
+    pageSize: head.readUInt32LE(8),
+    root: head.readBigUInt64LE(16),
+    pages: head.readBigUInt64LE(40),
+    change: head.readBigUInt64LE(48),
+  };
 };
 
 const readTree = async (read: Read, head: Head, names: readonly string[]): Promise<ReadonlyMap<string, Bucket>> => {
@@ -166,18 +179,28 @@ async function* walk(read: Read, { head, page, isReversed = false }: Walking): A
       yield* walk(read, { head, page: await readPage(read, head, page.readBigUInt64LE(at + 8)), isReversed });
       continue;
     }
-    const [kind, position, keyBytes, valueBytes] = [0, 4, 8, 12].map((offset) => page.readUInt32LE(at + offset)) as [number, number, number, number];
+    const [kind, position, keyBytes, valueBytes] = [0, 4, 8, 12].map((offset) => page.readUInt32LE(at + offset)) as [
+      number,
+      number,
+      number,
+      number,
+    ];
     const start = at + position;
     const end = start + keyBytes + valueBytes;
     if (end > page.length) throw new RangeError('a database element extends beyond its page');
-    yield { isBucket: (kind & IS_BUCKET) !== 0, key: page.subarray(start, start + keyBytes), value: page.subarray(start + keyBytes, end) };
+    yield {
+      isBucket: (kind & IS_BUCKET) !== 0,
+      key: page.subarray(start, start + keyBytes),
+      value: page.subarray(start + keyBytes, end),
+    };
   }
 }
 
 const readPage = async (read: Read, { pageSize }: Head, number: bigint): Promise<Buffer> => {
   const at = Number(number) * pageSize;
   const page = await read(at, pageSize);
-  if (page.length < pageSize || page.readBigUInt64LE(0) !== number) throw new RangeError(`database page ${number} is missing`);
+  if (page.length < pageSize || page.readBigUInt64LE(0) !== number)
+    throw new RangeError(`database page ${number} is missing`);
   const more = page.readUInt32LE(12);
   return more === 0 ? page : read(at, (more + 1) * pageSize);
 };
@@ -219,4 +242,8 @@ const fnv1a = (bytes: Uint8Array): bigint => {
 };
 
 const damaged = (file: string, why: string, cause?: unknown): AppError =>
-  new AppError('DATA_DIR_CORRUPT', { message: `${file} is corrupt: ${why}`, ...(cause === undefined ? {} : { cause }), data: { file } });
+  new AppError('DATA_DIR_CORRUPT', {
+    message: `${file} is corrupt: ${why}`,
+    ...(cause === undefined ? {} : { cause }),
+    data: { file },
+  });

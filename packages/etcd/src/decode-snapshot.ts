@@ -23,7 +23,10 @@ export const decodeSnapshotFile = async (
       hint: 'etcdutl can read a plain etcd snapshot directly. To check the file, run "quorated backup verify FILE".',
     });
   if ((await stat(to).catch(() => null)) !== null)
-    throw new AppError('CONFLICT', { message: `the file ${to} already exists`, hint: 'Delete the file, or choose another path with --to.' });
+    throw new AppError('CONFLICT', {
+      message: `the file ${to} already exists`,
+      hint: 'Delete the file, or choose another path with --to.',
+    });
   const directory = dirname(resolve(to));
   const needed = await plainBytesOf(file, form);
   const free = await freeBytes(directory);

@@ -3,9 +3,22 @@ import { describe, expect, it } from 'vitest';
 import { cancelError, etcdError, isEtcdFailure, isTransient } from './errors';
 
 /** Of the gRPC specification. */
-const status = { UNKNOWN: 2, INVALID_ARGUMENT: 3, DEADLINE_EXCEEDED: 4, ABORTED: 10, INTERNAL: 13, UNAVAILABLE: 14, DATA_LOSS: 15 };
+const status = {
+  UNKNOWN: 2,
+  INVALID_ARGUMENT: 3,
+  DEADLINE_EXCEEDED: 4,
+  ABORTED: 10,
+  INTERNAL: 13,
+  UNAVAILABLE: 14,
+  DATA_LOSS: 15,
+};
 
-const failed = (details: string, code: number = status.UNAVAILABLE) => ({ status: code, details, method: 'Txn', effect: 'write' as const });
+const failed = (details: string, code: number = status.UNAVAILABLE) => ({
+  status: code,
+  details,
+  method: 'Txn',
+  effect: 'write' as const,
+});
 
 describe('the meaning of what etcd answers', () => {
   it.each([
@@ -27,7 +40,11 @@ describe('the meaning of what etcd answers', () => {
     ['etcdserver: unhealthy cluster', 'MEMBERSHIP_NOT_STABLE', 'not-applied'],
     ['etcdserver: re-configuration failed due to not enough started members', 'MEMBERSHIP_NOT_STABLE', 'not-applied'],
     ['etcdserver: too many learner members in cluster', 'JOIN_QUEUED', 'not-applied'],
-    ['etcdserver: can only promote a learner member which is in sync with leader', 'MEMBERSHIP_NOT_STABLE', 'not-applied'],
+    [
+      'etcdserver: can only promote a learner member which is in sync with leader',
+      'MEMBERSHIP_NOT_STABLE',
+      'not-applied',
+    ],
     ['etcdserver: can only promote a learner member', 'CONFLICT', 'not-applied'],
     ['etcdserver: Peer URLs already exists', 'JOIN_PEER_URL_TAKEN', 'not-applied'],
     ['etcdserver: member ID already exist', 'JOIN_PEER_URL_TAKEN', 'not-applied'],
@@ -35,7 +52,11 @@ describe('the meaning of what etcd answers', () => {
     ['etcdserver: mvcc: required revision has been compacted', 'TIMEOUT', 'not-applied'],
     ['etcdserver: requested lease not found', 'NOT_FOUND', 'not-applied'],
     ['etcdserver: request is too large', 'PAYLOAD_TOO_LARGE', 'not-applied'],
-    ['No connection established. Last error: connect ECONNREFUSED 127.0.0.1:2379. Resolution note: ', 'ETCD_UNAVAILABLE', 'not-applied'],
+    [
+      'No connection established. Last error: connect ECONNREFUSED 127.0.0.1:2379. Resolution note: ',
+      'ETCD_UNAVAILABLE',
+      'not-applied',
+    ],
     ['Connection dropped', 'ETCD_UNAVAILABLE', 'unknown'],
   ])('"%s" is %s, outcome %s', (details, code, outcome) => {
     const error = etcdError(failed(details));
@@ -56,17 +77,32 @@ describe('the meaning of what etcd answers', () => {
     });
   });
 
-  it.each([status.UNKNOWN, status.INTERNAL, status.ABORTED, status.DATA_LOSS])('leaves the outcome open for status %i without a known text', (code) => {
-    expect(etcdError(failed('Received RST_STREAM with code 2', code))).toMatchObject({ code: 'ETCD_UNAVAILABLE', data: { outcome: 'unknown' } });
-  });
+  it.each([status.UNKNOWN, status.INTERNAL, status.ABORTED, status.DATA_LOSS])(
+    'leaves the outcome open for status %i without a known text',
+    (code) => {
+      expect(etcdError(failed('Received RST_STREAM with code 2', code))).toMatchObject({
+        code: 'ETCD_UNAVAILABLE',
+        data: { outcome: 'unknown' },
+      });
+    },
+  );
 
   it('calls a lost majority NO_QUORUM for a read, which has no outcome to be unsure of', () => {
-    const error = etcdError({ ...failed('etcdserver: request timed out, possibly due to connection lost'), effect: 'read' });
+    const error = etcdError({
+      ...failed('etcdserver: request timed out, possibly due to connection lost'),
+      effect: 'read',
+    });
     expect(error.code).toBe('NO_QUORUM');
   });
 
   it('never leaves the outcome of a write open under another code than TIMEOUT and ETCD_UNAVAILABLE', () => {
-    const texts = ['request timed out, possibly due to connection lost', 'etcdserver: server stopped', 'raft: stopped', 'anything else', 'leader transfer'];
+    const texts = [
+      'request timed out, possibly due to connection lost',
+      'etcdserver: server stopped',
+      'raft: stopped',
+      'anything else',
+      'leader transfer',
+    ];
     for (const text of texts) expect(['TIMEOUT', 'ETCD_UNAVAILABLE']).toContain(etcdError(failed(text)).code);
   });
 
@@ -77,7 +113,12 @@ describe('the meaning of what etcd answers', () => {
   });
 
   it('tells kinds apart that share a code', () => {
-    expect(isEtcdFailure(etcdError(failed('etcdserver: can only promote a learner member which is in sync with leader')), 'learner-behind')).toBe(true);
+    expect(
+      isEtcdFailure(
+        etcdError(failed('etcdserver: can only promote a learner member which is in sync with leader')),
+        'learner-behind',
+      ),
+    ).toBe(true);
     expect(isEtcdFailure(etcdError(failed('etcdserver: unhealthy cluster')), 'learner-behind')).toBe(false);
     expect(isEtcdFailure(new Error('etcdserver: unhealthy cluster'), 'unhealthy')).toBe(false);
   });

@@ -27,11 +27,41 @@ type Row = {
 /** First match wins: longer texts stand before the texts they contain. */
 const rows = [
   // --- leader and quorum
-  { text: 'etcdserver: no leader', kind: 'no-leader', code: 'NO_LEADER', outcome: 'not-applied', message: 'the cluster currently has no leader' },
-  { text: 'raft: no leader', kind: 'no-leader', code: 'NO_LEADER', outcome: 'not-applied', message: 'the cluster currently has no leader' },
-  { text: 'etcdserver: leader changed', kind: 'leader-changed', code: 'NO_LEADER', outcome: 'not-applied', message: 'the leader changed during the request' },
-  { text: 'raft proposal dropped', kind: 'proposal-dropped', code: 'NO_LEADER', outcome: 'not-applied', message: 'the leader dropped the Raft proposal' },
-  { text: 'etcdserver: not leader', kind: 'not-leader', code: 'NO_LEADER', outcome: 'not-applied', message: 'this member is not the leader' },
+  {
+    text: 'etcdserver: no leader',
+    kind: 'no-leader',
+    code: 'NO_LEADER',
+    outcome: 'not-applied',
+    message: 'the cluster currently has no leader',
+  },
+  {
+    text: 'raft: no leader',
+    kind: 'no-leader',
+    code: 'NO_LEADER',
+    outcome: 'not-applied',
+    message: 'the cluster currently has no leader',
+  },
+  {
+    text: 'etcdserver: leader changed',
+    kind: 'leader-changed',
+    code: 'NO_LEADER',
+    outcome: 'not-applied',
+    message: 'the leader changed during the request',
+  },
+  {
+    text: 'raft proposal dropped',
+    kind: 'proposal-dropped',
+    code: 'NO_LEADER',
+    outcome: 'not-applied',
+    message: 'the leader dropped the Raft proposal',
+  },
+  {
+    text: 'etcdserver: not leader',
+    kind: 'not-leader',
+    code: 'NO_LEADER',
+    outcome: 'not-applied',
+    message: 'this member is not the leader',
+  },
   {
     text: 'etcdserver: bad leader transferee',
     kind: 'bad-transferee',
@@ -61,11 +91,29 @@ const rows = [
     outcome: 'unknown',
     message: 'this member is too far behind the leader to serve the request',
   },
-  { text: 'leader transfer', kind: 'transfer-timeout', code: 'TIMEOUT', outcome: 'unknown', message: 'the leadership transfer timed out' },
-  { text: 'request timed out', kind: 'request-timeout', code: 'TIMEOUT', outcome: 'unknown', message: 'the request timed out in etcd' },
+  {
+    text: 'leader transfer',
+    kind: 'transfer-timeout',
+    code: 'TIMEOUT',
+    outcome: 'unknown',
+    message: 'the leadership transfer timed out',
+  },
+  {
+    text: 'request timed out',
+    kind: 'request-timeout',
+    code: 'TIMEOUT',
+    outcome: 'unknown',
+    message: 'the request timed out in etcd',
+  },
 
   // --- the state of the member
-  { text: 'database space exceeded', kind: 'no-space', code: 'NO_SPACE', outcome: 'not-applied', message: 'the etcd database has reached its quota' },
+  {
+    text: 'database space exceeded',
+    kind: 'no-space',
+    code: 'NO_SPACE',
+    outcome: 'not-applied',
+    message: 'the etcd database has reached its quota',
+  },
   {
     text: 'corrupt cluster',
     kind: 'corrupt',
@@ -80,8 +128,20 @@ const rows = [
     outcome: 'not-applied',
     message: 'this member is a learner and cannot serve the request',
   },
-  { text: 'etcdserver: server stopped', kind: 'stopped', code: 'ETCD_UNAVAILABLE', outcome: 'unknown', message: 'etcd is shutting down' },
-  { text: 'raft: stopped', kind: 'stopped', code: 'ETCD_UNAVAILABLE', outcome: 'unknown', message: 'etcd is shutting down' },
+  {
+    text: 'etcdserver: server stopped',
+    kind: 'stopped',
+    code: 'ETCD_UNAVAILABLE',
+    outcome: 'unknown',
+    message: 'etcd is shutting down',
+  },
+  {
+    text: 'raft: stopped',
+    kind: 'stopped',
+    code: 'ETCD_UNAVAILABLE',
+    outcome: 'unknown',
+    message: 'etcd is shutting down',
+  },
   {
     text: 'etcdserver: too many requests',
     kind: 'overloaded',
@@ -135,7 +195,13 @@ const rows = [
     outcome: 'not-applied',
     message: 'the learner has not caught up with the leader',
   },
-  { text: 'can only promote a learner member', kind: 'not-a-learner', code: 'CONFLICT', outcome: 'not-applied', message: 'the member is already a voter' },
+  {
+    text: 'can only promote a learner member',
+    kind: 'not-a-learner',
+    code: 'CONFLICT',
+    outcome: 'not-applied',
+    message: 'the member is already a voter',
+  },
   {
     text: 'Peer URLs already exists',
     kind: 'peer-url-taken',
@@ -150,7 +216,13 @@ const rows = [
     outcome: 'not-applied',
     message: 'another member already uses this peer URL',
   },
-  { text: 'given member URLs are invalid', kind: 'bad-urls', code: 'INVALID_INPUT', outcome: 'not-applied', message: 'etcd rejected the peer URL as invalid' },
+  {
+    text: 'given member URLs are invalid',
+    kind: 'bad-urls',
+    code: 'INVALID_INPUT',
+    outcome: 'not-applied',
+    message: 'etcd rejected the peer URL as invalid',
+  },
   {
     text: 'etcdserver: member not found',
     kind: 'member-not-found',
@@ -174,12 +246,36 @@ const rows = [
     outcome: 'not-applied',
     message: 'the requested revision does not exist yet',
   },
-  { text: 'requested lease not found', kind: 'lease-not-found', code: 'NOT_FOUND', outcome: 'not-applied', message: 'the lease has expired' },
-  { text: 'request is too large', kind: 'too-large', code: 'PAYLOAD_TOO_LARGE', outcome: 'not-applied', message: "the request exceeds etcd's size limit" },
-  { text: 'message larger than max', kind: 'too-large', code: 'PAYLOAD_TOO_LARGE', outcome: 'not-applied', message: "the request exceeds etcd's size limit" },
+  {
+    text: 'requested lease not found',
+    kind: 'lease-not-found',
+    code: 'NOT_FOUND',
+    outcome: 'not-applied',
+    message: 'the lease has expired',
+  },
+  {
+    text: 'request is too large',
+    kind: 'too-large',
+    code: 'PAYLOAD_TOO_LARGE',
+    outcome: 'not-applied',
+    message: "the request exceeds etcd's size limit",
+  },
+  {
+    text: 'message larger than max',
+    kind: 'too-large',
+    code: 'PAYLOAD_TOO_LARGE',
+    outcome: 'not-applied',
+    message: "the request exceeds etcd's size limit",
+  },
 
   // --- the connection, before anything was sent
-  { text: 'No connection established', kind: 'not-connected', code: 'ETCD_UNAVAILABLE', outcome: 'not-applied', message: 'etcd is not accepting connections' },
+  {
+    text: 'No connection established',
+    kind: 'not-connected',
+    code: 'ETCD_UNAVAILABLE',
+    outcome: 'not-applied',
+    message: 'etcd is not accepting connections',
+  },
   {
     text: 'Channel has been shut down',
     kind: 'closed',
@@ -194,7 +290,12 @@ const REFUSALS: ReadonlySet<number> = new Set([3, 5, 6, 7, 9, 11, 12, 16]);
 const DEADLINE_EXCEEDED = 4;
 
 /** One failed call as the transport saw it. */
-export type FailedCall = { readonly status: number; readonly details: string; readonly method: string; readonly effect: Effect };
+export type FailedCall = {
+  readonly status: number;
+  readonly details: string;
+  readonly method: string;
+  readonly effect: Effect;
+};
 
 /** The AppError of a failed call. `data` = { etcd: EtcdFailure, outcome, method, status }. */
 export const etcdError = (failed: FailedCall): AppError => {
@@ -207,9 +308,23 @@ export const etcdError = (failed: FailedCall): AppError => {
 };
 
 const byStatus = (status: number): Row => {
-  if (status === DEADLINE_EXCEEDED) return { text: '', kind: 'deadline', code: 'TIMEOUT', outcome: 'unknown', message: 'etcd did not respond in time' };
-  if (REFUSALS.has(status)) return { text: '', kind: 'refused', code: 'INTERNAL', outcome: 'not-applied', message: 'etcd rejected the request' };
-  return { text: '', kind: 'unavailable', code: 'ETCD_UNAVAILABLE', outcome: 'unknown', message: 'the connection to etcd was lost during the request' };
+  if (status === DEADLINE_EXCEEDED)
+    return { text: '', kind: 'deadline', code: 'TIMEOUT', outcome: 'unknown', message: 'etcd did not respond in time' };
+  if (REFUSALS.has(status))
+    return {
+      text: '',
+      kind: 'refused',
+      code: 'INTERNAL',
+      outcome: 'not-applied',
+      message: 'etcd rejected the request',
+    };
+  return {
+    text: '',
+    kind: 'unavailable',
+    code: 'ETCD_UNAVAILABLE',
+    outcome: 'unknown',
+    message: 'the connection to etcd was lost during the request',
+  };
 };
 
 /** True when the error is one of these failures of etcd. */

@@ -22,7 +22,9 @@ const minorOfStatus = async () => (await etcd.client.status()).version.split('.'
 describe('what a database says of versions and members', () => {
   it('can be read beside the etcd that writes it', async () => {
     const writes = Promise.all(
-      Array.from({ length: 200 }, (_, at) => etcd.client.txn({ compares: [], then: [{ kind: 'put', key: `k${at}`, value: bytes('x'.repeat(2_000)) }] })),
+      Array.from({ length: 200 }, (_, at) =>
+        etcd.client.txn({ compares: [], then: [{ kind: 'put', key: `k${at}`, value: bytes('x'.repeat(2_000)) }] }),
+      ),
     );
     for (let look = 0; look < 20; look += 1) expect((await readEtcdData(etcd.flags.dataDir))?.flaws).toEqual([]);
     await writes;

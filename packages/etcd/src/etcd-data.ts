@@ -16,7 +16,8 @@ export const readEtcdData = async (etcdDir: string): Promise<EtcdData | null> =>
     throw error;
   });
   if (buckets === null) return null;
-  const textOf = (bucket: string, key: string): string | null => buckets.get(bucket)?.get(key)?.toString('utf8') ?? null;
+  const textOf = (bucket: string, key: string): string | null =>
+    buckets.get(bucket)?.get(key)?.toString('utf8') ?? null;
   const cluster = textOf('cluster', 'clusterVersion');
   const storage = textOf('meta', 'storageVersion');
   const downgrade = textOf('cluster', 'downgrade');
@@ -35,12 +36,18 @@ const findFlaws = (records: ReadonlyMap<string, Buffer>, raft: string | null): E
   const voters = idsIn(raft, 'voters');
   const learners = idsIn(raft, 'learners');
   return [...records].flatMap(([id, text]) => {
-    const flaw = flawOf(RecordSchema.parse(JSON.parse(text.toString('utf8'))), { votes: voters.has(id), isMember: voters.has(id) || learners.has(id) });
+    const flaw = flawOf(RecordSchema.parse(JSON.parse(text.toString('utf8'))), {
+      votes: voters.has(id),
+      isMember: voters.has(id) || learners.has(id),
+    });
     return flaw === null ? [] : [{ id, flaw }];
   });
 };
 
-const flawOf = (record: z.output<typeof RecordSchema>, raft: { votes: boolean; isMember: boolean }): RecordFlaw | null => {
+const flawOf = (
+  record: z.output<typeof RecordSchema>,
+  raft: { votes: boolean; isMember: boolean },
+): RecordFlaw | null => {
   if (!raft.isMember) return 'removed';
   if (!raft.votes) return null;
   if (record.isLearner) return 'learner';

@@ -1,5 +1,5 @@
-import { describe, expect, it } from 'vitest';
 import { silentLogger } from '@quorate/kit/logger';
+import { describe, expect, it } from 'vitest';
 import { createEtcdLog } from './etcd-log';
 
 // A line as etcd 3.5.16 writes it on a learner that received a snapshot.
@@ -46,7 +46,14 @@ describe('the log of an etcd', () => {
 
   it('leaves out the stack of a panic, which would push out what happened', () => {
     const log = createEtcdLog({ logger: silentLogger });
-    for (const line of ['panic: invalid database', '', 'goroutine 1 [running]:', 'main.main()', '\t/build/main.go:1 +0x1d', '{"level":"info","msg":"again"}'])
+    for (const line of [
+      'panic: invalid database',
+      '',
+      'goroutine 1 [running]:',
+      'main.main()',
+      '\t/build/main.go:1 +0x1d',
+      '{"level":"info","msg":"again"}',
+    ])
       log.add(line);
     expect(log.lastLines()).toEqual(['panic: invalid database', '', 'info again']);
   });
@@ -68,7 +75,12 @@ describe('the log of an etcd', () => {
 
   it('does not warn about the listeners that etcd 3.6 closes when it stops', () => {
     const { lines, log } = collect();
-    for (const error of ['mux: server closed', 'http: Server closed', 'accept tcp 127.0.0.1:2380: use of closed network connection', 'too many open files'])
+    for (const error of [
+      'mux: server closed',
+      'http: Server closed',
+      'accept tcp 127.0.0.1:2380: use of closed network connection',
+      'too many open files',
+    ])
       log.add(JSON.stringify({ level: 'error', msg: 'setting up serving from embedded etcd failed.', error }));
     expect(lines.map((line) => (line as string[])[0])).toEqual(['debug', 'debug', 'debug', 'warn']);
   });

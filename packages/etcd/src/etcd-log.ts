@@ -1,7 +1,7 @@
-import { z } from 'zod';
 import { type Clock, systemClock } from '@quorate/kit/clock';
 import { createLogTail, type LogTail } from '@quorate/kit/log-tail';
 import type { Logger } from '@quorate/kit/logger';
+import { z } from 'zod';
 
 /** A member that ends writes some hundred lines while it stops; why it stops stands before them. */
 const KEPT_LINES = 400;
@@ -22,7 +22,10 @@ export type EtcdLog = {
 };
 
 /** Listens to one etcd: keeps its last words, and what they prove about its progress. */
-export const createEtcdLog = (deps: { readonly logger: Pick<Logger, 'debug' | 'warn'>; readonly clock?: Pick<Clock, 'monotonic'> }): EtcdLog => {
+export const createEtcdLog = (deps: {
+  readonly logger: Pick<Logger, 'debug' | 'warn'>;
+  readonly clock?: Pick<Clock, 'monotonic'>;
+}): EtcdLog => {
   const { clock = systemClock } = deps;
   const kept: { readonly text: string; readonly atMs: number }[] = [];
   let applied: bigint | null = null;
@@ -52,7 +55,8 @@ const FATAL: ReadonlySet<string> = new Set(['error', 'dpanic', 'panic', 'fatal',
 
 /** etcd 3.6 logs an error for each listener that it closes during a normal shutdown. */
 const isClosedListener = ({ message, fields }: ZapLine): boolean =>
-  message.startsWith('setting up serving from embedded etcd failed') && /server closed|use of closed network connection/i.test(String(fields['error']));
+  message.startsWith('setting up serving from embedded etcd failed') &&
+  /server closed|use of closed network connection/i.test(String(fields['error']));
 
 const passOn = (logger: Pick<Logger, 'debug' | 'warn'>, line: ZapLine): void => {
   const fields = { level: line.level, message: line.message, ...line.fields };
@@ -89,7 +93,9 @@ const parseZapLine = (line: string): ZapLine => {
 
 /** "level message key=value …", at most 400 characters. */
 const readableLine = (line: ZapLine): string => {
-  const fields = Object.entries(line.fields).map(([name, value]) => ` ${name}=${typeof value === 'string' ? value : JSON.stringify(value)}`);
+  const fields = Object.entries(line.fields).map(
+    ([name, value]) => ` ${name}=${typeof value === 'string' ? value : JSON.stringify(value)}`,
+  );
   const text = `${line.level === 'raw' ? '' : `${line.level} `}${line.message}${fields.join('')}`;
   return text.length > MAX_READABLE ? `${text.slice(0, MAX_READABLE - 1)}…` : text;
 };

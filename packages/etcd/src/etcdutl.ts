@@ -29,8 +29,15 @@ export type Etcdutl = { readonly binary: string /** PATH. */; readonly path: str
 
 /** Throws SNAPSHOT_CORRUPT when it refuses the file, NO_SPACE when the disk is full, ETCD_NOT_FOUND when it cannot be run, TIMEOUT, the signal's reason. */
 export const restoreSnapshot = async (etcdutl: Etcdutl, target: RestoreTarget, signal: AbortSignal): Promise<void> => {
-  const command = await endingWithUs({ file: etcdutl.binary, args: restoreArguments(target) }, { ...etcdutl, by: 'SIGKILL' });
-  const result = await exec(command.file, command.args, { signal, timeoutMs: TIMEOUT_MS, env: { PATH: etcdutl.path } }).catch((error: unknown) => {
+  const command = await endingWithUs(
+    { file: etcdutl.binary, args: restoreArguments(target) },
+    { ...etcdutl, by: 'SIGKILL' },
+  );
+  const result = await exec(command.file, command.args, {
+    signal,
+    timeoutMs: TIMEOUT_MS,
+    env: { PATH: etcdutl.path },
+  }).catch((error: unknown) => {
     if (error instanceof AppError && error.code === 'UNSUPPORTED')
       throw new AppError('ETCD_NOT_FOUND', { message: `cannot run ${etcdutl.binary}`, cause: error });
     throw error;
@@ -55,7 +62,10 @@ const restoreArguments = (target: RestoreTarget): string[] => [
 ];
 
 /** The last line tells why; before it are a log and, after a panic, a trace. */
-export const restoreFailure = ({ file, dataDir }: Pick<RestoreTarget, 'file' | 'dataDir'>, stderr: string): AppError => {
+export const restoreFailure = (
+  { file, dataDir }: Pick<RestoreTarget, 'file' | 'dataDir'>,
+  stderr: string,
+): AppError => {
   const words = wordsOf(stderr);
   const data = { file, words };
   if (/no space left on device/.test(stderr))

@@ -20,5 +20,7 @@ it('sees no damage in a member that has written nothing yet', async () => {
 it('sees it in a log that holds something else', async () => {
   await mkdir(walDirOf(etcdDir), { recursive: true });
   await writeFile(join(walDirOf(etcdDir), '0000000000000000-0000000000000000.wal'), 'x'.repeat(4_096));
-  expect(await findDamage(etcdDir)).toEqual(expect.stringContaining('the write-ahead log does not contain a member ID'));
+  expect(await findDamage(etcdDir)).toEqual(
+    expect.stringContaining('the write-ahead log does not contain a member ID'),
+  );
 });

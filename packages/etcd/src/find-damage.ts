@@ -24,14 +24,19 @@ export const findDamage = async (etcdDir: string): Promise<string | null> => {
 export const findLostLog = async (etcdDir: string): Promise<string | null> => {
   const applied = await appliedIndex(etcdDir);
   const { lastIndex } = await readWal(etcdDir);
-  return applied > lastIndex ? `the write-ahead log ends at index ${lastIndex}, but the database has applied index ${applied}` : null;
+  return applied > lastIndex
+    ? `the write-ahead log ends at index ${lastIndex}, but the database has applied index ${applied}`
+    : null;
 };
 
 /** The same at a glance. That one takes seconds in which the daemon answers nobody: it is for where this has doubts. */
-export const seemsLogLost = async (etcdDir: string): Promise<boolean> => (await appliedIndex(etcdDir)) > ((await skimWal(etcdDir))?.lastIndex ?? 0n);
+export const seemsLogLost = async (etcdDir: string): Promise<boolean> =>
+  (await appliedIndex(etcdDir)) > ((await skimWal(etcdDir))?.lastIndex ?? 0n);
 
 const appliedIndex = async (etcdDir: string): Promise<bigint> => {
-  const index = (await readBuckets(databaseFileOf(etcdDir), ['meta']).catch(ifThere))?.get('meta')?.get('consistent_index');
+  const index = (await readBuckets(databaseFileOf(etcdDir), ['meta']).catch(ifThere))
+    ?.get('meta')
+    ?.get('consistent_index');
   return index?.length === 8 ? index.readBigUInt64BE() : 0n;
 };
 

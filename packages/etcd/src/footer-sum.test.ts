@@ -13,7 +13,11 @@ const sumOf = (bytes: Buffer, size: number) => {
 
 describe('the sum of a snapshot that comes in pieces', () => {
   it.each([1, 7, 31, 32, 33, 4_999, 6_000])('fits its footer, in pieces of %i bytes', (size) => {
-    expect(sumOf(whole, size)).toEqual({ sizeBytes: whole.length, sha256: sha256(whole).toString('hex'), isWhole: true });
+    expect(sumOf(whole, size)).toEqual({
+      sizeBytes: whole.length,
+      sha256: sha256(whole).toString('hex'),
+      isWhole: true,
+    });
   });
 
   it('does not fit when a byte is changed or lost', () => {

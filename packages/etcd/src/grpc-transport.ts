@@ -17,7 +17,14 @@ import {
 import { connect as connectTo } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { connect as connectTls, createSecureContext } from 'node:tls';
-import { create, type DescMessage, fromBinary, type MessageInitShape, type MessageShape, toBinary } from '@bufbuild/protobuf';
+import {
+  create,
+  type DescMessage,
+  fromBinary,
+  type MessageInitShape,
+  type MessageShape,
+  toBinary,
+} from '@bufbuild/protobuf';
 import type { AppError } from '@quorate/core/errors/app-error';
 import { lazy } from '@quorate/kit/lazy';
 import { cancelError, etcdError } from './errors';
@@ -38,7 +45,8 @@ const CLOSED: Ending = { status: UNAVAILABLE, details: 'Channel has been shut do
 export const createGrpcTransport = (options: GrpcTransportOptions): Transport => {
   const wire = createWire(options);
   return Object.freeze<Transport>({
-    unary: async (method, input, call) => decode(method.output, await unary(wire, { method, request: encode(method.input, input) }, call)),
+    unary: async (method, input, call) =>
+      decode(method.output, await unary(wire, { method, request: encode(method.input, input) }, call)),
     bytes: (method, request, call) => unary(wire, { method, request }, call),
     stream: (method, call) => converse(wire, { method, decode: (bytes) => decode(method.output, bytes) }, call),
     streamOf: (method, call, decodeAnswer) => converse(wire, { method, decode: decodeAnswer }, call),
@@ -55,7 +63,8 @@ export const connectFor = (member: TlsMember): Duplex => {
 };
 
 /** Ends a call or a connection in a turn of its own: the library below Node's HTTP/2 is not re-entrant (nghttp2, Programmers' Guide, "Remarks"). */
-export const destroySoon = (what: ClientHttp2Session | ClientHttp2Stream): void => void setImmediate(() => what.destroy());
+export const destroySoon = (what: ClientHttp2Session | ClientHttp2Stream): void =>
+  void setImmediate(() => what.destroy());
 
 type EndCall = (why: Ending) => void;
 
@@ -127,13 +136,25 @@ const SHARED_WINDOW_BYTES = 16 * WINDOW_BYTES;
 const MEMORY_MB = 4_096;
 
 const sessionOpener = (options: GrpcTransportOptions): (() => ClientHttp2Session) => {
-  const common: ClientSessionOptions = { settings: { initialWindowSize: WINDOW_BYTES, enablePush: false }, maxSessionMemory: MEMORY_MB };
+  const common: ClientSessionOptions = {
+    settings: { initialWindowSize: WINDOW_BYTES, enablePush: false },
+    maxSessionMemory: MEMORY_MB,
+  };
   const open = (): ClientHttp2Session => {
     if ('connect' in options) return connect('http://localhost', { ...common, createConnection: options.connect });
-    if ('socketPath' in options) return connect('http://localhost', { ...common, createConnection: () => connectTo(options.socketPath) });
-    return connect(new URL(options.url).origin, { ...common, secureContext: secureContext(), servername: serverNameOf(options) });
+    if ('socketPath' in options)
+      return connect('http://localhost', { ...common, createConnection: () => connectTo(options.socketPath) });
+    return connect(new URL(options.url).origin, {
+      ...common,
+      secureContext: secureContext(),
+      servername: serverNameOf(options),
+    });
   };
-  const secureContext = lazy(() => ('url' in options ? createSecureContext({ ca: options.caPem, cert: options.certPem, key: options.keyPem }) : undefined));
+  const secureContext = lazy(() =>
+    'url' in options
+      ? createSecureContext({ ca: options.caPem, cert: options.certPem, key: options.keyPem })
+      : undefined,
+  );
   return () => {
     const session = open();
     session.once('connect', () => {
@@ -207,10 +228,14 @@ const begin = (wire: Wire, method: MethodName, call: StreamCall): Call => {
       if (wire.isClosed()) return refusal(CLOSED);
       if (cut !== null) return refusal(cut);
       const status = heard['grpc-status'];
-      if (status !== undefined) return status === '0' ? null : refusal({ status: Number(status), details: textOf(heard['grpc-message']) });
+      if (status !== undefined)
+        return status === '0' ? null : refusal({ status: Number(status), details: textOf(heard['grpc-message']) });
       // etcd knows the deadline too, and resets the call without a status: that may be heard before the timer is.
       if (isSent(rpc) && performance.now() >= lateAtMs) return refusal(LATE);
-      const why = broken === null ? `the request ended without a gRPC status (HTTP status: ${heard[':status'] ?? 'none'})` : String(broken);
+      const why =
+        broken === null
+          ? `the request ended without a gRPC status (HTTP status: ${heard[':status'] ?? 'none'})`
+          : String(broken);
       return refusal({ status: UNAVAILABLE, details: isSent(rpc) ? why : `No connection established: ${why}` });
     },
   };
@@ -254,7 +279,10 @@ const unary = async (wire: Wire, { method, request }: Request, call: UnaryCall):
   return messages[0] ?? new Uint8Array();
 };
 
-type Conversation<I extends DescMessage, T> = { readonly method: MethodName & { readonly input: I }; readonly decode: (bytes: Uint8Array) => T };
+type Conversation<I extends DescMessage, T> = {
+  readonly method: MethodName & { readonly input: I };
+  readonly decode: (bytes: Uint8Array) => T;
+};
 
 const converse = <I extends DescMessage, T>(
   wire: Wire,
@@ -278,7 +306,11 @@ const converse = <I extends DescMessage, T>(
       cancel();
     }
   };
-  return Object.freeze({ send: (message: MessageInitShape<I>) => void rpc.write(framed(encode(method.input, message))), messages: messages(), cancel });
+  return Object.freeze({
+    send: (message: MessageInitShape<I>) => void rpc.write(framed(encode(method.input, message))),
+    messages: messages(),
+    cancel,
+  });
 };
 
 /** Before each message: whether it is compressed, and its length. */
@@ -315,6 +347,7 @@ const createReader = (): ((chunk: Buffer) => readonly Uint8Array[]) => {
   };
 };
 
-const encode = <I extends DescMessage>(schema: I, input: MessageInitShape<I>): Uint8Array => toBinary(schema, create(schema, input));
+const encode = <I extends DescMessage>(schema: I, input: MessageInitShape<I>): Uint8Array =>
+  toBinary(schema, create(schema, input));
 /** Values become views of these bytes. */
 const decode = <O extends DescMessage>(schema: O, bytes: Uint8Array): MessageShape<O> => fromBinary(schema, bytes);

@@ -4,7 +4,8 @@ import { keyBytes, keyText, prefixRange } from './key-range';
 
 const compare = (a: Uint8Array, b: Uint8Array) => Buffer.compare(a, b);
 const isIn = (key: Uint8Array, range: { key: Uint8Array; rangeEnd: Uint8Array }) =>
-  compare(key, range.key) >= 0 && ((range.rangeEnd.length === 1 && range.rangeEnd[0] === 0) || compare(key, range.rangeEnd) < 0);
+  compare(key, range.key) >= 0 &&
+  ((range.rangeEnd.length === 1 && range.rangeEnd[0] === 0) || compare(key, range.rangeEnd) < 0);
 
 describe('prefixRange', () => {
   it('ends just behind the last key with the prefix', () => {
@@ -16,7 +17,10 @@ describe('prefixRange', () => {
   });
 
   it('begins at a given key within the prefix', () => {
-    expect(prefixRange('/jobs/', { from: '/jobs/7' })).toEqual({ key: keyBytes('/jobs/7'), rangeEnd: keyBytes('/jobs0') });
+    expect(prefixRange('/jobs/', { from: '/jobs/7' })).toEqual({
+      key: keyBytes('/jobs/7'),
+      rangeEnd: keyBytes('/jobs0'),
+    });
   });
 
   it('ends before the key that is named', () => {

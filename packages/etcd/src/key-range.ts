@@ -12,11 +12,17 @@ export const keyText = (key: Uint8Array): string => decoder.decode(key);
 export type KeyRange = { readonly key: Uint8Array; readonly rangeEnd: Uint8Array };
 
 /** All keys that begin with the prefix, from `from` on and up to `before` where given. The empty prefix means every key. */
-export const prefixRange = (prefix: string, { from, before }: { readonly from?: string | undefined; readonly before?: string | undefined } = {}): KeyRange => {
+export const prefixRange = (
+  prefix: string,
+  { from, before }: { readonly from?: string | undefined; readonly before?: string | undefined } = {},
+): KeyRange => {
   const bytes = keyBytes(prefix);
   const key = from === undefined ? bytes : keyBytes(from);
   // etcd reads an empty key as "no key": the first possible one is a zero byte.
-  return { key: key.length === 0 ? END_OF_KEYS : key, rangeEnd: before === undefined ? afterPrefix(bytes) : keyBytes(before) };
+  return {
+    key: key.length === 0 ? END_OF_KEYS : key,
+    rangeEnd: before === undefined ? afterPrefix(bytes) : keyBytes(before),
+  };
 };
 
 /** The first key behind all keys with this prefix: the prefix with its last byte that can grow grown by one. */

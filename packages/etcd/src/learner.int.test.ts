@@ -21,7 +21,13 @@ beforeAll(async () => {
   const isOld = minorOf((await etcdVersion(findEtcdTool('etcd'))).text) === '3.5';
   const forgetful = `--snapshot-count=20 --${isOld ? 'experimental-' : ''}snapshot-catchup-entries=5`;
   await writeFile(binary, `#!/bin/sh\nexec ${findEtcdTool('etcd')} "$@" ${forgetful}\n`, { mode: 0o755 });
-  voter = await createTestMember({ directory, name: 'voter', address: '127.0.21.61', certs, flags: () => ({ binary }) });
+  voter = await createTestMember({
+    directory,
+    name: 'voter',
+    address: '127.0.21.61',
+    certs,
+    flags: () => ({ binary }),
+  });
   const joining = (own: EtcdFlags): Partial<EtcdFlags> => ({
     initialCluster: `${voter.flags.initialCluster},learner=${own.peerUrl}`,
     initialClusterState: 'existing',
@@ -29,7 +35,10 @@ beforeAll(async () => {
   learner = await createTestMember({ directory, name: 'learner', address: '127.0.21.62', certs, flags: joining });
   await voter.start();
   for (let index = 0; index < 100; index += 1)
-    await voter.client.txn({ compares: [], then: [{ kind: 'put', key: `key/${index}`, value: new Uint8Array(10_000) }] });
+    await voter.client.txn({
+      compares: [],
+      then: [{ kind: 'put', key: `key/${index}`, value: new Uint8Array(10_000) }],
+    });
 }, 30_000);
 afterAll(async () => {
   for (const member of [voter, learner]) {
@@ -44,9 +53,16 @@ describe('a learner that receives a snapshot', () => {
     const { raftAppliedIndex } = await voter.client.status();
     await voter.client.memberAddLearner(learner.flags.peerUrl);
     const process = await learner.spawn();
-    await expect.poll(() => process.appliedIndexSeen() ?? 0n, { timeout: 10_000 }).toBeGreaterThan(raftAppliedIndex - 20n);
+    await expect
+      .poll(() => process.appliedIndexSeen() ?? 0n, { timeout: 10_000 })
+      .toBeGreaterThan(raftAppliedIndex - 20n);
 
-    const status = await waitReady({ process, client: learner.client, signal: new AbortController().signal, timeoutMs: 20_000 });
+    const status = await waitReady({
+      process,
+      client: learner.client,
+      signal: new AbortController().signal,
+      timeoutMs: 20_000,
+    });
     expect(status).toMatchObject({ isLearner: true });
     expect(status.raftAppliedIndex).toBeGreaterThanOrEqual(process.appliedIndexSeen() ?? 0n);
     expect((await learner.client.range({ prefix: 'key/', serializable: true, keysOnly: true })).count).toBe(100n);

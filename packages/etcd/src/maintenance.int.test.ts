@@ -19,7 +19,11 @@ const fill = async (rounds: number): Promise<bigint> => {
   for (let round = 0; round < rounds; round += 1)
     ({ revision } = await client.txn({
       compares: [],
-      then: Array.from({ length: 100 }, (_, at) => ({ kind: 'put' as const, key: `fill/${at}`, value: bytes('x'.repeat(2_000) + round) })),
+      then: Array.from({ length: 100 }, (_, at) => ({
+        kind: 'put' as const,
+        key: `fill/${at}`,
+        value: bytes('x'.repeat(2_000) + round),
+      })),
     }));
   return revision;
 };
@@ -30,13 +34,18 @@ describe('a compaction', () => {
     await client.compact(revision);
     await client.compact(revision);
     await client.compact(revision - 3n);
-    await expect(client.range({ prefix: 'fill/', revision: revision - 1n })).rejects.toMatchObject({ data: { etcd: 'compacted' } });
+    await expect(client.range({ prefix: 'fill/', revision: revision - 1n })).rejects.toMatchObject({
+      data: { etcd: 'compacted' },
+    });
     expect((await client.range({ prefix: 'fill/', revision })).count).toBe(100n);
   });
 
   it('of what is still to come is refused', async () => {
     const { revision } = await client.status();
-    await expect(client.compact(revision + 1_000n)).rejects.toMatchObject({ code: 'CONFLICT', data: { etcd: 'future-revision' } });
+    await expect(client.compact(revision + 1_000n)).rejects.toMatchObject({
+      code: 'CONFLICT',
+      data: { etcd: 'future-revision' },
+    });
   });
 
   it('ends a watch that needs older history with the word for it, and leaves one that is up to date alone', async () => {
@@ -44,7 +53,8 @@ describe('a compaction', () => {
     const over = new AbortController();
     const seen: bigint[] = [];
     const following = (async () => {
-      for await (const { revision } of client.watch({ prefix: 'fill/', fromRevision: old + 1n, signal: over.signal })) seen.push(revision);
+      for await (const { revision } of client.watch({ prefix: 'fill/', fromRevision: old + 1n, signal: over.signal }))
+        seen.push(revision);
     })();
     const revision = await fill(5);
     await expect.poll(() => seen.at(-1)).toBe(revision);

@@ -5,12 +5,19 @@ import { isEtcdFailure } from './errors';
 import { AlarmRequest_AlarmAction, AlarmType, DowngradeRequest_DowngradeAction, KV, Maintenance } from './gen/rpc_pb';
 import type { Transport } from './transport';
 
-type MaintenanceCalls = Pick<EtcdClient, 'status' | 'alarms' | 'disarm' | 'hashKv' | 'moveLeader' | 'compact' | 'defragment' | 'downgrade'>;
+type MaintenanceCalls = Pick<
+  EtcdClient,
+  'status' | 'alarms' | 'disarm' | 'hashKv' | 'moveLeader' | 'compact' | 'defragment' | 'downgrade'
+>;
 
 export const createMaintenance = (deps: { readonly transport: Pick<Transport, 'unary'> }): MaintenanceCalls => ({
   // Not repeated: it is the probe by which others learn that etcd is away. Needs no leader.
   status: async (call) => {
-    const answer = await deps.transport.unary(Maintenance.method.status, {}, readCall({ ...call, requireLeader: false }));
+    const answer = await deps.transport.unary(
+      Maintenance.method.status,
+      {},
+      readCall({ ...call, requireLeader: false }),
+    );
     return {
       version: answer.version,
       memberId: answer.header?.memberId ?? 0n,
@@ -42,7 +49,11 @@ export const createMaintenance = (deps: { readonly transport: Pick<Transport, 'u
   },
 
   hashKv: async (revision, call) => {
-    const answer = await deps.transport.unary(Maintenance.method.hashKV, { revision }, readCall({ ...call, requireLeader: false }));
+    const answer = await deps.transport.unary(
+      Maintenance.method.hashKV,
+      { revision },
+      readCall({ ...call, requireLeader: false }),
+    );
     return { memberId: answer.header?.memberId ?? 0n, hash: answer.hash, compactRevision: answer.compactRevision };
   },
 
@@ -52,7 +63,11 @@ export const createMaintenance = (deps: { readonly transport: Pick<Transport, 'u
 
   downgrade: async (version, call) => {
     try {
-      await deps.transport.unary(Maintenance.method.downgrade, { action: DowngradeRequest_DowngradeAction.ENABLE, version }, writeCall(call));
+      await deps.transport.unary(
+        Maintenance.method.downgrade,
+        { action: DowngradeRequest_DowngradeAction.ENABLE, version },
+        writeCall(call),
+      );
     } catch (error) {
       if (!isEtcdFailure(error, 'downgrading')) throw error;
     }

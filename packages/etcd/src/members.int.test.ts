@@ -38,7 +38,13 @@ describe('the members of a cluster that grows', () => {
   it('are one at first', async () => {
     const { flags } = first();
     expect(await client.memberList()).toEqual([
-      { id: (await client.status()).memberId, name: 'm0', peerUrls: [flags.peerUrl], clientUrls: [flags.clientUrl], isLearner: false },
+      {
+        id: (await client.status()).memberId,
+        name: 'm0',
+        peerUrls: [flags.peerUrl],
+        clientUrls: [flags.clientUrl],
+        isLearner: false,
+      },
     ]);
   });
 
@@ -55,7 +61,9 @@ describe('the members of a cluster that grows', () => {
   });
 
   it('go on writing while the learner has not even started', async () => {
-    expect((await client.txn({ compares: [], then: [{ kind: 'put', key: 'a', value: bytes('a') }] })).succeeded).toBe(true);
+    expect((await client.txn({ compares: [], then: [{ kind: 'put', key: 'a', value: bytes('a') }] })).succeeded).toBe(
+      true,
+    );
   });
 
   it('have a learner that tells its status and stale reads, and refuses all else', async () => {
@@ -66,8 +74,12 @@ describe('the members of a cluster that grows', () => {
     const refused = { code: 'LEARNER_READ_ONLY' };
     await expect(learner.client.get('a')).rejects.toMatchObject(refused);
     await expect(learner.client.memberList({ linearizable: false })).rejects.toMatchObject(refused);
-    await expect(learner.client.txn({ compares: [], then: [{ kind: 'delete', key: 'a' }] })).rejects.toMatchObject(refused);
-    await expect(learner.client.watch({ prefix: 'a', fromRevision: 1n, signal })[Symbol.asyncIterator]().next()).rejects.toMatchObject(refused);
+    await expect(learner.client.txn({ compares: [], then: [{ kind: 'delete', key: 'a' }] })).rejects.toMatchObject(
+      refused,
+    );
+    await expect(
+      learner.client.watch({ prefix: 'a', fromRevision: 1n, signal })[Symbol.asyncIterator]().next(),
+    ).rejects.toMatchObject(refused);
   }, 30_000);
 
   it('promote the learner once it is in sync; asking again changes nothing', async () => {
@@ -97,7 +109,10 @@ describe('the members of a cluster that grows', () => {
   it('hand leadership over, and only the leader can', async () => {
     const m0 = await idOf('m0');
     const second = await idOf('second');
-    await expect(learner.client.moveLeader(second)).rejects.toMatchObject({ code: 'NO_LEADER', data: { etcd: 'not-leader' } });
+    await expect(learner.client.moveLeader(second)).rejects.toMatchObject({
+      code: 'NO_LEADER',
+      data: { etcd: 'not-leader' },
+    });
     await client.moveLeader(second);
     await expect.poll(async () => (await client.status()).leaderId, settle).toBe(second);
     await learner.client.moveLeader(m0);

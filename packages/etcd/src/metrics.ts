@@ -5,7 +5,12 @@ import { type EtcdMetrics, parseEtcdMetrics } from './parse-metrics';
 /** About ten times what etcd 3.5 writes. */
 const MAX_BYTES = 2 * 1024 * 1024;
 
-export type MetricsTarget = { readonly url: string; readonly caPem: string; readonly certPem: string; readonly keyPem: string };
+export type MetricsTarget = {
+  readonly url: string;
+  readonly caPem: string;
+  readonly certPem: string;
+  readonly keyPem: string;
+};
 
 export type MetricsReader = {
   /** What the member says now. Throws ETCD_UNAVAILABLE; rejects with `signal.reason` when cancelled. */
@@ -14,15 +19,30 @@ export type MetricsReader = {
 };
 
 /** For the metrics of the member behind its client listener, or at `socketPath` where it serves them there. Keeps its connection: a handshake costs more than the answer. */
-export const createMetricsReader = ({ url, caPem, certPem, keyPem }: MetricsTarget, socketPath: string | null): MetricsReader => {
-  const agent = new Agent({ keepAlive: true, maxSockets: 1, ca: caPem, cert: certPem, key: keyPem, servername: 'localhost' });
+export const createMetricsReader = (
+  { url, caPem, certPem, keyPem }: MetricsTarget,
+  socketPath: string | null,
+): MetricsReader => {
+  const agent = new Agent({
+    keepAlive: true,
+    maxSockets: 1,
+    ca: caPem,
+    cert: certPem,
+    key: keyPem,
+    servername: 'localhost',
+  });
   return {
     read: async (signal) => {
       try {
-        return parseEtcdMetrics(await getText(new URL('/metrics', url), { agent, signal, ...(socketPath === null ? {} : { socketPath }) }));
+        return parseEtcdMetrics(
+          await getText(new URL('/metrics', url), { agent, signal, ...(socketPath === null ? {} : { socketPath }) }),
+        );
       } catch (error) {
         signal.throwIfAborted();
-        throw new AppError('ETCD_UNAVAILABLE', { message: "failed to fetch metrics from this replica's etcd", cause: error });
+        throw new AppError('ETCD_UNAVAILABLE', {
+          message: "failed to fetch metrics from this replica's etcd",
+          cause: error,
+        });
       }
     },
     close: () => agent.destroy(),

@@ -3,9 +3,9 @@ import { execFileSync } from 'node:child_process';
 import { mkdir, mkdtemp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { getPriority, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { silentLogger } from '@quorate/kit/logger';
 import { isProcessAlive } from '@quorate/kit/process-info';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { restoreSnapshot } from './etcdutl';
 import { createSnapshotOpener, type OpenerDeps, removeLeftOpen } from './open-snapshot';
 import { startPrivateEtcd } from './private-etcd';
@@ -23,9 +23,17 @@ let revision: bigint;
 
 const tools = async () => ({ etcd: findEtcdTool('etcd'), etcdutl: findEtcdTool('etcdutl') });
 const opener = (part: Partial<OpenerDeps> = {}) =>
-  createSnapshotOpener({ directory: join(directory, 'opened'), tools, path: testPath(), ...storedDeps, logger: silentLogger, ...part });
+  createSnapshotOpener({
+    directory: join(directory, 'opened'),
+    tools,
+    path: testPath(),
+    ...storedDeps,
+    logger: silentLogger,
+    ...part,
+  });
 const leftOver = () => readdir(join(directory, 'opened')).catch(() => []);
-const put = (key: string, text: string) => source.client.txn({ compares: [], then: [{ kind: 'put', key, value: new TextEncoder().encode(text) }] });
+const put = (key: string, text: string) =>
+  source.client.txn({ compares: [], then: [{ kind: 'put', key, value: new TextEncoder().encode(text) }] });
 
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'quorate-open-'));
@@ -45,7 +53,9 @@ describe('opening a snapshot', () => {
     const nicenessBy = async (open: OpenSnapshot): Promise<number> => {
       const opened = await open(file, signal);
       const [name = ''] = await leftOver();
-      const { pid } = JSON.parse(await readFile(join(directory, 'opened', name, 'etcd.pid'), 'utf8')) as { pid: number };
+      const { pid } = JSON.parse(await readFile(join(directory, 'opened', name, 'etcd.pid'), 'utf8')) as {
+        pid: number;
+      };
       const niceness = getPriority(pid);
       await opened.close();
       return niceness;
@@ -110,7 +120,9 @@ describe('opening a snapshot', () => {
   });
 
   it('says that there is no room, or no etcdutl', async () => {
-    await expect(opener({ freeBytes: async () => 1_000_000 }).open(file, signal)).rejects.toMatchObject({ code: 'NO_SPACE' });
+    await expect(opener({ freeBytes: async () => 1_000_000 }).open(file, signal)).rejects.toMatchObject({
+      code: 'NO_SPACE',
+    });
     const missing = async () => ({ etcd: findEtcdTool('etcd'), etcdutl: join(directory, 'none') });
     await expect(opener({ tools: missing }).open(file, signal)).rejects.toMatchObject({ code: 'ETCD_NOT_FOUND' });
     expect(await leftOver()).toEqual([]);
@@ -132,8 +144,15 @@ describe('opening a snapshot', () => {
     await writeFile(join(left, 'owner.json'), JSON.stringify({ pid: gone, startTime: 'then' }));
     const etcdutl = { binary: findEtcdTool('etcdutl'), path: testPath() };
     const dataDir = join(left, 'etcd');
-    await restoreSnapshot(etcdutl, { file, dataDir, name: 'x', peerUrl: 'http://localhost:2380', clusterToken: 'x' }, signal);
-    await startPrivateEtcd({ binary: findEtcdTool('etcd'), path: testPath(), dataDir, directory: left, name: 'x', logger: silentLogger }, signal);
+    await restoreSnapshot(
+      etcdutl,
+      { file, dataDir, name: 'x', peerUrl: 'http://localhost:2380', clusterToken: 'x' },
+      signal,
+    );
+    await startPrivateEtcd(
+      { binary: findEtcdTool('etcd'), path: testPath(), dataDir, directory: left, name: 'x', logger: silentLogger },
+      signal,
+    );
     const { pid } = JSON.parse(await readFile(`${dataDir}.pid`, 'utf8')) as { pid: number };
 
     await removeLeftOpen({ directory: join(directory, 'opened'), logger: silentLogger });

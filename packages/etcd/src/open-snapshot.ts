@@ -8,10 +8,10 @@ import { mkdir, readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
-import { z } from 'zod';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Logger } from '@quorate/kit/logger';
 import { isProcessAlive, processStartTime } from '@quorate/kit/process-info';
+import { z } from 'zod';
 import type { Etcdutl, RestoreTarget } from './etcdutl';
 import { reapOrphan } from './orphan';
 import { startPrivateEtcd } from './private-etcd';
@@ -54,7 +54,11 @@ export const createSnapshotOpener = (deps: OpenerDeps): SnapshotOpener => ({
 
 type Opening = Pick<RestoreTarget, 'file' | 'skipHashCheck'> & { readonly isBackground?: boolean };
 
-const openIn = async (deps: OpenerDeps, { file, skipHashCheck, isBackground = false }: Opening, signal: AbortSignal): Promise<OpenedSnapshot> => {
+const openIn = async (
+  deps: OpenerDeps,
+  { file, skipHashCheck, isBackground = false }: Opening,
+  signal: AbortSignal,
+): Promise<OpenedSnapshot> => {
   signal.throwIfAborted();
   const tools = await deps.tools();
   await mkdir(deps.directory, { recursive: true, mode: 0o700 });
@@ -66,9 +70,15 @@ const openIn = async (deps: OpenerDeps, { file, skipHashCheck, isBackground = fa
     const startedAt = performance.now();
     const etcdutl: Etcdutl = { binary: tools.etcdutl, path: deps.path, isBackground };
     // Of its own kind: nothing ever joins it.
-    const alone = { name: NAME, peerUrl: 'http://localhost:2380', clusterToken: `opened-${randomBytes(8).toString('hex')}` };
+    const alone = {
+      name: NAME,
+      peerUrl: 'http://localhost:2380',
+      clusterToken: `opened-${randomBytes(8).toString('hex')}`,
+    };
     const target = { file, dataDir, skipHashCheck, ...alone };
-    await makeServable({ dataDir, file, binary: tools.etcd }, () => restoreStored({ ...deps, etcdutl }, target, signal));
+    await makeServable({ dataDir, file, binary: tools.etcd }, () =>
+      restoreStored({ ...deps, etcdutl }, target, signal),
+    );
     const here = { dataDir, directory, name: NAME, isThrownAway: true, isBackground };
     const etcd = await startPrivateEtcd({ binary: tools.etcd, path: deps.path, ...here, logger: deps.logger }, signal);
     const restoreMs = performance.now() - startedAt;
@@ -77,14 +87,23 @@ const openIn = async (deps: OpenerDeps, { file, skipHashCheck, isBackground = fa
       closed ??= etcd
         .stop()
         .then(remove)
-        .catch((error: unknown) => deps.logger.warn({ directory, error: String(error) }, 'failed to delete the temporary copy of an etcd snapshot'));
+        .catch((error: unknown) =>
+          deps.logger.warn(
+            { directory, error: String(error) },
+            'failed to delete the temporary copy of an etcd snapshot',
+          ),
+        );
       return closed;
     };
     return { client: etcd.client, restoreMs, close };
   } catch (error) {
     await remove().catch(() => undefined);
     throw error instanceof AppError && error.code === 'DATA_DIR_CORRUPT'
-      ? new AppError('SNAPSHOT_CORRUPT', { message: `etcd failed to start from ${file}: ${error.message}`, cause: error, data: { file } })
+      ? new AppError('SNAPSHOT_CORRUPT', {
+          message: `etcd failed to start from ${file}: ${error.message}`,
+          cause: error,
+          data: { file },
+        })
       : error;
   }
 };
@@ -106,12 +125,18 @@ const ownerFile = (directory: string): string => join(directory, 'owner.json');
 const makeThrowaway = async (parent: string): Promise<string> => {
   const directory = join(parent, `${PREFIX}${randomBytes(4).toString('hex')}`);
   await mkdir(directory, { mode: 0o700 });
-  await writeFileAtomic(ownerFile(directory), JSON.stringify({ pid: process.pid, startTime: await processStartTime(process.pid) }));
+  await writeFileAtomic(
+    ownerFile(directory),
+    JSON.stringify({ pid: process.pid, startTime: await processStartTime(process.pid) }),
+  );
   return directory;
 };
 
 /** Ends and removes what processes that are gone have left in the directory. Never throws: what cannot be removed is told. */
-export const removeLeftOpen = async ({ directory, logger }: Pick<OpenerDeps, 'directory' | 'logger'>): Promise<void> => {
+export const removeLeftOpen = async ({
+  directory,
+  logger,
+}: Pick<OpenerDeps, 'directory' | 'logger'>): Promise<void> => {
   for (const name of await readdir(directory).catch(() => [])) {
     if (!name.startsWith(PREFIX)) continue;
     const left = join(directory, name);
@@ -121,7 +146,10 @@ export const removeLeftOpen = async ({ directory, logger }: Pick<OpenerDeps, 'di
       await rm(left, { recursive: true, force: true });
       logger.debug({ directory: left }, 'deleted a leftover temporary copy of an etcd snapshot');
     } catch (error) {
-      logger.warn({ directory: left, error: String(error) }, 'failed to delete a leftover temporary copy of an etcd snapshot');
+      logger.warn(
+        { directory: left, error: String(error) },
+        'failed to delete a leftover temporary copy of an etcd snapshot',
+      );
     }
   }
 };

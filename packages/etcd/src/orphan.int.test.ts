@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
+import { isProcessAlive, processStartTime } from '@quorate/kit/process-info';
 import { build } from 'esbuild';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { isProcessAlive, processStartTime } from '@quorate/kit/process-info';
 import { forgetPid, reapOrphan, recordPid } from './orphan';
 import { testPath } from './testing/etcd-binary';
 import { freeze } from './testing/freeze';
@@ -18,7 +18,12 @@ const parents: ChildProcess[] = [];
 const orphans: number[] = [];
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'quorate-etcd-'));
-  member = await createTestMember({ directory, name: 'solo', address: '127.0.21.51', certs: testCerts(directory, ['127.0.21.51']) });
+  member = await createTestMember({
+    directory,
+    name: 'solo',
+    address: '127.0.21.51',
+    certs: testCerts(directory, ['127.0.21.51']),
+  });
   await build({
     entryPoints: [join(dirname(fileURLToPath(import.meta.url)), 'testing/etcd-parent.ts')],
     outfile: join(directory, 'parent.mjs'),
@@ -26,7 +31,9 @@ beforeAll(async () => {
     platform: 'node',
     format: 'esm',
     target: 'node20',
-    banner: { js: "import { createRequire as __createRequire } from 'node:module';\nconst require = __createRequire(import.meta.url);" },
+    banner: {
+      js: "import { createRequire as __createRequire } from 'node:module';\nconst require = __createRequire(import.meta.url);",
+    },
   });
 }, 30_000);
 afterEach(async () => {
@@ -41,9 +48,13 @@ afterAll(async () => {
 
 /** Another process that starts etcd; resolves with the pid of its etcd once that serves. */
 const startParent = async (path: string): Promise<{ parent: ChildProcess; etcdPid: number }> => {
-  const parent = spawn(process.execPath, [join(directory, 'parent.mjs'), JSON.stringify({ flags: member.flags, path })], {
-    stdio: ['ignore', 'pipe', 'inherit'],
-  });
+  const parent = spawn(
+    process.execPath,
+    [join(directory, 'parent.mjs'), JSON.stringify({ flags: member.flags, path })],
+    {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    },
+  );
   parents.push(parent);
   const lines = createInterface({ input: parent.stdout })[Symbol.asyncIterator]();
   const etcdPid = Number((await lines.next()).value);

@@ -7,10 +7,10 @@
  */
 import { readFile } from 'node:fs/promises';
 import { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { isProcessAlive, processStartTime } from '@quorate/kit/process-info';
+import { z } from 'zod';
 
 const PidSchema = z.object({ pid: z.number().int().positive(), startTime: z.string().nullable() });
 type PidRecord = z.infer<typeof PidSchema>;
@@ -41,7 +41,10 @@ export const reapOrphan = async (dataDir: string, options: { readonly graceMs?: 
   const record = await readRecord(dataDir);
   if (record === null || !(await isOurEtcd(record, dataDir))) return { kind: 'none' };
   const { pid } = record;
-  if (!(await endedBy('SIGTERM', record, options.graceMs ?? DEFAULT_GRACE_MS)) && !(await endedBy('SIGKILL', record, GONE_WITHIN_MS)))
+  if (
+    !(await endedBy('SIGTERM', record, options.graceMs ?? DEFAULT_GRACE_MS)) &&
+    !(await endedBy('SIGKILL', record, GONE_WITHIN_MS))
+  )
     throw new AppError('ETCD_START_FAILED', {
       message: `a leftover etcd process (PID ${pid}) is still using ${dataDir} and could not be stopped`,
       hint: `Kill process ${pid}, then start quorated again.`,

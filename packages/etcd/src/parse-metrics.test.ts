@@ -1,7 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { linksOf, parseEtcdMetrics } from './parse-metrics';
 
-const text = (rtt: { count: number; sum: number }, active = 1) => `# HELP etcd_network_active_peers The current number of active peer connections.
+const text = (
+  rtt: { count: number; sum: number },
+  active = 1,
+) => `# HELP etcd_network_active_peers The current number of active peer connections.
 # TYPE etcd_network_active_peers gauge
 etcd_network_active_peers{Local="8e9e05c52164694d",Remote="91bc3c398fb3c146"} ${active}
 etcd_network_peer_round_trip_time_seconds_bucket{To="91bc3c398fb3c146",le="0.0001"} 0
@@ -21,14 +24,19 @@ describe('metrics of etcd', () => {
   });
 
   it('of a single member name no peers', () => {
-    expect(parseEtcdMetrics('etcd_server_has_leader 1\n')).toEqual({ fsync: { count: 0, sumSeconds: 0 }, peers: new Map() });
+    expect(parseEtcdMetrics('etcd_server_has_leader 1\n')).toEqual({
+      fsync: { count: 0, sumSeconds: 0 },
+      peers: new Map(),
+    });
   });
 });
 
 describe('the links of this member', () => {
   it('have the mean round trip of what was measured since the last look', () => {
     const before = parseEtcdMetrics(text({ count: 2, sum: 0.002 }));
-    expect(linksOf(parseEtcdMetrics(text({ count: 4, sum: 0.01 })), before, [])).toEqual([{ toId: '91bc3c398fb3c146', isUp: true, rttMs: 4 }]);
+    expect(linksOf(parseEtcdMetrics(text({ count: 4, sum: 0.01 })), before, [])).toEqual([
+      { toId: '91bc3c398fb3c146', isUp: true, rttMs: 4 },
+    ]);
   });
 
   it('keep the round trip that is known while nothing new was measured, and after a restart of etcd', () => {

@@ -4,7 +4,10 @@ import type { PeerLink } from '@quorate/core/cluster/links';
 export type EtcdMetrics = {
   readonly fsync: { readonly count: number; readonly sumSeconds: number };
   /** By hex member id of the other end. */
-  readonly peers: ReadonlyMap<string, { readonly isUp: boolean; readonly rttCount: number; readonly rttSumSeconds: number }>;
+  readonly peers: ReadonlyMap<
+    string,
+    { readonly isUp: boolean; readonly rttCount: number; readonly rttSumSeconds: number }
+  >;
 };
 
 /** Samples of the families below, among some two thousand lines. */
@@ -35,7 +38,8 @@ export const parseEtcdMetrics = (text: string): EtcdMetrics => {
 };
 
 /** A copy: a part of a text keeps all of the text in memory. */
-const labelOf = (labels: string, name: string): string => structuredClone(new RegExp(`(?:^|,)${name}="([^"]*)"`).exec(labels)?.[1] ?? '');
+const labelOf = (labels: string, name: string): string =>
+  structuredClone(new RegExp(`(?:^|,)${name}="([^"]*)"`).exec(labels)?.[1] ?? '');
 
 /** The links of this member now; the round trip is the mean since `before`, or the last known one while nothing new was measured. */
 export const linksOf = (now: EtcdMetrics, before: EtcdMetrics | null, known: readonly PeerLink[]): PeerLink[] =>
@@ -45,6 +49,8 @@ export const linksOf = (now: EtcdMetrics, before: EtcdMetrics | null, known: rea
     const sumSeconds = peer.rttSumSeconds - (earlier?.rttSumSeconds ?? 0);
     // A restarted etcd counts from zero again; a probe that failed is counted with a round trip of zero.
     const isNew = count > 0 && sumSeconds > 0;
-    const rttMs = isNew ? Math.round((sumSeconds / count) * 100_000) / 100 : (known.find((link) => link.toId === toId)?.rttMs ?? null);
+    const rttMs = isNew
+      ? Math.round((sumSeconds / count) * 100_000) / 100
+      : (known.find((link) => link.toId === toId)?.rttMs ?? null);
     return { toId, isUp: peer.isUp, rttMs };
   });

@@ -54,7 +54,16 @@ export const startPrivateEtcd = async (options: PrivateEtcdOptions, signal: Abor
   };
   try {
     const { binary, path, dataDir, logger, isBackground } = options;
-    const process = await runEtcd({ binary, path, dataDir, logger, isBackground, signal: ending.signal, args: privateArguments(options), cwd: sockets });
+    const process = await runEtcd({
+      binary,
+      path,
+      dataDir,
+      logger,
+      isBackground,
+      signal: ending.signal,
+      args: privateArguments(options),
+      cwd: sockets,
+    });
     const stop: PrivateEtcd['stop'] = async ({ isKept } = { isKept: false }) => {
       client.close();
       await process.stop(isKept ? {} : { graceMs: 0 });
@@ -81,7 +90,10 @@ export const trialOf = (dataDir: string): string => `${dataDir}.trial`;
  * Has this very etcd serve a copy of the data once, alone, and throws the copy away: whatever keeps it from running with them is known before anybody
  * relies on it. The data stay as they are. Throws as `startPrivateEtcd` does, with what etcd said.
  */
-export const tryData = async (options: Pick<PrivateEtcdOptions, 'binary' | 'path' | 'dataDir' | 'name' | 'logger'>, signal: AbortSignal): Promise<void> => {
+export const tryData = async (
+  options: Pick<PrivateEtcdOptions, 'binary' | 'path' | 'dataDir' | 'name' | 'logger'>,
+  signal: AbortSignal,
+): Promise<void> => {
   const directory = trialOf(options.dataDir);
   const copy = join(directory, 'etcd');
   const remove = () => rm(directory, { recursive: true, force: true, maxRetries: 5, retryDelay: 50 });
@@ -89,7 +101,10 @@ export const tryData = async (options: Pick<PrivateEtcdOptions, 'binary' | 'path
   try {
     await mkdir(copy, { recursive: true, mode: 0o700 });
     await copyMember(join(options.dataDir, 'member'), join(copy, 'member'));
-    const etcd = await startPrivateEtcd({ ...options, dataDir: copy, directory, forceNewCluster: true, isThrownAway: true }, signal);
+    const etcd = await startPrivateEtcd(
+      { ...options, dataDir: copy, directory, forceNewCluster: true, isThrownAway: true },
+      signal,
+    );
     await etcd.stop();
   } catch (error) {
     await remove();
@@ -102,7 +117,8 @@ export const tryData = async (options: Pick<PrivateEtcdOptions, 'binary' | 'path
 const copyMember = async (from: string, to: string): Promise<void> => {
   await cp(join(from, 'snap'), join(to, 'snap'), { recursive: true, mode: constants.COPYFILE_FICLONE });
   await mkdir(join(to, 'wal'), { mode: 0o700 });
-  for (const file of await readdir(join(from, 'wal'))) await copyWritten(join(from, 'wal', file), join(to, 'wal', file));
+  for (const file of await readdir(join(from, 'wal')))
+    await copyWritten(join(from, 'wal', file), join(to, 'wal', file));
 };
 
 const BLOCK_BYTES = 1024 * 1024;
@@ -149,4 +165,6 @@ const privateArguments = ({ name, dataDir, forceNewCluster, isThrownAway }: Priv
 ];
 
 const socketDirectory = (directory: string): Promise<string> | string =>
-  Buffer.byteLength(join(directory, CLIENT_SOCKET)) <= SOCKET_PATH_MAX ? directory : mkdtemp(join(tmpdir(), 'quorate-'));
+  Buffer.byteLength(join(directory, CLIENT_SOCKET)) <= SOCKET_PATH_MAX
+    ? directory
+    : mkdtemp(join(tmpdir(), 'quorate-'));

@@ -1,9 +1,9 @@
 import { mkdtemp, readdir, readFile, readlink, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { httpSocketOf } from './arguments';
 import { createMetricsReader } from './metrics';
 import { startEtcdProcess } from './process';
@@ -15,7 +15,12 @@ let directory: string;
 let member: TestMember;
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'quorate-etcd-'));
-  member = await createTestMember({ directory, name: 'solo', address: '127.0.21.31', certs: testCerts(directory, ['127.0.21.31']) });
+  member = await createTestMember({
+    directory,
+    name: 'solo',
+    address: '127.0.21.31',
+    certs: testCerts(directory, ['127.0.21.31']),
+  });
 }, 30_000);
 afterAll(async () => {
   member?.client.close();
@@ -70,8 +75,13 @@ describe('an etcd process', () => {
   it('ends in good order although a watch is open', async () => {
     const over = new AbortController();
     onTestFinished(() => over.abort());
-    const { revision } = await member.client.txn({ compares: [], then: [{ kind: 'put', key: 'watched', value: new Uint8Array(1) }] });
-    const watch = member.client.watch({ prefix: 'watched', fromRevision: revision, signal: over.signal })[Symbol.asyncIterator]();
+    const { revision } = await member.client.txn({
+      compares: [],
+      then: [{ kind: 'put', key: 'watched', value: new Uint8Array(1) }],
+    });
+    const watch = member.client
+      .watch({ prefix: 'watched', fromRevision: revision, signal: over.signal })
+      [Symbol.asyncIterator]();
     await watch.next();
     watch.next().catch(() => undefined);
     expect((await member.process().stop()).signal).not.toBe('SIGKILL');
@@ -103,15 +113,27 @@ describe('an etcd process', () => {
 
   it('ends when its signal aborts', async () => {
     const abort = new AbortController();
-    const running = await startEtcdProcess({ flags: member.flags, path: testPath(), logger: silentLogger, signal: abort.signal });
+    const running = await startEtcdProcess({
+      flags: member.flags,
+      path: testPath(),
+      logger: silentLogger,
+      signal: abort.signal,
+    });
     abort.abort();
     expect(await running.exited).toMatchObject({ planned: true });
-    await expect(startEtcdProcess({ flags: member.flags, path: testPath(), logger: silentLogger, signal: abort.signal })).rejects.toBe(abort.signal.reason);
+    await expect(
+      startEtcdProcess({ flags: member.flags, path: testPath(), logger: silentLogger, signal: abort.signal }),
+    ).rejects.toBe(abort.signal.reason);
   });
 
   it('is refused when there is no such binary', async () => {
     const flags = { ...member.flags, binary: join(directory, 'no-etcd') };
-    const started = startEtcdProcess({ flags, path: testPath(), logger: silentLogger, signal: new AbortController().signal });
+    const started = startEtcdProcess({
+      flags,
+      path: testPath(),
+      logger: silentLogger,
+      signal: new AbortController().signal,
+    });
     await expect(started).rejects.toMatchObject({ code: 'ETCD_NOT_FOUND' });
   });
 });
@@ -121,7 +143,9 @@ const listening = async (pid: number): Promise<string[]> => {
   const handles = await readdir(`/proc/${pid}/fd`);
   const links = await Promise.all(handles.map((handle) => readlink(`/proc/${pid}/fd/${handle}`).catch(() => '')));
   const inodes = new Set(links.map((link) => /^socket:\[(\d+)\]$/.exec(link)?.[1]).filter(Boolean));
-  const tables = await Promise.all(['tcp', 'tcp6'].map((table) => readFile(`/proc/${pid}/net/${table}`, 'utf8').catch(() => '')));
+  const tables = await Promise.all(
+    ['tcp', 'tcp6'].map((table) => readFile(`/proc/${pid}/net/${table}`, 'utf8').catch(() => '')),
+  );
   return tables
     .flatMap((table) => table.trim().split('\n').slice(1))
     .map((row) => row.trim().split(/\s+/))

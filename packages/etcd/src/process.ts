@@ -35,7 +35,13 @@ type Child = ChildProcessByStdio<null, null, Readable>;
 
 /** A member of a cluster, see `runEtcd`. */
 export const startEtcdProcess = ({ flags, ...options }: StartEtcdOptions): Promise<EtcdProcess> =>
-  runEtcd({ ...options, binary: flags.binary, dataDir: flags.dataDir, args: etcdArguments(flags), relay: flags.relay ?? null });
+  runEtcd({
+    ...options,
+    binary: flags.binary,
+    dataDir: flags.dataDir,
+    args: etcdArguments(flags),
+    relay: flags.relay ?? null,
+  });
 
 export type RunEtcdOptions = Omit<StartEtcdOptions, 'flags'> & {
   readonly relay?: EtcdFlags['relay'];
@@ -62,7 +68,10 @@ export const runEtcd = async (options: RunEtcdOptions): Promise<EtcdProcess> => 
   if (orphan.kind === 'ended') logger.warn({ etcdPid: orphan.pid }, 'stopped a leftover etcd process');
   signal.throwIfAborted();
 
-  const command = await endingWithUs({ file: binary, args: options.args }, { path: options.path, by: 'SIGTERM', isBackground: options.isBackground });
+  const command = await endingWithUs(
+    { file: binary, args: options.args },
+    { path: options.path, by: 'SIGTERM', isBackground: options.isBackground },
+  );
   const proxy = options.relay ? { HTTPS_PROXY: options.relay.url, NO_PROXY: options.relay.direct.join(',') } : {};
   const env: Record<string, string | undefined> = { PATH: options.path, ...proxy };
   const child = spawn(command.file, command.args, {
@@ -103,9 +112,12 @@ const prepareDataDir = async (dataDir: string): Promise<void> => {
 
 const spawnedPid = (child: Child, binary: string): Promise<number> =>
   new Promise((resolve, reject) => {
-    const fail = (cause: unknown) => reject(new AppError('ETCD_START_FAILED', { message: `failed to start ${binary}`, cause }));
+    const fail = (cause: unknown) =>
+      reject(new AppError('ETCD_START_FAILED', { message: `failed to start ${binary}`, cause }));
     child.on('error', fail);
-    child.once('spawn', () => (child.pid === undefined ? fail(new Error('the process has no PID')) : resolve(child.pid)));
+    child.once('spawn', () =>
+      child.pid === undefined ? fail(new Error('the process has no PID')) : resolve(child.pid),
+    );
   });
 
 type RawExit = { readonly code: number | null; readonly signal: string | null };
@@ -122,7 +134,13 @@ const watchExit = (child: Child, log: EtcdLog): Promise<RawExit> => {
   });
 };
 
-type Running = { readonly child: Child; readonly pid: number; readonly dataDir: string; readonly log: EtcdLog; readonly exited: Promise<RawExit> };
+type Running = {
+  readonly child: Child;
+  readonly pid: number;
+  readonly dataDir: string;
+  readonly log: EtcdLog;
+  readonly exited: Promise<RawExit>;
+};
 
 const createHandle = (running: Running, signal: AbortSignal): EtcdProcess => {
   const { child, log } = running;

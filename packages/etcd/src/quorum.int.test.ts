@@ -5,7 +5,8 @@ import { bytes } from './testing/bytes';
 import { startTestCluster, type TestCluster } from './testing/test-cluster';
 import type { TestMember } from './testing/test-member';
 
-const write = (client: EtcdClient, key: string) => client.txn({ compares: [], then: [{ kind: 'put', key, value: bytes(key) }] }, { timeoutMs: 2_000 });
+const write = (client: EtcdClient, key: string) =>
+  client.txn({ compares: [], then: [{ kind: 'put', key, value: bytes(key) }] }, { timeoutMs: 2_000 });
 const codeOf = (call: Promise<unknown>) =>
   call.then(
     () => 'done',
@@ -38,7 +39,12 @@ describe('three voters', () => {
     await leader.kill();
     const seen = new Set<string>();
     for (const { client } of others)
-      await expect.poll(async () => seen.add(await codeOf(write(client, 'survived'))).has('done'), { timeout: 10_000, interval: 50 }).toBe(true);
+      await expect
+        .poll(async () => seen.add(await codeOf(write(client, 'survived'))).has('done'), {
+          timeout: 10_000,
+          interval: 50,
+        })
+        .toBe(true);
     for (const code of seen) expect(['done', 'NO_LEADER', 'TIMEOUT']).toContain(code);
     await leader.start();
   }, 30_000);
@@ -62,7 +68,10 @@ describe('three voters of which two are gone', () => {
     const { client } = survivor;
     await expect.poll(() => codeOf(write(client, 'refused')), { timeout: 10_000, interval: 50 }).toBe('NO_LEADER');
     const startedAt = performance.now();
-    await expect(write(client, 'refused')).rejects.toMatchObject({ code: 'NO_LEADER', data: { etcd: 'no-leader', outcome: 'not-applied' } });
+    await expect(write(client, 'refused')).rejects.toMatchObject({
+      code: 'NO_LEADER',
+      data: { etcd: 'no-leader', outcome: 'not-applied' },
+    });
     expect(await codeOf(client.get('shared/m0'))).toBe('NO_LEADER');
     expect(await codeOf(client.memberList())).toBe('NO_LEADER');
     expect(await codeOf(client.memberAddLearner('https://127.0.21.24:1'))).toBe('NO_LEADER');
@@ -74,7 +83,8 @@ describe('three voters of which two are gone', () => {
     expect((await client.get('shared/m0', { serializable: true }))?.key).toBe('shared/m0');
     expect(await client.memberList({ linearizable: false })).toHaveLength(3);
     expect(await client.status()).toMatchObject({ leaderId: 0n });
-    for (const { client: dead } of gone) expect(await codeOf(dead.status({ timeoutMs: 1_000 }))).toBe('ETCD_UNAVAILABLE');
+    for (const { client: dead } of gone)
+      expect(await codeOf(dead.status({ timeoutMs: 1_000 }))).toBe('ETCD_UNAVAILABLE');
   });
 
   it('serve again once a second one is back, and resume the watch that began without a leader', async () => {
@@ -83,7 +93,11 @@ describe('three voters of which two are gone', () => {
     const { revision } = await client.range({ prefix: 'back', serializable: true });
     const seen: string[] = [];
     const watching = (async () => {
-      for await (const { events } of client.watch({ prefix: 'back', fromRevision: revision + 1n, signal: abort.signal }))
+      for await (const { events } of client.watch({
+        prefix: 'back',
+        fromRevision: revision + 1n,
+        signal: abort.signal,
+      }))
         seen.push(...events.map((event) => event.kv.key));
     })();
     await gone[0]?.start();

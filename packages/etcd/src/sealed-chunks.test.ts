@@ -22,12 +22,15 @@ const chunksOf = (sealed: Buffer): Buffer[] => {
 };
 
 describe('sealed chunks', () => {
-  it.each([0, 1, CHUNK_BYTES - 1, CHUNK_BYTES, CHUNK_BYTES + 1, 3 * CHUNK_BYTES, 3 * CHUNK_BYTES + 77])('give back %i bytes as they were', async (length) => {
-    const content = randomBytes(length);
-    const sealed = await seal(content);
-    expect(sealed).toHaveLength(length + Math.max(1, Math.ceil(length / CHUNK_BYTES)) * TAG_BYTES);
-    expect((await open(sealed)).equals(content)).toBe(true);
-  });
+  it.each([0, 1, CHUNK_BYTES - 1, CHUNK_BYTES, CHUNK_BYTES + 1, 3 * CHUNK_BYTES, 3 * CHUNK_BYTES + 77])(
+    'give back %i bytes as they were',
+    async (length) => {
+      const content = randomBytes(length);
+      const sealed = await seal(content);
+      expect(sealed).toHaveLength(length + Math.max(1, Math.ceil(length / CHUNK_BYTES)) * TAG_BYTES);
+      expect((await open(sealed)).equals(content)).toBe(true);
+    },
+  );
 
   it('are the same in whatever pieces the content came, and open in whatever pieces they come', async () => {
     const sealed = await seal(three, 7);
@@ -61,16 +64,23 @@ describe('sealed chunks', () => {
     for (const at of places) {
       const changed = Buffer.from(sealed);
       changed[at] = (changed[at] ?? 0) ^ 0x20;
-      await expect(open(changed), `byte ${at}`).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT', data: { chunk: Math.floor(at / SEALED_BYTES) } });
+      await expect(open(changed), `byte ${at}`).rejects.toMatchObject({
+        code: 'SNAPSHOT_CORRUPT',
+        data: { chunk: Math.floor(at / SEALED_BYTES) },
+      });
     }
   });
 
   it('do not open when they were cut, and say so where a whole chunk is gone', async () => {
     const sealed = await seal(three);
     for (const length of [0, 1, TAG_BYTES, 100, SEALED_BYTES - 1, SEALED_BYTES + 1, sealed.length - 1])
-      await expect(open(sealed.subarray(0, length)), `${length} bytes`).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
+      await expect(open(sealed.subarray(0, length)), `${length} bytes`).rejects.toMatchObject({
+        code: 'SNAPSHOT_CORRUPT',
+      });
     for (const whole of [1, 2])
-      await expect(open(sealed.subarray(0, whole * SEALED_BYTES))).rejects.toMatchObject({ message: expect.stringContaining('is truncated') });
+      await expect(open(sealed.subarray(0, whole * SEALED_BYTES))).rejects.toMatchObject({
+        message: expect.stringContaining('is truncated'),
+      });
   });
 
   it('do not open in another order, doubled, with one left out, or with something behind the last', async () => {
@@ -82,11 +92,15 @@ describe('sealed chunks', () => {
       [first, second, third, third],
       [first, second, third, Buffer.from('x')],
     ];
-    for (const order of orders) await expect(open(Buffer.concat(order))).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
+    for (const order of orders)
+      await expect(open(Buffer.concat(order))).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
   });
 
   it('do not open with another key', async () => {
-    await expect(open(await seal(three), 10_000, randomBytes(32))).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT', data: { chunk: 0 } });
+    await expect(open(await seal(three), 10_000, randomBytes(32))).rejects.toMatchObject({
+      code: 'SNAPSHOT_CORRUPT',
+      data: { chunk: 0 },
+    });
   });
 
   it('end with what the stream below throws', async () => {

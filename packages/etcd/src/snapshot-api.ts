@@ -7,7 +7,11 @@ import type { RunningSum } from './footer-sum';
  * A chunk stays as it is until the one after the next is asked for: there may be two buffers in turn. Ends early with the signal.
  * Throws ETCD_UNAVAILABLE, TIMEOUT, CANCELLED.
  */
-export type StreamSnapshot = (signal: AbortSignal, sum: RunningSum, options?: SnapshotOptions) => AsyncIterable<Uint8Array>;
+export type StreamSnapshot = (
+  signal: AbortSignal,
+  sum: RunningSum,
+  options?: SnapshotOptions,
+) => AsyncIterable<Uint8Array>;
 export type SnapshotOptions = {
   /** Somebody waits for it: whoever writes meanwhile is not spared. */
   readonly isUrgent?: boolean;

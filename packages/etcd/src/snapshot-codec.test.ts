@@ -6,7 +6,8 @@ import { collect, encoded, fileKey, keys, pieces, WAYS, wholeSnapshot } from './
 
 const MIB = 1024 * 1024;
 const plain = wholeSnapshot();
-const decode = (stored: Buffer, size = 40_000) => collect(decodeSnapshot(pieces(stored, size), formOf(stored.subarray(0, 1_024)), keys));
+const decode = (stored: Buffer, size = 40_000) =>
+  collect(decodeSnapshot(pieces(stored, size), formOf(stored.subarray(0, 1_024)), keys));
 
 describe('a snapshot on its way into a file', () => {
   it.each(WAYS)('comes back as it was when it is stored $name', async (way) => {
@@ -38,7 +39,9 @@ describe('a snapshot on its way into a file', () => {
         yield* pieces(plain.subarray(0, 200_000));
         throw new Error('etcd is gone');
       };
-      await expect(collect(encodeSnapshot(failing(), { ...way, databaseBytes: 1 })), way.name).rejects.toThrow('etcd is gone');
+      await expect(collect(encodeSnapshot(failing(), { ...way, databaseBytes: 1 })), way.name).rejects.toThrow(
+        'etcd is gone',
+      );
     }
   });
 
@@ -64,7 +67,19 @@ describe('a file that is not as it was written', () => {
   it('is told by the first bit that differs, in its line, in a chunk, at its end', async () => {
     for (const compression of ['none', 'gzip'] as const) {
       const stored = await sealed(compression);
-      for (const at of [25, 40, 60, 100, 130, stored.indexOf('\n'), stored.indexOf('\n') + 1, 70_000, 200_000, stored.length - 16, stored.length - 1]) {
+      for (const at of [
+        25,
+        40,
+        60,
+        100,
+        130,
+        stored.indexOf('\n'),
+        stored.indexOf('\n') + 1,
+        70_000,
+        200_000,
+        stored.length - 16,
+        stored.length - 1,
+      ]) {
         const changed = Buffer.from(stored);
         changed[at] = (changed[at] ?? 0) ^ 1;
         // A changed id of the key is a key that nobody has.
@@ -84,7 +99,9 @@ describe('a file that is not as it was written', () => {
       });
     const stored = await sealed('gzip');
     for (const length of [30, stored.indexOf('\n') + 1, stored.length - 1])
-      await expect((async () => decode(stored.subarray(0, length)))()).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
+      await expect((async () => decode(stored.subarray(0, length)))()).rejects.toMatchObject({
+        code: 'SNAPSHOT_CORRUPT',
+      });
   });
 
   it('is told when it was changed and is only compressed', async () => {

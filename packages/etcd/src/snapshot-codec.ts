@@ -19,7 +19,9 @@ import { openChunks, sealChunks } from './sealed-chunks';
 /** A key of one file alone; pki makes it. */
 export type FileKeyOf = { readonly keyId: string; readonly fileKey: Uint8Array; readonly wrapped: string };
 /** What opens the key that stands in a file; pki knows which there are. */
-export type OpenFileKey = { readonly open: (wrapped: { readonly keyId: string; readonly wrapped: string }) => Promise<Uint8Array> };
+export type OpenFileKey = {
+  readonly open: (wrapped: { readonly keyId: string; readonly wrapped: string }) => Promise<Uint8Array>;
+};
 
 export type Encoding = {
   readonly compression: EncodingWish['compression'];
@@ -38,7 +40,10 @@ const PIECE_BYTES = 64 * 1024;
 const compress = promisify(gzip);
 
 /** What goes into the file for this stream. Throws what the stream throws. */
-export async function* encodeSnapshot(plain: AsyncIterable<Uint8Array>, { compression, key, databaseBytes }: Encoding): AsyncGenerator<Uint8Array> {
+export async function* encodeSnapshot(
+  plain: AsyncIterable<Uint8Array>,
+  { compression, key, databaseBytes }: Encoding,
+): AsyncGenerator<Uint8Array> {
   const body = compression === 'gzip' ? gzipped(plain, databaseBytes) : plain;
   if (key === null) return yield* body;
   const line = headerLine({ compression, keyId: key.keyId, wrapped: key.wrapped, databaseBytes });
@@ -47,7 +52,11 @@ export async function* encodeSnapshot(plain: AsyncIterable<Uint8Array>, { compre
 }
 
 /** The snapshot as etcd wrote it, from the whole file. Throws SNAPSHOT_CORRUPT, what `keys` throws, and what the stream throws. */
-export async function* decodeSnapshot(stored: AsyncIterable<Uint8Array>, form: SnapshotForm, keys: OpenFileKey): AsyncGenerator<Uint8Array> {
+export async function* decodeSnapshot(
+  stored: AsyncIterable<Uint8Array>,
+  form: SnapshotForm,
+  keys: OpenFileKey,
+): AsyncGenerator<Uint8Array> {
   if (form.kind === 'plain') return yield* stored;
   if (form.kind === 'gzip') return yield* gunzipped(stored);
   const { header, line } = form;
@@ -101,7 +110,10 @@ async function* gunzipped(stored: AsyncIterable<Uint8Array>): AsyncGenerator<Uin
   } catch (cause) {
     const code = cause instanceof Error && 'code' in cause ? String(cause.code) : '';
     if (!code.startsWith('Z_')) throw cause;
-    const message = code === 'Z_BUF_ERROR' ? 'the compressed file is truncated' : 'the compressed file is corrupt and cannot be decompressed';
+    const message =
+      code === 'Z_BUF_ERROR'
+        ? 'the compressed file is truncated'
+        : 'the compressed file is corrupt and cannot be decompressed';
     throw new AppError('SNAPSHOT_CORRUPT', { message, cause });
   }
 }
@@ -139,7 +151,8 @@ export const formOf = (head: Buffer): SnapshotForm => {
   if (kind === 'plain') return { kind };
   const end = head.indexOf('\n');
   const header = HeaderSchema.safeParse(parseJson(head.subarray(MAGIC.length, Math.max(end, 0)).toString('utf8')));
-  if (end !== -1 && header.success) return { kind: 'sealed', header: header.data, line: Buffer.from(head.subarray(0, end + 1)) };
+  if (end !== -1 && header.success)
+    return { kind: 'sealed', header: header.data, line: Buffer.from(head.subarray(0, end + 1)) };
   throw new AppError('SNAPSHOT_CORRUPT', { message: 'the header of the encrypted file is corrupt or truncated' });
 };
 
@@ -147,7 +160,11 @@ export const formOf = (head: Buffer): SnapshotForm => {
 export const readForm = async (file: string): Promise<SnapshotForm> => {
   const handle = await open(file, 'r').catch((cause: unknown) => {
     if (isMissing(cause))
-      throw new AppError('NOT_FOUND', { message: `the file ${file} does not exist`, hint: 'Specify the path of a backup file on this host.', cause });
+      throw new AppError('NOT_FOUND', {
+        message: `the file ${file} does not exist`,
+        hint: 'Specify the path of a backup file on this host.',
+        cause,
+      });
     throw cause;
   });
   try {
@@ -164,7 +181,8 @@ export const readForm = async (file: string): Promise<SnapshotForm> => {
   }
 };
 
-const isMissing = (error: unknown): boolean => error instanceof Error && 'code' in error && (error.code === 'ENOENT' || error.code === 'ENOTDIR');
+const isMissing = (error: unknown): boolean =>
+  error instanceof Error && 'code' in error && (error.code === 'ENOENT' || error.code === 'ENOTDIR');
 
 const parseJson = (text: string): unknown => {
   try {
@@ -213,11 +231,13 @@ const withDatabaseBytes = (gzip: Buffer, databaseBytes: number): Buffer => {
 /** Null: it does not tell. */
 const databaseBytesIn = (head: Buffer): number | null => {
   const at = GZIP_HEADER_BYTES + FIELD.length;
-  const isTold = head.length >= at + 8 && head.readUInt8(3) === HAS_FIELDS && head.subarray(GZIP_HEADER_BYTES, at).equals(FIELD);
+  const isTold =
+    head.length >= at + 8 && head.readUInt8(3) === HAS_FIELDS && head.subarray(GZIP_HEADER_BYTES, at).equals(FIELD);
   return isTold ? Number(head.readBigUInt64LE(at)) : null;
 };
 
 export const headerLine = (header: SnapshotHeader): Buffer => Buffer.from(`${MAGIC}${JSON.stringify(header)}\n`);
 
 /** What encrypts the chunks behind this line. */
-const payloadKey = (fileKey: Uint8Array, line: Uint8Array): Buffer => Buffer.from(hkdfSync('sha256', fileKey, line, 'quorate snapshot payload v1', KEY_BYTES));
+const payloadKey = (fileKey: Uint8Array, line: Uint8Array): Buffer =>
+  Buffer.from(hkdfSync('sha256', fileKey, line, 'quorate snapshot payload v1', KEY_BYTES));

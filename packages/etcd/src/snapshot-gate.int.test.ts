@@ -13,7 +13,8 @@ beforeAll(async () => {
 });
 afterAll(() => etcd.stop());
 
-const put = (key: string) => etcd.client.txn({ compares: [], then: [{ kind: 'put', key, value: new Uint8Array(VALUE_BYTES) }] });
+const put = (key: string) =>
+  etcd.client.txn({ compares: [], then: [{ kind: 'put', key, value: new Uint8Array(VALUE_BYTES) }] });
 const snapshotOf = (gate: SnapshotGate) => gate.snapshot(createSnapshotStream(sourceOf(etcd.flags)));
 
 /** Reads a snapshot; `inTheMiddle` is called once while etcd holds it. */

@@ -20,7 +20,11 @@ export type SnapshotGate = {
   readonly defragment: (defragment: Defragment) => Defragment;
 };
 
-export const createSnapshotGate = ({ patienceMs = PATIENCE_MS }: { readonly patienceMs?: number } = {}): SnapshotGate => {
+export const createSnapshotGate = ({
+  patienceMs = PATIENCE_MS,
+}: {
+  readonly patienceMs?: number;
+} = {}): SnapshotGate => {
   const inTurn = createOneAtATime();
   const never = new AbortController().signal;
   const reading = new Set<Promise<void>>();

@@ -22,14 +22,17 @@ beforeAll(async () => {
 });
 afterAll(() => etcd.stop());
 
-const put = (key: string, byte: number) => etcd.client.txn({ compares: [], then: [{ kind: 'put', key, value: new Uint8Array(VALUE_BYTES).fill(byte) }] });
+const put = (key: string, byte: number) =>
+  etcd.client.txn({ compares: [], then: [{ kind: 'put', key, value: new Uint8Array(VALUE_BYTES).fill(byte) }] });
 
 type Way = 'through the call' | 'from the file';
 /** Chunks are copied: a buffer may be filled again. */
 async function* snapshot(way: Way, { signal = never, stalledMs = 5_000 } = {}): AsyncGenerator<Buffer> {
   const source = sourceOf(etcd.flags);
   const sum = createFooterSum();
-  for await (const chunk of createSnapshotStream(way === 'from the file' ? source : { ...source, etcdDir: null }, { stalledMs })(signal, sum)) {
+  for await (const chunk of createSnapshotStream(way === 'from the file' ? source : { ...source, etcdDir: null }, {
+    stalledMs,
+  })(signal, sum)) {
     yield Buffer.from(chunk);
   }
   expect(sum.end().isWhole).toBe(true);
@@ -111,7 +114,9 @@ describe('a snapshot from the file', () => {
   const statusOf = (bytes: Buffer): unknown => {
     const file = join(etcd.flags.dataDir, '..', 'snapshot.db');
     writeFileSync(file, bytes);
-    return JSON.parse(execFileSync(findEtcdTool('etcdutl'), ['snapshot', 'status', file, '-w', 'json'], { encoding: 'utf8', env: {} }));
+    return JSON.parse(
+      execFileSync(findEtcdTool('etcdutl'), ['snapshot', 'status', file, '-w', 'json'], { encoding: 'utf8', env: {} }),
+    );
   };
 
   it('is that of its beginning, although everything is overwritten and compacted meanwhile', async () => {

@@ -2,8 +2,10 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { createPartsReader } from './snapshot-stream';
 
-const varint = (value: number): number[] => (value < 0x80 ? [value] : [(value % 0x80) | 0x80, ...varint(Math.floor(value / 0x80))]);
-const field = (number: number, content: Uint8Array): Buffer => Buffer.concat([Buffer.from([(number << 3) | 2, ...varint(content.length)]), content]);
+const varint = (value: number): number[] =>
+  value < 0x80 ? [value] : [(value % 0x80) | 0x80, ...varint(Math.floor(value / 0x80))];
+const field = (number: number, content: Uint8Array): Buffer =>
+  Buffer.concat([Buffer.from([(number << 3) | 2, ...varint(content.length)]), content]);
 
 /** A SnapshotResponse as etcd sends it: a header, what remains, the part, and in etcd 3.6 a version behind it. */
 const message = ({ blob, remaining, version }: { blob: Uint8Array; remaining: number; version: string }): Buffer => {
@@ -19,7 +21,11 @@ const message = ({ blob, remaining, version }: { blob: Uint8Array; remaining: nu
 };
 
 const messages = fc.array(
-  fc.record({ blob: fc.uint8Array({ maxLength: 700 }), remaining: fc.integer({ min: 0, max: 2 ** 48 }), version: fc.constantFrom('', '3.6.0') }),
+  fc.record({
+    blob: fc.uint8Array({ maxLength: 700 }),
+    remaining: fc.integer({ min: 0, max: 2 ** 48 }),
+    version: fc.constantFrom('', '3.6.0'),
+  }),
 );
 
 describe('the parts of a snapshot in a call', () => {

@@ -7,7 +7,13 @@
  */
 
 import { type FileHandle, open } from 'node:fs/promises';
-import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants, type IncomingHttpHeaders } from 'node:http2';
+import {
+  type ClientHttp2Session,
+  type ClientHttp2Stream,
+  connect,
+  constants,
+  type IncomingHttpHeaders,
+} from 'node:http2';
 import { join } from 'node:path';
 import { finished } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -41,7 +47,10 @@ export type SnapshotSource = {
 };
 
 /** Needs neither a leader nor a quorum; works on a learner. While it runs, etcd frees no page of the database. */
-export const createSnapshotStream = ({ member, etcdDir }: SnapshotSource, { stalledMs }: { readonly stalledMs?: number } = {}): StreamSnapshot =>
+export const createSnapshotStream = (
+  { member, etcdDir }: SnapshotSource,
+  { stalledMs }: { readonly stalledMs?: number } = {},
+): StreamSnapshot =>
   async function* snapshot(signal, sum, { isUrgent = false } = {}) {
     if (signal.aborted) throw cancelError(signal);
     const call = openSnapshotCall(member, stalledMs);
@@ -50,7 +59,8 @@ export const createSnapshotStream = ({ member, etcdDir }: SnapshotSource, { stal
       const taken = yield* sent(call, sum, STATE_BYTES);
       // A smaller one may be read to its end by now, and its pages be used again.
       const isHeld = call.databaseBytes() > taken + READ_AHEAD_BYTES;
-      const file = isHeld && etcdDir !== null ? await open(join(etcdDir, 'member', 'snap', 'db')).catch(() => null) : null;
+      const file =
+        isHeld && etcdDir !== null ? await open(join(etcdDir, 'member', 'snap', 'db')).catch(() => null) : null;
       if (file === null) yield* sent(call, sum, Number.POSITIVE_INFINITY);
       else yield* copied(file, { call, sum, signal, from: taken, isUrgent });
     } catch (error) {
@@ -76,7 +86,13 @@ async function* sent(call: SnapshotCall, sum: RunningSum, enough: number): Async
   return taken;
 }
 
-type Rest = { readonly call: SnapshotCall; readonly sum: RunningSum; readonly signal: AbortSignal; readonly from: number; readonly isUrgent: boolean };
+type Rest = {
+  readonly call: SnapshotCall;
+  readonly sum: RunningSum;
+  readonly signal: AbortSignal;
+  readonly from: number;
+  readonly isUrgent: boolean;
+};
 
 /** The rest of the database from its file, which is closed then, and the hash that etcd would have sent. */
 async function* copied(file: FileHandle, { call, sum, signal, from, isUrgent }: Rest): AsyncGenerator<Uint8Array> {
@@ -90,7 +106,10 @@ async function* copied(file: FileHandle, { call, sum, signal, from, isUrgent }: 
       const begunAt = performance.now();
       const buffer = buffers[turn % 2 === 0 ? 0 : 1];
       const { bytesRead } = await file.read(buffer, 0, Math.min(batchBytes, end - at), at);
-      if (bytesRead === 0) throw new AppError('ETCD_UNAVAILABLE', { message: `the database file is truncated (${formatBytes(end - at)} missing)` });
+      if (bytesRead === 0)
+        throw new AppError('ETCD_UNAVAILABLE', {
+          message: `the database file is truncated (${formatBytes(end - at)} missing)`,
+        });
       const batch = buffer.subarray(0, bytesRead);
       sum.add(batch);
       const restMs = Math.min(2 * (performance.now() - begunAt), LONGEST_REST_MS);
@@ -192,7 +211,10 @@ const openSnapshotCall = (member: TlsMember, stalledMs = STALLED_MS): SnapshotCa
 /** Whoever is asked answers in order: what has ended before is known then. */
 const answered = (session: ClientHttp2Session, withinMs: number): Promise<void> =>
   new Promise((resolve, reject) => {
-    const late = setTimeout(() => reject(failure(UNAVAILABLE, `no response for ${formatDuration(withinMs)}`)), withinMs);
+    const late = setTimeout(
+      () => reject(failure(UNAVAILABLE, `no response for ${formatDuration(withinMs)}`)),
+      withinMs,
+    );
     const hear = (error: Error | null): void => {
       clearTimeout(late);
       if (error === null) resolve();
@@ -220,7 +242,8 @@ const openConnection = (member: TlsMember): ClientHttp2Session => {
   return session;
 };
 
-const failure = (status: number, details: string): AppError => etcdError({ status, details, method: 'Snapshot', effect: 'read' });
+const failure = (status: number, details: string): AppError =>
+  etcdError({ status, details, method: 'Snapshot', effect: 'read' });
 
 /** How the call has ended, once it has: in its trailers, or in its headers when there was nothing to send. */
 const statusOf = (call: ClientHttp2Stream) => {
@@ -230,7 +253,10 @@ const statusOf = (call: ClientHttp2Stream) => {
   };
   call.on('response', hear);
   call.on('trailers', hear);
-  return () => ({ code: Number(last['grpc-status'] ?? UNAVAILABLE), details: String(last['grpc-message'] ?? 'the request ended without a gRPC status') });
+  return () => ({
+    code: Number(last['grpc-status'] ?? UNAVAILABLE),
+    details: String(last['grpc-message'] ?? 'the request ended without a gRPC status'),
+  });
 };
 
 /**
@@ -253,7 +279,10 @@ const createIntake = (call: ClientHttp2Stream, stalledMs: number) => {
   });
   finished(call, { writable: false }).then(() => ended(null), ended);
   const something = async (): Promise<void> => {
-    const stalled = setTimeout(() => call.destroy(new Error(`no data received for ${formatDuration(stalledMs)}`)), stalledMs);
+    const stalled = setTimeout(
+      () => call.destroy(new Error(`no data received for ${formatDuration(stalledMs)}`)),
+      stalledMs,
+    );
     await new Promise<void>((resolve) => {
       wake = resolve;
     });

@@ -1,8 +1,8 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { readEtcdData } from './etcd-data';
 import { createSnapshotOpener } from './open-snapshot';
 import { formOfSnapshot } from './snapshot-version';
@@ -20,7 +20,9 @@ beforeAll(async () => {
   cluster = await startTestCluster(['127.0.21.97'], [], { etcd: otherEtcd('3.7') });
   const [member] = cluster.members;
   if (member === undefined) throw new Error('the cluster has a member');
-  await vi.waitFor(async () => expect((await readEtcdData(member.flags.dataDir))?.storageVersion).toBe('3.7'), { timeout: 30_000 });
+  await vi.waitFor(async () => expect((await readEtcdData(member.flags.dataDir))?.storageVersion).toBe('3.7'), {
+    timeout: 30_000,
+  });
   file = join(directory, 'a.db');
   etcdctl(member.flags, 'snapshot', 'save', file);
 });
@@ -43,12 +45,15 @@ describe('a snapshot of etcd 3.7', () => {
     expect(await formOfSnapshot(file)).toBe('3.7');
   });
 
-  it.each(['3.5', '3.6'] as const)('is refused by %s with the version that can read it, not taken for broken', async (version) => {
-    await expect(openWith(otherEtcd(version))).rejects.toMatchObject({
-      code: 'ETCD_CHANGE_REFUSED',
-      message: expect.stringContaining('a.db was created by etcd 3.7, and etcd 3.'),
-    });
-  });
+  it.each(['3.5', '3.6'] as const)(
+    'is refused by %s with the version that can read it, not taken for broken',
+    async (version) => {
+      await expect(openWith(otherEtcd(version))).rejects.toMatchObject({
+        code: 'ETCD_CHANGE_REFUSED',
+        message: expect.stringContaining('a.db was created by etcd 3.7, and etcd 3.'),
+      });
+    },
+  );
 
   it('is opened by 3.7', async () => {
     const opened = await openWith(otherEtcd('3.7'));

@@ -14,9 +14,14 @@ export const formOfSnapshot = async (file: string): Promise<string | null> => {
   return version === undefined ? null : minorOf(version);
 };
 
-export const isTooNew = (form: string | null, version: string): boolean => form !== null && inNaturalOrder(form, minorOf(version)) > 0;
+export const isTooNew = (form: string | null, version: string): boolean =>
+  form !== null && inNaturalOrder(form, minorOf(version)) > 0;
 
-type Made = { readonly dataDir: string; readonly file: string /** The etcd that is to serve it. */; readonly binary: string };
+type Made = {
+  readonly dataDir: string;
+  readonly file: string /** The etcd that is to serve it. */;
+  readonly binary: string;
+};
 
 /** Has `make` make `dataDir` from `file`. Throws ETCD_CHANGE_REFUSED when that etcd cannot serve it, and what `make` throws. */
 export const makeServable = async ({ dataDir, file, binary }: Made, make: () => Promise<void>): Promise<void> => {

@@ -53,7 +53,10 @@ describe('an etcd that cannot start says why, at once,', () => {
 
   it('when the address is not one of this host', async () => {
     const member = await memberNamed('elsewhere', () => ({ listenPeerUrl: 'https://192.0.2.1:2380' }));
-    await expect(readiness(member)).rejects.toMatchObject({ code: 'ETCD_START_FAILED', data: { reason: 'address-not-here' } });
+    await expect(readiness(member)).rejects.toMatchObject({
+      code: 'ETCD_START_FAILED',
+      data: { reason: 'address-not-here' },
+    });
   });
 
   it('when its data directory is a file', async () => {
@@ -69,7 +72,8 @@ describe('an etcd that cannot start says why, at once,', () => {
   const withData = async (name: string) => {
     const member = await memberNamed(name);
     await member.start();
-    for (let at = 0; at < 20; at += 1) await member.client.txn({ compares: [], then: [{ kind: 'put', key: `a${at}`, value: new Uint8Array(300) }] });
+    for (let at = 0; at < 20; at += 1)
+      await member.client.txn({ compares: [], then: [{ kind: 'put', key: `a${at}`, value: new Uint8Array(300) }] });
     await member.halt();
     const wal = join(member.flags.dataDir, 'member/wal');
     const [log = ''] = (await readdir(wal)).filter((file) => file.endsWith('.wal'));
@@ -91,7 +95,10 @@ describe('an etcd that cannot start says why, at once,', () => {
   it.each(damages)('when %s', async (title, damage) => {
     const { member, ...files } = await withData(`damaged-${damages.findIndex(([one]) => one === title)}`);
     await damage(files);
-    await expect(readiness(member)).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT', data: { reason: 'data-corrupt', permanent: true } });
+    await expect(readiness(member)).rejects.toMatchObject({
+      code: 'DATA_DIR_CORRUPT',
+      data: { reason: 'data-corrupt', permanent: true },
+    });
   });
 
   it('when its log lacks what its database holds, unless this version goes on with the database', async () => {
@@ -107,13 +114,18 @@ describe('an etcd that cannot start says why, at once,', () => {
   }, 30_000);
 
   it('when a certificate is missing', async () => {
-    const member = await memberNamed('bare', (own) => ({ peer: { ...own.peer, certFile: join(directory, 'none.crt') } }));
+    const member = await memberNamed('bare', (own) => ({
+      peer: { ...own.peer, certFile: join(directory, 'none.crt') },
+    }));
     await expect(readiness(member)).rejects.toMatchObject({ code: 'CERT_INVALID', data: { reason: 'certificate' } });
   });
 
   it('when it is not in the list of first members', async () => {
     const member = await memberNamed('stranger', (own) => ({ initialCluster: `another=${own.peerUrl}` }));
-    await expect(readiness(member)).rejects.toMatchObject({ code: 'ETCD_START_FAILED', data: { reason: 'initial-cluster' } });
+    await expect(readiness(member)).rejects.toMatchObject({
+      code: 'ETCD_START_FAILED',
+      data: { reason: 'initial-cluster' },
+    });
   });
 
   it('when its timers do not fit', async () => {
@@ -124,16 +136,29 @@ describe('an etcd that cannot start says why, at once,', () => {
   it('when somebody kills it', async () => {
     const member = await memberNamed('killed');
     const process = await member.spawn();
-    const ready = waitReady({ process, client: member.client, signal: new AbortController().signal, timeoutMs: 20_000 });
+    const ready = waitReady({
+      process,
+      client: member.client,
+      signal: new AbortController().signal,
+      timeoutMs: 20_000,
+    });
     globalThis.process.kill(process.pid, 'SIGKILL');
-    await expect(ready).rejects.toMatchObject({ code: 'ETCD_START_FAILED', data: { reason: 'unknown', signal: 'SIGKILL' } });
+    await expect(ready).rejects.toMatchObject({
+      code: 'ETCD_START_FAILED',
+      data: { reason: 'unknown', signal: 'SIGKILL' },
+    });
   });
 });
 
 describe('an etcd that waits for others', () => {
   it('is given up after the time that was allowed, while it runs on', async () => {
-    const member = await memberNamed('lonely', (own) => ({ initialCluster: `lonely=${own.peerUrl},absent=https://127.0.21.42:1` }));
-    await expect(readiness(member, { timeoutMs: 300 })).rejects.toMatchObject({ code: 'ETCD_START_FAILED', data: { reason: 'not-in-time' } });
+    const member = await memberNamed('lonely', (own) => ({
+      initialCluster: `lonely=${own.peerUrl},absent=https://127.0.21.42:1`,
+    }));
+    await expect(readiness(member, { timeoutMs: 300 })).rejects.toMatchObject({
+      code: 'ETCD_START_FAILED',
+      data: { reason: 'not-in-time' },
+    });
     expect(await Promise.race([member.process().exited, Promise.resolve('running')])).toBe('running');
     await member.kill();
   });
@@ -156,7 +181,9 @@ describe('an etcd that waits for others', () => {
   }, 20_000);
 
   it('is no longer waited for when the signal aborts', async () => {
-    const member = await memberNamed('patient', (own) => ({ initialCluster: `patient=${own.peerUrl},absent=https://127.0.21.42:1` }));
+    const member = await memberNamed('patient', (own) => ({
+      initialCluster: `patient=${own.peerUrl},absent=https://127.0.21.42:1`,
+    }));
     const abort = new AbortController();
     const ready = readiness(member, { signal: abort.signal });
     abort.abort();

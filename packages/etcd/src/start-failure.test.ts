@@ -7,20 +7,70 @@ const routine = 'info Running:  args=["etcd","--election-timeout=1000","--cert-f
 describe('the meaning of the last words of etcd', () => {
   // Lines as etcd 3.5 writes them, made readable.
   it.each([
-    ['fatal discovery failed error=listen tcp 127.0.0.1:2380: bind: address already in use', 'ETCD_START_FAILED', 'address-in-use', false],
-    ['fatal discovery failed error=listen tcp 192.0.2.1:2380: bind: cannot assign requested address', 'ETCD_START_FAILED', 'address-not-here', false],
-    ['fatal discovery failed error=listen tcp 127.0.0.1:80: bind: permission denied', 'ETCD_START_FAILED', 'permission', false],
-    ['warn server error error=the member has been permanently removed from the cluster', 'MEMBER_REMOVED', 'removed-from-cluster', true],
+    [
+      'fatal discovery failed error=listen tcp 127.0.0.1:2380: bind: address already in use',
+      'ETCD_START_FAILED',
+      'address-in-use',
+      false,
+    ],
+    [
+      'fatal discovery failed error=listen tcp 192.0.2.1:2380: bind: cannot assign requested address',
+      'ETCD_START_FAILED',
+      'address-not-here',
+      false,
+    ],
+    [
+      'fatal discovery failed error=listen tcp 127.0.0.1:80: bind: permission denied',
+      'ETCD_START_FAILED',
+      'permission',
+      false,
+    ],
+    [
+      'warn server error error=the member has been permanently removed from the cluster',
+      'MEMBER_REMOVED',
+      'removed-from-cluster',
+      true,
+    ],
     ['fatal discovery failed error=walpb: crc mismatch', 'DATA_DIR_CORRUPT', 'data-corrupt', true],
     ['panic: invalid database', 'DATA_DIR_CORRUPT', 'data-corrupt', true],
     // After it has "repaired" a log by cutting off what it could not read.
     ['panic: cannot use none as id', 'DATA_DIR_CORRUPT', 'data-corrupt', true],
-    ['panic: tocommit(31) is out of range [lastIndex(9)]. Was the raft log corrupted, truncated, or lost?', 'DATA_DIR_CORRUPT', 'data-corrupt', true],
-    ['panic failed to recover v3 backend from snapshot error=failed to find database snapshot file', 'DATA_DIR_CORRUPT', 'data-corrupt', true],
-    ['fatal discovery failed error=90d0d5a9e8b9a8a5 found data inconsistency with peers', 'DATA_DIR_CORRUPT', 'data-corrupt', true],
-    ['fatal failed to save Raft hard state and entries error=write /data/member/wal/0.wal: no space left on device', 'ETCD_START_FAILED', 'disk-full', false],
-    ['fatal discovery failed error=couldn\'t find local name "a" in the initial cluster configuration', 'ETCD_START_FAILED', 'initial-cluster', false],
-    ['fatal discovery failed error=error validating peerURLs: member count is unequal', 'ETCD_START_FAILED', 'initial-cluster', false],
+    [
+      'panic: tocommit(31) is out of range [lastIndex(9)]. Was the raft log corrupted, truncated, or lost?',
+      'DATA_DIR_CORRUPT',
+      'data-corrupt',
+      true,
+    ],
+    [
+      'panic failed to recover v3 backend from snapshot error=failed to find database snapshot file',
+      'DATA_DIR_CORRUPT',
+      'data-corrupt',
+      true,
+    ],
+    [
+      'fatal discovery failed error=90d0d5a9e8b9a8a5 found data inconsistency with peers',
+      'DATA_DIR_CORRUPT',
+      'data-corrupt',
+      true,
+    ],
+    [
+      'fatal failed to save Raft hard state and entries error=write /data/member/wal/0.wal: no space left on device',
+      'ETCD_START_FAILED',
+      'disk-full',
+      false,
+    ],
+    [
+      'fatal discovery failed error=couldn\'t find local name "a" in the initial cluster configuration',
+      'ETCD_START_FAILED',
+      'initial-cluster',
+      false,
+    ],
+    [
+      'fatal discovery failed error=error validating peerURLs: member count is unequal',
+      'ETCD_START_FAILED',
+      'initial-cluster',
+      false,
+    ],
     ['fatal discovery failed error=open /x/peer.crt: no such file or directory', 'CERT_INVALID', 'certificate', false],
     ['fatal discovery failed error=tls: private key does not match public key', 'CERT_INVALID', 'certificate', false],
     [
@@ -37,14 +87,26 @@ describe('the meaning of the last words of etcd', () => {
   });
 
   it('is in what killed it, not in warnings about its peers', () => {
-    const error = startFailure(exit('fatal discovery failed error=walpb: crc mismatch', 'warn rejected connection error=remote error: tls: bad certificate'));
+    const error = startFailure(
+      exit(
+        'fatal discovery failed error=walpb: crc mismatch',
+        'warn rejected connection error=remote error: tls: bad certificate',
+      ),
+    );
     expect(error.data.reason).toBe('data-corrupt');
   });
 
   it('is the signal when another process killed etcd, whatever etcd had survived before', () => {
-    const survived = exit('warn request cluster ID mismatch', 'error failed to purge snap file error=permission denied');
+    const survived = exit(
+      'warn request cluster ID mismatch',
+      'error failed to purge snap file error=permission denied',
+    );
     const error = startFailure({ ...survived, code: null, signal: 'SIGKILL' });
-    expect([error.message, error.data.reason, error.data.permanent]).toEqual(['etcd was terminated by SIGKILL', 'unknown', false]);
+    expect([error.message, error.data.reason, error.data.permanent]).toEqual([
+      'etcd was terminated by SIGKILL',
+      'unknown',
+      false,
+    ]);
   });
 
   it('is not guessed from routine lines, which quote all flags', () => {
@@ -68,7 +130,14 @@ describe('why a running etcd does not serve', () => {
   });
 
   it('is what it warns about, but never for good', () => {
-    const error = startDelay(300, ['warn request cluster ID mismatch', 'warn request sent was ignored by remote peer due to cluster ID mismatch']);
-    expect([error.code, error.data.reason, error.data.permanent]).toEqual(['ETCD_START_FAILED', 'cluster-id-mismatch', undefined]);
+    const error = startDelay(300, [
+      'warn request cluster ID mismatch',
+      'warn request sent was ignored by remote peer due to cluster ID mismatch',
+    ]);
+    expect([error.code, error.data.reason, error.data.permanent]).toEqual([
+      'ETCD_START_FAILED',
+      'cluster-id-mismatch',
+      undefined,
+    ]);
   });
 });

@@ -53,7 +53,8 @@ const causes = [
     reason: 'stale-records',
     isLast: true,
     code: 'ETCD_CHANGE_REFUSED',
-    message: 'the data contains outdated membership records from an older etcd version, and the installed version cannot start with them',
+    message:
+      'the data contains outdated membership records from an older etcd version, and the installed version cannot start with them',
     hint: `Install etcd ${SOUND_ETCD} or a newer 3.5 release on every replica, one at a time. That version corrects the records within seconds. You can then upgrade to a later etcd version.`,
   },
   {
@@ -171,7 +172,8 @@ export const startFailure = (exit: EtcdExit): AppError => {
   const cause = findCause(evidence);
   return new AppError(cause?.code ?? 'ETCD_START_FAILED', {
     message:
-      cause?.message ?? `${exit.signal === null ? `etcd exited with status ${exit.code}` : `etcd was terminated by ${exit.signal}`}${lastWords(evidence)}`,
+      cause?.message ??
+      `${exit.signal === null ? `etcd exited with status ${exit.code}` : `etcd was terminated by ${exit.signal}`}${lastWords(evidence)}`,
     ...(cause?.hint === undefined ? {} : { hint: cause.hint }),
     data: {
       reason: cause?.reason ?? 'unknown',

@@ -47,8 +47,20 @@ describe('looking at a stored snapshot', () => {
     const encoding =
       compression === 'none' && key === null
         ? null
-        : { compression, encryption: key === null ? 'none' : 'cluster-key', keyId: key?.keyId ?? null, plainSizeBytes: plain.length, plainSha256: hex(plain) };
-    expect(await inspectStored(file, keys, signal)).toEqual({ sizeBytes: stored.length, sha256: hex(stored), problem: null, encoding, undecodable: null });
+        : {
+            compression,
+            encryption: key === null ? 'none' : 'cluster-key',
+            keyId: key?.keyId ?? null,
+            plainSizeBytes: plain.length,
+            plainSha256: hex(plain),
+          };
+    expect(await inspectStored(file, keys, signal)).toEqual({
+      sizeBytes: stored.length,
+      sha256: hex(stored),
+      problem: null,
+      encoding,
+      undecodable: null,
+    });
     expect(await readdir(directory)).toEqual(['a.db']);
   });
 
@@ -61,19 +73,32 @@ describe('looking at a stored snapshot', () => {
       expect(found.sha256).toBe(hex(await readFile(file)));
     }
     await writeFile(file, await encoded(plain, SEALED));
-    expect(await inspectStored(file, otherKeys, signal)).toMatchObject({ encoding: null, undecodable: { code: 'SNAPSHOT_KEY_UNKNOWN' } });
+    expect(await inspectStored(file, otherKeys, signal)).toMatchObject({
+      encoding: null,
+      undecodable: { code: 'SNAPSHOT_KEY_UNKNOWN' },
+    });
   });
 
   it('sees that what it holds is no whole snapshot', async () => {
     await writeFile(file, await encoded(plain.subarray(0, -100), SEALED));
-    expect(await inspectStored(file, keys, signal)).toMatchObject({ undecodable: null, problem: expect.stringContaining('not a complete etcd snapshot') });
+    expect(await inspectStored(file, keys, signal)).toMatchObject({
+      undecodable: null,
+      problem: expect.stringContaining('not a complete etcd snapshot'),
+    });
   });
 
   it('tells what lies there also where there is no key at all', async () => {
     const stored = await encoded(plain, SEALED);
     await writeFile(file, stored);
-    expect(await describeStored(file, noKeys, signal)).toMatchObject({ sizeBytes: stored.length, sha256: hex(stored), encoding: null });
-    expect((await describeStored(file, keys, signal)).encoding).toMatchObject({ compression: 'gzip', plainSizeBytes: plain.length });
+    expect(await describeStored(file, noKeys, signal)).toMatchObject({
+      sizeBytes: stored.length,
+      sha256: hex(stored),
+      encoding: null,
+    });
+    expect((await describeStored(file, keys, signal)).encoding).toMatchObject({
+      compression: 'gzip',
+      plainSizeBytes: plain.length,
+    });
     await expect(describeStored(`${file}x`, noKeys, signal)).rejects.toMatchObject({ code: 'NOT_FOUND' });
   });
 
@@ -106,13 +131,23 @@ describe('a plain file of a stored snapshot', () => {
 
   it('is gone also when it could not be made, or its use failed', async () => {
     await writeFile(file, await encoded(plain, SEALED));
-    await expect(withPlainSnapshot(storedDeps, { file, at, signal }, () => Promise.reject(new Error('no')))).rejects.toThrow('no');
-    await expect(withPlainSnapshot({ ...storedDeps, keys: otherKeys }, { file, at, signal }, use)).rejects.toMatchObject({ code: 'SNAPSHOT_KEY_UNKNOWN' });
+    await expect(
+      withPlainSnapshot(storedDeps, { file, at, signal }, () => Promise.reject(new Error('no'))),
+    ).rejects.toThrow('no');
+    await expect(
+      withPlainSnapshot({ ...storedDeps, keys: otherKeys }, { file, at, signal }, use),
+    ).rejects.toMatchObject({ code: 'SNAPSHOT_KEY_UNKNOWN' });
     await flip(-1);
-    await expect(withPlainSnapshot(storedDeps, { file, at, signal }, use)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
+    await expect(withPlainSnapshot(storedDeps, { file, at, signal }, use)).rejects.toMatchObject({
+      code: 'SNAPSHOT_CORRUPT',
+    });
     await writeFile(file, await encoded(plain.subarray(0, -100), SEALED));
-    await expect(withPlainSnapshot(storedDeps, { file, at, signal }, use)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
-    await expect(withPlainSnapshot(storedDeps, { file, at, signal: AbortSignal.abort(new Error('enough')) }, use)).rejects.toThrow('enough');
+    await expect(withPlainSnapshot(storedDeps, { file, at, signal }, use)).rejects.toMatchObject({
+      code: 'SNAPSHOT_CORRUPT',
+    });
+    await expect(
+      withPlainSnapshot(storedDeps, { file, at, signal: AbortSignal.abort(new Error('enough')) }, use),
+    ).rejects.toThrow('enough');
     expect(await readdir(directory)).toEqual(['a.db']);
   });
 
@@ -123,7 +158,9 @@ describe('a plain file of a stored snapshot', () => {
       asked.push(where);
       return 160 * 1024 * 1024 + 2 * plain.length - 100;
     };
-    await expect(withPlainSnapshot({ keys, freeBytes }, { file, at, signal }, use)).rejects.toMatchObject({ code: 'NO_SPACE' });
+    await expect(withPlainSnapshot({ keys, freeBytes }, { file, at, signal }, use)).rejects.toMatchObject({
+      code: 'NO_SPACE',
+    });
     expect([asked, await readdir(directory)]).toEqual([[directory], ['a.db']]);
   });
 });
@@ -133,7 +170,10 @@ describe('decoding a snapshot by hand', () => {
 
   it.each(WAYS.slice(1))('writes what etcd wrote: $name', async (way) => {
     await writeFile(file, await encoded(plain, way));
-    expect(await decodeSnapshotFile(storedDeps, { file, to: to() }, signal)).toMatchObject({ sizeBytes: plain.length, sha256: hex(plain) });
+    expect(await decodeSnapshotFile(storedDeps, { file, to: to() }, signal)).toMatchObject({
+      sizeBytes: plain.length,
+      sha256: hex(plain),
+    });
     expect((await readFile(to())).equals(plain)).toBe(true);
     expect((await stat(to())).mode & 0o777).toBe(0o600);
     expect((await readdir(directory)).sort()).toEqual(['a.db', 'plain.db']);
@@ -141,18 +181,26 @@ describe('decoding a snapshot by hand', () => {
 
   it('refuses what is plain, a place that is taken, and a disk without room', async () => {
     await writeFile(file, plain);
-    await expect(decodeSnapshotFile(storedDeps, { file, to: to() }, signal)).rejects.toMatchObject({ code: 'INVALID_INPUT' });
+    await expect(decodeSnapshotFile(storedDeps, { file, to: to() }, signal)).rejects.toMatchObject({
+      code: 'INVALID_INPUT',
+    });
     await writeFile(file, await encoded(plain, SEALED));
-    await expect(decodeSnapshotFile({ keys, freeBytes: async () => 1_000 }, { file, to: to() }, signal)).rejects.toMatchObject({ code: 'NO_SPACE' });
+    await expect(
+      decodeSnapshotFile({ keys, freeBytes: async () => 1_000 }, { file, to: to() }, signal),
+    ).rejects.toMatchObject({ code: 'NO_SPACE' });
     await writeFile(to(), 'mine');
-    await expect(decodeSnapshotFile(storedDeps, { file, to: to() }, signal)).rejects.toMatchObject({ code: 'CONFLICT' });
+    await expect(decodeSnapshotFile(storedDeps, { file, to: to() }, signal)).rejects.toMatchObject({
+      code: 'CONFLICT',
+    });
     expect(await readFile(to(), 'utf8')).toBe('mine');
   });
 
   it('leaves nothing of a file that is broken', async () => {
     await writeFile(file, await encoded(plain, SEALED));
     await flip(-1);
-    await expect(decodeSnapshotFile(storedDeps, { file, to: to() }, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
+    await expect(decodeSnapshotFile(storedDeps, { file, to: to() }, signal)).rejects.toMatchObject({
+      code: 'SNAPSHOT_CORRUPT',
+    });
     expect(await readdir(directory)).toEqual(['a.db']);
   });
 });
@@ -163,24 +211,36 @@ describe('inspectSnapshotFile', () => {
   beforeEach(() => writeFile(file, whole));
 
   it('tells size and digest of a whole file', async () => {
-    expect(await inspectSnapshotFile(file, signal)).toEqual({ sizeBytes: whole.length, sha256: sha256(whole).toString('hex'), problem: null });
+    expect(await inspectSnapshotFile(file, signal)).toEqual({
+      sizeBytes: whole.length,
+      sha256: sha256(whole).toString('hex'),
+      problem: null,
+    });
   });
 
-  it.each([0, 1, 4_096, 1_048_575, 1_048_576, content.length - 1, content.length, whole.length - 1])('sees the byte at %i changed', async (at) => {
-    const changed = Buffer.from(whole);
-    changed[at] = (changed[at] ?? 0) ^ 1;
-    await writeFile(file, changed);
-    expect((await inspectSnapshotFile(file, signal)).problem).toContain('the file is corrupt');
-  });
+  it.each([0, 1, 4_096, 1_048_575, 1_048_576, content.length - 1, content.length, whole.length - 1])(
+    'sees the byte at %i changed',
+    async (at) => {
+      const changed = Buffer.from(whole);
+      changed[at] = (changed[at] ?? 0) ^ 1;
+      await writeFile(file, changed);
+      expect((await inspectSnapshotFile(file, signal)).problem).toContain('the file is corrupt');
+    },
+  );
 
-  it.each([whole.length - 1, content.length, content.length - 512, 1_000, 33])('sees that it was cut at %i', async (length) => {
-    await truncate(file, length);
-    expect((await inspectSnapshotFile(file, signal)).problem).toMatch(/truncated|changed/);
-  });
+  it.each([whole.length - 1, content.length, content.length - 512, 1_000, 33])(
+    'sees that it was cut at %i',
+    async (length) => {
+      await truncate(file, length);
+      expect((await inspectSnapshotFile(file, signal)).problem).toMatch(/truncated|changed/);
+    },
+  );
 
   it.each([0, 1, 31, 32])('takes %i bytes for no snapshot', async (length) => {
     await truncate(file, length);
-    expect((await inspectSnapshotFile(file, signal)).problem).toBe(`the file is too small to be an etcd snapshot (${length} B)`);
+    expect((await inspectSnapshotFile(file, signal)).problem).toBe(
+      `the file is too small to be an etcd snapshot (${length} B)`,
+    );
   });
 
   it('says that there is no such file', async () => {

@@ -39,7 +39,8 @@ export const inspectStored = async (file: string, keys: OpenFileKey, signal: Abo
   };
   try {
     const form = await readForm(file);
-    if (form.kind === 'plain') return { ...(await inspectSnapshotFile(file, signal)), encoding: null, undecodable: null };
+    if (form.kind === 'plain')
+      return { ...(await inspectSnapshotFile(file, signal)), encoding: null, undecodable: null };
     return await inspectDecoded(file, { form, keys }, signal);
   } catch (error) {
     return broken(error);
@@ -47,7 +48,11 @@ export const inspectStored = async (file: string, keys: OpenFileKey, signal: Abo
 };
 
 /** The same where nobody asks for a verdict: without a cluster key only what lies there is told. */
-export const describeStored = (file: string, keys: OpenFileKey, signal: AbortSignal): Promise<SnapshotFile & { readonly encoding: SnapshotEncoding | null }> =>
+export const describeStored = (
+  file: string,
+  keys: OpenFileKey,
+  signal: AbortSignal,
+): Promise<SnapshotFile & { readonly encoding: SnapshotEncoding | null }> =>
   inspectStored(file, keys, signal).catch(async (error: unknown) => {
     if (!isAppError(error, 'CLUSTER_KEY_MISSING')) throw error;
     return { ...(await inspectSnapshotFile(file, signal)), encoding: null };
@@ -103,10 +108,18 @@ export const withPlainSnapshot = async <T>(
 };
 
 /** Makes a data directory from a snapshot, however it is stored. Throws what `restoreSnapshot` and `withPlainSnapshot` throw. */
-export const restoreStored = (deps: PlainDeps & { readonly etcdutl: Etcdutl }, target: RestoreTarget, signal: AbortSignal): Promise<void> =>
+export const restoreStored = (
+  deps: PlainDeps & { readonly etcdutl: Etcdutl },
+  target: RestoreTarget,
+  signal: AbortSignal,
+): Promise<void> =>
   withPlainSnapshot(deps, { file: target.file, at: plainBeside(target.dataDir), signal }, (file) =>
     // What was decoded was compared on the way.
-    restoreSnapshot(deps.etcdutl, { ...target, file, skipHashCheck: target.skipHashCheck === true || file !== target.file }, signal),
+    restoreSnapshot(
+      deps.etcdutl,
+      { ...target, file, skipHashCheck: target.skipHashCheck === true || file !== target.file },
+      signal,
+    ),
   );
 
 /** Where the plain file of a snapshot lies while a data directory is made from it. */
@@ -137,7 +150,11 @@ export const writePlain = async ({ file, to, form, keys }: Writing, signal: Abor
 
 const requireRoom = async (
   directory: string,
-  { file, plainBytes, freeBytes }: { readonly file: string; readonly plainBytes: number; readonly freeBytes: PlainDeps['freeBytes'] },
+  {
+    file,
+    plainBytes,
+    freeBytes,
+  }: { readonly file: string; readonly plainBytes: number; readonly freeBytes: PlainDeps['freeBytes'] },
 ): Promise<void> => {
   // The plain file, and what is restored from it.
   const needed = 2 * plainBytes + LOG_BYTES;
@@ -172,7 +189,10 @@ async function* readFrom(file: string, signal: AbortSignal): AsyncGenerator<Uint
   }
 }
 
-async function* tapped(stream: AsyncIterable<Uint8Array>, see: (piece: Uint8Array) => void): AsyncGenerator<Uint8Array> {
+async function* tapped(
+  stream: AsyncIterable<Uint8Array>,
+  see: (piece: Uint8Array) => void,
+): AsyncGenerator<Uint8Array> {
   for await (const piece of stream) {
     see(piece);
     yield piece;
@@ -181,7 +201,11 @@ async function* tapped(stream: AsyncIterable<Uint8Array>, see: (piece: Uint8Arra
 
 const toNoSpace = (cause: unknown, to: string): unknown =>
   cause instanceof Error && 'code' in cause && (cause.code === 'ENOSPC' || cause.code === 'EDQUOT')
-    ? new AppError('NO_SPACE', { message: `the disk containing ${to} is full`, hint: 'Free up space on that disk.', cause })
+    ? new AppError('NO_SPACE', {
+        message: `the disk containing ${to} is full`,
+        hint: 'Free up space on that disk.',
+        cause,
+      })
     : cause;
 
 /** The SHA-256 of everything before it ends the file. */
@@ -200,7 +224,11 @@ type SnapshotFile = {
 export const inspectSnapshotFile = async (file: string, signal: AbortSignal): Promise<SnapshotFile> => {
   const handle = await open(file, 'r').catch((cause: unknown) => {
     if (isMissing(cause))
-      throw new AppError('NOT_FOUND', { message: `the file ${file} does not exist`, hint: 'Specify the path of a backup file on this host.', cause });
+      throw new AppError('NOT_FOUND', {
+        message: `the file ${file} does not exist`,
+        hint: 'Specify the path of a backup file on this host.',
+        cause,
+      });
     throw cause;
   });
   try {
@@ -223,10 +251,19 @@ export const inspectSnapshotFile = async (file: string, signal: AbortSignal): Pr
   }
 };
 
-const problemOf = ({ sizeBytes, content, footer }: { readonly sizeBytes: number; readonly content: Buffer; readonly footer: Buffer }): string | null => {
+const problemOf = ({
+  sizeBytes,
+  content,
+  footer,
+}: {
+  readonly sizeBytes: number;
+  readonly content: Buffer;
+  readonly footer: Buffer;
+}): string | null => {
   if (sizeBytes <= FOOTER_BYTES) return `the file is too small to be an etcd snapshot (${formatBytes(sizeBytes)})`;
   if (content.equals(footer)) return null;
-  if (sizeBytes % PAGE_BYTES === FOOTER_BYTES) return 'the file is corrupt: its content does not match the SHA-256 checksum at its end';
+  if (sizeBytes % PAGE_BYTES === FOOTER_BYTES)
+    return 'the file is corrupt: its content does not match the SHA-256 checksum at its end';
   return 'the file does not end with a SHA-256 checksum, so it is either truncated or a copy of a database file instead of an etcd snapshot';
 };
 
@@ -244,10 +281,14 @@ const addTo = async (hash: Hash, { handle, from, to, signal }: Part): Promise<vo
   }
 };
 
-const readFooter = async (handle: FileHandle, { from, to }: { readonly from: number; readonly to: number }): Promise<Buffer> => {
+const readFooter = async (
+  handle: FileHandle,
+  { from, to }: { readonly from: number; readonly to: number },
+): Promise<Buffer> => {
   const footer = Buffer.alloc(to - from);
   const { bytesRead } = await handle.read(footer, 0, footer.length, from);
   return footer.subarray(0, bytesRead);
 };
 
-const isMissing = (error: unknown): boolean => error instanceof Error && 'code' in error && (error.code === 'ENOENT' || error.code === 'ENOTDIR');
+const isMissing = (error: unknown): boolean =>
+  error instanceof Error && 'code' in error && (error.code === 'ENOENT' || error.code === 'ENOTDIR');

@@ -24,7 +24,11 @@ export type ThroughLeader = {
 };
 
 /** What is the affair of one member. */
-const OWN: readonly MethodName[] = [Maintenance.method.status, Maintenance.method.hashKV, Maintenance.method.defragment];
+const OWN: readonly MethodName[] = [
+  Maintenance.method.status,
+  Maintenance.method.hashKV,
+  Maintenance.method.defragment,
+];
 /** So long a read that may be old waits for what this replica has already heard of. */
 const OWN_WRITES_MS = 500;
 const LOOK_EVERY_MS = 5;
@@ -77,13 +81,17 @@ export const throughLeader = (own: Transport): ThroughLeader => {
   const range = async (request: Uint8Array, call: UnaryCall): Promise<Uint8Array> => {
     if (!call.requireLeader && !(await hasWithin(heard, { ...call, timeoutMs: OWN_WRITES_MS }))) heard = have;
     if (call.requireLeader && !(await hasWithin(revisionOf(await far.bytes(KV.method.range, nothing(), call)), call)))
-      throw new AppError('TIMEOUT', { message: 'this standby has not caught up with the leader', data: { outcome: 'not-applied' } });
+      throw new AppError('TIMEOUT', {
+        message: 'this standby has not caught up with the leader',
+        data: { outcome: 'not-applied' },
+      });
     return own.bytes(KV.method.range, Buffer.concat([request, SERIALIZABLE]), { ...call, requireLeader: false });
   };
   const unary: Transport['unary'] = async (method, input, call) => {
     if ((method as MethodName) === Maintenance.method.status) return ownStatus(call) as never;
     if (OWN.includes(method)) return own.unary(method, input, call);
-    if ((method as MethodName) !== Cluster.method.memberList || call.requireLeader) return far.unary(method, input, call);
+    if ((method as MethodName) !== Cluster.method.memberList || call.requireLeader)
+      return far.unary(method, input, call);
     // A learner does not even list the members: without a leader the last list is all that there is.
     lastMembers = await far.unary(method, input, call).catch((error: unknown) => lastMembers ?? Promise.reject(error));
     return lastMembers as never;
@@ -100,7 +108,8 @@ export const throughLeader = (own: Transport): ThroughLeader => {
         return method === KV.method.range ? range(request, call) : far.bytes(method, request, call).then(hear);
       },
       stream: (method, call) => (open === null ? own : far).stream(method, call),
-      streamOf: (method, call, decode) => (open === null ? own.streamOf(method, call, decode) : far.streamOf(method, call, (bytes) => decode(hear(bytes)))),
+      streamOf: (method, call, decode) =>
+        open === null ? own.streamOf(method, call, decode) : far.streamOf(method, call, (bytes) => decode(hear(bytes))),
       close: () => {
         own.close();
         far.close();
@@ -118,7 +127,9 @@ const dig = (reach: (noteLeader: (id: bigint) => void) => Promise<Duplex>): Tunn
   const tunnel: Tunnel = { leaderId: null, isOpen: false, end };
   end.on('error', () => undefined);
   const join = (socket: Duplex): void => {
-    socket.on('error', () => undefined).once('close', () => end.destroy(new Error('the connection to the leader was closed')));
+    socket
+      .on('error', () => undefined)
+      .once('close', () => end.destroy(new Error('the connection to the leader was closed')));
     end.once('close', () => socket.destroy());
     tunnel.isOpen = !end.destroyed;
     if (tunnel.isOpen) socket.pipe(inner).pipe(socket);
@@ -137,7 +148,11 @@ const overTunnel = (present: () => Tunnel | null, connect: () => Duplex): Transp
     const taken = present();
     return answer.catch((cause: unknown) => {
       if (taken?.isOpen !== false || !isAppError(cause, 'ETCD_UNAVAILABLE')) throw cause;
-      throw new AppError('NO_LEADER', { message: 'this standby cannot currently reach the leader', cause, data: { outcome: 'not-applied' } });
+      throw new AppError('NO_LEADER', {
+        message: 'this standby cannot currently reach the leader',
+        cause,
+        data: { outcome: 'not-applied' },
+      });
     });
   };
   return { ...far, unary: (...call) => told(far.unary(...call)), bytes: (...call) => told(far.bytes(...call)) };

@@ -25,18 +25,30 @@ const value = fc.uint8Array({ maxLength: 400 });
 const through = fc.option(key, { nil: undefined }).map((last) => (last === undefined ? {} : { through: last }));
 const compare: fc.Arbitrary<Compare> = fc.oneof(
   fc.record({ kind: fc.constantFrom('create-revision' as const, 'mod-revision' as const), key, equals: long }),
-  fc.record({ kind: fc.constant('none-created-after' as const), prefix: key, revision: fc.bigInt({ min: 0n, max: 2n ** 63n - 2n }) }),
+  fc.record({
+    kind: fc.constant('none-created-after' as const),
+    prefix: key,
+    revision: fc.bigInt({ min: 0n, max: 2n ** 63n - 2n }),
+  }),
 );
 const op: fc.Arbitrary<Op> = fc.oneof(
   fc.record({ kind: fc.constant('put' as const), key, value, lease: long }),
-  fc.tuple(fc.constantFrom('delete' as const, 'get' as const), key, through).map(([kind, of, to]) => ({ kind, key: of, ...to })),
+  fc
+    .tuple(fc.constantFrom('delete' as const, 'get' as const), key, through)
+    .map(([kind, of, to]) => ({ kind, key: of, ...to })),
 );
 const txn: fc.Arbitrary<Txn> = fc.record({
   compares: fc.array(compare, { maxLength: 5 }),
   then: fc.array(op, { maxLength: 20 }),
   otherwise: fc.array(op, { maxLength: 5 }),
 });
-const keyValue: fc.Arbitrary<KeyValue> = fc.record({ key, value, createRevision: long, modRevision: long, lease: long });
+const keyValue: fc.Arbitrary<KeyValue> = fc.record({
+  key,
+  value,
+  createRevision: long,
+  modRevision: long,
+  lease: long,
+});
 
 /** As the generated code reads what we wrote. */
 const readTxn = (bytes: Uint8Array): Txn => {
@@ -57,10 +69,15 @@ const readTxn = (bytes: Uint8Array): Txn => {
 
 type WireOp = ReturnType<typeof fromBinary<typeof TxnRequestSchema>>['success'][number]['request'];
 const opOf = (request: WireOp): Op => {
-  if (request.case === 'requestPut') return { kind: 'put', key: keyText(request.value.key), value: request.value.value, lease: request.value.lease };
-  if (request.case !== 'requestRange' && request.case !== 'requestDeleteRange') throw new Error('an operation that we never send');
+  if (request.case === 'requestPut')
+    return { kind: 'put', key: keyText(request.value.key), value: request.value.value, lease: request.value.lease };
+  if (request.case !== 'requestRange' && request.case !== 'requestDeleteRange')
+    throw new Error('an operation that we never send');
   // The generated request to delete knows one key only; its end of a range has the same place as that of a read.
-  const asRange = request.case === 'requestRange' ? request.value : fromBinary(RangeRequestSchema, toBinary(DeleteRangeRequestSchema, request.value));
+  const asRange =
+    request.case === 'requestRange'
+      ? request.value
+      : fromBinary(RangeRequestSchema, toBinary(DeleteRangeRequestSchema, request.value));
   const { key: first, rangeEnd } = asRange;
   const end = rangeEnd.length === 0 ? {} : { through: keyText(rangeEnd.subarray(0, -1)) };
   if (request.case === 'requestRange') expect(request.value.limit).toBe(rangeEnd.length === 0 ? 0n : 1n);
@@ -89,20 +106,30 @@ describe('the answer to a transaction', () => {
 
   it('gives the revision and the first key of each get, in order', () => {
     fc.assert(
-      fc.property(fc.array(fc.option(keyValue, { nil: null }), { maxLength: 8 }), long, fc.boolean(), (found, revision, succeeded) => {
-        const gets: Op[] = found.flatMap((): Op[] => [
-          { kind: 'put', key: 'a', value: new Uint8Array() },
-          { kind: 'get', key: 'b' },
-        ]);
-        const responses = found.flatMap((kv) => [
-          // What etcd says about a put is in a field that the generated code does not know.
-          create(ResponseOpSchema),
-          create(ResponseOpSchema, { response: { case: 'responseRange', value: { kvs: kv === null ? [] : [wireKeyValue(kv)], count: 1n } } }),
-        ]);
-        const bytes = toBinary(TxnResponseSchema, create(TxnResponseSchema, { header: header(revision), succeeded, responses }));
-        const branches = succeeded ? { then: gets, otherwise: [] } : { then: [], otherwise: gets };
-        expect(decodeTxnResult(bytes, branches)).toEqual({ succeeded, revision, gets: found });
-      }),
+      fc.property(
+        fc.array(fc.option(keyValue, { nil: null }), { maxLength: 8 }),
+        long,
+        fc.boolean(),
+        (found, revision, succeeded) => {
+          const gets: Op[] = found.flatMap((): Op[] => [
+            { kind: 'put', key: 'a', value: new Uint8Array() },
+            { kind: 'get', key: 'b' },
+          ]);
+          const responses = found.flatMap((kv) => [
+            // What etcd says about a put is in a field that the generated code does not know.
+            create(ResponseOpSchema),
+            create(ResponseOpSchema, {
+              response: { case: 'responseRange', value: { kvs: kv === null ? [] : [wireKeyValue(kv)], count: 1n } },
+            }),
+          ]);
+          const bytes = toBinary(
+            TxnResponseSchema,
+            create(TxnResponseSchema, { header: header(revision), succeeded, responses }),
+          );
+          const branches = succeeded ? { then: gets, otherwise: [] } : { then: [], otherwise: gets };
+          expect(decodeTxnResult(bytes, branches)).toEqual({ succeeded, revision, gets: found });
+        },
+      ),
     );
   });
 
@@ -127,12 +154,30 @@ describe('the answer to a range', () => {
 describe('what a watch is told', () => {
   it('is read like the generated code writes it', () => {
     const event = fc.record({ kind: fc.constantFrom('put' as const, 'delete' as const), kv: keyValue });
-    const flags = fc.record({ created: fc.boolean(), canceled: fc.boolean(), fragment: fc.boolean(), cancelReason: fc.string({ unit: 'binary' }) });
+    const flags = fc.record({
+      created: fc.boolean(),
+      canceled: fc.boolean(),
+      fragment: fc.boolean(),
+      cancelReason: fc.string({ unit: 'binary' }),
+    });
     fc.assert(
       fc.property(fc.array(event, { maxLength: 10 }), flags, long, long, (events, rest, revision, compactRevision) => {
-        const wireEvents = events.map(({ kind, kv }) => ({ type: kind === 'delete' ? Event_EventType.DELETE : Event_EventType.PUT, kv: wireKeyValue(kv) }));
-        const message = create(WatchResponseSchema, { ...rest, header: { revision }, compactRevision, events: wireEvents });
-        expect(decodeWatchMessage(toBinary(WatchResponseSchema, message))).toEqual({ ...rest, revision, compactRevision, events });
+        const wireEvents = events.map(({ kind, kv }) => ({
+          type: kind === 'delete' ? Event_EventType.DELETE : Event_EventType.PUT,
+          kv: wireKeyValue(kv),
+        }));
+        const message = create(WatchResponseSchema, {
+          ...rest,
+          header: { revision },
+          compactRevision,
+          events: wireEvents,
+        });
+        expect(decodeWatchMessage(toBinary(WatchResponseSchema, message))).toEqual({
+          ...rest,
+          revision,
+          compactRevision,
+          events,
+        });
       }),
     );
   });

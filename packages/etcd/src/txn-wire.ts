@@ -6,11 +6,18 @@ import type { Compare, KeyValue, Op, RangeResult, TxnResult } from './api';
 import { keyText, prefixRange } from './key-range';
 import { bytesTag, createWireReader, createWireWriter, fieldSize, longSize, varintTag, type WireWriter } from './wire';
 
-export type Txn = { readonly compares: readonly Compare[]; readonly then: readonly Op[]; readonly otherwise: readonly Op[] };
+export type Txn = {
+  readonly compares: readonly Compare[];
+  readonly then: readonly Op[];
+  readonly otherwise: readonly Op[];
+};
 
 const TXN = { compare: bytesTag(1), then: bytesTag(2), otherwise: bytesTag(3) } as const;
 const OP = { range: bytesTag(1), put: bytesTag(2), deleteRange: bytesTag(3) } as const;
-const COMPARE = { 'create-revision': { target: 1, value: varintTag(5) }, 'mod-revision': { target: 2, value: varintTag(6) } } as const;
+const COMPARE = {
+  'create-revision': { target: 1, value: varintTag(5) },
+  'mod-revision': { target: 2, value: varintTag(6) },
+} as const;
 const LESS = 2;
 
 /** Room for tags, lengths and numbers of one comparison or operation. */
@@ -19,7 +26,10 @@ const OVERHEAD = 64;
 /** A TxnRequest. */
 export const encodeTxn = ({ compares, then, otherwise }: Txn): Buffer => {
   const writer = createWireWriter(
-    compares.reduce((sum, one) => sum + ('prefix' in one ? 2 * Buffer.byteLength(one.prefix) : Buffer.byteLength(one.key)) + OVERHEAD, 0) +
+    compares.reduce(
+      (sum, one) => sum + ('prefix' in one ? 2 * Buffer.byteLength(one.prefix) : Buffer.byteLength(one.key)) + OVERHEAD,
+      0,
+    ) +
       then.reduce((sum, op) => sum + roomOf(op), 0) +
       otherwise.reduce((sum, op) => sum + roomOf(op), 0),
   );
@@ -33,9 +43,14 @@ export const encodeTxn = ({ compares, then, otherwise }: Txn): Buffer => {
 };
 
 const roomOf = (op: Op): number =>
-  OVERHEAD + Buffer.byteLength(op.key) + (op.kind === 'put' ? op.value.length : op.through === undefined ? 0 : Buffer.byteLength(op.through));
+  OVERHEAD +
+  Buffer.byteLength(op.key) +
+  (op.kind === 'put' ? op.value.length : op.through === undefined ? 0 : Buffer.byteLength(op.through));
 
-const writeCompare = (to: WireWriter, { kind, key, equals }: Exclude<Compare, { kind: 'none-created-after' }>): void => {
+const writeCompare = (
+  to: WireWriter,
+  { kind, key, equals }: Exclude<Compare, { kind: 'none-created-after' }>,
+): void => {
   const { target, value } = COMPARE[kind];
   const length = Buffer.byteLength(key);
   to.varint(TXN.compare);
@@ -48,7 +63,10 @@ const writeCompare = (to: WireWriter, { kind, key, equals }: Exclude<Compare, { 
 };
 
 /** Every key of the range has a smaller create revision than the next one. */
-const writeNoneCreatedAfter = (to: WireWriter, { prefix, revision }: Extract<Compare, { kind: 'none-created-after' }>): void => {
+const writeNoneCreatedAfter = (
+  to: WireWriter,
+  { prefix, revision }: Extract<Compare, { kind: 'none-created-after' }>,
+): void => {
   const { key, rangeEnd } = prefixRange(prefix);
   const { target, value } = COMPARE['create-revision'];
   const next = revision + 1n;
@@ -91,10 +109,17 @@ const writePut = (to: WireWriter, branch: number, { key, value, lease = 0n }: Ex
 };
 
 /** One key, or all up to `through`: the first key behind that one is itself and a zero byte. */
-const writeRange = (to: WireWriter, branch: number, { kind, key, through }: Extract<Op, { kind: 'get' | 'delete' }>): void => {
+const writeRange = (
+  to: WireWriter,
+  branch: number,
+  { kind, key, through }: Extract<Op, { kind: 'get' | 'delete' }>,
+): void => {
   const length = Buffer.byteLength(key);
   const endLength = through === undefined ? 0 : Buffer.byteLength(through) + 1;
-  const inner = fieldSize(length) + (through === undefined ? 0 : fieldSize(endLength)) + (kind === 'get' && through !== undefined ? 2 : 0);
+  const inner =
+    fieldSize(length) +
+    (through === undefined ? 0 : fieldSize(endLength)) +
+    (kind === 'get' && through !== undefined ? 2 : 0);
   to.varint(branch);
   to.varint(fieldSize(inner));
   to.varint(kind === 'get' ? OP.range : OP.deleteRange);
@@ -119,7 +144,9 @@ export const decodeTxnResult = (bytes: Uint8Array, txn: Pick<Txn, 'then' | 'othe
     else if (field === 2) succeeded = reader.bool();
     else if (field === 3) answers.push(reader.bytes());
   }
-  const gets = (succeeded ? txn.then : txn.otherwise).flatMap((op, at) => (op.kind === 'get' ? [firstOf(answers[at])] : []));
+  const gets = (succeeded ? txn.then : txn.otherwise).flatMap((op, at) =>
+    op.kind === 'get' ? [firstOf(answers[at])] : [],
+  );
   return { succeeded, revision, gets };
 };
 
@@ -160,7 +187,8 @@ const firstOf = (answer: Uint8Array | undefined): KeyValue | null => {
   for (let field = op.next(); field !== 0; field = op.next()) {
     if (field !== 1) continue;
     const range = createWireReader(op.bytes());
-    for (let inner = range.next(); inner !== 0; inner = range.next()) if (inner === 2) return decodeKeyValue(range.bytes());
+    for (let inner = range.next(); inner !== 0; inner = range.next())
+      if (inner === 2) return decodeKeyValue(range.bytes());
   }
   return null;
 };

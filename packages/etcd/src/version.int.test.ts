@@ -25,11 +25,19 @@ describe('the version of etcd', () => {
 
   it('is refused by name below 3.5', async () => {
     const old = await script('old', 'echo "etcd Version: 3.4.23"');
-    await expect(etcdVersion(old)).rejects.toMatchObject({ code: 'ETCD_VERSION_UNSUPPORTED', data: { version: '3.4.23' } });
+    await expect(etcdVersion(old)).rejects.toMatchObject({
+      code: 'ETCD_VERSION_UNSUPPORTED',
+      data: { version: '3.4.23' },
+    });
   });
 
   it('is fine above', async () => {
-    expect(await etcdVersion(await script('new', 'echo "etcd Version: 3.6.0-rc.1"'))).toEqual({ text: '3.6.0-rc.1', major: 3, minor: 6, patch: 0 });
+    expect(await etcdVersion(await script('new', 'echo "etcd Version: 3.6.0-rc.1"'))).toEqual({
+      text: '3.6.0-rc.1',
+      major: 3,
+      minor: 6,
+      patch: 0,
+    });
   });
 
   it('is not found when the file is missing, cannot be run, or is something else', async () => {

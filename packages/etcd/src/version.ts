@@ -1,7 +1,12 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 
-export type EtcdVersion = { readonly text: string; readonly major: number; readonly minor: number; readonly patch: number };
+export type EtcdVersion = {
+  readonly text: string;
+  readonly major: number;
+  readonly minor: number;
+  readonly patch: number;
+};
 
 /** Oldest etcd that has pre-vote by default, learners without flags and transactions fast enough. */
 const MINIMUM = { major: 3, minor: 5 };
@@ -9,7 +14,10 @@ const MINIMUM = { major: 3, minor: 5 };
 /**
  * The version that a binary reports. Throws ETCD_NOT_FOUND when it cannot be run or does not say, ETCD_VERSION_UNSUPPORTED below 3.5.
  */
-export const etcdVersion = async (binary: string, options: { readonly signal?: AbortSignal } = {}): Promise<EtcdVersion> => {
+export const etcdVersion = async (
+  binary: string,
+  options: { readonly signal?: AbortSignal } = {},
+): Promise<EtcdVersion> => {
   const result = await exec(binary, ['--version'], { env: {}, ...options }).catch((cause: unknown) => {
     options.signal?.throwIfAborted();
     throw new AppError('ETCD_NOT_FOUND', { message: `cannot run ${binary}`, cause });
@@ -23,6 +31,9 @@ export const etcdVersion = async (binary: string, options: { readonly signal?: A
   const [, text = '', major, minor, patch] = match;
   const version = { text, major: Number(major), minor: Number(minor), patch: Number(patch) };
   if (version.major < MINIMUM.major || (version.major === MINIMUM.major && version.minor < MINIMUM.minor))
-    throw new AppError('ETCD_VERSION_UNSUPPORTED', { message: `${binary} is etcd ${text}, which is too old`, data: { version: text } });
+    throw new AppError('ETCD_VERSION_UNSUPPORTED', {
+      message: `${binary} is etcd ${text}, which is too old`,
+      data: { version: text },
+    });
   return version;
 };

@@ -1,6 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { crc32c } from './crc32c';
-import { encodeWalRecord, readNumbers, scanWalFile, skimRecords, varintField, WAL_RECORD, type WalEnd } from './wal-record';
+import {
+  encodeWalRecord,
+  readNumbers,
+  scanWalFile,
+  skimRecords,
+  varintField,
+  WAL_RECORD,
+  type WalEnd,
+} from './wal-record';
 
 const entry = (index: bigint, size = 20): Buffer =>
   Buffer.concat([varintField(2, 7n), varintField(3, index), Buffer.from([0x22, size]), Buffer.alloc(size, 0x41)]);
@@ -49,7 +57,10 @@ describe('records of the log', () => {
   ])('of which %s was written when the host died are dropped', (_title, kept) => {
     const whole = logOf([entry(1n), entry(2n, 120)], 0).bytes;
     const first = logOf([entry(1n)], 0).bytes.length;
-    expect(read(whole.subarray(0, first + kept))).toMatchObject({ indexes: [1n], end: { offset: first, isTorn: true } });
+    expect(read(whole.subarray(0, first + kept))).toMatchObject({
+      indexes: [1n],
+      end: { offset: first, isTorn: true },
+    });
   });
 
   it('of which a whole sector was never written are dropped', () => {
@@ -91,7 +102,9 @@ describe('a log that is skimmed', () => {
     const whole = logOf([entry(1n), entry(2n), entry(3n, 120), entry(4n, 120)]).bytes;
     const first = logOf([entry(1n)], 0).bytes.length;
     for (let from = first; from < whole.length - 4096; from += 1) {
-      const ends = [1, 2, 3, 4].map((count) => logOf([entry(1n), entry(2n), entry(3n, 120), entry(4n, 120)].slice(0, count), 0).bytes);
+      const ends = [1, 2, 3, 4].map(
+        (count) => logOf([entry(1n), entry(2n), entry(3n, 120), entry(4n, 120)].slice(0, count), 0).bytes,
+      );
       const torn = Buffer.from(whole).fill(0, from);
       const intact = ends.filter((bytes) => torn.subarray(0, bytes.length).equals(bytes)).length;
       expect([from, skim(torn).indexes.at(-1)]).toEqual([from, BigInt(intact)]);

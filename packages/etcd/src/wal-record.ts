@@ -18,7 +18,11 @@ const TYPE_TAG = 8;
 export type WalEnd = { readonly offset: number; readonly crc: number; readonly isTorn: boolean };
 
 /** Hands over each record of a file, in order. `crc` is that of the file before. Throws DATA_DIR_CORRUPT for a record that was whole once and is not now. */
-export const scanWalFile = (file: Uint8Array, crc: number, onRecord: (type: number, data: Uint8Array) => void): WalEnd => {
+export const scanWalFile = (
+  file: Uint8Array,
+  crc: number,
+  onRecord: (type: number, data: Uint8Array) => void,
+): WalEnd => {
   const bytes = Buffer.from(file.buffer, file.byteOffset, file.byteLength);
   let offset = 0;
   let sum = crc;
@@ -49,11 +53,13 @@ export type Skimmed = { readonly offset: number; readonly end: 'more' | 'zeros' 
  */
 export const skimRecords = (bytes: Buffer, onRecord: (type: number, data: Uint8Array) => void): Skimmed => {
   const { offset, end, telling, last, beforeLast } = walkFrames(bytes);
-  const recordAt = (at: number) => readRecord(bytes.subarray(at + FRAME_BYTES, at + FRAME_BYTES + readFrame(bytes, at).length));
+  const recordAt = (at: number) =>
+    readRecord(bytes.subarray(at + FRAME_BYTES, at + FRAME_BYTES + readFrame(bytes, at).length));
   for (const at of telling) {
     const record = recordAt(at);
     const before = end !== 'more' && at === last && beforeLast >= 0 ? recordAt(beforeLast) : null;
-    if (record === null || (before !== null && sumWith(record, before.crc) !== record.crc)) return { offset: at, end: 'nonsense' };
+    if (record === null || (before !== null && sumWith(record, before.crc) !== record.crc))
+      return { offset: at, end: 'nonsense' };
     onRecord(record.type, record.data);
   }
   return { offset, end };
@@ -96,7 +102,11 @@ const walkFrames = (bytes: Buffer) => {
 
 /** One record, framed, as it follows a log whose checksum is `crc`. */
 export const encodeWalRecord = (type: number, data: Uint8Array, crc: number): Buffer => {
-  const record = Buffer.concat([varintField(1, BigInt(type)), varintField(2, BigInt(crc32c(crc, data))), bytesField(3, data)]);
+  const record = Buffer.concat([
+    varintField(1, BigInt(type)),
+    varintField(2, BigInt(crc32c(crc, data))),
+    bytesField(3, data),
+  ]);
   const padding = (FRAME_BYTES - (record.length % FRAME_BYTES)) % FRAME_BYTES;
   const frame = Buffer.alloc(FRAME_BYTES);
   frame.writeBigUInt64LE(encodeFrameSize(record.length, padding));
@@ -115,9 +125,11 @@ const encodeFrameSize = (length: number, padding: number): bigint => {
 export const varintField = (field: number, value: bigint): Buffer => Buffer.from([varintTag(field), ...varint(value)]);
 
 /** The numbers of a protobuf message, by field; what is no number is left out. Null: this is no message. */
-export const readNumbers = (bytes: Uint8Array): ReadonlyMap<number, bigint> | null => readFields(bytes)?.numbers ?? null;
+export const readNumbers = (bytes: Uint8Array): ReadonlyMap<number, bigint> | null =>
+  readFields(bytes)?.numbers ?? null;
 
-const bytesField = (field: number, data: Uint8Array): Buffer => Buffer.concat([Buffer.from([bytesTag(field), ...varint(BigInt(data.length))]), data]);
+const bytesField = (field: number, data: Uint8Array): Buffer =>
+  Buffer.concat([Buffer.from([bytesTag(field), ...varint(BigInt(data.length))]), data]);
 
 const varint = (value: bigint): number[] => {
   const out: number[] = [];
@@ -143,7 +155,11 @@ const readRecord = (bytes: Uint8Array): { type: number; crc: number; data: Uint8
   const fields = readFields(bytes);
   const type = fields?.numbers.get(1);
   if (!fields || type === undefined) return null;
-  return { type: Number(type), crc: Number(fields.numbers.get(2) ?? 0n), data: fields.texts.get(3) ?? new Uint8Array() };
+  return {
+    type: Number(type),
+    crc: Number(fields.numbers.get(2) ?? 0n),
+    data: fields.texts.get(3) ?? new Uint8Array(),
+  };
 };
 
 type Fields = { readonly numbers: Map<number, bigint>; readonly texts: Map<number, Uint8Array> };

@@ -1,8 +1,8 @@
 import { cp, mkdtemp, open, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startPrivateEtcd } from './private-etcd';
 import { findEtcdTool, testPath } from './testing/etcd-binary';
 import { freeze, thaw } from './testing/freeze';
@@ -11,7 +11,10 @@ import { commitWalTail, lookAtWal, readWal, skimWal, type WalFacts, walDirOf } f
 import { encodeWalRecord, varintField, WAL_RECORD } from './wal-record';
 
 const NEVER = new AbortController().signal;
-const put = (key: string, value: string) => ({ compares: [], then: [{ kind: 'put' as const, key, value: Buffer.from(value) }] });
+const put = (key: string, value: string) => ({
+  compares: [],
+  then: [{ kind: 'put' as const, key, value: Buffer.from(value) }],
+});
 
 describe('the log of a leader that died with writes which its followers never saw', () => {
   let directory: string;
@@ -27,12 +30,16 @@ describe('the log of a leader that died with writes which its followers never sa
     if (!first) throw new Error('three members were started');
     for (let i = 0; i < 20; i += 1) await first.client.txn(put(`known/${i}`, 'x'));
     const { leaderId } = await first.client.status();
-    const statuses = await Promise.all(cluster.members.map(async (member) => ({ member, id: (await member.client.status()).memberId })));
+    const statuses = await Promise.all(
+      cluster.members.map(async (member) => ({ member, id: (await member.client.status()).memberId })),
+    );
     const leader = statuses.find(({ id }) => id === leaderId)?.member;
     if (!leader) throw new Error('one of them leads');
     const followers = cluster.members.filter((member) => member !== leader);
     for (const { process } of followers) await freeze(process().pid);
-    await expect(leader.client.txn(put('tail', 'unknown'), { timeoutMs: 1_000 })).rejects.toMatchObject({ data: { outcome: 'unknown' } });
+    await expect(leader.client.txn(put('tail', 'unknown'), { timeoutMs: 1_000 })).rejects.toMatchObject({
+      data: { outcome: 'unknown' },
+    });
     revision = (await leader.client.status()).revision;
     await leader.kill();
     for (const { process } of followers) thaw(process().pid);
@@ -49,7 +56,15 @@ describe('the log of a leader that died with writes which its followers never sa
     return join(directory, name);
   };
   const replay = async (dataDir: string) => {
-    const options = { binary: findEtcdTool('etcd'), path: testPath(), dataDir, directory, name: 'm0', logger: silentLogger, forceNewCluster: true };
+    const options = {
+      binary: findEtcdTool('etcd'),
+      path: testPath(),
+      dataDir,
+      directory,
+      name: 'm0',
+      logger: silentLogger,
+      forceNewCluster: true,
+    };
     const { client, stop } = await startPrivateEtcd(options, NEVER);
     try {
       return {
@@ -83,7 +98,12 @@ describe('the log of a leader that died with writes which its followers never sa
   it('keeps them once the log is marked as committed to its end', async () => {
     const dataDir = await copyTo('committed');
     const committed = await commitWalTail(dataDir);
-    expect(committed).toMatchObject({ commitIndex: facts.lastIndex, lastIndex: facts.lastIndex, lastTerm: facts.lastTerm, memberId: facts.memberId });
+    expect(committed).toMatchObject({
+      commitIndex: facts.lastIndex,
+      lastIndex: facts.lastIndex,
+      lastTerm: facts.lastTerm,
+      memberId: facts.memberId,
+    });
     expect(await commitWalTail(dataDir)).toMatchObject({ end: committed.end });
     expect(await replay(dataDir)).toEqual({ members: 1, revision: revision + 1n, tail: 'there' });
   });
@@ -95,7 +115,10 @@ describe('the log of a leader that died with writes which its followers never sa
     // The frame of a record of 600 bytes, of which none was written.
     await file.write(Buffer.from([0x58, 2, 0, 0, 0, 0, 0, 0]), 0, 8, end.offset);
     await file.close();
-    expect(await readWal(dataDir)).toMatchObject({ lastIndex: facts.lastIndex, end: { isTorn: true, offset: end.offset } });
+    expect(await readWal(dataDir)).toMatchObject({
+      lastIndex: facts.lastIndex,
+      end: { isTorn: true, offset: end.offset },
+    });
     expect(await skimWal(dataDir)).toMatchObject({ lastIndex: facts.lastIndex, isPlain: false });
     expect((await commitWalTail(dataDir)).end.isTorn).toBe(false);
     expect(await replay(dataDir)).toMatchObject({ tail: 'there' });
@@ -114,7 +137,8 @@ describe('the log of a leader that died with writes which its followers never sa
   it('is looked at without the files before its last entry, also where a newer one holds only an older snapshot', async () => {
     const dataDir = await copyTo('several');
     const { end } = await readWal(dataDir);
-    const named = (sequence: number) => join(walDirOf(dataDir), `${String(sequence).padStart(16, '0')}-${'0'.repeat(16)}.wal`);
+    const named = (sequence: number) =>
+      join(walDirOf(dataDir), `${String(sequence).padStart(16, '0')}-${'0'.repeat(16)}.wal`);
     await rename(end.file, named(1));
     await writeFile(named(0), Buffer.alloc(64, 0x11));
     await writeFile(named(2), encodeWalRecord(WAL_RECORD.snapshot, varintField(1, facts.lastIndex - 1n), end.crc));

@@ -5,7 +5,15 @@
 import { open, readdir, readFile, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { encodeWalRecord, readNumbers, scanWalFile, skimRecords, varintField, WAL_RECORD, type WalEnd } from './wal-record';
+import {
+  encodeWalRecord,
+  readNumbers,
+  scanWalFile,
+  skimRecords,
+  varintField,
+  WAL_RECORD,
+  type WalEnd,
+} from './wal-record';
 
 export type WalFacts = {
   readonly memberId: bigint;
@@ -75,7 +83,11 @@ export const lookAtWal = async (etcdDir: string): Promise<Omit<WalFacts, 'end'>>
 };
 
 type Numbers = ReturnType<typeof readNumbers>;
-type SkimmedFile = { readonly records: readonly { type: number; numbers: Numbers }[]; readonly isPlain: boolean; readonly writtenAtMs: number };
+type SkimmedFile = {
+  readonly records: readonly { type: number; numbers: Numbers }[];
+  readonly isPlain: boolean;
+  readonly writtenAtMs: number;
+};
 
 const skimFile = async (file: string): Promise<SkimmedFile> => {
   const records: SkimmedFile['records'][number][] = [];
@@ -86,7 +98,8 @@ const skimFile = async (file: string): Promise<SkimmedFile> => {
       const bytes = Buffer.concat([rest, buffer.subarray(0, bytesRead)]);
       const { offset, end } = skimRecords(bytes, (type, data) => records.push({ type, numbers: readNumbers(data) }));
       rest = bytes.subarray(offset);
-      if (end !== 'more' || bytesRead === 0) return { records, isPlain: end === 'zeros' || rest.length === 0, writtenAtMs: (await handle.stat()).mtimeMs };
+      if (end !== 'more' || bytesRead === 0)
+        return { records, isPlain: end === 'zeros' || rest.length === 0, writtenAtMs: (await handle.stat()).mtimeMs };
     }
   } finally {
     await handle.close();
@@ -96,7 +109,15 @@ const skimFile = async (file: string): Promise<SkimmedFile> => {
 const filesOf = async (directory: string): Promise<string[]> =>
   (await readdir(directory).catch(() => [])).filter((name) => /^[0-9a-f]{16}-[0-9a-f]{16}\.wal$/.test(name)).sort();
 
-const blank = (): Draft => ({ memberId: 0n, clusterId: 0n, term: 0n, vote: 0n, commitIndex: 0n, lastTerm: 0n, lastIndex: 0n });
+const blank = (): Draft => ({
+  memberId: 0n,
+  clusterId: 0n,
+  term: 0n,
+  vote: 0n,
+  commitIndex: 0n,
+  lastTerm: 0n,
+  lastIndex: 0n,
+});
 
 /**
  * Marks every entry of the log as committed. For a copy of the last survivor: an entry that a lost leader acknowledged may lie in this log as not
@@ -107,7 +128,11 @@ export const commitWalTail = async (etcdDir: string): Promise<WalFacts> => {
   const { file, offset, crc, isTorn } = facts.end;
   if (isTorn) await truncate(file, offset);
   if (facts.commitIndex >= facts.lastIndex) return facts;
-  const state = Buffer.concat([varintField(1, facts.term), varintField(2, facts.vote), varintField(3, facts.lastIndex)]);
+  const state = Buffer.concat([
+    varintField(1, facts.term),
+    varintField(2, facts.vote),
+    varintField(3, facts.lastIndex),
+  ]);
   const handle = await open(file, 'r+');
   try {
     const record = encodeWalRecord(WAL_RECORD.state, state, crc);
@@ -128,14 +153,20 @@ const scan = (bytes: Uint8Array, { file, crc, facts }: { file: string; crc: numb
 };
 
 const note = (facts: Draft, type: number, numbers: Numbers): void => {
-  if (numbers === null) throw new AppError('DATA_DIR_CORRUPT', { message: `cannot parse a write-ahead log record of type ${type}` });
+  if (numbers === null)
+    throw new AppError('DATA_DIR_CORRUPT', { message: `cannot parse a write-ahead log record of type ${type}` });
   const number = (field: number): bigint => numbers.get(field) ?? 0n;
   if (type === WAL_RECORD.metadata) Object.assign(facts, { memberId: number(1), clusterId: number(2) });
   if (type === WAL_RECORD.state) Object.assign(facts, { term: number(1), vote: number(2), commitIndex: number(3) });
   // A later entry with a lower index takes the place of all that followed it.
   if (type === WAL_RECORD.entry) Object.assign(facts, { lastTerm: number(2), lastIndex: number(3) });
-  if (type === WAL_RECORD.snapshot && number(1) > facts.lastIndex) Object.assign(facts, { lastIndex: number(1), lastTerm: number(2) });
+  if (type === WAL_RECORD.snapshot && number(1) > facts.lastIndex)
+    Object.assign(facts, { lastIndex: number(1), lastTerm: number(2) });
 };
 
 const damaged = (file: string, why: string, cause?: unknown): AppError =>
-  new AppError('DATA_DIR_CORRUPT', { message: `${file} is corrupt: ${why}`, ...(cause === undefined ? {} : { cause }), data: { file } });
+  new AppError('DATA_DIR_CORRUPT', {
+    message: `${file} is corrupt: ${why}`,
+    ...(cause === undefined ? {} : { cause }),
+    data: { file },
+  });

@@ -21,7 +21,8 @@ afterAll(async () => {
   await etcd?.stop();
 });
 
-const write = (key: string, value: string) => client.txn({ compares: [], then: [{ kind: 'put', key, value: bytes(value) }] });
+const write = (key: string, value: string) =>
+  client.txn({ compares: [], then: [{ kind: 'put', key, value: bytes(value) }] });
 const writeUntilDone = async (key: string, value: string) => {
   await expect
     .poll(
@@ -35,14 +36,24 @@ const writeUntilDone = async (key: string, value: string) => {
     .toBe(true);
 };
 
-type Collected = { readonly batches: WatchBatch[]; readonly events: () => WatchEvent[]; readonly stop: () => void; readonly done: Promise<void> };
+type Collected = {
+  readonly batches: WatchBatch[];
+  readonly events: () => WatchEvent[];
+  readonly stop: () => void;
+  readonly done: Promise<void>;
+};
 
 /** Watches in the background and keeps what it sees. `done` rejects with what the watch threw. */
 const collect = (from: EtcdClient, prefix: string, fromRevision?: bigint): Collected => {
   const abort = new AbortController();
   const batches: WatchBatch[] = [];
   const run = async () => {
-    for await (const batch of from.watch({ prefix, signal: abort.signal, ...(fromRevision === undefined ? {} : { fromRevision }) })) batches.push(batch);
+    for await (const batch of from.watch({
+      prefix,
+      signal: abort.signal,
+      ...(fromRevision === undefined ? {} : { fromRevision }),
+    }))
+      batches.push(batch);
   };
   return { batches, events: () => batches.flatMap((batch) => batch.events), stop: () => abort.abort(), done: run() };
 };
@@ -96,7 +107,11 @@ describe('a watch', () => {
 
   it('ends its stream when the consumer leaves the loop', async () => {
     const { revision } = await write('leave/a', '1');
-    for await (const batch of client.watch({ prefix: 'leave/', fromRevision: revision, signal: new AbortController().signal })) {
+    for await (const batch of client.watch({
+      prefix: 'leave/',
+      fromRevision: revision,
+      signal: new AbortController().signal,
+    })) {
       expect(batch.events).toHaveLength(1);
       break;
     }
@@ -147,7 +162,9 @@ describe('a watch over broken connections', () => {
     proxy.cutAfter([2_000_000, 2_500_000]);
     const seen = collect(behindProxy, 'large/', revision);
     await expect.poll(() => seen.events().length, { timeout: 15_000 }).toBeGreaterThanOrEqual(20);
-    expect(seen.events().map((event) => event.kv.key)).toEqual(Array.from({ length: 20 }, (_, index) => `large/${index}`));
+    expect(seen.events().map((event) => event.kv.key)).toEqual(
+      Array.from({ length: 20 }, (_, index) => `large/${index}`),
+    );
     seen.stop();
     await seen.done;
   }, 20_000);
@@ -182,7 +199,10 @@ describe('a watch on compacted history', () => {
     const now = (await write('compacted/a', '2')).revision;
     etcdctl(etcd.flags, 'compact', String(now));
     const seen = collect(client, 'compacted/', revision);
-    await expect(seen.done).rejects.toMatchObject({ code: 'TIMEOUT', data: { etcd: 'compacted', compactRevision: String(now) } });
+    await expect(seen.done).rejects.toMatchObject({
+      code: 'TIMEOUT',
+      data: { etcd: 'compacted', compactRevision: String(now) },
+    });
   });
 
   it('gives what is left when it begins behind the compaction', async () => {

@@ -16,7 +16,10 @@ const created = (revision: number): Response => ({ header: { revision: BigInt(re
 const progress = (revision: number): Response => ({ header: { revision: BigInt(revision) } });
 const events = (revision: number, ...modRevisions: readonly number[]): Response => ({
   header: { revision: BigInt(revision) },
-  events: modRevisions.map((modRevision) => ({ type: Event_EventType.PUT, kv: { key: keyBytes(`k${modRevision}`), modRevision: BigInt(modRevision) } })),
+  events: modRevisions.map((modRevision) => ({
+    type: Event_EventType.PUT,
+    kv: { key: keyBytes(`k${modRevision}`), modRevision: BigInt(modRevision) },
+  })),
 });
 const fragment = (response: Response): Response => ({ ...response, fragment: true });
 const broken = (details: string) => etcdError({ status: 14, details, method: 'Watch', effect: 'read' });
@@ -29,11 +32,13 @@ const scripted = (...scripts: readonly Script[]) => {
     streamOf: ((_method: unknown, _call: unknown, decode: (bytes: Uint8Array) => unknown) => {
       const script = scripts[asked.length];
       const messages = async function* () {
-        for (const response of script?.says ?? []) yield decode(toBinary(WatchResponseSchema, create(WatchResponseSchema, response)));
+        for (const response of script?.says ?? [])
+          yield decode(toBinary(WatchResponseSchema, create(WatchResponseSchema, response)));
         if (asked.length >= scripts.length) stop.abort();
         throw broken(script?.breaks ?? 'Connection dropped');
       };
-      const send = (request: MessageInitShape<typeof WatchRequestSchema>) => void asked.push(request.requestUnion?.value?.startRevision);
+      const send = (request: MessageInitShape<typeof WatchRequestSchema>) =>
+        void asked.push(request.requestUnion?.value?.startRevision);
       return { send, messages: messages(), cancel: () => undefined };
     }) as unknown as Transport['streamOf'],
   };
@@ -92,7 +97,10 @@ describe('what a watch hands out', () => {
   });
 
   it('is nothing of an answer whose fragments did not all arrive', async () => {
-    const test = scripted({ says: [created(9), fragment(events(12, 10, 11))] }, { says: [created(12), events(12, 10, 11, 12)] });
+    const test = scripted(
+      { says: [created(9), fragment(events(12, 10, 11))] },
+      { says: [created(12), events(12, 10, 11, 12)] },
+    );
     expect(await run(test, 10n)).toEqual([[10, 11, 12]]);
     expect(test.asked).toEqual([10n, 10n]);
   });
@@ -107,7 +115,10 @@ describe('a watch that etcd cancels', () => {
   const canceled = (cancelReason: string): Response => ({ canceled: true, cancelReason });
 
   it('goes on when the leader was lost', async () => {
-    const test = scripted({ says: [created(9), events(10, 10), canceled('etcdserver: no leader')] }, { says: [events(11, 11)] });
+    const test = scripted(
+      { says: [created(9), events(10, 10), canceled('etcdserver: no leader')] },
+      { says: [events(11, 11)] },
+    );
     expect(await run(test, 10n)).toEqual([[10], [11]]);
   });
 
@@ -118,7 +129,10 @@ describe('a watch that etcd cancels', () => {
 
   it('throws when its history is compacted', async () => {
     const test = scripted({ says: [created(90), { canceled: true, compactRevision: 80n }] });
-    await expect(run(test, 10n)).rejects.toMatchObject({ code: 'TIMEOUT', data: { etcd: 'compacted', compactRevision: '80' } });
+    await expect(run(test, 10n)).rejects.toMatchObject({
+      code: 'TIMEOUT',
+      data: { etcd: 'compacted', compactRevision: '80' },
+    });
   });
 
   it('throws on a learner, which serves no watches', async () => {

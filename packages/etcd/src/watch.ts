@@ -45,8 +45,16 @@ export const createWatch = (deps: { readonly transport: Pick<Transport, 'streamO
   };
 
 /** One stream, until it breaks. Moves the cursor before it hands a batch out, so that the next stream goes on behind it. */
-async function* watchOnce(transport: Pick<Transport, 'streamOf'>, options: WatchOptions, cursor: Cursor): AsyncGenerator<WatchBatch> {
-  const stream = transport.streamOf(Watch.method.watch, { signal: options.signal, effect: 'read', requireLeader: true }, decodeWatchMessage);
+async function* watchOnce(
+  transport: Pick<Transport, 'streamOf'>,
+  options: WatchOptions,
+  cursor: Cursor,
+): AsyncGenerator<WatchBatch> {
+  const stream = transport.streamOf(
+    Watch.method.watch,
+    { signal: options.signal, effect: 'read', requireLeader: true },
+    decodeWatchMessage,
+  );
   // Cancelling makes the iteration below fail; the caller then opens another stream.
   const created = setTimeout(stream.cancel, CREATED_WITHIN_MS);
   let fragments: readonly WatchEvent[] = [];
@@ -54,7 +62,12 @@ async function* watchOnce(transport: Pick<Transport, 'streamOf'>, options: Watch
     stream.send({
       requestUnion: {
         case: 'createRequest',
-        value: { ...prefixRange(options.prefix), startRevision: cursor.next ?? 0n, progressNotify: true, fragment: true },
+        value: {
+          ...prefixRange(options.prefix),
+          startRevision: cursor.next ?? 0n,
+          progressNotify: true,
+          fragment: true,
+        },
       },
     });
     for await (const response of stream.messages) {

@@ -106,7 +106,8 @@ class BufferReader implements WireReader {
     const value = this.#small();
     if (value <= Number.MAX_SAFE_INTEGER) return BigInt(value);
     let exact = 0n;
-    for (let read = from; read < this.#at; read += 1) exact |= BigInt((this.#buffer[read] ?? 0) & 0x7f) << BigInt(7 * (read - from));
+    for (let read = from; read < this.#at; read += 1)
+      exact |= BigInt((this.#buffer[read] ?? 0) & 0x7f) << BigInt(7 * (read - from));
     return exact;
   }
 
@@ -117,7 +118,8 @@ class BufferReader implements WireReader {
   bytes(): Uint8Array {
     this.#type = -1;
     const length = this.#small();
-    if (this.#at + length > this.#buffer.length) throw new RangeError('the protobuf message is truncated inside a field');
+    if (this.#at + length > this.#buffer.length)
+      throw new RangeError('the protobuf message is truncated inside a field');
     this.#at += length;
     return this.#buffer.subarray(this.#at - length, this.#at);
   }
@@ -137,6 +139,7 @@ class BufferReader implements WireReader {
     else if (this.#type === WIRE.bytes) this.bytes();
     else if (this.#type === WIRE.fixed64) this.#at += 8;
     else if (this.#type === WIRE.fixed32) this.#at += 4;
-    else if (this.#type !== -1) throw new RangeError(`the protobuf message has a field with the unknown wire type ${this.#type}`);
+    else if (this.#type !== -1)
+      throw new RangeError(`the protobuf message has a field with the unknown wire type ${this.#type}`);
   }
 }

@@ -9,7 +9,12 @@ const LOOKUP_TIMEOUT_MS = 3_000;
 const KEEP_MS = 24 * 3_600_000;
 const MAX_ADDRESSES_PER_NAME = 1_024;
 
-type Entry = { readonly seenAtMs: Map<string, number>; hasAnswer: boolean; lookedUpAtMs: number; pending: Promise<void> | null };
+type Entry = {
+  readonly seenAtMs: Map<string, number>;
+  hasAnswer: boolean;
+  lookedUpAtMs: number;
+  pending: Promise<void> | null;
+};
 type Lookup = (name: string) => Promise<readonly { readonly address: string }[]>;
 
 /** Whether `host` is a DNS name, and neither an IP address nor a network. */
@@ -21,7 +26,10 @@ export const isHostName = (host: string): boolean => isIP(host.split('/')[0] ?? 
  * @returns A function that resolves to the addresses that a name had in the last 24 hours. The list is empty if the name does
  * not exist, and null if the name service has not answered yet.
  */
-export const createAddressHistory = (clock: Pick<Clock, 'monotonic'>, lookUp: Lookup = (name) => lookup(name, { family: 4, all: true })) => {
+export const createAddressHistory = (
+  clock: Pick<Clock, 'monotonic'>,
+  lookUp: Lookup = (name) => lookup(name, { family: 4, all: true }),
+) => {
   const entries = new Map<string, Entry>();
   const refresh = async (name: string, entry: Entry): Promise<void> => {
     const { seenAtMs } = entry;
@@ -31,7 +39,8 @@ export const createAddressHistory = (clock: Pick<Clock, 'monotonic'>, lookUp: Lo
         seenAtMs.delete(address);
         seenAtMs.set(address, clock.monotonic());
       }
-      for (const [address, atMs] of seenAtMs) if (seenAtMs.size > MAX_ADDRESSES_PER_NAME || clock.monotonic() - atMs > KEEP_MS) seenAtMs.delete(address);
+      for (const [address, atMs] of seenAtMs)
+        if (seenAtMs.size > MAX_ADDRESSES_PER_NAME || clock.monotonic() - atMs > KEEP_MS) seenAtMs.delete(address);
       entry.hasAnswer = true;
     } catch (error) {
       entry.hasAnswer ||= (error as NodeJS.ErrnoException).code === 'ENOTFOUND';
@@ -40,11 +49,17 @@ export const createAddressHistory = (clock: Pick<Clock, 'monotonic'>, lookUp: Lo
     entry.pending = null;
   };
   return async (name: string, signal: AbortSignal): Promise<string[] | null> => {
-    const entry = entries.get(name) ?? { seenAtMs: new Map(), hasAnswer: false, lookedUpAtMs: Number.NEGATIVE_INFINITY, pending: null };
+    const entry = entries.get(name) ?? {
+      seenAtMs: new Map(),
+      hasAnswer: false,
+      lookedUpAtMs: Number.NEGATIVE_INFINITY,
+      pending: null,
+    };
     entries.set(name, entry);
     if (clock.monotonic() - entry.lookedUpAtMs >= LOOKUP_EVERY_MS) entry.pending ??= refresh(name, entry);
     // A lookup cannot be aborted. A late answer is used by the next call.
-    if (entry.pending !== null) await raceAbort(entry.pending, withTimeout(signal, LOOKUP_TIMEOUT_MS)).catch(() => signal.throwIfAborted());
+    if (entry.pending !== null)
+      await raceAbort(entry.pending, withTimeout(signal, LOOKUP_TIMEOUT_MS)).catch(() => signal.throwIfAborted());
     return entry.hasAnswer ? [...entry.seenAtMs.keys()].sort() : null;
   };
 };

@@ -9,7 +9,12 @@ import { AppError } from '@quorate/core/errors/app-error';
 export type Family = 4 | 6;
 
 /** An address of this host under which another one might reach it. */
-export type HostAddress = { readonly address: string; readonly family: Family; readonly prefix: number; readonly interfaceName: string };
+export type HostAddress = {
+  readonly address: string;
+  readonly family: Family;
+  readonly prefix: number;
+  readonly interfaceName: string;
+};
 
 export type SeenAddresses = {
   readonly addresses: readonly HostAddress[];
@@ -17,7 +22,9 @@ export type SeenAddresses = {
   readonly sources: Readonly<Record<Family, string | null>>;
 };
 
-type Interfaces = Readonly<Record<string, readonly Pick<NetworkInterfaceInfo, 'address' | 'cidr' | 'family' | 'internal'>[] | undefined>>;
+type Interfaces = Readonly<
+  Record<string, readonly Pick<NetworkInterfaceInfo, 'address' | 'cidr' | 'family' | 'internal'>[] | undefined>
+>;
 
 /** Bridges and tunnels of container engines and hypervisors: their addresses mean nothing on another host. */
 const VIRTUAL = /^(docker|br-|veth|virbr|cni|flannel|cali|podman|lxc|lxd|vmnet|tap|tun|wg|zt|tailscale|clat)/;
@@ -33,7 +40,11 @@ const FLEETING = IFA_F_TEMPORARY | IFA_F_DADFAILED | IFA_F_DEPRECATED | IFA_F_TE
 
 /** What the system says now. Sends nothing. */
 export const seeAddresses = async (): Promise<SeenAddresses> => {
-  const [v4, v6, flags] = await Promise.all([sourceOf(4), sourceOf(6), readFile('/proc/net/if_inet6', 'utf8').catch(() => '')]);
+  const [v4, v6, flags] = await Promise.all([
+    sourceOf(4),
+    sourceOf(6),
+    readFile('/proc/net/if_inet6', 'utf8').catch(() => ''),
+  ]);
   return { addresses: reachableOf(networkInterfaces(), fleetingIn(flags)), sources: { 4: v4, 6: v6 } };
 };
 
@@ -44,7 +55,12 @@ export const reachableOf = (interfaces: Interfaces, fleeting: ReadonlySet<string
       .filter(({ address, internal }) => !internal && !isLinkLocal(address) && !fleeting.has(address))
       .map(({ address, cidr, family }) => {
         const version: Family = family === 'IPv4' ? 4 : 6;
-        return { address, family: version, prefix: Number(cidr?.split('/')[1] ?? (version === 4 ? 32 : 128)), interfaceName };
+        return {
+          address,
+          family: version,
+          prefix: Number(cidr?.split('/')[1] ?? (version === 4 ? 32 : 128)),
+          interfaceName,
+        };
       }),
   );
 
@@ -103,11 +119,14 @@ const blockOf = (...subnets: readonly [string, number, 'ipv4' | 'ipv6'][]): Bloc
   for (const subnet of subnets) block.addSubnet(...subnet);
   return block;
 };
-const isIn = (block: BlockList, address: string): boolean => block.check(address, isIP(address) === 6 ? 'ipv6' : 'ipv4');
+const isIn = (block: BlockList, address: string): boolean =>
+  block.check(address, isIP(address) === 6 ? 'ipv6' : 'ipv4');
 
 /** Valid on one cable; 192.0.0.0/24 is what an IPv6-only host shows to programs that know IPv4 alone. */
-const isLinkLocal = (address: string): boolean => isIn(blockOf(['169.254.0.0', 16, 'ipv4'], ['192.0.0.0', 24, 'ipv4'], ['fe80::', 10, 'ipv6']), address);
-const isUniqueLocal = (address: string): boolean => isIP(address) === 6 && isIn(blockOf(['fc00::', 7, 'ipv6']), address);
+const isLinkLocal = (address: string): boolean =>
+  isIn(blockOf(['169.254.0.0', 16, 'ipv4'], ['192.0.0.0', 24, 'ipv4'], ['fe80::', 10, 'ipv6']), address);
+const isUniqueLocal = (address: string): boolean =>
+  isIP(address) === 6 && isIn(blockOf(['fc00::', 7, 'ipv6']), address);
 
 /** Host (without brackets) and port. */
 export type Endpoint = { readonly host: string; readonly port: number };
@@ -115,8 +134,19 @@ export type Endpoint = { readonly host: string; readonly port: number };
 /** Reads an https URL of host and port alone, as peer and replica URLs are. Throws INVALID_INPUT. */
 export const parseEndpointUrl = (text: string, defaultPort = 443): Endpoint => {
   const url = URL.canParse(text) ? new URL(text) : null;
-  if (url === null || url.protocol !== 'https:' || url.pathname !== '/' || url.search !== '' || url.hash !== '' || url.username !== '' || url.hostname === '')
-    throw new AppError('INVALID_INPUT', { message: `"${text}" must have the form https://host:port`, data: { url: text } });
+  if (
+    url === null ||
+    url.protocol !== 'https:' ||
+    url.pathname !== '/' ||
+    url.search !== '' ||
+    url.hash !== '' ||
+    url.username !== '' ||
+    url.hostname === ''
+  )
+    throw new AppError('INVALID_INPUT', {
+      message: `"${text}" must have the form https://host:port`,
+      data: { url: text },
+    });
   return { host: withoutBrackets(url.hostname), port: url.port === '' ? defaultPort : Number(url.port) };
 };
 

@@ -12,11 +12,19 @@ const ESTABLISHED = '01';
 export const createDeadConnections = () => {
   let sound = '';
   return async (port: number): Promise<boolean> => {
-    const present = new Set(Object.values(networkInterfaces()).flatMap((entries) => (entries ?? []).map(({ address }) => address)));
+    const present = new Set(
+      Object.values(networkInterfaces()).flatMap((entries) => (entries ?? []).map(({ address }) => address)),
+    );
     const addresses = [...present].join(' ');
     if (addresses === sound) return false;
-    const tables = await Promise.all(['/proc/net/tcp', '/proc/net/tcp6'].map((file) => readFile(file, 'utf8').catch(() => '')));
-    const doubtful = new Set(tables.flatMap((table) => localAddresses(table, port)).filter((address) => !present.has(address) && !address.startsWith('127.')));
+    const tables = await Promise.all(
+      ['/proc/net/tcp', '/proc/net/tcp6'].map((file) => readFile(file, 'utf8').catch(() => '')),
+    );
+    const doubtful = new Set(
+      tables
+        .flatMap((table) => localAddresses(table, port))
+        .filter((address) => !present.has(address) && !address.startsWith('127.')),
+    );
     sound = doubtful.size === 0 ? addresses : '';
     for (const address of doubtful) if (!(await isOwnAddress(address))) return true;
     return false;

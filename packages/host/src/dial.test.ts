@@ -50,13 +50,18 @@ describe('dialBack and listenNonce', () => {
     await close();
     expect(await dialBack({ host: HOST, port, nonce: 'abc' })).toEqual({ ok: false, reason: 'refused' });
     const silent = await serve(() => undefined);
-    expect(await dialBack({ host: HOST, port: silent, nonce: 'abc', timeoutMs: 50 })).toEqual({ ok: false, reason: 'timeout' });
+    expect(await dialBack({ host: HOST, port: silent, nonce: 'abc', timeoutMs: 50 })).toEqual({
+      ok: false,
+      reason: 'timeout',
+    });
     expect(await dialBack({ host: HOST, port: silent, nonce: null })).toMatchObject({ ok: true });
   });
 
   it('answer many diallers, also those that send something or hang up', async () => {
     const { port } = await answer('abc');
-    const rude = net.connect({ host: HOST, port }, () => rude.write('GET / HTTP/1.1\r\n\r\n', () => rude.resetAndDestroy()));
+    const rude = net.connect({ host: HOST, port }, () =>
+      rude.write('GET / HTTP/1.1\r\n\r\n', () => rude.resetAndDestroy()),
+    );
     rude.on('error', () => undefined);
     const outcomes = await Promise.all(Array.from({ length: 10 }, () => dialBack({ host: HOST, port, nonce: 'abc' })));
     expect(outcomes.every((outcome) => outcome.ok)).toBe(true);
@@ -75,7 +80,9 @@ describe('listenNonce', () => {
   it('says that the port is in use, or that the address is not ours', async () => {
     const { port } = await answer('abc');
     expect(await listenNonce({ host: HOST, port, nonce: 'x' })).toEqual({ inUse: true });
-    await expect(listenNonce({ host: '192.0.2.1', port: 0, nonce: 'x' })).rejects.toMatchObject({ code: 'LISTEN_FAILED' });
+    await expect(listenNonce({ host: '192.0.2.1', port: 0, nonce: 'x' })).rejects.toMatchObject({
+      code: 'LISTEN_FAILED',
+    });
   });
 
   it('frees the port when closed, with connections open or not', async () => {
@@ -100,6 +107,9 @@ describe('measureTcpRtt', () => {
   it('says why it cannot', async () => {
     const { port, close } = await answer('abc');
     await close();
-    await expect(measureTcpRtt({ host: HOST, port })).rejects.toMatchObject({ code: 'DAEMON_UNREACHABLE', data: { reason: 'refused' } });
+    await expect(measureTcpRtt({ host: HOST, port })).rejects.toMatchObject({
+      code: 'DAEMON_UNREACHABLE',
+      data: { reason: 'refused' },
+    });
   });
 });

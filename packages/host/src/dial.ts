@@ -12,7 +12,9 @@ import { bindableHost } from './bindable';
 import { probeTcp } from './tcp';
 
 /** `wrong-host`: something answers there, but not with the nonce. */
-export type DialBack = { readonly ok: true; readonly rttMs: number } | { readonly ok: false; readonly reason: SocketFailure | 'wrong-host' };
+export type DialBack =
+  | { readonly ok: true; readonly rttMs: number }
+  | { readonly ok: false; readonly reason: SocketFailure | 'wrong-host' };
 
 /** Connects and expects the nonce; with null it is enough that the port accepts. Rejects only with `signal.reason`. `timeoutMs` defaults to 3,000. */
 export const dialBack = async (target: {
@@ -38,7 +40,11 @@ export type NonceListener =
  * Listens until closed and answers every connection with the nonce line, whatever it says. Port 0 takes a free one.
  * Throws LISTEN_FAILED when the address is not one of this host's or may not be used.
  */
-export const listenNonce = async (where: { readonly host: string; readonly port: number; readonly nonce: string }): Promise<NonceListener> => {
+export const listenNonce = async (where: {
+  readonly host: string;
+  readonly port: number;
+  readonly nonce: string;
+}): Promise<NonceListener> => {
   const host = await bindableHost(where.host);
   const open = new Set<net.Socket>();
   const server = net.createServer((socket) => {

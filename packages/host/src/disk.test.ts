@@ -26,7 +26,10 @@ describe('measureFsync', () => {
   });
 
   it('says which directory cannot be written', async () => {
-    await expect(measureFsync(join(dir, 'missing'))).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT', data: { dir: join(dir, 'missing') } });
+    await expect(measureFsync(join(dir, 'missing'))).rejects.toMatchObject({
+      code: 'DATA_DIR_CORRUPT',
+      data: { dir: join(dir, 'missing') },
+    });
   });
 });
 

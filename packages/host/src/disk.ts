@@ -10,7 +10,10 @@ const BLOCK_BYTES = 4_096;
 export type FsyncLatency = { readonly p50Ms: number; readonly p99Ms: number; readonly samples: number };
 
 /** Milliseconds that appending 4 KiB and fdatasync take in a directory. The file is removed afterwards. Throws DATA_DIR_CORRUPT when the directory cannot be written. */
-export const measureFsync = async (dir: string, options: { readonly samples?: number; readonly signal?: AbortSignal } = {}): Promise<FsyncLatency> => {
+export const measureFsync = async (
+  dir: string,
+  options: { readonly samples?: number; readonly signal?: AbortSignal } = {},
+): Promise<FsyncLatency> => {
   const { samples = 30, signal } = options;
   const path = join(dir, `.fsync-${process.pid}-${randomBytes(6).toString('hex')}.tmp`);
   const block = randomBytes(BLOCK_BYTES);
@@ -68,7 +71,8 @@ export const mountPointOf = async (path: string): Promise<string> => {
 };
 
 /** Whether both (existing) paths lie on one file system. */
-export const isSameFileSystem = async (one: string, other: string): Promise<boolean> => (await stat(one)).dev === (await stat(other)).dev;
+export const isSameFileSystem = async (one: string, other: string): Promise<boolean> =>
+  (await stat(one)).dev === (await stat(other)).dev;
 
 /** How much room the disk of a directory has. A read-only one is told by what the system says to somebody who wants to write. */
 export const lookAtDisk = async (dir: string) => {
@@ -78,5 +82,11 @@ export const lookAtDisk = async (dir: string) => {
     (error: NodeJS.ErrnoException) => error.code,
   );
   // Some file systems do not count files.
-  return { device: dev, totalBytes: blocks * bsize, freeBytes: bavail * bsize, freeFiles: files === 0 ? null : ffree, isReadOnly: refusal === 'EROFS' };
+  return {
+    device: dev,
+    totalBytes: blocks * bsize,
+    freeBytes: bavail * bsize,
+    freeFiles: files === 0 ? null : ffree,
+    isReadOnly: refusal === 'EROFS',
+  };
 };

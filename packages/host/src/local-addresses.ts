@@ -10,7 +10,9 @@ import { networkInterfaces } from 'node:os';
  */
 export const localIpv4Networks = async (): Promise<string[]> => {
   const routed = localRoutesIn(await readFile('/proc/net/fib_trie', 'utf8').catch(() => ''));
-  const assigned = Object.values(networkInterfaces()).flatMap((entries = []) => entries.filter(({ family }) => family === 'IPv4'));
+  const assigned = Object.values(networkInterfaces()).flatMap((entries = []) =>
+    entries.filter(({ family }) => family === 'IPv4'),
+  );
   const all = new Set([...routed, ...assigned.map(({ address }) => `${address}/32`)]);
   return [...all].filter((network) => !network.startsWith('127.')).sort();
 };
@@ -20,4 +22,6 @@ export const localRoutesIn = (trie: string): string[] =>
   trie
     .split('|-- ')
     .slice(1)
-    .flatMap((leaf) => [...leaf.matchAll(/\/(\d+) \w+ LOCAL/g)].map(([, prefix]) => `${leaf.slice(0, leaf.indexOf('\n'))}/${prefix}`));
+    .flatMap((leaf) =>
+      [...leaf.matchAll(/\/(\d+) \w+ LOCAL/g)].map(([, prefix]) => `${leaf.slice(0, leaf.indexOf('\n'))}/${prefix}`),
+    );

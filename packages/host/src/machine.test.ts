@@ -27,7 +27,10 @@ describe('a machine', () => {
     await card('eth0', '52:54:00:00:00:01');
     await card('br0', '52:54:00:00:00:02', false);
     const found = await read();
-    expect(found).toEqual({ id: expect.stringMatching(/^[0-9a-f]{16}$/), cards: [expect.stringMatching(/^[0-9a-f]{16}$/)] });
+    expect(found).toEqual({
+      id: expect.stringMatching(/^[0-9a-f]{16}$/),
+      cards: [expect.stringMatching(/^[0-9a-f]{16}$/)],
+    });
     expect(JSON.stringify(found)).not.toMatch(/aaaa|52:54/);
   });
 

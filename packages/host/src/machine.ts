@@ -12,7 +12,12 @@ export const MachineSchema = z.object({ id: z.string().nullable(), cards: z.arra
 export type Machine = z.output<typeof MachineSchema>;
 
 /** As Docker, Podman and Kubernetes leave them. */
-const CONTAINER_SIGNS = ['.dockerenv', 'run/.containerenv', 'run/secrets/kubernetes.io', 'var/run/secrets/kubernetes.io'];
+const CONTAINER_SIGNS = [
+  '.dockerenv',
+  'run/.containerenv',
+  'run/secrets/kubernetes.io',
+  'var/run/secrets/kubernetes.io',
+];
 
 /** Null where that tells nothing. `root`: of the file system. */
 export const readMachine = async (root = '/'): Promise<Machine | null> => {
@@ -27,7 +32,8 @@ export const readMachine = async (root = '/'): Promise<Machine | null> => {
       () => false,
     );
     const address = await read(join(net, name, 'address'));
-    if (isCard && address !== null && (await read(join(net, name, 'addr_assign_type'))) === '0') cards.push(digest(address));
+    if (isCard && address !== null && (await read(join(net, name, 'addr_assign_type'))) === '0')
+      cards.push(digest(address));
   }
   // "uninitialized" until systemd has made one.
   return { id: id !== null && /^[0-9a-f]{32}$/.test(id) ? digest(id) : null, cards: cards.sort() };
@@ -60,4 +66,5 @@ const read = (file: string): Promise<string | null> =>
   );
 
 // terminology-ignore: this label is an input of stored host fingerprints.
-const digest = (text: string): string => createHash('sha256').update(`quorate machine ${text}`).digest('hex').slice(0, 16);
+const digest = (text: string): string =>
+  createHash('sha256').update(`quorate machine ${text}`).digest('hex').slice(0, 16);

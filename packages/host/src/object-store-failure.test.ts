@@ -8,9 +8,24 @@ const answer = (name: string, httpStatusCode: number, message = 'as the store sa
 
 describe('what an object store refuses', () => {
   it.each([
-    ['InvalidAccessKeyId', 403, 'OBJECT_STORE_DENIED', 's3.example.com denied access to bucket backups: InvalidAccessKeyId'],
-    ['SomethingOfItsOwn', 401, 'OBJECT_STORE_DENIED', 's3.example.com denied access to bucket backups: SomethingOfItsOwn'],
-    ['RequestTimeTooSkewed', 403, 'OBJECT_STORE_DENIED', expect.stringContaining('the clocks of this host and the object store differ')],
+    [
+      'InvalidAccessKeyId',
+      403,
+      'OBJECT_STORE_DENIED',
+      's3.example.com denied access to bucket backups: InvalidAccessKeyId',
+    ],
+    [
+      'SomethingOfItsOwn',
+      401,
+      'OBJECT_STORE_DENIED',
+      's3.example.com denied access to bucket backups: SomethingOfItsOwn',
+    ],
+    [
+      'RequestTimeTooSkewed',
+      403,
+      'OBJECT_STORE_DENIED',
+      expect.stringContaining('the clocks of this host and the object store differ'),
+    ],
     [
       'AuthorizationHeaderMalformed',
       400,
@@ -33,7 +48,10 @@ describe('what an object store refuses', () => {
       code: 'OBJECT_STORE_UNREACHABLE',
       message: 's3.example.com did not respond: ECONNREFUSED, connect ECONNREFUSED 10.0.0.1:9000',
     });
-    expect(toStoreFailure(null, at)).toMatchObject({ code: 'OBJECT_STORE_UNREACHABLE', message: 's3.example.com did not respond: no connection' });
+    expect(toStoreFailure(null, at)).toMatchObject({
+      code: 'OBJECT_STORE_UNREACHABLE',
+      message: 's3.example.com did not respond: no connection',
+    });
   });
 
   it('stays what it is when it is ours', () => {
@@ -44,12 +62,19 @@ describe('what an object store refuses', () => {
 
 describe('what is not there', () => {
   it('is an object, not a bucket', () => {
-    expect([isMissing(answer('NoSuchKey', 404)), isMissing(answer('NotFound', 404)), isMissing(answer('NoSuchBucket', 404))]).toEqual([true, true, false]);
+    expect([
+      isMissing(answer('NoSuchKey', 404)),
+      isMissing(answer('NotFound', 404)),
+      isMissing(answer('NoSuchBucket', 404)),
+    ]).toEqual([true, true, false]);
     expect(isMissing(answer('AccessDenied', 403))).toBe(false);
   });
 
   it('may be a call that a small store does not know', () => {
-    expect([isNotOffered(answer('NotImplemented', 501)), isNotOffered(answer('MethodNotAllowed', 405))]).toEqual([true, true]);
+    expect([isNotOffered(answer('NotImplemented', 501)), isNotOffered(answer('MethodNotAllowed', 405))]).toEqual([
+      true,
+      true,
+    ]);
     expect(isNotOffered(answer('AccessDenied', 403))).toBe(false);
   });
 });

@@ -3,11 +3,11 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import { formatTime } from '@quorate/core/text/format';
-import { z } from 'zod';
 import { describeCertificateFailure } from '@quorate/kit/certificate-failure';
 import { isProxyFailure } from '@quorate/kit/proxy-request';
 import { describeProxy, type ForwardProxy } from '@quorate/kit/proxy-settings';
 import { parseRetryAfter } from '@quorate/kit/retry-after';
+import { z } from 'zod';
 
 const CODES: Readonly<Record<string, ErrorCode>> = {
   AccessDenied: 'OBJECT_STORE_DENIED',
@@ -28,7 +28,11 @@ const CODES: Readonly<Record<string, ErrorCode>> = {
   XMinioAdminBucketQuotaExceeded: 'OBJECT_STORE_FULL',
   XMinioStorageFull: 'OBJECT_STORE_FULL',
 };
-const BY_STATUS: Readonly<Record<number, ErrorCode>> = { 401: 'OBJECT_STORE_DENIED', 403: 'OBJECT_STORE_DENIED', 507: 'OBJECT_STORE_FULL' };
+const BY_STATUS: Readonly<Record<number, ErrorCode>> = {
+  401: 'OBJECT_STORE_DENIED',
+  403: 'OBJECT_STORE_DENIED',
+  507: 'OBJECT_STORE_FULL',
+};
 const BUSY = new Set([408, 425, 429]);
 
 const FailureSchema = z.object({
@@ -42,7 +46,8 @@ const FailureSchema = z.object({
 });
 
 /** The status of an answer; null: there was none. */
-export const statusOf = (error: unknown): number | null => FailureSchema.safeParse(error).data?.$metadata?.httpStatusCode ?? null;
+export const statusOf = (error: unknown): number | null =>
+  FailureSchema.safeParse(error).data?.$metadata?.httpStatusCode ?? null;
 
 /** True when what was asked for is not there. A bucket that is not there is another matter. */
 export const isMissing = (error: unknown): boolean => {
@@ -67,7 +72,12 @@ type Store = {
 /** OBJECT_STORE_DENIED, BUCKET_MISSING, OBJECT_STORE_FULL, OBJECT_STORE_UNREACHABLE, or OBJECT_STORE_REFUSED with the word of the store; what is ours already stays as it is. */
 export const toStoreFailure = (error: unknown, store: Store): AppError => {
   const { host, bucket, proxy } = store;
-  if (isProxyFailure(error)) return new AppError('OBJECT_STORE_UNREACHABLE', { message: error.message, hint: error.hint, data: { host, bucket } });
+  if (isProxyFailure(error))
+    return new AppError('OBJECT_STORE_UNREACHABLE', {
+      message: error.message,
+      hint: error.hint,
+      data: { host, bucket },
+    });
   if (error instanceof AppError) return error;
   const failure = FailureSchema.safeParse(error).data;
   const { name = '', message = '', code: word, $response } = failure ?? {};
@@ -76,20 +86,32 @@ export const toStoreFailure = (error: unknown, store: Store): AppError => {
   const make = (code: ErrorCode, said: string, hint?: string): AppError =>
     new AppError(code, { message: said, cause: error, data, ...(hint === undefined ? {} : { hint }) });
   const mismatch = failure === undefined ? null : (findClockSkew(failure) ?? findRegionMismatch(failure, store.region));
-  if (mismatch !== null) return make('OBJECT_STORE_DENIED', `${host} rejected a request for bucket ${bucket}: ${mismatch.reason} (${name})`, mismatch.hint);
+  if (mismatch !== null)
+    return make(
+      'OBJECT_STORE_DENIED',
+      `${host} rejected a request for bucket ${bucket}: ${mismatch.reason} (${name})`,
+      mismatch.hint,
+    );
   const known = CODES[name] ?? (status === null ? undefined : BY_STATUS[status]);
   if (known !== undefined) return make(known, words[known]?.({ host, bucket, why: name }) ?? name, HINTS[name]);
   const destination = proxy === null ? host : `${host} through ${describeProxy(proxy)}`;
   const certificate = describeCertificateFailure(error, { key: 'workers.backup.s3.ca_file', isSet: store.hasCaFile });
   if (certificate !== null) return make('OBJECT_STORE_UNREACHABLE', `cannot verify ${destination}: ${certificate}`);
-  if (status === null) return make('OBJECT_STORE_UNREACHABLE', `${destination} did not respond: ${(word ?? name) || 'no connection'}${brief(message)}`);
-  if (status >= 500 || BUSY.has(status)) return make('OBJECT_STORE_UNREACHABLE', `${host} is temporarily unavailable (status ${status}, ${name})`);
+  if (status === null)
+    return make(
+      'OBJECT_STORE_UNREACHABLE',
+      `${destination} did not respond: ${(word ?? name) || 'no connection'}${brief(message)}`,
+    );
+  if (status >= 500 || BUSY.has(status))
+    return make('OBJECT_STORE_UNREACHABLE', `${host} is temporarily unavailable (status ${status}, ${name})`);
   return make('OBJECT_STORE_REFUSED', `${host} rejected the request: ${name}${brief(message)}`);
 };
 
 const HINTS: Readonly<Record<string, string>> = {
-  InvalidAccessKeyId: 'The object store does not recognize this access key. Check workers.backup.s3.access_key_id and workers.backup.s3.endpoint.',
-  SignatureDoesNotMatch: 'The secret key does not match the access key. Check workers.backup.s3.secret_access_key or secret_access_key_path.',
+  InvalidAccessKeyId:
+    'The object store does not recognize this access key. Check workers.backup.s3.access_key_id and workers.backup.s3.endpoint.',
+  SignatureDoesNotMatch:
+    'The secret key does not match the access key. Check workers.backup.s3.secret_access_key or secret_access_key_path.',
 };
 
 type Failure = z.output<typeof FailureSchema>;
@@ -110,7 +132,10 @@ const findClockSkew = ({ name, $response }: Failure): Mismatch | null => {
 };
 
 /** AWS names the bucket's region in a header, even in a response without a body. Other stores name it in the body. */
-const findRegionMismatch = ({ name, message, Region, $response, $metadata }: Failure, configured: string): Mismatch | null => {
+const findRegionMismatch = (
+  { name, message, Region, $response, $metadata }: Failure,
+  configured: string,
+): Mismatch | null => {
   const named = Region ?? $response?.headers['x-amz-bucket-region'];
   const isRejected = $metadata?.httpStatusCode === 301 || $metadata?.httpStatusCode === 400;
   if (isRejected && typeof named === 'string' && /^[\w-]{1,64}$/.test(named) && named !== configured)
@@ -125,7 +150,9 @@ const findRegionMismatch = ({ name, message, Region, $response, $metadata }: Fai
   };
 };
 
-const words: Partial<Record<ErrorCode, (at: { readonly host: string; readonly bucket: string; readonly why: string }) => string>> = {
+const words: Partial<
+  Record<ErrorCode, (at: { readonly host: string; readonly bucket: string; readonly why: string }) => string>
+> = {
   OBJECT_STORE_DENIED: ({ host, bucket, why }) => `${host} denied access to bucket ${bucket}: ${why}`,
   BUCKET_MISSING: ({ host, bucket, why }) => `bucket ${bucket} was not found on ${host}: ${why}`,
   OBJECT_STORE_FULL: ({ host, bucket, why }) => `bucket ${bucket} on ${host} is full: ${why}`,

@@ -2,15 +2,16 @@
 import { once } from 'node:events';
 import { createServer, type OutgoingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { describe, expect, it, onTestFinished } from 'vitest';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { openPass } from '@quorate/kit/testing/open-pass';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { openObjectStore } from './object-store';
 
 type Reply = { readonly status: number; readonly headers?: OutgoingHttpHeaders; readonly body?: string };
 
 const signal = openPass(new AbortController().signal);
-const errorBody = (code: string, more = ''): string => `<Error><Code>${code}</Code><Message>rejected</Message>${more}</Error>`;
+const errorBody = (code: string, more = ''): string =>
+  `<Error><Code>${code}</Code><Message>rejected</Message>${more}</Error>`;
 
 const openStore = async (reply: () => Reply) => {
   const server = createServer((request, response) => {
@@ -21,7 +22,15 @@ const openStore = async (reply: () => Reply) => {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const keys = { accessKeyId: 'a', secretAccessKey: 'b' };
-  const store = await openObjectStore({ ...keys, endpoint, bucket: 'backups', region: 'us-east-1', pathStyle: true, caPem: null, proxySettings: DIRECT });
+  const store = await openObjectStore({
+    ...keys,
+    endpoint,
+    bucket: 'backups',
+    region: 'us-east-1',
+    pathStyle: true,
+    caPem: null,
+    proxySettings: DIRECT,
+  });
   onTestFinished(() => {
     store.close();
     server.close();
@@ -34,7 +43,8 @@ describe('Retry-After from an object store', { timeout: 60_000 }, () => {
     // The store is busy for eight seconds and rejects any earlier retry permanently.
     let readyAtMs: number | null = null;
     const store = await openStore(() => {
-      if (readyAtMs !== null) return performance.now() >= readyAtMs ? { status: 200 } : { status: 403, body: errorBody('AccessDenied') };
+      if (readyAtMs !== null)
+        return performance.now() >= readyAtMs ? { status: 200 } : { status: 403, body: errorBody('AccessDenied') };
       readyAtMs = performance.now() + 7_900;
       return { status: 503, headers: { 'retry-after': '8' }, body: errorBody('SlowDown') };
     });
@@ -48,15 +58,24 @@ describe('Retry-After from an object store', { timeout: 60_000 }, () => {
       return { status: 429, headers: { 'retry-after': '900' }, body: errorBody('SlowDown') };
     });
     const retryAfterMs = expect.toSatisfy((ms: number) => ms > 60_000 && ms <= 900_000);
-    await expect(store.putText('a', 'b', signal)).rejects.toMatchObject({ code: 'OBJECT_STORE_UNREACHABLE', data: { retryAfterMs } });
+    await expect(store.putText('a', 'b', signal)).rejects.toMatchObject({
+      code: 'OBJECT_STORE_UNREACHABLE',
+      data: { retryAfterMs },
+    });
     expect(requests).toBe(1);
   });
 });
 
 describe('a rejection by an object store', { timeout: 60_000 }, () => {
   it('reports both clocks', async () => {
-    const store = await openStore(() => ({ status: 403, headers: { date: 'Wed, 01 Jan 2020 00:00:00 GMT' }, body: errorBody('RequestTimeTooSkewed') }));
-    await expect(store.putText('a', 'b', signal)).rejects.toThrow(/this host \(.+\) is \d+ s ahead of the clock of the object store \(2020-01-01 00:00:00/);
+    const store = await openStore(() => ({
+      status: 403,
+      headers: { date: 'Wed, 01 Jan 2020 00:00:00 GMT' },
+      body: errorBody('RequestTimeTooSkewed'),
+    }));
+    await expect(store.putText('a', 'b', signal)).rejects.toThrow(
+      /this host \(.+\) is \d+ s ahead of the clock of the object store \(2020-01-01 00:00:00/,
+    );
   });
 
   it.each<Reply>([
@@ -64,6 +83,8 @@ describe('a rejection by an object store', { timeout: 60_000 }, () => {
     { status: 301, headers: { 'x-amz-bucket-region': 'eu-west-1' }, body: errorBody('PermanentRedirect') },
   ])('reports both regions after status $status', async (reply) => {
     const store = await openStore(() => reply);
-    await expect(store.putText('a', 'b', signal)).rejects.toThrow('the bucket is in the region eu-west-1, but workers.backup.s3.region is us-east-1');
+    await expect(store.putText('a', 'b', signal)).rejects.toThrow(
+      'the bucket is in the region eu-west-1, but workers.backup.s3.region is us-east-1',
+    );
   });
 });

@@ -52,7 +52,10 @@ export type ObjectStore = {
   /** What is not there is gone already. */
   readonly remove: (key: string, signal: OutwardPass) => Promise<void>;
   /** Gives back what of uploads that were never finished lies below the prefix since before then. */
-  readonly abandon: (prefix: string, options: { readonly beforeMs: number; readonly signal: OutwardPass }) => Promise<void>;
+  readonly abandon: (
+    prefix: string,
+    options: { readonly beforeMs: number; readonly signal: OutwardPass },
+  ) => Promise<void>;
   readonly close: () => void;
 };
 
@@ -97,7 +100,10 @@ export const openObjectStore = async (options: ObjectStoreOptions): Promise<Obje
       guarded(signal, async () => {
         const Body = Buffer.from(text, 'utf8');
         const ContentMD5 = createHash('md5').update(Body).digest('base64');
-        await client.send(new sdk.PutObjectCommand({ Bucket, Key: key, Body, ContentMD5, ContentType: 'application/json' }), { abortSignal: signal });
+        await client.send(
+          new sdk.PutObjectCommand({ Bucket, Key: key, Body, ContentMD5, ContentType: 'application/json' }),
+          { abortSignal: signal },
+        );
       }),
     putFile: (key, file, { pace, signal }) => guarded(signal, () => sender.send(key, file, { pace, signal })),
     putStream: (key, stream, options) => guarded(options.signal, () => sender.sendStream(key, stream, options)),
@@ -127,9 +133,11 @@ export const openObjectStore = async (options: ObjectStoreOptions): Promise<Obje
     list: (prefix, signal) => guarded(signal, () => listAll({ sdk, client }, { Bucket, Prefix: prefix }, signal)),
     remove: (key, signal) =>
       guarded(signal, async () => {
-        await client.send(new sdk.DeleteObjectCommand({ Bucket, Key: key }), { abortSignal: signal }).catch((error: unknown) => {
-          if (!isMissing(error)) throw error;
-        });
+        await client
+          .send(new sdk.DeleteObjectCommand({ Bucket, Key: key }), { abortSignal: signal })
+          .catch((error: unknown) => {
+            if (!isMissing(error)) throw error;
+          });
       }),
     abandon: (prefix, { beforeMs, signal }) => guarded(signal, () => sender.abandon(prefix, { beforeMs, signal })),
     close: () => {
@@ -142,7 +150,8 @@ export const openObjectStore = async (options: ObjectStoreOptions): Promise<Obje
 /** NO_PROXY is compared with the host that requests go to, which includes the bucket unless path style is used. */
 const requestUrlOf = ({ endpoint, bucket, pathStyle }: ObjectStoreOptions): URL => {
   const url = new URL(endpoint);
-  if (!pathStyle && canonicalAddress(url.hostname) === null && !isLoopbackHost(url.hostname)) url.hostname = `${bucket}.${url.hostname}`;
+  if (!pathStyle && canonicalAddress(url.hostname) === null && !isLoopbackHost(url.hostname))
+    url.hostname = `${bucket}.${url.hostname}`;
   return url;
 };
 
@@ -165,7 +174,8 @@ const createClient = (sdk: Sdk, options: ObjectStoreOptions, { proxy, closed }: 
       socketTimeout: SILENCE_MS,
       // The configuration allows http only for loopback addresses, which never use a proxy.
       httpAgent: new http.Agent({ keepAlive: true }),
-      httpsAgent: proxy === null ? new https.Agent(agentOptions) : new TunnelAgent(proxy, { ...agentOptions, signal: closed }),
+      httpsAgent:
+        proxy === null ? new https.Agent(agentOptions) : new TunnelAgent(proxy, { ...agentOptions, signal: closed }),
     },
   });
   client.config.requestHandler = withRetryAfter(client.config.requestHandler, new URL(endpoint).host);
@@ -188,7 +198,10 @@ const withRetryAfter = (handler: RequestHandler, host: string): RequestHandler =
         const message = `${host} is busy and requested a retry after ${Math.ceil(retryAfterMs / 1_000)} s (Retry-After)`;
         throw new AppError('OBJECT_STORE_UNREACHABLE', { message, data: { retryAfterMs } });
       }
-      const signal = options && 'abortSignal' in options && options.abortSignal instanceof AbortSignal ? options.abortSignal : undefined;
+      const signal =
+        options && 'abortSignal' in options && options.abortSignal instanceof AbortSignal
+          ? options.abortSignal
+          : undefined;
       if (retryAfterMs > 0) await sleep(retryAfterMs, undefined, { signal });
       const result = await handler.handle(request, options);
       const { statusCode, headers } = result.response;
@@ -200,11 +213,17 @@ const withRetryAfter = (handler: RequestHandler, host: string): RequestHandler =
 };
 
 const missing = (key: string, { host, bucket }: { readonly host: string; readonly bucket: string }): AppError =>
-  new AppError('NOT_FOUND', { message: `object ${key} does not exist in bucket ${bucket} on ${host}`, data: { isFinal: true } });
+  new AppError('NOT_FOUND', {
+    message: `object ${key} does not exist in bucket ${bucket} on ${host}`,
+    data: { isFinal: true },
+  });
 
 /** Ends with an error when nothing comes for a while: a connection that was cut may never say so. */
 async function* piecesOf(body: Readable, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-  const silence = setTimeout(() => body.destroy(Object.assign(new Error(`no data received for ${SILENCE_MS / 1_000} s`), { code: 'ETIMEDOUT' })), SILENCE_MS);
+  const silence = setTimeout(
+    () => body.destroy(Object.assign(new Error(`no data received for ${SILENCE_MS / 1_000} s`), { code: 'ETIMEDOUT' })),
+    SILENCE_MS,
+  );
   const stop = (): void => void body.destroy();
   signal.addEventListener('abort', stop, { once: true });
   try {
@@ -227,7 +246,9 @@ const listAll = async (
 ): Promise<StoredObject[]> => {
   const found: StoredObject[] = [];
   for (let token: string | undefined, isFirst = true; isFirst || token !== undefined; isFirst = false) {
-    const page = await client.send(new sdk.ListObjectsV2Command({ ...at, ContinuationToken: token }), { abortSignal: signal });
+    const page = await client.send(new sdk.ListObjectsV2Command({ ...at, ContinuationToken: token }), {
+      abortSignal: signal,
+    });
     for (const { Key, Size, LastModified } of page.Contents ?? [])
       if (Key !== undefined) found.push({ key: Key, sizeBytes: Size ?? 0, modifiedAtMs: LastModified?.getTime() ?? 0 });
     token = page.IsTruncated === true ? page.NextContinuationToken : undefined;

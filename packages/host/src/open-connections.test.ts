@@ -27,9 +27,14 @@ describe('connections to a port', () => {
     const port = typeof bound === 'object' && bound !== null ? bound.port : 0;
     const socket = createConnection({ host: '127.0.23.9', port, localAddress: '127.0.23.10' });
     await new Promise((resolve) => socket.once('connect', resolve));
-    expect(await connectionsTo({ host: '127.0.23.9', port })).toEqual([{ address: '127.0.23.10', port: socket.localPort }]);
+    expect(await connectionsTo({ host: '127.0.23.9', port })).toEqual([
+      { address: '127.0.23.10', port: socket.localPort },
+    ]);
     expect(await connectionsOf(process.pid)).toContainEqual(
-      expect.objectContaining({ local: { address: '127.0.23.10', port: socket.localPort }, remote: { address: '127.0.23.9', port } }),
+      expect.objectContaining({
+        local: { address: '127.0.23.10', port: socket.localPort },
+        remote: { address: '127.0.23.9', port },
+      }),
     );
     socket.destroy();
     server.close();

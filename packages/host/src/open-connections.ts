@@ -14,19 +14,26 @@ export const connectionsTo = async (listener: Endpoint): Promise<readonly OpenCo
   (await readTables()).flatMap((table) => parseConnections(table, listener));
 
 /** The established connections of a process in this network namespace. None if its descriptors cannot be read. */
-export const connectionsOf = async (pid: number): Promise<readonly { readonly local: OpenConnection; readonly remote: OpenConnection }[]> => {
+export const connectionsOf = async (
+  pid: number,
+): Promise<readonly { readonly local: OpenConnection; readonly remote: OpenConnection }[]> => {
   const descriptors = await readdir(`/proc/${pid}/fd`).catch(() => []);
-  const targets = new Set(await Promise.all(descriptors.map((fd) => readlink(`/proc/${pid}/fd/${fd}`).catch(() => ''))));
+  const targets = new Set(
+    await Promise.all(descriptors.map((fd) => readlink(`/proc/${pid}/fd/${fd}`).catch(() => ''))),
+  );
   return (await readTables()).flatMap(parseTable).filter(({ inode }) => targets.has(`socket:[${inode}]`));
 };
 
-const readTables = (): Promise<string[]> => Promise.all(['/proc/self/net/tcp', '/proc/self/net/tcp6'].map((file) => readFile(file, 'utf8').catch(() => '')));
+const readTables = (): Promise<string[]> =>
+  Promise.all(['/proc/self/net/tcp', '/proc/self/net/tcp6'].map((file) => readFile(file, 'utf8').catch(() => '')));
 
 /** From the text of such a table: "sl local_address rem_address st …", addresses as 32-bit words in the order of the host, which is little-endian. */
 export const parseConnections = (table: string, { host, port }: Endpoint): readonly OpenConnection[] => {
   // Replicas that share a host can use the same port on different addresses.
   const isOneAddress = isIP(host) !== 0 && host !== '0.0.0.0' && host !== '::';
-  return parseTable(table).flatMap(({ local, remote }) => (local.port === port && (!isOneAddress || local.address === host) ? [remote] : []));
+  return parseTable(table).flatMap(({ local, remote }) =>
+    local.port === port && (!isOneAddress || local.address === host) ? [remote] : [],
+  );
 };
 
 const parseTable = (table: string) =>

@@ -17,7 +17,8 @@ const INSTALLED_DIR = '/usr/lib/quorate';
 export const UPGRADES_DIR = '/usr/lib/quorate-upgrades';
 
 /** Whether a program in this directory is one that `launch.sh` starts. */
-export const isLaunched = (directory: string): boolean => directory === INSTALLED_DIR || dirname(directory) === UPGRADES_DIR;
+export const isLaunched = (directory: string): boolean =>
+  directory === INSTALLED_DIR || dirname(directory) === UPGRADES_DIR;
 
 /** What would be started now in the place of this file. */
 const placeNow = (file: string): string => {
@@ -42,7 +43,11 @@ export type OwnProgram = {
 const VERSION_MS = 20_000;
 
 /** To be called when the process starts: what lies there then is what runs. `file`: the program; `executable`: what is started to run it. */
-export const openOwnProgram = async (given: { readonly file: string; readonly executable: string; readonly env: Environment }): Promise<OwnProgram> => {
+export const openOwnProgram = async (given: {
+  readonly file: string;
+  readonly executable: string;
+  readonly env: Environment;
+}): Promise<OwnProgram> => {
   const running = await digestOf(given.file);
   const executable = (): string => placeNow(given.executable);
   let seen = { mark: await markOf(placeNow(given.file)), onDisk: { onDisk: null, isNew: false } as OnDisk };
@@ -90,7 +95,11 @@ const digestOf = (file: string): Promise<string | null> =>
 
 /** Null: what lies there does not say. */
 const versionOf = async (executable: string, signal: AbortSignal): Promise<string | null> => {
-  const answer = await exec(process.execPath, [executable, '--version'], { env: {}, signal, timeoutMs: VERSION_MS }).catch(() => null);
+  const answer = await exec(process.execPath, [executable, '--version'], {
+    env: {},
+    signal,
+    timeoutMs: VERSION_MS,
+  }).catch(() => null);
   signal.throwIfAborted();
   return /^\d+\.\d+\.\d+\S*$/m.exec(answer?.stdout ?? '')?.[0] ?? null;
 };

@@ -9,7 +9,9 @@ afterEach(async () => {
 
 /** Answers each line with the line and its own name. */
 const member = async (name: string): Promise<number> => {
-  const server: Server = createServer((socket) => socket.on('data', (line) => socket.write(`${name} ${line}`)).on('error', () => undefined));
+  const server: Server = createServer((socket) =>
+    socket.on('data', (line) => socket.write(`${name} ${line}`)).on('error', () => undefined),
+  );
   await new Promise<void>((resolve) => server.listen({ host: '127.0.0.1', port: 0 }, resolve));
   open.push({ close: () => new Promise((resolve) => server.close(resolve)) });
   const address = server.address();
@@ -37,7 +39,9 @@ const ask = (host: string) => `CONNECT ${host} HTTP/1.1\r\nHost: ${host}\r\n\r\n
 
 it('carries a connection for where a member was to where it is, and none to anybody else', async () => {
   const port = await member('quorate-1');
-  const relay = await startPeerRelay(({ host }) => (host === '10.0.0.2' || host === 'fd77::2' ? { host: '127.0.0.1', port } : null));
+  const relay = await startPeerRelay(({ host }) =>
+    host === '10.0.0.2' || host === 'fd77::2' ? { host: '127.0.0.1', port } : null,
+  );
   open.push(relay);
   expect(await talk(relay, [ask('10.0.0.2:2380'), 'hello'])).toMatch(/^HTTP\/1\.1 200 .*\r\n\r\nquorate-1 hello$/);
   expect(await talk(relay, [ask('[fd77::2]:2380'), 'hello'])).toContain('quorate-1 hello');

@@ -45,7 +45,9 @@ export const startPeerRelay = async (route: (wanted: Endpoint) => Endpoint | nul
     ] as const)
       one.once('close', () => other.destroy());
   });
-  await new Promise<void>((resolve, reject) => server.once('error', reject).listen({ host: '127.0.0.1', port: 0 }, resolve));
+  await new Promise<void>((resolve, reject) =>
+    server.once('error', reject).listen({ host: '127.0.0.1', port: 0 }, resolve),
+  );
   const address = server.address();
   return {
     url: `http://127.0.0.1:${typeof address === 'object' ? address?.port : ''}`,

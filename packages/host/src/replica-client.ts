@@ -11,11 +11,11 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { ProblemSchema } from '@quorate/core/errors/problem';
 import { TUNNEL_PATH, TUNNEL_PROTOCOL } from '@quorate/core/join/wire';
-import type { z } from 'zod';
 import { type JsonResponse, requestJson, type TlsOptions } from '@quorate/kit/http-json';
 import { sendHttp } from '@quorate/kit/http-send';
 import { shownChain } from '@quorate/kit/shown-chain';
 import { socketFailure } from '@quorate/kit/socket-failure';
+import type { z } from 'zod';
 
 export type ReplicaCall<S extends z.ZodType> = {
   /** https://host:8443 */
@@ -33,7 +33,11 @@ export type ReplicaClient = {
   /** Throws what the other side refused with, DAEMON_UNREACHABLE, or RECORD_UNREADABLE for an answer of another form. */
   readonly call: <S extends z.ZodType>(call: ReplicaCall<S>) => Promise<z.output<S>>;
   /** A long answer, piece by piece. Throws as `call` does; also when it breaks off before its end. */
-  readonly stream: (file: { readonly url: string; readonly path: string; readonly signal: AbortSignal }) => AsyncIterable<Uint8Array>;
+  readonly stream: (file: {
+    readonly url: string;
+    readonly path: string;
+    readonly signal: AbortSignal;
+  }) => AsyncIterable<Uint8Array>;
   /**
    * What the clock of a replica says, to the second, whatever the dates of its certificate and of ours: for when they do not fit, since one clock is wrong. Null: no
    * replica of this cluster answers.
@@ -72,7 +76,10 @@ export const createReplicaClient = (given: TlsOptions): ReplicaClient => {
       if (response.status >= 300) throw refusal(call.url, response);
       const parsed = call.schema.safeParse(response.json);
       if (parsed.success) return parsed.data;
-      throw new AppError('RECORD_UNREADABLE', { message: `${call.url} sent a response that this version of Quorate cannot parse`, cause: parsed.error });
+      throw new AppError('RECORD_UNREADABLE', {
+        message: `${call.url} sent a response that this version of Quorate cannot parse`,
+        cause: parsed.error,
+      });
     },
     clockOf: async (url, signal) => {
       try {
@@ -119,21 +126,33 @@ export const upgradeAt = (url: string, { path, protocol, tls }: Upgrade): Promis
     });
     asked.on(
       'response',
-      (answer) => void readProblem(answer).then((json) => reject(refusal(url, { status: answer.statusCode ?? 0, json, headers: {} })), reject),
+      (answer) =>
+        void readProblem(answer).then(
+          (json) => reject(refusal(url, { status: answer.statusCode ?? 0, json, headers: {} })),
+          reject,
+        ),
     );
     asked.on('timeout', () => asked.destroy());
-    asked.on('error', (cause) => reject(new AppError('DAEMON_UNREACHABLE', { message: `no response from ${url} (${socketFailure(cause)})`, cause })));
+    asked.on('error', (cause) =>
+      reject(
+        new AppError('DAEMON_UNREACHABLE', { message: `no response from ${url} (${socketFailure(cause)})`, cause }),
+      ),
+    );
     asked.end();
   });
 
 type StreamFile = Parameters<ReplicaClient['stream']>[0];
 
-async function* streamFrom({ url, path, signal }: StreamFile, over: TlsOptions & { readonly agent: Agent }): AsyncGenerator<Uint8Array> {
+async function* streamFrom(
+  { url, path, signal }: StreamFile,
+  over: TlsOptions & { readonly agent: Agent },
+): AsyncGenerator<Uint8Array> {
   const silence = new AbortController();
   const timer = setTimeout(() => silence.abort(), SILENCE_MS);
   try {
     const answer = await open(new URL(path, url).href, { ...over, signal: AbortSignal.any([signal, silence.signal]) });
-    if (answer.statusCode !== 200) throw refusal(url, { status: answer.statusCode ?? 0, json: await readProblem(answer), headers: answer.headers });
+    if (answer.statusCode !== 200)
+      throw refusal(url, { status: answer.statusCode ?? 0, json: await readProblem(answer), headers: answer.headers });
     for await (const chunk of answer as AsyncIterable<Buffer>) {
       timer.refresh();
       yield chunk;
@@ -142,14 +161,20 @@ async function* streamFrom({ url, path, signal }: StreamFile, over: TlsOptions &
     signal.throwIfAborted();
     if (cause instanceof AppError) throw cause;
     const reason = silence.signal.aborted ? 'timeout' : socketFailure(cause);
-    throw new AppError('DAEMON_UNREACHABLE', { message: `incomplete response from ${url} (${reason})`, cause, data: { reason, url } });
+    throw new AppError('DAEMON_UNREACHABLE', {
+      message: `incomplete response from ${url} (${reason})`,
+      cause,
+      data: { reason, url },
+    });
   } finally {
     clearTimeout(timer);
   }
 }
 
-const open = (href: string, options: TlsOptions & { readonly agent: Agent; readonly signal: AbortSignal }): Promise<IncomingMessage> =>
-  sendHttp({ url: href, headers: { accept: 'application/octet-stream' }, options });
+const open = (
+  href: string,
+  options: TlsOptions & { readonly agent: Agent; readonly signal: AbortSignal },
+): Promise<IncomingMessage> => sendHttp({ url: href, headers: { accept: 'application/octet-stream' }, options });
 
 /** A problem document is small; whatever else it is, it is none. */
 const readProblem = async (answer: IncomingMessage): Promise<unknown> => {

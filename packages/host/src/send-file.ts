@@ -41,9 +41,12 @@ export const sendFile = (at: At) => ({
   },
   sendStream: async (key: string, { content, sizeBytes }: StreamToSend, options: SendOptions): Promise<void> => {
     const pieces = content[Symbol.asyncIterator]();
-    await sendAll(at, { key, file: { sizeBytes }, reader: streamReader(pieces, sizeBytes) }, options).finally(() => pieces.return?.());
+    await sendAll(at, { key, file: { sizeBytes }, reader: streamReader(pieces, sizeBytes) }, options).finally(() =>
+      pieces.return?.(),
+    );
   },
-  abandon: (prefix: string, wish: { readonly beforeMs: number; readonly signal: AbortSignal }) => abandon(at, prefix, wish),
+  abandon: (prefix: string, wish: { readonly beforeMs: number; readonly signal: AbortSignal }) =>
+    abandon(at, prefix, wish),
 });
 
 /** The disk is to blame then, not the store. */
@@ -53,7 +56,11 @@ const unreadable = ({ path }: FileToSend, cause: unknown): never => {
 
 /** `next` fills the buffer as far as there is something. */
 type Reader = { readonly next: (buffer: Buffer) => Promise<Buffer>; readonly requireWhole: () => Promise<void> | void };
-type Sending = { readonly key: string; readonly file: { readonly sizeBytes: number; readonly sha256?: string }; readonly reader: Reader };
+type Sending = {
+  readonly key: string;
+  readonly file: { readonly sizeBytes: number; readonly sha256?: string };
+  readonly reader: Reader;
+};
 
 const sendAll = async (at: At, sending: Sending, options: SendOptions): Promise<void> => {
   const sums = await (sending.file.sizeBytes <= PART_BYTES ? sendWhole : sendParts)(at, sending, options);
@@ -81,7 +88,10 @@ const streamReader = (pieces: AsyncIterator<Uint8Array>, sizeBytes: number): Rea
   };
   const requireWhole = async (): Promise<void> => {
     await next(Buffer.alloc(1));
-    if (given !== sizeBytes) throw new AppError('FILE_CORRUPT', { message: `the data to upload does not have the expected size of ${formatBytes(sizeBytes)}` });
+    if (given !== sizeBytes)
+      throw new AppError('FILE_CORRUPT', {
+        message: `the data to upload does not have the expected size of ${formatBytes(sizeBytes)}`,
+      });
   };
   return { next, requireWhole };
 };
@@ -94,7 +104,9 @@ const createReader = (handle: FileHandle, file: FileToSend): Reader => {
     next: async (buffer: Buffer): Promise<Buffer> => {
       let length = 0;
       while (length < buffer.length) {
-        const { bytesRead } = await handle.read(buffer, length, buffer.length - length, at + length).catch((error: unknown) => unreadable(file, error));
+        const { bytesRead } = await handle
+          .read(buffer, length, buffer.length - length, at + length)
+          .catch((error: unknown) => unreadable(file, error));
         if (bytesRead === 0) break;
         length += bytesRead;
       }
@@ -123,28 +135,45 @@ const sendWhole = async (
   await reader.requireWhole();
   const md5 = createHash('md5').update(Body).digest();
   const Metadata = metadataOf(file);
-  await client.send(new sdk.PutObjectCommand({ Bucket, Key, Body, ContentMD5: md5.toString('base64'), ContentType: TYPE, Metadata }), { abortSignal: signal });
+  await client.send(
+    new sdk.PutObjectCommand({ Bucket, Key, Body, ContentMD5: md5.toString('base64'), ContentType: TYPE, Metadata }),
+    { abortSignal: signal },
+  );
   await pace(Body.length);
   return [md5.toString('hex')];
 };
 
-const sendParts = async (at: At, { key: Key, file, reader }: Sending, options: SendOptions): Promise<readonly string[]> => {
+const sendParts = async (
+  at: At,
+  { key: Key, file, reader }: Sending,
+  options: SendOptions,
+): Promise<readonly string[]> => {
   const { sdk, client, bucket: Bucket } = at;
   const abortSignal = options.signal;
   // What an earlier attempt left: nobody else brings this file at the same time.
   await abandon(at, Key, { beforeMs: Number.POSITIVE_INFINITY, signal: abortSignal });
-  const { UploadId } = await client.send(new sdk.CreateMultipartUploadCommand({ Bucket, Key, ContentType: TYPE, Metadata: metadataOf(file) }), {
-    abortSignal,
-  });
-  if (UploadId === undefined) throw new AppError('OBJECT_STORE_REFUSED', { message: 'the object store did not return an ID for the multipart upload' });
+  const { UploadId } = await client.send(
+    new sdk.CreateMultipartUploadCommand({ Bucket, Key, ContentType: TYPE, Metadata: metadataOf(file) }),
+    {
+      abortSignal,
+    },
+  );
+  if (UploadId === undefined)
+    throw new AppError('OBJECT_STORE_REFUSED', {
+      message: 'the object store did not return an ID for the multipart upload',
+    });
   const upload = { Bucket, Key, UploadId };
   try {
     const { parts, sums } = await sendEach(at, { upload, file, reader }, options);
     await reader.requireWhole();
-    await client.send(new sdk.CompleteMultipartUploadCommand({ ...upload, MultipartUpload: { Parts: parts } }), { abortSignal });
+    await client.send(new sdk.CompleteMultipartUploadCommand({ ...upload, MultipartUpload: { Parts: parts } }), {
+      abortSignal,
+    });
     return sums;
   } catch (error) {
-    await client.send(new sdk.AbortMultipartUploadCommand(upload), { abortSignal: AbortSignal.timeout(ABORT_MS) }).catch(() => undefined);
+    await client
+      .send(new sdk.AbortMultipartUploadCommand(upload), { abortSignal: AbortSignal.timeout(ABORT_MS) })
+      .catch(() => undefined);
     throw error;
   }
 };
@@ -185,7 +214,10 @@ const compare = async (
 ): Promise<void> => {
   const head = await client.send(new sdk.HeadObjectCommand({ Bucket, Key }), { abortSignal });
   const shown = head.ETag?.replaceAll('"', '') ?? '';
-  const isOwnSum = head.ServerSideEncryption?.startsWith('aws:') !== true && head.SSECustomerAlgorithm === undefined && /^[0-9a-f]{32}(-\d+)?$/.test(shown);
+  const isOwnSum =
+    head.ServerSideEncryption?.startsWith('aws:') !== true &&
+    head.SSECustomerAlgorithm === undefined &&
+    /^[0-9a-f]{32}(-\d+)?$/.test(shown);
   if (head.ContentLength === file.sizeBytes && (!isOwnSum || sums.includes(shown))) return;
   throw new AppError('SNAPSHOT_CORRUPT', {
     message: `the stored object ${Key} (${head.ContentLength} bytes, checksum ${shown}) does not match the uploaded file (${file.sizeBytes} bytes, checksum ${sums[0]})`,
@@ -199,14 +231,18 @@ const abandon = async (
   prefix: string,
   { beforeMs, signal: abortSignal }: { readonly beforeMs: number; readonly signal: AbortSignal },
 ): Promise<void> => {
-  const listed = await client.send(new sdk.ListMultipartUploadsCommand({ Bucket, Prefix: prefix }), { abortSignal }).catch((error: unknown) => {
-    if (isNotOffered(error) || isMissing(error)) return { Uploads: [] };
-    throw error;
-  });
+  const listed = await client
+    .send(new sdk.ListMultipartUploadsCommand({ Bucket, Prefix: prefix }), { abortSignal })
+    .catch((error: unknown) => {
+      if (isNotOffered(error) || isMissing(error)) return { Uploads: [] };
+      throw error;
+    });
   for (const { Key, UploadId, Initiated } of listed.Uploads ?? []) {
     if (Key === undefined || UploadId === undefined || (Initiated?.getTime() ?? 0) >= beforeMs) continue;
-    await client.send(new sdk.AbortMultipartUploadCommand({ Bucket, Key, UploadId }), { abortSignal }).catch((error: unknown) => {
-      if (!isMissing(error)) throw error;
-    });
+    await client
+      .send(new sdk.AbortMultipartUploadCommand({ Bucket, Key, UploadId }), { abortSignal })
+      .catch((error: unknown) => {
+        if (!isMissing(error)) throw error;
+      });
   }
 };

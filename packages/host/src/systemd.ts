@@ -18,7 +18,10 @@ export type UnitState = 'absent' | 'active' | 'inactive';
 export const unitState = async (options: Options & { readonly unit?: string } = {}): Promise<UnitState> => {
   const { signal, run = exec, unit = UNIT } = options;
   try {
-    const shown = await run('systemctl', ['show', unit, '--property=LoadState,ActiveState'], { signal, timeoutMs: 5_000 });
+    const shown = await run('systemctl', ['show', unit, '--property=LoadState,ActiveState'], {
+      signal,
+      timeoutMs: 5_000,
+    });
     if (shown.code !== 0 || !/^LoadState=loaded$/m.test(shown.stdout)) return 'absent';
     return /^ActiveState=(active|reloading|activating)$/m.test(shown.stdout) ? 'active' : 'inactive';
   } catch {
@@ -30,7 +33,10 @@ export const unitState = async (options: Options & { readonly unit?: string } = 
 /** Has systemd start a unit, and does not wait for it. Throws UNSUPPORTED with what systemctl said. */
 export const startUnit = async (unit: string, { signal, run = exec }: Options = {}): Promise<void> => {
   const { code, stderr } = await run('systemctl', ['start', '--no-block', unit], { signal, timeoutMs: 10_000 });
-  if (code !== 0) throw new AppError('UNSUPPORTED', { message: `systemctl could not start ${unit}: ${stderr.trim() || `status ${code}`}` });
+  if (code !== 0)
+    throw new AppError('UNSUPPORTED', {
+      message: `systemctl could not start ${unit}: ${stderr.trim() || `status ${code}`}`,
+    });
 };
 
 /** Starts or restarts a unit (by default the daemon's) and waits until systemd reports it as started. Throws UNSUPPORTED with systemctl's message. */
@@ -47,7 +53,10 @@ export const restartUnit = async (options: Options & { readonly unit?: string } 
 /** Stops the daemon's unit and waits until it has stopped. Throws UNSUPPORTED with systemctl's message. */
 export const stopUnit = async (): Promise<void> => {
   const { code, stderr } = await exec('systemctl', ['stop', UNIT], { timeoutMs: 120_000 });
-  if (code !== 0) throw new AppError('UNSUPPORTED', { message: `systemctl could not stop ${UNIT}: ${stderr.trim() || `status ${code}`}` });
+  if (code !== 0)
+    throw new AppError('UNSUPPORTED', {
+      message: `systemctl could not stop ${UNIT}: ${stderr.trim() || `status ${code}`}`,
+    });
 };
 
 /**
@@ -57,15 +66,28 @@ export const stopUnit = async (): Promise<void> => {
  */
 export const notifyUnit = async (
   notifySocket: string | null | undefined,
-  { ready = false, stopping = false, status }: { readonly ready?: boolean; readonly stopping?: boolean; readonly status: string },
+  {
+    ready = false,
+    stopping = false,
+    status,
+  }: { readonly ready?: boolean; readonly stopping?: boolean; readonly status: string },
   options: Options = {},
 ): Promise<boolean> => {
   const { signal, run = exec } = options;
   if (!notifySocket) return false;
   try {
-    const args = [`--pid=${process.pid}`, ...(ready ? ['--ready'] : []), `--status=${status}`, ...(stopping ? ['STOPPING=1'] : [])];
+    const args = [
+      `--pid=${process.pid}`,
+      ...(ready ? ['--ready'] : []),
+      `--status=${status}`,
+      ...(stopping ? ['STOPPING=1'] : []),
+    ];
     // Only what the command needs: the environment of the daemon may hold secrets.
-    const result = await run('systemd-notify', args, { signal, timeoutMs: 5_000, env: { NOTIFY_SOCKET: notifySocket, PATH: '/usr/sbin:/usr/bin:/sbin:/bin' } });
+    const result = await run('systemd-notify', args, {
+      signal,
+      timeoutMs: 5_000,
+      env: { NOTIFY_SOCKET: notifySocket, PATH: '/usr/sbin:/usr/bin:/sbin:/bin' },
+    });
     return result.code === 0;
   } catch {
     signal?.throwIfAborted();

@@ -2,7 +2,9 @@ import net from 'node:net';
 import { withTimeout } from '@quorate/kit/abort';
 import { type SocketFailure, socketFailure } from '@quorate/kit/socket-failure';
 
-export type TcpOutcome = { readonly ok: true; readonly rttMs: number; readonly text: string } | { readonly ok: false; readonly reason: SocketFailure };
+export type TcpOutcome =
+  | { readonly ok: true; readonly rttMs: number; readonly text: string }
+  | { readonly ok: false; readonly reason: SocketFailure };
 
 export type TcpProbe = {
   readonly host: string;
@@ -31,7 +33,8 @@ export const probeTcp = (probe: TcpProbe): Promise<TcpOutcome> => {
       act();
     };
     const succeed = () => settle(() => resolve({ ok: true, rttMs, text: text.slice(0, probe.readBytes) }));
-    const onAbort = () => settle(() => (probe.signal?.aborted ? reject(probe.signal.reason) : resolve({ ok: false, reason: 'timeout' })));
+    const onAbort = () =>
+      settle(() => (probe.signal?.aborted ? reject(probe.signal.reason) : resolve({ ok: false, reason: 'timeout' })));
     limit.addEventListener('abort', onAbort, { once: true });
     // The time to look the name up is not the network's.
     socket.once('lookup', () => {

@@ -42,7 +42,10 @@ describe('the shipped unit', () => {
     const needs = [{ path: '/media/backups', access: 'write', why: 'ProtectSystem=strict' }] as const;
     expect(dropInFor(needs)).toBe('[Service]\nReadWritePaths=/media/backups');
     await dropIn('places.conf', dropInFor(needs));
-    expect([await judge('/media/backups/today', 'write'), await judge('/media/backups2', 'write')]).toEqual([null, 'ProtectSystem=strict']);
+    expect([await judge('/media/backups/today', 'write'), await judge('/media/backups2', 'write')]).toEqual([
+      null,
+      'ProtectSystem=strict',
+    ]);
   });
 
   it('shows a hidden home only where all others stay hidden', async () => {
@@ -51,13 +54,23 @@ describe('the shipped unit', () => {
     await dropIn('a.conf', '[Service]\nBindReadOnlyPaths=/home/isos\n');
     expect(await judge('/home/isos', 'read')).toBe('ProtectHome=yes');
     await dropIn('b.conf', dropInFor(needs));
-    expect([await judge('/home/isos', 'read'), await judge('/home/other', 'read')]).toEqual([null, 'ProtectHome=tmpfs']);
+    expect([await judge('/home/isos', 'read'), await judge('/home/other', 'read')]).toEqual([
+      null,
+      'ProtectHome=tmpfs',
+    ]);
   });
 });
 
 it('a unit in /etc goes before the shipped one; an empty value takes back what was said', async () => {
-  await writeFile(join(etc, 'quorated.service'), '[Service]\nProtectSystem=strict\nReadWritePaths=/a \\\n  /b\n[Install]\nReadWritePaths=/c\n');
-  expect([await judge('/a', 'write'), await judge('/b/x', 'write'), await judge('/c', 'write')]).toEqual([null, null, 'ProtectSystem=strict']);
+  await writeFile(
+    join(etc, 'quorated.service'),
+    '[Service]\nProtectSystem=strict\nReadWritePaths=/a \\\n  /b\n[Install]\nReadWritePaths=/c\n',
+  );
+  expect([await judge('/a', 'write'), await judge('/b/x', 'write'), await judge('/c', 'write')]).toEqual([
+    null,
+    null,
+    'ProtectSystem=strict',
+  ]);
   await dropIn('x.conf', '[Service]\nProtectSystem=\n');
   expect(await judge('/c', 'write')).toBeNull();
 });

@@ -7,13 +7,24 @@ import { join } from 'node:path';
 import { UNIT } from './systemd';
 
 /** The first that has the file wins, as for systemd. */
-const DIRECTORIES = ['/etc/systemd/system', '/run/systemd/system', '/usr/local/lib/systemd/system', '/usr/lib/systemd/system', '/lib/systemd/system'];
+const DIRECTORIES = [
+  '/etc/systemd/system',
+  '/run/systemd/system',
+  '/usr/local/lib/systemd/system',
+  '/usr/lib/systemd/system',
+  '/lib/systemd/system',
+];
 
 export type Access = 'read' | 'write';
 /** `hidden`: there is nothing there, or something else (a private /tmp). */
 type Reach = 'write' | 'read' | 'hidden';
 type Rule = { readonly path: string; readonly reach: Reach; readonly why: string };
-export type UnitSandbox = { readonly file: string; readonly rules: readonly Rule[]; readonly hidesHomes: boolean; readonly readsAll: boolean };
+export type UnitSandbox = {
+  readonly file: string;
+  readonly rules: readonly Rule[];
+  readonly hidesHomes: boolean;
+  readonly readsAll: boolean;
+};
 
 /** Null: no such unit is installed on this host. */
 export const readUnitSandbox = async (directories: readonly string[] = DIRECTORIES): Promise<UnitSandbox | null> => {
@@ -30,9 +41,11 @@ export const readUnitSandbox = async (directories: readonly string[] = DIRECTORI
   const dropIns = new Map<string, string>();
   for (const directory of directories.toReversed()) {
     const folder = join(directory, `${UNIT}.d`);
-    for (const name of await readdir(folder).catch((): string[] => [])) if (name.endsWith('.conf')) dropIns.set(name, join(folder, name));
+    for (const name of await readdir(folder).catch((): string[] => []))
+      if (name.endsWith('.conf')) dropIns.set(name, join(folder, name));
   }
-  for (const [, path] of [...dropIns].sort(([one], [other]) => (one < other ? -1 : 1))) texts.push(await readFile(path, 'utf8').catch(() => ''));
+  for (const [, path] of [...dropIns].sort(([one], [other]) => (one < other ? -1 : 1)))
+    texts.push(await readFile(path, 'utf8').catch(() => ''));
   return sandboxOf(file, settingsIn(texts));
 };
 
@@ -60,7 +73,8 @@ const isOn = (value: string): boolean => /^(yes|true|on|1)$/i.test(value);
 
 const sandboxOf = (file: string, settings: Settings): UnitSandbox => {
   const last = (key: string): string => settings.get(key)?.at(-1) ?? '';
-  const words = (key: string): readonly string[] => (settings.get(key) ?? []).flatMap((value) => value.split(/\s+/)).filter((word) => word !== '');
+  const words = (key: string): readonly string[] =>
+    (settings.get(key) ?? []).flatMap((value) => value.split(/\s+/)).filter((word) => word !== '');
   const each = (key: string, reach: Reach): Rule[] =>
     words(key).map((word) => ({
       path:
@@ -71,8 +85,10 @@ const sandboxOf = (file: string, settings: Settings): UnitSandbox => {
       reach,
       why: `${key}=${word}`,
     }));
-  const below = (key: string, root: string): Rule[] => words(key).map((name) => ({ path: join(root, name), reach: 'write', why: `${key}=${name}` }));
-  const some = (paths: readonly string[], reach: Reach, why: string): Rule[] => paths.map((path) => ({ path, reach, why }));
+  const below = (key: string, root: string): Rule[] =>
+    words(key).map((name) => ({ path: join(root, name), reach: 'write', why: `${key}=${name}` }));
+  const some = (paths: readonly string[], reach: Reach, why: string): Rule[] =>
+    paths.map((path) => ({ path, reach, why }));
   const system = last('ProtectSystem');
   const home = last('ProtectHome');
   const readOnly = system === 'strict' ? ['/'] : ['/usr', '/boot', '/efi', ...(system === 'full' ? ['/etc'] : [])];
@@ -81,10 +97,13 @@ const sandboxOf = (file: string, settings: Settings): UnitSandbox => {
     hidesHomes: isOn(home),
     // Without a word about them it has every power of root.
     readsAll:
-      settings.get('CapabilityBoundingSet') === undefined || words('CapabilityBoundingSet').some((one) => /^(~|CAP_DAC_(READ_SEARCH|OVERRIDE)$)/.test(one)),
+      settings.get('CapabilityBoundingSet') === undefined ||
+      words('CapabilityBoundingSet').some((one) => /^(~|CAP_DAC_(READ_SEARCH|OVERRIDE)$)/.test(one)),
     // The later of two about one path holds.
     rules: [
-      ...(system === 'strict' || system === 'full' || isOn(system) ? some(readOnly, 'read', `ProtectSystem=${system}`) : []),
+      ...(system === 'strict' || system === 'full' || isOn(system)
+        ? some(readOnly, 'read', `ProtectSystem=${system}`)
+        : []),
       ...(system === 'strict' ? some(['/dev', '/proc', '/sys'], 'write', `ProtectSystem=${system}`) : []),
       ...(home === '' || /^(no|false|off|0)$/i.test(home)
         ? []
@@ -105,15 +124,26 @@ const sandboxOf = (file: string, settings: Settings): UnitSandbox => {
 
 /** What keeps the service from it, as the unit says it; null: nothing does. The rule about the nearest directory above it holds. */
 export const refusalOfUnit = ({ rules, hidesHomes }: UnitSandbox, path: string, access: Access): string | null => {
-  const over = rules.filter((rule) => `${path.replace(/\/+$/, '')}/`.startsWith(rule.path === '/' ? '/' : `${rule.path.replace(/\/+$/, '')}/`));
+  const over = rules.filter((rule) =>
+    `${path.replace(/\/+$/, '')}/`.startsWith(rule.path === '/' ? '/' : `${rule.path.replace(/\/+$/, '')}/`),
+  );
   // What lies in a hidden home cannot be shown again.
   const home = hidesHomes ? over.find(({ why }) => why.startsWith('ProtectHome=')) : undefined;
-  const nearest = home ?? over.reduce<Rule | null>((best, rule) => (best === null || rule.path.length >= best.path.length ? rule : best), null);
+  const nearest =
+    home ??
+    over.reduce<Rule | null>(
+      (best, rule) => (best === null || rule.path.length >= best.path.length ? rule : best),
+      null,
+    );
   if (nearest === null || nearest.reach === 'write' || nearest.reach === access) return null;
   return nearest.why;
 };
 
-export type Need = { readonly path: string; readonly access: Access /** What keeps the service from it. */; readonly why: string };
+export type Need = {
+  readonly path: string;
+  readonly access: Access /** What keeps the service from it. */;
+  readonly why: string;
+};
 
 /** The lines of a drop-in with which the unit lets the service do what it needs. */
 export const dropInFor = (needs: readonly Need[]): string => {

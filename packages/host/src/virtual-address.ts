@@ -51,20 +51,27 @@ export const createKernelHands = ({ addresses, device, searchPath }: Place, name
     exec('ip', [...options, '-batch', '-'], { input: `${lines.join('\n')}\n`, env, timeoutMs: IP_MS });
   const v4 = addresses.find((one) => !isV6(one));
   const twin = v4 === undefined ? [] : [`${v4}/31 dev ${device}`];
-  const isHere = (): boolean => addresses.every((one) => networkInterfaces()[device]?.some(({ address }) => address === one));
+  const isHere = (): boolean =>
+    addresses.every((one) => networkInterfaces()[device]?.some(({ address }) => address === one));
   let turningAway = new AbortController();
   const ownOn = () => (networkInterfaces()[device] ?? []).filter(({ address }) => !addresses.includes(address));
   return {
     arm: async () => {
       if (ownOn().length === 0) throw cannot(`interface ${device} is down or has no IP address`);
-      const { code, stderr } = await ip([`address replace ${guard} valid_lft ${GUARD_SECONDS} preferred_lft ${GUARD_SECONDS}`]);
+      const { code, stderr } = await ip([
+        `address replace ${guard} valid_lft ${GUARD_SECONDS} preferred_lft ${GUARD_SECONDS}`,
+      ]);
       if (code !== 0) throw refused(stderr);
     },
     hold: async (isNew) => {
       // IPv6 as deprecated: else the host would make its own connections from it.
-      const renewals = addresses.map((one) => `address replace ${placed(one)} valid_lft ${LIFETIME_SECONDS} preferred_lft ${isV6(one) ? 0 : LIFETIME_SECONDS}`);
+      const renewals = addresses.map(
+        (one) =>
+          `address replace ${placed(one)} valid_lft ${LIFETIME_SECONDS} preferred_lft ${isV6(one) ? 0 : LIFETIME_SECONDS}`,
+      );
       turningAway.abort();
-      const targets = isNew && v4 !== undefined ? neighboursOf(ownOn().find(({ family }) => family === 'IPv4')?.cidr ?? null) : [];
+      const targets =
+        isNew && v4 !== undefined ? neighboursOf(ownOn().find(({ family }) => family === 'IPv4')?.cidr ?? null) : [];
       const flushes = targets.map((target) => `neighbour flush to ${target} dev ${device}`);
       const asks = isNew ? twin.flatMap((one) => askForItself(one, `${v4} dev ${device}`)) : [];
       const { code, stderr } = await ip([`address delete ${guard}`, ...renewals, ...flushes, ...asks]);
@@ -78,7 +85,13 @@ export const createKernelHands = ({ addresses, device, searchPath }: Place, name
       new Promise((resolve) => {
         turningAway = new AbortController();
         const input = `${refusals(`inet quorate_${high}_${low}`, { addresses, device })}\nlist tables\n`;
-        const held = { input, keepsInputOpen: true, env, signal: turningAway.signal, timeoutMs: 1_000 * TURN_AWAY_SECONDS };
+        const held = {
+          input,
+          keepsInputOpen: true,
+          env,
+          signal: turningAway.signal,
+          timeoutMs: 1_000 * TURN_AWAY_SECONDS,
+        };
         const goOn = (): void => resolve();
         exec('nft', ['--interactive'], { ...held, onOutput: goOn }).then(goOn, goOn);
         setTimeout(goOn, NFT_MS).unref();
@@ -91,7 +104,8 @@ export const createKernelHands = ({ addresses, device, searchPath }: Place, name
       if (stderr.includes('not permitted')) throw refused(stderr);
     },
     doubt: async () => {
-      const isOn = async (setting: string) => (await readFile(`/proc/sys/net/ipv6/conf/${setting}/ndisc_notify`, 'utf8').catch(() => '1')).trim() !== '0';
+      const isOn = async (setting: string) =>
+        (await readFile(`/proc/sys/net/ipv6/conf/${setting}/ndisc_notify`, 'utf8').catch(() => '1')).trim() !== '0';
       if (!addresses.some(isV6) || (await isOn(device)) || (await isOn('all'))) return null;
       return `other hosts would not be notified when the IPv6 virtual IP fails over, because net.ipv6.conf.${device}.ndisc_notify is 0`;
     },
@@ -101,7 +115,9 @@ export const createKernelHands = ({ addresses, device, searchPath }: Place, name
 const isV6 = (address: string): boolean => address.includes(':');
 const cannot = (message: string): AppError => new AppError('UNSUPPORTED', { message });
 const refused = (stderr: string): AppError =>
-  cannot(`"ip address" failed: ${stderr.split('\n')[0]}${stderr.includes('not permitted') ? '; the daemon needs CAP_NET_ADMIN' : ''}`);
+  cannot(
+    `"ip address" failed: ${stderr.split('\n')[0]}${stderr.includes('not permitted') ? '; the daemon needs CAP_NET_ADMIN' : ''}`,
+  );
 
 /**
  * A host drops in silence what comes for an address that it does not have, and a client sends its first packet again only after a second. So the firewall answers with a reset.

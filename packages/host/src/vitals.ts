@@ -12,7 +12,12 @@ const SPAN_MS = { least: 250, most: 30_000 };
 const TICK_MS = 10;
 
 /** Times are of all processors together, since the host started. */
-export type HostUse = { readonly idleMs: number; readonly allMs: number; readonly availableBytes: number; readonly residentBytes: number };
+export type HostUse = {
+  readonly idleMs: number;
+  readonly allMs: number;
+  readonly availableBytes: number;
+  readonly residentBytes: number;
+};
 
 /** Of this machine and this process, now. */
 export const readHostUse = (): HostUse => {
@@ -55,16 +60,22 @@ export const createVitalsMeter = (clock: Pick<Clock, 'monotonic' | 'sleep'>, etc
       },
       memory: { totalBytes: os.totalmem(), availableBytes: now.availableBytes },
       daemon: { cpuPercent: percent(now.daemonMs - before.daemonMs, spanMs), residentBytes: now.residentBytes },
-      etcd: etcd && { cpuPercent: percent(etcd.usedMs - (before.etcd?.pid === etcd.pid ? before.etcd.usedMs : 0), spanMs), residentBytes: etcd.residentBytes },
+      etcd: etcd && {
+        cpuPercent: percent(etcd.usedMs - (before.etcd?.pid === etcd.pid ? before.etcd.usedMs : 0), spanMs),
+        residentBytes: etcd.residentBytes,
+      },
     };
   };
 };
 
-const percent = (part: number, whole: number): number => (whole > 0 ? Math.max(0, Math.round((100 * part) / whole)) : 0);
+const percent = (part: number, whole: number): number =>
+  whole > 0 ? Math.max(0, Math.round((100 * part) / whole)) : 0;
 
 const readProcess = async (pid: number | null) => {
   if (pid === null) return null;
-  const [stat = '', status = ''] = await Promise.all(['stat', 'status'].map((file) => readFile(`/proc/${pid}/${file}`, 'utf8').catch(() => '')));
+  const [stat = '', status = ''] = await Promise.all(
+    ['stat', 'status'].map((file) => readFile(`/proc/${pid}/${file}`, 'utf8').catch(() => '')),
+  );
   const kilobytes = /^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1];
   if (stat === '' || kilobytes === undefined) return null;
   // Behind the command, which may hold spaces: utime and stime are fields 14 and 15.

@@ -25,7 +25,9 @@ describe('writeFileAtomic', () => {
   it('keeps the old file and leaves no temporary file when it fails', async () => {
     const path = join(dir, 'target');
     await mkdir(join(path, 'inside'), { recursive: true });
-    await expect(writeFileAtomic(path, 'x')).rejects.toMatchObject({ code: expect.stringMatching(/EISDIR|ENOTEMPTY|EEXIST/) });
+    await expect(writeFileAtomic(path, 'x')).rejects.toMatchObject({
+      code: expect.stringMatching(/EISDIR|ENOTEMPTY|EEXIST/),
+    });
     expect(await readdir(dir)).toEqual(['target']);
     expect(await readdir(path)).toEqual(['inside']);
   });

@@ -10,7 +10,11 @@ const STALE_AFTER_MS = 10 * 60_000;
  * this resolves. On failure the old file is untouched and no temporary file stays. Left-overs of crashed writers of the same
  * file are removed on the way. Default mode 0600. Throws what the file system throws.
  */
-export const writeFileAtomic = async (path: string, data: string | Uint8Array, options: { readonly mode?: number } = {}): Promise<void> => {
+export const writeFileAtomic = async (
+  path: string,
+  data: string | Uint8Array,
+  options: { readonly mode?: number } = {},
+): Promise<void> => {
   const directory = dirname(path);
   await removeStaleTemporaries(directory, basename(path));
   const temporary = join(directory, `.${basename(path)}.${process.pid}.${randomBytes(6).toString('hex')}.tmp`);
@@ -45,7 +49,8 @@ export const removeFile = async (path: string): Promise<void> => {
 };
 
 /** The file's text; null when it (or its directory) does not exist. */
-export const readFileIfExists = async (path: string): Promise<string | null> => (await readBytesIfExists(path))?.toString('utf8') ?? null;
+export const readFileIfExists = async (path: string): Promise<string | null> =>
+  (await readBytesIfExists(path))?.toString('utf8') ?? null;
 
 /** As `readFileIfExists`, for what is no text. */
 export const readBytesIfExists = async (path: string): Promise<Buffer | null> => {

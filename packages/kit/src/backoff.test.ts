@@ -12,14 +12,22 @@ describe('createBackoff', () => {
 
   it('varies by the jitter and never passes the ceiling', () => {
     fc.assert(
-      fc.property(fc.array(fc.double({ min: 0, max: 0.999, noNaN: true }), { minLength: 1, maxLength: 60 }), (randoms) => {
-        let at = 0;
-        const backoff = createBackoff({ baseMs: 100, maxMs: 5_000, jitter: 0.3, random: () => randoms[at++ % randoms.length] ?? 0 });
-        return randoms.every(() => {
-          const delay = backoff.next();
-          return delay >= 70 && delay <= 5_000;
-        });
-      }),
+      fc.property(
+        fc.array(fc.double({ min: 0, max: 0.999, noNaN: true }), { minLength: 1, maxLength: 60 }),
+        (randoms) => {
+          let at = 0;
+          const backoff = createBackoff({
+            baseMs: 100,
+            maxMs: 5_000,
+            jitter: 0.3,
+            random: () => randoms[at++ % randoms.length] ?? 0,
+          });
+          return randoms.every(() => {
+            const delay = backoff.next();
+            return delay >= 70 && delay <= 5_000;
+          });
+        },
+      ),
     );
   });
 

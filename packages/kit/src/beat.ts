@@ -4,4 +4,5 @@
 const EARLY_MS = 20;
 
 /** Milliseconds from `nowMs` (monotonic) to the last beat that is at most `withinMs` away; `withinMs` is a multiple of `beatMs`. */
-export const untilBeat = (withinMs: number, beatMs: number, nowMs: number): number => withinMs + EARLY_MS - ((nowMs + EARLY_MS) % beatMs);
+export const untilBeat = (withinMs: number, beatMs: number, nowMs: number): number =>
+  withinMs + EARLY_MS - ((nowMs + EARLY_MS) % beatMs);

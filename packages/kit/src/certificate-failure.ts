@@ -10,7 +10,8 @@ const UNTRUSTED = new Set([
   'CERT_UNTRUSTED',
 ]);
 /** The texts of the same errors. Nodemailer replaces the code with its own and keeps only the text. */
-const UNTRUSTED_TEXT = /^(self[- ]signed certificate( in certificate chain)?|unable to get (local )?issuer certificate|unable to verify the first certificate)/;
+const UNTRUSTED_TEXT =
+  /^(self[- ]signed certificate( in certificate chain)?|unable to get (local )?issuer certificate|unable to verify the first certificate)/;
 const MAX_CAUSES = 8;
 
 /**
@@ -20,16 +21,21 @@ const MAX_CAUSES = 8;
  * @param caFile - The configuration key that names a CA file for this server, if there is one, and whether it is set.
  * @returns A clause such as `its TLS certificate has expired …`, or null if the error is not about a certificate.
  */
-export const describeCertificateFailure = (error: unknown, caFile?: { readonly key: string; readonly isSet: boolean }): string | null => {
+export const describeCertificateFailure = (
+  error: unknown,
+  caFile?: { readonly key: string; readonly isSet: boolean },
+): string | null => {
   let current = error;
   for (let depth = 0; current instanceof Error && depth < MAX_CAUSES; depth += 1, current = current.cause) {
     const code = 'code' in current ? String(current.code) : '';
-    if (UNTRUSTED.has(code) || UNTRUSTED_TEXT.test(current.message)) return `its TLS certificate is not signed by a trusted CA; ${adviceFor(caFile)}`;
+    if (UNTRUSTED.has(code) || UNTRUSTED_TEXT.test(current.message))
+      return `its TLS certificate is not signed by a trusted CA; ${adviceFor(caFile)}`;
     if (code === 'CERT_HAS_EXPIRED' || code === 'CERT_NOT_YET_VALID') {
       const state = code === 'CERT_HAS_EXPIRED' ? 'has expired' : 'is not valid yet';
       return `its TLS certificate ${state} according to the clock of this host (${formatTime(Date.now())})`;
     }
-    if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return `its TLS certificate does not match the host name (${current.message.slice(0, 300)})`;
+    if (code === 'ERR_TLS_CERT_ALTNAME_INVALID')
+      return `its TLS certificate does not match the host name (${current.message.slice(0, 300)})`;
   }
   return null;
 };

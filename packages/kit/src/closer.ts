@@ -13,7 +13,11 @@ export type Closer = {
    * While the closer is closing, the step is undone in the same run; after that AppError STOPPING is thrown and the caller
    * undoes its step itself.
    */
-  readonly push: (name: string, undo: (signal: AbortSignal) => unknown, options?: { readonly deadlineMs?: number }) => void;
+  readonly push: (
+    name: string,
+    undo: (signal: AbortSignal) => unknown,
+    options?: { readonly deadlineMs?: number },
+  ) => void;
   /** Undoes everything, newest first, each step bounded. Never rejects. Every call returns the same promise. */
   readonly close: () => Promise<readonly CloseFailure[]>;
 };
@@ -41,7 +45,8 @@ export const createCloser = (deps: { readonly clock: Clock } = { clock: systemCl
 
   return Object.freeze({
     push: (name: string, undo: Step['undo'], options: { readonly deadlineMs?: number } = {}) => {
-      if (closed) throw new AppError('STOPPING', { message: `cannot start "${name}" because the daemon is shutting down` });
+      if (closed)
+        throw new AppError('STOPPING', { message: `cannot start "${name}" because the daemon is shutting down` });
       steps.push({ name, undo, deadlineMs: options.deadlineMs ?? DEFAULT_DEADLINE_MS });
     },
     close: () => {

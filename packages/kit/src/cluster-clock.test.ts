@@ -14,7 +14,11 @@ const createWorld = () => {
   };
   const host = (id: string, beganMs: number) => {
     let offMs = 0;
-    const system: Clock = { now: () => START_MS + elapsedMs + offMs, monotonic: () => elapsedMs + beganMs, sleep: async (ms) => pass(ms) };
+    const system: Clock = {
+      now: () => START_MS + elapsedMs + offMs,
+      monotonic: () => elapsedMs + beganMs,
+      sleep: async (ms) => pass(ms),
+    };
     const set = (ms: number): void => {
       offMs = ms;
     };
@@ -84,26 +88,29 @@ describe('the clock of the cluster', () => {
     expect(Math.abs(a.clock.now() - world.now())).toBeLessThan(3);
   });
 
-  it.each([3 * HOUR, -3 * HOUR])('goes on as it was when one of two clocks is set by %d ms, or begins with another', (offMs) => {
-    const world = createWorld();
-    const a = world.host('a', 5);
-    const b = world.host('b', 900);
-    world.look(a, [b]);
-    world.look(b, [a]);
-    b.set(offMs);
-    world.look(a, [b]);
-    world.look(b, [a]);
-    for (const { clock } of [a, b]) expect(Math.abs(clock.now() - world.now())).toBeLessThan(3);
+  it.each([3 * HOUR, -3 * HOUR])(
+    'goes on as it was when one of two clocks is set by %d ms, or begins with another',
+    (offMs) => {
+      const world = createWorld();
+      const a = world.host('a', 5);
+      const b = world.host('b', 900);
+      world.look(a, [b]);
+      world.look(b, [a]);
+      b.set(offMs);
+      world.look(a, [b]);
+      world.look(b, [a]);
+      for (const { clock } of [a, b]) expect(Math.abs(clock.now() - world.now())).toBeLessThan(3);
 
-    const restarted = createClusterClock(b.system);
-    const askedAtMs = b.system.monotonic();
-    restarted.hear('a', { ...a.clock.tell(), askedAtMs, rttMs: 0 });
-    restarted.judge('b', [
-      { id: 'a', role: 'voter' },
-      { id: 'b', role: 'voter' },
-    ]);
-    expect(Math.abs(restarted.now() - world.now())).toBeLessThan(3);
-  });
+      const restarted = createClusterClock(b.system);
+      const askedAtMs = b.system.monotonic();
+      restarted.hear('a', { ...a.clock.tell(), askedAtMs, rttMs: 0 });
+      restarted.judge('b', [
+        { id: 'a', role: 'voter' },
+        { id: 'b', role: 'voter' },
+      ]);
+      expect(Math.abs(restarted.now() - world.now())).toBeLessThan(3);
+    },
+  );
 
   it('is not moved by an answer that took long', () => {
     const world = createWorld();

@@ -63,7 +63,10 @@ export const createClusterClock = (host: Clock): ClusterClock => {
     settled: async (signal) => {
       while (!isCompared && host.monotonic() - startedAtMs < ALONE_AFTER_MS) await host.sleep(SETTLED_SOON_MS, signal);
     },
-    tell: () => ({ time: new Date(host.now()).toISOString(), clusterTime: isCompared ? new Date(now()).toISOString() : null }),
+    tell: () => ({
+      time: new Date(host.now()).toISOString(),
+      clusterTime: isCompared ? new Date(now()).toISOString() : null,
+    }),
     hear: (memberId, { askedAtMs, rttMs, time, clusterTime }) => {
       const atMs = askedAtMs + rttMs / 2;
       readings.set(memberId, better(readings.get(memberId), { epochMs: Date.parse(time) - atMs, errorMs: rttMs / 2 }));
@@ -90,7 +93,11 @@ export const createClusterClock = (host: Clock): ClusterClock => {
     },
     whenSet: (act) => void listeners.push(act),
     offsets: () =>
-      [...readings, [selfId, own] as const].map(([memberId, { epochMs: of, errorMs }]) => ({ memberId, offsetMs: Math.round(of - epochMs), errorMs })),
+      [...readings, [selfId, own] as const].map(([memberId, { epochMs: of, errorMs }]) => ({
+        memberId,
+        offsetMs: Math.round(of - epochMs),
+        errorMs,
+      })),
   };
 };
 

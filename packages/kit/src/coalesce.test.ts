@@ -72,7 +72,12 @@ it('does nothing once its signal has aborted', async () => {
 it('has also the first call wait for others when it is lazy', async () => {
   const clock = createHands();
   const doneAt: number[] = [];
-  const call = coalesce(() => void doneAt.push(clock.monotonic()), { everyMs: 100, signal: new AbortController().signal, isLazy: true, clock });
+  const call = coalesce(() => void doneAt.push(clock.monotonic()), {
+    everyMs: 100,
+    signal: new AbortController().signal,
+    isLazy: true,
+    clock,
+  });
   call();
   await clock.turn(60);
   call();

@@ -2,13 +2,21 @@
 import { type Clock, systemClock } from './clock';
 
 /** `isLazy`: never at once, also the first call waits for others. */
-type Options = { readonly everyMs: number; readonly signal: AbortSignal; readonly isLazy?: boolean; readonly clock?: Pick<Clock, 'monotonic' | 'sleep'> };
+type Options = {
+  readonly everyMs: number;
+  readonly signal: AbortSignal;
+  readonly isLazy?: boolean;
+  readonly clock?: Pick<Clock, 'monotonic' | 'sleep'>;
+};
 
 /**
  * Runs `act` at once when it has been quiet for `everyMs`; otherwise once, when that time is over, for all calls until then. Nothing runs after
  * the signal has aborted. `act` must not throw.
  */
-export const coalesce = (act: () => void, { everyMs, signal, isLazy = false, clock = systemClock }: Options): (() => void) => {
+export const coalesce = (
+  act: () => void,
+  { everyMs, signal, isLazy = false, clock = systemClock }: Options,
+): (() => void) => {
   let lastAt = Number.NEGATIVE_INFINITY;
   let isWaiting = false;
   const now = (): void => {

@@ -23,5 +23,8 @@ it('says in words that the directory cannot be used, and does not call that a de
     code: 'FILE_PERMISSION_DENIED',
     message: expect.stringContaining('a file with that name already exists'),
   });
-  await expect(openDataDir(join(home, 'file', 'data'))).rejects.toMatchObject({ code: 'FILE_PERMISSION_DENIED', data: { path: join(home, 'file', 'data') } });
+  await expect(openDataDir(join(home, 'file', 'data'))).rejects.toMatchObject({
+    code: 'FILE_PERMISSION_DENIED',
+    data: { path: join(home, 'file', 'data') },
+  });
 });

@@ -15,10 +15,19 @@ type Options = {
 };
 
 /** Starts it in a session of its own and tells its pid. Throws UNSUPPORTED when it cannot be started. */
-export const execDetached = async (file: string, args: readonly string[], { cwd, env, logFile, exitLine }: Options): Promise<number> => {
+export const execDetached = async (
+  file: string,
+  args: readonly string[],
+  { cwd, env, logFile, exitLine }: Options,
+): Promise<number> => {
   const log = openSync(logFile, 'a', 0o600);
   try {
-    const child = spawn(file, args, { cwd, env: env as NodeJS.ProcessEnv, detached: true, stdio: ['ignore', log, log] });
+    const child = spawn(file, args, {
+      cwd,
+      env: env as NodeJS.ProcessEnv,
+      detached: true,
+      stdio: ['ignore', log, log],
+    });
     child.unref();
     if (child.pid !== undefined && exitLine !== undefined) appendAtExit(child, logFile, exitLine);
     if (child.pid !== undefined) return child.pid;

@@ -4,7 +4,11 @@ import { isProcessAlive } from './process-info';
 
 describe('exec', () => {
   it('reports status and output, without a shell', async () => {
-    expect(await exec('sh', ['-c', 'echo out; echo err >&2; exit 3'])).toEqual({ code: 3, stdout: 'out\n', stderr: 'err\n' });
+    expect(await exec('sh', ['-c', 'echo out; echo err >&2; exit 3'])).toEqual({
+      code: 3,
+      stdout: 'out\n',
+      stderr: 'err\n',
+    });
     expect((await exec('echo', ['$HOME; ls'])).stdout).toBe('$HOME; ls\n');
   });
 
@@ -13,7 +17,11 @@ describe('exec', () => {
   });
 
   it('keeps the beginning of too much output and still lets the command end', async () => {
-    const result = await exec('sh', ['-c', 'i=0; while [ $i -lt 5000 ]; do echo 0123456789012345678; i=$((i+1)); done'], { maxBytes: 1_000 });
+    const result = await exec(
+      'sh',
+      ['-c', 'i=0; while [ $i -lt 5000 ]; do echo 0123456789012345678; i=$((i+1)); done'],
+      { maxBytes: 1_000 },
+    );
     expect(result.code).toBe(0);
     expect(result.stdout).toHaveLength(1_000);
   });
@@ -36,11 +44,16 @@ describe('exec', () => {
       grandchild = Number(chunk);
       stop.abort(new Error('stopping'));
     };
-    await expect(exec('sh', ['-c', 'sleep 300 & echo $!; wait'], { signal: stop.signal, killsGroup: true, onOutput })).rejects.toThrow('stopping');
+    await expect(
+      exec('sh', ['-c', 'sleep 300 & echo $!; wait'], { signal: stop.signal, killsGroup: true, onOutput }),
+    ).rejects.toThrow('stopping');
     await expect.poll(() => isProcessAlive(grandchild, null)).toBe(false);
   });
 
   it('says which command is missing', async () => {
-    await expect(exec('/no/such/command', [])).rejects.toMatchObject({ code: 'UNSUPPORTED', message: 'cannot run /no/such/command' });
+    await expect(exec('/no/such/command', [])).rejects.toMatchObject({
+      code: 'UNSUPPORTED',
+      message: 'cannot run /no/such/command',
+    });
   });
 });

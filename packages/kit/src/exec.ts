@@ -86,7 +86,11 @@ export const exec = async (file: string, args: readonly string[], options: ExecO
     limit.removeEventListener('abort', kill);
   }
   options.signal?.throwIfAborted();
-  throw new AppError('TIMEOUT', { message: `${file} did not exit within ${formatDuration(timeoutMs)}`, cause: limit.reason, data: { file, timeoutMs } });
+  throw new AppError('TIMEOUT', {
+    message: `${file} did not exit within ${formatDuration(timeoutMs)}`,
+    cause: limit.reason,
+    data: { file, timeoutMs },
+  });
 };
 
 const killGroup = (leaderPid: number): void => {

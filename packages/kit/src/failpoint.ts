@@ -9,7 +9,9 @@ const FREEZE = 'freeze:';
  */
 export const createFailpoint = (wanted: string | null): Failpoint => {
   if (wanted === null) return () => {};
-  const [point, signal] = wanted.startsWith(FREEZE) ? ([wanted.slice(FREEZE.length), 'SIGSTOP'] as const) : ([wanted, 'SIGKILL'] as const);
+  const [point, signal] = wanted.startsWith(FREEZE)
+    ? ([wanted.slice(FREEZE.length), 'SIGSTOP'] as const)
+    : ([wanted, 'SIGKILL'] as const);
   let isPassed = false;
   return (name) => {
     if (name !== point || isPassed) return;

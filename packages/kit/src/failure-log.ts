@@ -31,6 +31,7 @@ export const createFailureLog = (logger: Pick<Logger, 'warn' | 'info'>, loop: st
       if (loggedAt !== null) logger.info({ task: loop, consecutive }, 'background task recovered');
       loggedAt = null;
     },
-    wakeFailed: (error: unknown) => logger.warn({ task: loop, err: error }, 'background task stopped receiving change notifications'),
+    wakeFailed: (error: unknown) =>
+      logger.warn({ task: loop, err: error }, 'background task stopped receiving change notifications'),
   });
 };

@@ -7,7 +7,11 @@ export const toFileDenied = (error: unknown): AppError | null => {
     const { code, path } = at as NodeJS.ErrnoException;
     const reason = REASONS[code ?? ''];
     if (reason !== undefined && path !== undefined)
-      return new AppError('FILE_PERMISSION_DENIED', { message: `cannot access ${path}: ${reason}`, data: { path }, cause: error });
+      return new AppError('FILE_PERMISSION_DENIED', {
+        message: `cannot access ${path}: ${reason}`,
+        data: { path },
+        cause: error,
+      });
   }
   return null;
 };

@@ -17,7 +17,13 @@ let path = '';
 beforeAll(async () => {
   scratch = await mkdtemp(join(tmpdir(), 'quorate-lock-'));
   script = join(scratch, 'starter.mjs');
-  await build({ entryPoints: [join(here, 'testing', 'lock-starter.ts')], outfile: script, bundle: true, platform: 'node', format: 'esm' });
+  await build({
+    entryPoints: [join(here, 'testing', 'lock-starter.ts')],
+    outfile: script,
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+  });
 });
 beforeEach(async () => {
   path = join(await mkdtemp(join(scratch, 'dir-')), 'lock');
@@ -38,9 +44,11 @@ const starter = async () => {
   const lines: string[] = [];
   const waiters: ((line: string) => void)[] = [];
   child.stdout.on('data', (chunk: Buffer) => {
-    for (const line of chunk.toString().split('\n').filter(Boolean)) (waiters.shift() ?? ((text) => lines.push(text)))(line);
+    for (const line of chunk.toString().split('\n').filter(Boolean))
+      (waiters.shift() ?? ((text) => lines.push(text)))(line);
   });
-  const next = () => new Promise<string>((resolve) => (lines.length > 0 ? resolve(lines.shift() ?? '') : waiters.push(resolve)));
+  const next = () =>
+    new Promise<string>((resolve) => (lines.length > 0 ? resolve(lines.shift() ?? '') : waiters.push(resolve)));
   expect(await next()).toBe('waiting');
   const go = () => {
     child.stdin.write('go\n');
@@ -95,17 +103,21 @@ describe('acquireLock', () => {
     await (await acquireLock(path)).release();
   });
 
-  it.each(['free', 'stale'] as const)('lets exactly one of many starters win a %s lock', { tags: ['extended'] }, async (state) => {
-    for (let round = 0; round < 5; round += 1) {
-      if (state === 'stale') await leaveStale();
-      else await rm(path, { recursive: true, force: true });
-      const starters = await Promise.all(Array.from({ length: 6 }, starter));
-      const outcomes = await Promise.all(starters.map((one) => one.go()));
-      const winner = starters[outcomes.indexOf('won')];
-      expect(outcomes.filter((outcome) => outcome === 'won')).toHaveLength(1);
-      expect(outcomes.filter((outcome) => outcome === `locked by ${winner?.pid}`)).toHaveLength(5);
-      expect(await readdir(dirname(path))).toEqual(['lock']);
-      for (const one of starters) await one.kill();
-    }
-  });
+  it.each(['free', 'stale'] as const)(
+    'lets exactly one of many starters win a %s lock',
+    { tags: ['extended'] },
+    async (state) => {
+      for (let round = 0; round < 5; round += 1) {
+        if (state === 'stale') await leaveStale();
+        else await rm(path, { recursive: true, force: true });
+        const starters = await Promise.all(Array.from({ length: 6 }, starter));
+        const outcomes = await Promise.all(starters.map((one) => one.go()));
+        const winner = starters[outcomes.indexOf('won')];
+        expect(outcomes.filter((outcome) => outcome === 'won')).toHaveLength(1);
+        expect(outcomes.filter((outcome) => outcome === `locked by ${winner?.pid}`)).toHaveLength(5);
+        expect(await readdir(dirname(path))).toEqual(['lock']);
+        for (const one of starters) await one.kill();
+      }
+    },
+  );
 });

@@ -40,10 +40,14 @@ export const acquireLock = async (path: string, holder?: LockHolder): Promise<Fi
       if (await tryRename(prepared, path)) return createHandle(path, ownName);
       const found = await readEntry(path);
       if (found === null) continue;
-      if (found.holder !== null && (await isProcessAlive(found.holder.pid, found.holder.startTime))) throw lockedBy(path, found.holder.pid);
+      if (found.holder !== null && (await isProcessAlive(found.holder.pid, found.holder.startTime)))
+        throw lockedBy(path, found.holder.pid);
       await unlink(join(path, found.name)).catch(ignoreMissing);
     }
-    throw new AppError('DATA_DIR_LOCKED', { message: `failed to acquire the lock ${path} because other processes keep acquiring it`, data: { path } });
+    throw new AppError('DATA_DIR_LOCKED', {
+      message: `failed to acquire the lock ${path} because other processes keep acquiring it`,
+      data: { path },
+    });
   } catch (error) {
     await rm(prepared, { recursive: true, force: true });
     throw error;
@@ -100,7 +104,8 @@ const parseJson = (text: string): unknown => {
 const lockedBy = (path: string, pid: number): AppError =>
   new AppError('DATA_DIR_LOCKED', { message: `process ${pid} holds the lock ${path}`, data: { path, pid } });
 
-const hasCode = (error: unknown, ...codes: string[]): boolean => error instanceof Error && 'code' in error && codes.includes(String(error.code));
+const hasCode = (error: unknown, ...codes: string[]): boolean =>
+  error instanceof Error && 'code' in error && codes.includes(String(error.code));
 
 const ignoreMissing = (error: unknown): void => {
   if (!hasCode(error, 'ENOENT')) throw error;

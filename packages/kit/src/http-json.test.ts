@@ -14,7 +14,9 @@ afterEach(async () => {
 
 const serve = async (handler: http.RequestListener, at?: string): Promise<string> => {
   const server = http.createServer(handler);
-  await new Promise<void>((resolve) => (at === undefined ? server.listen(0, HOST, resolve) : server.listen(at, resolve)));
+  await new Promise<void>((resolve) =>
+    at === undefined ? server.listen(0, HOST, resolve) : server.listen(at, resolve),
+  );
   closers.push(() => {
     server.closeAllConnections();
     server.close();
@@ -38,7 +40,8 @@ const echo: http.RequestListener = (request, response) => {
     );
   });
 };
-const unreachable = (data: object) => expect.objectContaining({ code: 'DAEMON_UNREACHABLE', data: expect.objectContaining(data) });
+const unreachable = (data: object) =>
+  expect.objectContaining({ code: 'DAEMON_UNREACHABLE', data: expect.objectContaining(data) });
 
 describe('requestJson', () => {
   it('sends JSON and headers, and gives back status and JSON', async () => {
@@ -54,7 +57,9 @@ describe('requestJson', () => {
     const dir = await mkdtemp(join(tmpdir(), 'quorate-sock-'));
     closers.push(() => rm(dir, { recursive: true, force: true }));
     const socketPath = await serve(echo, join(dir, 's'));
-    expect(await postJson({ url: 'http://local/x', socketPath, body: [] })).toMatchObject({ json: { path: '/x', body: '[]' } });
+    expect(await postJson({ url: 'http://local/x', socketPath, body: [] })).toMatchObject({
+      json: { path: '/x', body: '[]' },
+    });
     await expect(postJson({ url: 'http://local/x', socketPath: join(dir, 'none') })).rejects.toEqual(
       unreachable({ reason: 'no-socket', sent: false, url: join(dir, 'none') }),
     );
@@ -79,7 +84,9 @@ describe('requestJson', () => {
 
   it('tells a refused connection from a silent server, and whether the request was sent', async () => {
     const url = await serve(() => undefined);
-    await expect(postJson({ url, timeoutMs: 50, body: {} })).rejects.toEqual(unreachable({ reason: 'timeout', sent: true, url }));
+    await expect(postJson({ url, timeoutMs: 50, body: {} })).rejects.toEqual(
+      unreachable({ reason: 'timeout', sent: true, url }),
+    );
     for (const close of closers.splice(0)) await close();
     await expect(postJson({ url, body: {} })).rejects.toEqual(unreachable({ reason: 'refused', sent: false }));
   });
@@ -92,15 +99,17 @@ describe('requestJson', () => {
   });
 
   it('refuses answers that are too large, cut off, or not JSON', async () => {
-    await expect(postJson({ url: await serve((_, response) => response.end('x'.repeat(2_000))), maxBytes: 1_000 })).rejects.toEqual(
-      unreachable({ reason: 'too-large' }),
-    );
+    await expect(
+      postJson({ url: await serve((_, response) => response.end('x'.repeat(2_000))), maxBytes: 1_000 }),
+    ).rejects.toEqual(unreachable({ reason: 'too-large' }));
     const cut = await serve((_, response) => {
       response.writeHead(200, { 'content-length': '100' });
       response.write('{', () => response.destroy());
     });
     await expect(postJson({ url: cut })).rejects.toEqual(unreachable({ reason: 'reset', sent: true }));
-    await expect(postJson({ url: await serve((_, response) => response.end('<html>')) })).rejects.toEqual(unreachable({ reason: 'not-json' }));
+    await expect(postJson({ url: await serve((_, response) => response.end('<html>')) })).rejects.toEqual(
+      unreachable({ reason: 'not-json' }),
+    );
   });
 
   it('stops with the reason of its signal', async () => {

@@ -39,7 +39,11 @@ export type JsonRequest = {
   readonly maxBytes?: number;
 };
 /** `json` is undefined when the answer had no body. */
-export type JsonResponse = { readonly status: number; readonly json: unknown; readonly headers: http.IncomingHttpHeaders };
+export type JsonResponse = {
+  readonly status: number;
+  readonly json: unknown;
+  readonly headers: http.IncomingHttpHeaders;
+};
 
 /**
  * One JSON exchange; any status is a result. Throws DAEMON_UNREACHABLE when no readable answer arrives, with data.reason (a
@@ -58,7 +62,11 @@ export const requestJson = async (request: JsonRequest): Promise<JsonResponse> =
   } catch (error) {
     signal?.throwIfAborted();
     if (error instanceof AppError) throw error;
-    throw unreachable(request, { reason: limit.signal.aborted ? 'timeout' : socketFailure(error), sent: state.sent, cause: error });
+    throw unreachable(request, {
+      reason: limit.signal.aborted ? 'timeout' : socketFailure(error),
+      sent: state.sent,
+      cause: error,
+    });
   } finally {
     clearTimeout(timer);
     signal?.removeEventListener('abort', end);
@@ -66,13 +74,18 @@ export const requestJson = async (request: JsonRequest): Promise<JsonResponse> =
 };
 
 /** `requestJson` with POST. */
-export const postJson = (request: Omit<JsonRequest, 'method'>): Promise<JsonResponse> => requestJson({ ...request, method: 'POST' });
+export const postJson = (request: Omit<JsonRequest, 'method'>): Promise<JsonResponse> =>
+  requestJson({ ...request, method: 'POST' });
 
 const exchange = async (request: JsonRequest, limit: AbortSignal, state: { sent: boolean }): Promise<JsonResponse> => {
   const body = request.body === undefined ? undefined : JSON.stringify(request.body);
   const incoming = await sendHttp({
     url: request.url,
-    headers: { accept: 'application/json', ...(body === undefined ? {} : { 'content-type': 'application/json' }), ...request.headers },
+    headers: {
+      accept: 'application/json',
+      ...(body === undefined ? {} : { 'content-type': 'application/json' }),
+      ...request.headers,
+    },
     body,
     options: {
       ...(request.socketPath === undefined ? request.tls : { socketPath: request.socketPath }),
@@ -106,9 +119,17 @@ const readBody = async (incoming: http.IncomingMessage, request: JsonRequest): P
   }
 };
 
-type Silence = { readonly reason: SocketFailure | 'not-json' | 'too-large'; readonly sent: boolean; readonly cause?: unknown };
+type Silence = {
+  readonly reason: SocketFailure | 'not-json' | 'too-large';
+  readonly sent: boolean;
+  readonly cause?: unknown;
+};
 
 const unreachable = (request: JsonRequest, { reason, sent, cause }: Silence): AppError => {
   const url = request.socketPath ?? new URL(request.url).origin;
-  return new AppError('DAEMON_UNREACHABLE', { message: `no response from ${url} (${reason})`, cause, data: { reason, sent, url } });
+  return new AppError('DAEMON_UNREACHABLE', {
+    message: `no response from ${url} (${reason})`,
+    cause,
+    data: { reason, sent, url },
+  });
 };

@@ -20,12 +20,22 @@ type HttpSend = {
 export const sendHttp = ({ url, headers, body, options, onConnected }: HttpSend): Promise<http.IncomingMessage> =>
   new Promise((resolve, reject) => {
     const isTls = !options.socketPath && new URL(url).protocol === 'https:';
-    const length = body === undefined ? {} : { 'content-length': String(typeof body === 'string' ? Buffer.byteLength(body) : body.sizeBytes) };
-    const request = (isTls ? https : http).request(url, { agent: false, ...options, headers: { ...length, ...headers } });
+    const length =
+      body === undefined
+        ? {}
+        : { 'content-length': String(typeof body === 'string' ? Buffer.byteLength(body) : body.sizeBytes) };
+    const request = (isTls ? https : http).request(url, {
+      agent: false,
+      ...options,
+      headers: { ...length, ...headers },
+    });
     request.once('response', resolve);
     // Later ones too: the other side may refuse before it has all, and its answer counts then, not the broken pipe.
     request.on('error', reject);
-    if (onConnected) request.once('socket', (socket) => (request.reusedSocket ? onConnected() : socket.once(isTls ? 'secureConnect' : 'connect', onConnected)));
+    if (onConnected)
+      request.once('socket', (socket) =>
+        request.reusedSocket ? onConnected() : socket.once(isTls ? 'secureConnect' : 'connect', onConnected),
+      );
     if (typeof body !== 'object') return void request.end(body);
     body.stream.once('error', (error) => request.destroy(error));
     return void body.stream.pipe(request);

@@ -21,7 +21,10 @@ describe('randomHex', () => {
   });
 
   it('never gives the same bytes twice, nor those that it has wiped', () => {
-    const halves = Array.from({ length: 2_000 }, (_, index) => randomHex(16 + (index % 7))).flatMap((hex) => [hex.slice(0, 16), hex.slice(-16)]);
+    const halves = Array.from({ length: 2_000 }, (_, index) => randomHex(16 + (index % 7))).flatMap((hex) => [
+      hex.slice(0, 16),
+      hex.slice(-16),
+    ]);
     expect(new Set([...halves, '0'.repeat(16)]).size).toBe(4_001);
     expect(randomHex(5_000)).toHaveLength(10_000);
   });

@@ -7,7 +7,8 @@ const drawn = { bytes: Buffer.alloc(1_024), left: 0 };
 
 /** `bytes` random bytes in lower-case hex. */
 export const randomHex = (bytes: number, random?: RandomBytes): string => {
-  if (random !== undefined || bytes > drawn.bytes.length) return Buffer.from((random ?? randomBytes)(bytes)).toString('hex');
+  if (random !== undefined || bytes > drawn.bytes.length)
+    return Buffer.from((random ?? randomBytes)(bytes)).toString('hex');
   if (drawn.left < bytes) drawn.left = randomFillSync(drawn.bytes).length;
   drawn.left -= bytes;
   const hex = drawn.bytes.toString('hex', drawn.left, drawn.left + bytes);

@@ -4,7 +4,10 @@ import { createLogger, type LogLevel, silentLogger } from './logger';
 
 const capture = (level: LogLevel = 'debug') => {
   const lines: Record<string, unknown>[] = [];
-  const logger = createLogger({ level, stream: { write: (line) => lines.push(JSON.parse(line) as Record<string, unknown>) } });
+  const logger = createLogger({
+    level,
+    stream: { write: (line) => lines.push(JSON.parse(line) as Record<string, unknown>) },
+  });
   return { logger, lines };
 };
 
@@ -13,7 +16,13 @@ describe('createLogger', () => {
     const { logger, lines } = capture();
     logger.child({ component: 'test' }).info({ memberId: 2n ** 60n, port: 8443 }, 'listening');
     logger.debug('plain');
-    expect(lines[0]).toMatchObject({ level: 'info', component: 'test', memberId: '1152921504606846976', port: 8443, msg: 'listening' });
+    expect(lines[0]).toMatchObject({
+      level: 'info',
+      component: 'test',
+      memberId: '1152921504606846976',
+      port: 8443,
+      msg: 'listening',
+    });
     expect(lines[0]?.time).toMatch(/^\d{4}-\d\d-\d\dT.*Z$/);
     expect(lines[1]).toMatchObject({ level: 'debug', msg: 'plain' });
   });
@@ -45,7 +54,11 @@ describe('createLogger', () => {
     const inner = Object.assign(new Error('connect'), { code: 'ECONNREFUSED' });
     logger.error(
       {
-        err: new AppError('DAEMON_UNREACHABLE', { message: 'ask a replica', cause: new Error('socket', { cause: inner }), data: { url: 'u', token: 'hush' } }),
+        err: new AppError('DAEMON_UNREACHABLE', {
+          message: 'ask a replica',
+          cause: new Error('socket', { cause: inner }),
+          data: { url: 'u', token: 'hush' },
+        }),
       },
       'join failed',
     );
@@ -53,7 +66,10 @@ describe('createLogger', () => {
       code: 'DAEMON_UNREACHABLE',
       message: 'ask a replica',
       data: { url: 'u', token: '[redacted]' },
-      cause: { message: 'socket', cause: { message: 'connect', code: 'ECONNREFUSED', stack: expect.stringContaining('logger.test') } },
+      cause: {
+        message: 'socket',
+        cause: { message: 'connect', code: 'ECONNREFUSED', stack: expect.stringContaining('logger.test') },
+      },
     });
   });
 

@@ -64,7 +64,14 @@ describe('runLoop', () => {
       return clock.sleep(130, signal);
     };
     for (const everyMs of [1_000, 2_000, 5_000, 10_000]) {
-      runLoop({ name: 'test', everyMs, signal: stop.signal, clock, logger: { warn: () => undefined, info: () => undefined }, run });
+      runLoop({
+        name: 'test',
+        everyMs,
+        signal: stop.signal,
+        clock,
+        logger: { warn: () => undefined, info: () => undefined },
+        run,
+      });
       await clock.advance(170);
     }
     at.length = 0;
@@ -131,7 +138,9 @@ describe('runLoop', () => {
   });
 
   it('logs nothing while it fails only because this replica is a learner, and logs the first other failure at once', async () => {
-    let error: Error = new Error('wrapped', { cause: new AppError('LEARNER_READ_ONLY', { message: 'this member is a learner and cannot serve the request' }) });
+    let error: Error = new Error('wrapped', {
+      cause: new AppError('LEARNER_READ_ONLY', { message: 'this member is a learner and cannot serve the request' }),
+    });
     const { clock, loop, lines, stop } = start({ run: () => Promise.reject(error) });
     await clock.settle();
     await clock.advance(1_000);
@@ -153,7 +162,12 @@ describe('runLoop', () => {
       },
     });
     await clock.settle();
-    expect(loop.status()).toMatchObject({ state: 'backing-off', lastResult: 'failed', lastError: 'disk is gone', consecutive: 1 });
+    expect(loop.status()).toMatchObject({
+      state: 'backing-off',
+      lastResult: 'failed',
+      lastError: 'disk is gone',
+      consecutive: 1,
+    });
     await clock.advance(1_000);
     expect(turns).toBe(2);
     await clock.advance(2_000);

@@ -142,13 +142,27 @@ export const runLoop = (options: LoopOptions): Loop => {
   return Object.freeze({ wake: alarm.ring, status: () => status, done: main() });
 };
 
-const untilTick = (everyMs: number, nowMs: number, { jitter, random = Math.random }: Pick<LoopOptions, 'jitter' | 'random'>): number => {
-  const beatMs = jitter === undefined && everyMs > 0 && everyMs <= ON_BEAT_UP_TO_MS ? BEATS_MS.find((ms) => everyMs % ms === 0) : undefined;
+const untilTick = (
+  everyMs: number,
+  nowMs: number,
+  { jitter, random = Math.random }: Pick<LoopOptions, 'jitter' | 'random'>,
+): number => {
+  const beatMs =
+    jitter === undefined && everyMs > 0 && everyMs <= ON_BEAT_UP_TO_MS
+      ? BEATS_MS.find((ms) => everyMs % ms === 0)
+      : undefined;
   if (beatMs === undefined) return everyMs * (1 + (jitter ?? 0.1) * (2 * random() - 1));
   return untilBeat(everyMs, beatMs, nowMs);
 };
 
-const backOff = async (deps: { alarm: Alarm; backoff: Backoff; baseMs: number; retryAfterMs: number; clock: Clock; signal: AbortSignal }): Promise<void> => {
+const backOff = async (deps: {
+  alarm: Alarm;
+  backoff: Backoff;
+  baseMs: number;
+  retryAfterMs: number;
+  clock: Clock;
+  signal: AbortSignal;
+}): Promise<void> => {
   const delayMs = deps.backoff.next();
   // A wake-up never shortens the delay that a remote server asked for.
   const firstMs = Math.max(Math.min(delayMs, deps.baseMs), deps.retryAfterMs);
@@ -156,7 +170,11 @@ const backOff = async (deps: { alarm: Alarm; backoff: Backoff; baseMs: number; r
   if (delayMs > firstMs) await deps.alarm.sleep(delayMs - firstMs);
 };
 
-const follow = async (source: AsyncIterable<unknown>, alarm: Alarm, failed: (error: unknown) => void): Promise<void> => {
+const follow = async (
+  source: AsyncIterable<unknown>,
+  alarm: Alarm,
+  failed: (error: unknown) => void,
+): Promise<void> => {
   try {
     for await (const _ of source) alarm.ring();
   } catch (error) {

@@ -16,7 +16,11 @@ describe('one at a time', () => {
         if (fails) throw new Error(name);
         return name;
       };
-    const all = await Promise.allSettled([turn(step('a'), signal), turn(step('b', true), signal), turn(step('c'), signal)]);
+    const all = await Promise.allSettled([
+      turn(step('a'), signal),
+      turn(step('b', true), signal),
+      turn(step('c'), signal),
+    ]);
     expect(all.map(({ status }) => status)).toEqual(['fulfilled', 'rejected', 'fulfilled']);
     expect(seen).toEqual(['a begins', 'a ends', 'b begins', 'b ends', 'c begins', 'c ends']);
   });

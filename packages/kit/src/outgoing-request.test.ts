@@ -26,8 +26,23 @@ const lookup = async (name: string) => {
 
 const signal = openPass(new AbortController().signal);
 setMaxListeners(100, signal);
-const direct = { method: 'POST', headers: {}, body: null, allowLocal: false, proxySettings: DIRECT, maxBytes: 100, signal };
-const LOCAL_URLS = ['http://127.0.0.1:1/', 'http://localhost:1/', 'http://[::1]:1/', 'http://2130706433/', 'http://[::ffff:7f00:1]/', 'https://mixed.test/'];
+const direct = {
+  method: 'POST',
+  headers: {},
+  body: null,
+  allowLocal: false,
+  proxySettings: DIRECT,
+  maxBytes: 100,
+  signal,
+};
+const LOCAL_URLS = [
+  'http://127.0.0.1:1/',
+  'http://localhost:1/',
+  'http://[::1]:1/',
+  'http://2130706433/',
+  'http://[::ffff:7f00:1]/',
+  'https://mixed.test/',
+];
 const FORBIDDEN = { code: 'FORBIDDEN', data: { isFinal: true } };
 
 let received: IncomingMessage[];
@@ -59,7 +74,8 @@ const proxied = (variables: Record<string, string> = {}) => ({
   ...direct,
   proxySettings: parseProxySettings({ HTTP_PROXY: proxy.origin, HTTPS_PROXY: proxy.origin, ...variables }),
 });
-const redirectTo = (location: string): string => `http://public.test:${port}/?${new URLSearchParams({ status: '302', location })}`;
+const redirectTo = (location: string): string =>
+  `http://public.test:${port}/?${new URLSearchParams({ status: '302', location })}`;
 
 describe('a direct request', () => {
   it.each(LOCAL_URLS)('to %s is rejected permanently', async (url) => {
@@ -67,13 +83,19 @@ describe('a direct request', () => {
   });
 
   it('tries the next address of a name if the first one refuses the connection', async () => {
-    expect(await sendOutgoing({ ...direct, allowLocal: true, url: `http://two.test:${port}/` })).toEqual({ status: 200, body: 'ok' });
+    expect(await sendOutgoing({ ...direct, allowLocal: true, url: `http://two.test:${port}/` })).toEqual({
+      status: 200,
+      body: 'ok',
+    });
   });
 
   it('reports Retry-After, and a download is retried after status 429', async () => {
     const request = { ...direct, allowLocal: true, url: `http://127.0.0.1:${port}/?status=429&retry-after=90` };
     expect(await sendOutgoing(request)).toMatchObject({ status: 429, retryAfterMs: 90_000 });
-    await expect(openDownload(request)).rejects.toMatchObject({ code: 'HOST_REFUSED', data: { isFinal: false, retryAfterMs: 90_000 } });
+    await expect(openDownload(request)).rejects.toMatchObject({
+      code: 'HOST_REFUSED',
+      data: { isFinal: false, retryAfterMs: 90_000 },
+    });
   });
 });
 
@@ -88,18 +110,32 @@ describe('a request through a proxy', () => {
   );
 
   it('leaves a name that this host cannot resolve to the proxy', async () => {
-    expect(await sendOutgoing({ ...proxied(), url: `http://external.test:${port}/a?b=c#d`, body: 'x' })).toEqual({ status: 200, body: 'ok' });
+    expect(await sendOutgoing({ ...proxied(), url: `http://external.test:${port}/a?b=c#d`, body: 'x' })).toEqual({
+      status: 200,
+      body: 'ok',
+    });
     expect(proxy.requests).toEqual([`POST http://external.test:${port}/a?b=c`]);
   });
 
   it('cannot change its destination with the Host header or the path, and keeps the credentials of its URL', async () => {
-    await sendOutgoing({ ...proxied(), url: `http://ada:pw@public.test:${port}//other.test/a`, headers: { Host: 'other.test' } });
+    await sendOutgoing({
+      ...proxied(),
+      url: `http://ada:pw@public.test:${port}//other.test/a`,
+      headers: { Host: 'other.test' },
+    });
     expect(proxy.requests).toEqual([`POST http://public.test:${port}//other.test/a`]);
-    expect(received[0]?.headers).toMatchObject({ host: `public.test:${port}`, authorization: `Basic ${btoa('ada:pw')}` });
+    expect(received[0]?.headers).toMatchObject({
+      host: `public.test:${port}`,
+      authorization: `Basic ${btoa('ada:pw')}`,
+    });
   });
 
   it('applies NO_PROXY to each redirect', async () => {
-    const download = await openDownload({ ...proxied({ NO_PROXY: 'two.test' }), allowLocal: true, url: redirectTo(`http://two.test:${port}/`) });
+    const download = await openDownload({
+      ...proxied({ NO_PROXY: 'two.test' }),
+      allowLocal: true,
+      url: redirectTo(`http://two.test:${port}/`),
+    });
     download.close();
     expect([proxy.requests.length, received.length]).toEqual([1, 2]);
   });
@@ -108,7 +144,10 @@ describe('a request through a proxy', () => {
     proxy.rejectWith = 403;
     const send = () => sendOutgoing({ ...proxied(), url: 'https://public.test/' });
     const name = `the proxy ${proxy.origin} (HTTPS_PROXY)`;
-    await expect(send()).rejects.toMatchObject({ code: 'HOST_UNREACHABLE', message: `${name} did not open a connection to public.test:443 (status 403)` });
+    await expect(send()).rejects.toMatchObject({
+      code: 'HOST_UNREACHABLE',
+      message: `${name} did not open a connection to public.test:443 (status 403)`,
+    });
     await proxy.stop();
     await expect(send()).rejects.toThrow(`the connection to ${name} failed: ECONNREFUSED`);
   });
@@ -116,17 +155,24 @@ describe('a request through a proxy', () => {
   it('leaves no listener on a long-lived signal of the agent', async () => {
     proxy.rejectWith = 403;
     const { signal: closed } = new AbortController();
-    const agent = new TunnelAgent({ origin: proxy.origin, variable: 'HTTPS_PROXY', authorization: {} }, { signal: closed });
+    const agent = new TunnelAgent(
+      { origin: proxy.origin, variable: 'HTTPS_PROXY', authorization: {} },
+      { signal: closed },
+    );
     await expect(sendHttp({ url: 'https://public.test/', options: { agent } })).rejects.toThrow('status 403');
     expect(getEventListeners(closed, 'abort')).toEqual([]);
   });
 
   it('closes its tunnel if it is cancelled during the TLS handshake', async () => {
-    const silent = createTcpServer((socket) => socket.once('data', () => stop.abort(new Error('cancelled'))).on('error', () => undefined));
+    const silent = createTcpServer((socket) =>
+      socket.once('data', () => stop.abort(new Error('cancelled'))).on('error', () => undefined),
+    );
     const stop = new AbortController();
     await once(silent.listen(0, '127.0.0.1'), 'listening');
     const url = `https://public.test:${(silent.address() as AddressInfo).port}/`;
-    await expect(sendOutgoing({ ...proxied(), url, signal: openPass(stop.signal) }).finally(() => silent.close())).rejects.toThrow('cancelled');
+    await expect(
+      sendOutgoing({ ...proxied(), url, signal: openPass(stop.signal) }).finally(() => silent.close()),
+    ).rejects.toThrow('cancelled');
     await expect.poll(proxy.connections).toBe(0);
   });
 

@@ -60,14 +60,23 @@ export const sendOutgoing = async (request: OutgoingRequest): Promise<OutgoingAn
   const url = new URL(request.url);
   const { proxy, options } = await chooseRoute(url, request);
   try {
-    const answer = await sendThroughProxy(proxy, { url, headers, body: body ?? undefined, options: { ...options, method, signal } });
+    const answer = await sendThroughProxy(proxy, {
+      url,
+      headers,
+      body: body ?? undefined,
+      options: { ...options, method, signal },
+    });
     const chunks: Buffer[] = [];
     let size = 0;
     for await (const chunk of answer as AsyncIterable<Buffer>) {
       if (size < maxBytes) chunks.push(chunk.subarray(0, maxBytes - size));
       size += chunk.length;
     }
-    return { status: answer.statusCode ?? 0, body: Buffer.concat(chunks).toString('utf8'), ...parseRetryAfter(answer.headers) };
+    return {
+      status: answer.statusCode ?? 0,
+      body: Buffer.concat(chunks).toString('utf8'),
+      ...parseRetryAfter(answer.headers),
+    };
   } catch (cause) {
     signal.throwIfAborted();
     throw toUnreachable(cause, { url, proxy });
@@ -75,7 +84,8 @@ export const sendOutgoing = async (request: OutgoingRequest): Promise<OutgoingAn
 };
 
 /** Names the destination in a message, with its proxy if it has one. Path and query are left out: they can be secret. */
-export const describeDestination = (url: URL, proxySettings: ProxySettings): string => describeRoute(url, proxySettings.proxyFor(url));
+export const describeDestination = (url: URL, proxySettings: ProxySettings): string =>
+  describeRoute(url, proxySettings.proxyFor(url));
 
 /**
  * Starts a download and follows up to five redirects.
@@ -108,15 +118,24 @@ export const openDownload = async ({ url: first, ...destination }: Destination &
       }
     };
     const sizeBytes = Number(headers['content-length']);
-    if (status === 200 && Number.isSafeInteger(sizeBytes)) return { sizeBytes, content: content(), close: (): void => void answer.destroy() };
+    if (status === 200 && Number.isSafeInteger(sizeBytes))
+      return { sizeBytes, content: content(), close: (): void => void answer.destroy() };
     answer.destroy();
-    const next = status >= 300 && status < 400 && headers.location !== undefined && URL.canParse(headers.location, url.href) && new URL(headers.location, url);
+    const next =
+      status >= 300 &&
+      status < 400 &&
+      headers.location !== undefined &&
+      URL.canParse(headers.location, url.href) &&
+      new URL(headers.location, url);
     const source = describeRoute(url, proxy);
     const { retryAfterMs } = parseRetryAfter(headers);
     const delay = retryAfterMs === undefined ? '' : ` and requested a retry after ${Math.ceil(retryAfterMs / 1_000)} s`;
     if (!next || !/^https?:$/.test(next.protocol) || redirects === REDIRECTS_MAX)
       throw new AppError('HOST_REFUSED', {
-        message: status === 200 ? `${source} did not send the file size (Content-Length)` : `${source} responded with status ${status}${delay}`,
+        message:
+          status === 200
+            ? `${source} did not send the file size (Content-Length)`
+            : `${source} responded with status ${status}${delay}`,
         hint: 'Check the URL, or download the file manually and upload it.',
         data: { isFinal: !isTemporaryStatus(status), status, retryAfterMs },
       });
@@ -146,7 +165,8 @@ const chooseRoute = async (url: URL, { allowLocal, proxySettings, signal }: Dest
   const addresses = await resolve(host);
   if (!allowLocal) await rejectLocal(host, addresses);
   const [first] = addresses;
-  if (first === undefined) throw new AppError('HOST_UNREACHABLE', { message: `${host} does not resolve to any IP address` });
+  if (first === undefined)
+    throw new AppError('HOST_UNREACHABLE', { message: `${host} does not resolve to any IP address` });
   const pinned: LookupFunction = (_name, { all }, done) =>
     process.nextTick(() => (all === true ? done(null, addresses) : done(null, first.address, first.family)));
   const options = { lookup: pinned, autoSelectFamilyAttemptTimeout: NEXT_ADDRESS_MS };
@@ -156,12 +176,17 @@ const chooseRoute = async (url: URL, { allowLocal, proxySettings, signal }: Dest
 const resolve = async (host: string): Promise<LookupAddress[]> => {
   if (isIP(host) !== 0) return [{ address: host, family: isIP(host) }];
   return lookup(host, { all: true }).catch((cause: unknown) => {
-    throw new AppError('HOST_UNREACHABLE', { message: `cannot resolve the host name ${host}`, hint: UNREACHABLE_HINT, cause });
+    throw new AppError('HOST_UNREACHABLE', {
+      message: `cannot resolve the host name ${host}`,
+      hint: UNREACHABLE_HINT,
+      cause,
+    });
   });
 };
 
 const rejectLocal = async (host: string, addresses: readonly LookupAddress[]): Promise<void> => {
-  for (const { address } of addresses) if (await isLocalAddress(address)) throw forbidden(`${host} resolves to ${address}`);
+  for (const { address } of addresses)
+    if (await isLocalAddress(address)) throw forbidden(`${host} resolves to ${address}`);
 };
 
 const forbidden = (reason: string): AppError =>
@@ -171,11 +196,16 @@ const forbidden = (reason: string): AppError =>
     data: { isFinal: true },
   });
 
-const UNREACHABLE_HINT = 'Check the URL. If this network requires a proxy, set HTTPS_PROXY and HTTP_PROXY in the environment of quorated.';
+const UNREACHABLE_HINT =
+  'Check the URL. If this network requires a proxy, set HTTPS_PROXY and HTTP_PROXY in the environment of quorated.';
 
-const describeRoute = (url: URL, proxy: ForwardProxy | null): string => (proxy === null ? url.host : `${url.host} through ${describeProxy(proxy)}`);
+const describeRoute = (url: URL, proxy: ForwardProxy | null): string =>
+  proxy === null ? url.host : `${url.host} through ${describeProxy(proxy)}`;
 
-const toUnreachable = (cause: unknown, { url, proxy }: { readonly url: URL; readonly proxy: ForwardProxy | null }): AppError => {
+const toUnreachable = (
+  cause: unknown,
+  { url, proxy }: { readonly url: URL; readonly proxy: ForwardProxy | null },
+): AppError => {
   if (isProxyFailure(cause)) return cause;
   const destination = describeRoute(url, proxy);
   const certificate = describeCertificateFailure(cause);
@@ -186,14 +216,23 @@ const toUnreachable = (cause: unknown, { url, proxy }: { readonly url: URL; read
       cause,
     });
   const hint = proxy === null ? UNREACHABLE_HINT : 'Check the URL and the log of the proxy.';
-  return new AppError('HOST_UNREACHABLE', { message: `${destination} did not respond, or closed the connection`, hint, cause });
+  return new AppError('HOST_UNREACHABLE', {
+    message: `${destination} did not respond, or closed the connection`,
+    hint,
+    cause,
+  });
 };
 
 /** HMAC-SHA-256 of time and body: the receiver computes it anew, and refuses what is old. */
-export const signatureOf = (secret: string, seconds: number, body: string): string => createHmac('sha256', secret).update(`${seconds}.${body}`).digest('hex');
+export const signatureOf = (secret: string, seconds: number, body: string): string =>
+  createHmac('sha256', secret).update(`${seconds}.${body}`).digest('hex');
 
 /** The header that holds it; none without a secret. */
-export const signatureHeader = (secret: string | null, nowMs: number, body: string): Readonly<Record<string, string>> => {
+export const signatureHeader = (
+  secret: string | null,
+  nowMs: number,
+  body: string,
+): Readonly<Record<string, string>> => {
   const seconds = Math.floor(nowMs / 1_000);
   return secret === null ? {} : { 'quorate-signature': `t=${seconds},v1=${signatureOf(secret, seconds, body)}` };
 };

@@ -81,12 +81,15 @@ export const createOutwardGate = (): OutwardGate => {
 };
 
 /** The same leave, for a shorter time. */
-export const bounded = (leave: OutwardPass, ms: number): OutwardPass => AbortSignal.any([leave, AbortSignal.timeout(ms)]) as OutwardPass;
+export const bounded = (leave: OutwardPass, ms: number): OutwardPass =>
+  AbortSignal.any([leave, AbortSignal.timeout(ms)]) as OutwardPass;
 
 /** The error for a request that arrives before the replica has read whether the cluster is held as a copy. */
-export const stateUnknown = (): AppError => new AppError('STARTING', { message: 'this replica is still reading the state of the cluster' });
+export const stateUnknown = (): AppError =>
+  new AppError('STARTING', { message: 'this replica is still reading the state of the cluster' });
 
 const held = (): AppError =>
   new AppError('CLONE_SUSPENDED', {
-    message: 'this cluster was restored or cloned from another cluster, so jobs, schedules, alerts and S3 uploads are suspended',
+    message:
+      'this cluster was restored or cloned from another cluster, so jobs, schedules, alerts and S3 uploads are suspended',
   });

@@ -48,7 +48,11 @@ export const sendThroughProxy = async (proxy: ForwardProxy | null, request: Http
     url: forwarded,
     headers: { ...headers, ...proxy.authorization },
     // Without a server name, the certificate of an https proxy would be checked against the Host header.
-    options: { ...options, path: url.origin + url.pathname + url.search, servername: canonicalAddress(proxyHost) === null ? proxyHost : '' },
+    options: {
+      ...options,
+      path: url.origin + url.pathname + url.search,
+      servername: canonicalAddress(proxyHost) === null ? proxyHost : '',
+    },
   }).catch((cause: unknown) => Promise.reject(proxyUnreachable(proxy, cause)));
   if (response.statusCode !== 407) return response;
   response.destroy();
@@ -56,7 +60,8 @@ export const sendThroughProxy = async (proxy: ForwardProxy | null, request: Http
 };
 
 /** True for an error that is about the proxy or its variable, and not about the destination. */
-export const isProxyFailure = (error: unknown): error is AppError => isAppError(error) && error.data.proxyVariable !== undefined;
+export const isProxyFailure = (error: unknown): error is AppError =>
+  isAppError(error) && error.data.proxyVariable !== undefined;
 
 /** An agent for https requests that tunnels through a proxy. Requests fail with the errors of `sendThroughProxy`. */
 export class TunnelAgent extends HttpsProxyAgent<string> {
@@ -98,7 +103,9 @@ export class TunnelAgent extends HttpsProxyAgent<string> {
       // The certificate must match the destination, also when that is an IP address and no server name is sent.
       checkServerIdentity: (_name: string, certificate: PeerCertificate) => checkServerIdentity(host, certificate),
     };
-    const socket = await super.connect(request, { ...options, ...tlsOptions }).catch((cause: unknown) => Promise.reject(proxyUnreachable(this.#proxy, cause)));
+    const socket = await super
+      .connect(request, { ...options, ...tlsOptions })
+      .catch((cause: unknown) => Promise.reject(proxyUnreachable(this.#proxy, cause)));
     // The signal can fail the socket when no request listens to it any more. That must not be an uncaught error.
     socket.on('error', () => undefined);
     try {
@@ -126,7 +133,10 @@ const proxyUnreachable = (proxy: ForwardProxy, cause: unknown): AppError => {
   });
 };
 
-const proxyRejected = (proxy: ForwardProxy, { target, status }: { readonly target: string; readonly status: number }): AppError => {
+const proxyRejected = (
+  proxy: ForwardProxy,
+  { target, status }: { readonly target: string; readonly status: number },
+): AppError => {
   const data = { proxyVariable: proxy.variable, proxyStatus: status };
   // Tinyproxy responds to wrong credentials with 401 instead of 407.
   if (status !== 407 && status !== 401)

@@ -1,13 +1,25 @@
 import { describe, expect, it } from 'vitest';
 import { parseProxySettings } from './proxy-settings';
 
-const proxyFor = (variables: Record<string, string>, url: string) => parseProxySettings(variables).proxyFor(new URL(url));
+const proxyFor = (variables: Record<string, string>, url: string) =>
+  parseProxySettings(variables).proxyFor(new URL(url));
 
 describe('proxy variables', () => {
   it('choose the proxy by the scheme of the URL, and prefer lowercase names', () => {
-    const variables = { HTTP_PROXY: 'plain.test:3128', HTTPS_PROXY: 'http://upper.test', https_proxy: 'https://lower.test:8443/', http_proxy: '' };
-    expect(proxyFor(variables, 'http://a.test')).toMatchObject({ origin: 'http://plain.test:3128', variable: 'HTTP_PROXY' });
-    expect(proxyFor(variables, 'https://a.test')).toMatchObject({ origin: 'https://lower.test:8443', variable: 'https_proxy' });
+    const variables = {
+      HTTP_PROXY: 'plain.test:3128',
+      HTTPS_PROXY: 'http://upper.test',
+      https_proxy: 'https://lower.test:8443/',
+      http_proxy: '',
+    };
+    expect(proxyFor(variables, 'http://a.test')).toMatchObject({
+      origin: 'http://plain.test:3128',
+      variable: 'HTTP_PROXY',
+    });
+    expect(proxyFor(variables, 'https://a.test')).toMatchObject({
+      origin: 'https://lower.test:8443',
+      variable: 'https_proxy',
+    });
     expect(proxyFor({ HTTP_PROXY: 'plain.test:3128' }, 'https://a.test')).toBeNull();
   });
 
@@ -36,18 +48,25 @@ describe('proxy variables', () => {
   });
 
   it('decode credentials and keep them out of the summary', () => {
-    const settings = parseProxySettings({ HTTPS_PROXY: 'http://corp%5Cada:p%40ss@proxy.test:3128', no_proxy: 'a.test' });
-    expect(settings.proxyFor(new URL('https://b.test'))?.authorization).toEqual({ 'proxy-authorization': `Basic ${btoa('corp\\ada:p@ss')}` });
+    const settings = parseProxySettings({
+      HTTPS_PROXY: 'http://corp%5Cada:p%40ss@proxy.test:3128',
+      no_proxy: 'a.test',
+    });
+    expect(settings.proxyFor(new URL('https://b.test'))?.authorization).toEqual({
+      'proxy-authorization': `Basic ${btoa('corp\\ada:p@ss')}`,
+    });
     expect(settings.summary).toEqual({ HTTPS_PROXY: 'http://proxy.test:3128', no_proxy: 'a.test' });
   });
 
-  it.each(['socks5://ada:hunter2@proxy.test', 'http://ada:hunter2%@proxy.test', 'http://hunter2:12/34@proxy.test', 'http://ada:hunter2#@proxy.test'])(
-    'fail requests instead of sending them directly if the value is %s',
-    (HTTPS_PROXY) => {
-      const settings = parseProxySettings({ HTTPS_PROXY });
-      expect(() => settings.proxyFor(new URL('https://a.test'))).toThrow('HTTPS_PROXY is not a valid proxy URL');
-      expect(settings.problems).toHaveLength(1);
-      expect(JSON.stringify(settings)).not.toContain('hunter2');
-    },
-  );
+  it.each([
+    'socks5://ada:hunter2@proxy.test',
+    'http://ada:hunter2%@proxy.test',
+    'http://hunter2:12/34@proxy.test',
+    'http://ada:hunter2#@proxy.test',
+  ])('fail requests instead of sending them directly if the value is %s', (HTTPS_PROXY) => {
+    const settings = parseProxySettings({ HTTPS_PROXY });
+    expect(() => settings.proxyFor(new URL('https://a.test'))).toThrow('HTTPS_PROXY is not a valid proxy URL');
+    expect(settings.problems).toHaveLength(1);
+    expect(JSON.stringify(settings)).not.toContain('hunter2');
+  });
 });

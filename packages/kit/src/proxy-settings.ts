@@ -48,11 +48,20 @@ export const parseProxySettings = (environment: Variables): ProxySettings => {
       const variable = url.protocol === 'https:' ? https : http;
       const host = canonicalAddress(url.hostname) ?? url.hostname.replace(/\.$/, '');
       const port = Number(url.port || (url.protocol === 'https:' ? 443 : 80));
-      if (variable === null || isLoopbackHost(host) || exceptions.some((entry) => matchesException(entry, { host, port }))) return null;
+      if (
+        variable === null ||
+        isLoopbackHost(host) ||
+        exceptions.some((entry) => matchesException(entry, { host, port }))
+      )
+        return null;
       const proxy = parseProxy(variable);
       if (proxy !== null) return proxy;
       const hint = `Correct ${variable.name} in the environment of quorated and restart the replica.`;
-      throw new AppError('HOST_UNREACHABLE', { message: describeInvalid(variable), hint, data: { proxyVariable: variable.name } });
+      throw new AppError('HOST_UNREACHABLE', {
+        message: describeInvalid(variable),
+        hint,
+        data: { proxyVariable: variable.name },
+      });
     },
     summary: Object.fromEntries(noProxy === null ? origins : [...origins, [noProxy.name, noProxy.value]]),
     problems: given.filter((variable) => parseProxy(variable) === null).map(describeInvalid),

@@ -1,7 +1,10 @@
 import type { Clock } from './clock';
 
 /** Waits so that no more than so many bytes a second pass, seen over about a second; 0: never waits. Rejects with the signal's reason. */
-export const createRateLimit = (bytesPerSecond: number, clock: Pick<Clock, 'monotonic' | 'sleep'>): ((bytes: number, signal: AbortSignal) => Promise<void>) => {
+export const createRateLimit = (
+  bytesPerSecond: number,
+  clock: Pick<Clock, 'monotonic' | 'sleep'>,
+): ((bytes: number, signal: AbortSignal) => Promise<void>) => {
   /** When what has passed so far would have passed at exactly this rate. */
   let paidUntilMs = clock.monotonic();
   return async (bytes, signal) => {

@@ -1,7 +1,16 @@
 import { AppError } from '@quorate/core/errors/app-error';
 
 /** Names whose value never reaches a log; also as the last word of a longer name ("apiToken", "ca_key_pem"), not as the first ("tokenId"). */
-const SECRET_NAMES = ['token', 'plaintext', 'keypem', 'clusterkey', 'password', 'secret', 'credential', 'authorization'];
+const SECRET_NAMES = [
+  'token',
+  'plaintext',
+  'keypem',
+  'clusterkey',
+  'password',
+  'secret',
+  'credential',
+  'authorization',
+];
 const PRIVATE_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----/;
 const REDACTED = '[redacted]';
 const MAX_DEPTH = 8;
@@ -22,7 +31,9 @@ export const redact = (value: unknown, depth = 0): unknown => {
   if (value instanceof Date || value instanceof URL) return value;
   if (ArrayBuffer.isView(value)) return `[${value.byteLength} bytes]`;
   if (Array.isArray(value)) return value.map((item) => redact(item, depth + 1));
-  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, isSecretName(key) ? REDACTED : redact(item, depth + 1)]));
+  return Object.fromEntries(
+    Object.entries(value).map(([key, item]) => [key, isSecretName(key) ? REDACTED : redact(item, depth + 1)]),
+  );
 };
 
 const isSecretName = (key: string): boolean => {
@@ -37,5 +48,7 @@ const describeError = (error: Error, depth: number): Record<string, unknown> => 
   ...('code' in error ? { code: String(error.code) } : {}),
   ...(error instanceof AppError && Object.keys(error.data).length > 0 ? { data: redact(error.data, depth + 1) } : {}),
   // The stack of the innermost error is where it happened; those above only repeat how it travelled.
-  ...(error.cause === undefined || error.cause === null ? { stack: redact(error.stack) } : { cause: redact(error.cause, depth + 1) }),
+  ...(error.cause === undefined || error.cause === null
+    ? { stack: redact(error.stack) }
+    : { cause: redact(error.cause, depth + 1) }),
 });

@@ -1,8 +1,11 @@
 /** The same function, which works only when an argument is another one (`Object.is`) than the last time. For what is pure, and whose result nobody changes. */
-export const rememberLast = <Args extends readonly unknown[], Result>(compute: (...args: Args) => Result): ((...args: Args) => Result) => {
+export const rememberLast = <Args extends readonly unknown[], Result>(
+  compute: (...args: Args) => Result,
+): ((...args: Args) => Result) => {
   let last: { readonly args: Args; readonly result: Result } | null = null;
   return (...args) => {
-    if (last === null || last.args.some((one, at) => !Object.is(one, args[at]))) last = { args, result: compute(...args) };
+    if (last === null || last.args.some((one, at) => !Object.is(one, args[at])))
+      last = { args, result: compute(...args) };
     return last.result;
   };
 };

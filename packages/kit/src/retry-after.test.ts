@@ -11,7 +11,10 @@ it.each([
   ['Sun Mar  1 12:00:30 2026', 30_000],
   ['99999999999999999999', 3_600_000],
   ['Mon, 01 Mar 2027 12:00:00 GMT', 3_600_000],
-  ...['0', '-5', '', 'soon', '1e3', 'Sun, 01 Mar 2026 11:00:00 GMT'].map((value): [string, undefined] => [value, undefined]),
+  ...['0', '-5', '', 'soon', '1e3', 'Sun, 01 Mar 2026 11:00:00 GMT'].map((value): [string, undefined] => [
+    value,
+    undefined,
+  ]),
 ])('reads Retry-After "%s" as %s ms', (value, expected) => {
   expect(parseRetryAfter({ 'retry-after': value }, NOW_MS).retryAfterMs).toBe(expected);
 });

@@ -12,15 +12,22 @@ const MAX_RETRY_AFTER_MS = 3_600_000;
  * @returns `{ retryAfterMs }`, at most one hour, for the `data` of an AppError. Empty if the header is missing, invalid
  *   or in the past.
  */
-export const parseRetryAfter = (headers: Readonly<Record<string, unknown>>, nowMs: number = Date.now()): { readonly retryAfterMs?: number } => {
+export const parseRetryAfter = (
+  headers: Readonly<Record<string, unknown>>,
+  nowMs: number = Date.now(),
+): { readonly retryAfterMs?: number } => {
   const value = String(headers['retry-after'] ?? '').trim();
   const sentAtMs = parseHttpDate(String(headers['date'] ?? ''));
-  const delayMs = /^\d+(\.\d+)?$/.test(value) ? Number(value) * 1_000 : parseHttpDate(value) - (Number.isNaN(sentAtMs) ? nowMs : sentAtMs);
+  const delayMs = /^\d+(\.\d+)?$/.test(value)
+    ? Number(value) * 1_000
+    : parseHttpDate(value) - (Number.isNaN(sentAtMs) ? nowMs : sentAtMs);
   return delayMs > 0 ? { retryAfterMs: Math.min(Math.ceil(delayMs), MAX_RETRY_AFTER_MS) } : {};
 };
 
 /** The minimum delay before a retry that an error carries from `parseRetryAfter`, in milliseconds; 0 if it has none. */
-export const retryAfterMsOf = (error: unknown): number => (isAppError(error) && typeof error.data.retryAfterMs === 'number' ? error.data.retryAfterMs : 0);
+export const retryAfterMsOf = (error: unknown): number =>
+  isAppError(error) && typeof error.data.retryAfterMs === 'number' ? error.data.retryAfterMs : 0;
 
 /** All three formats of RFC 9110, 5.6.7, start with the day of the week and are in UTC, but asctime does not say so. */
-const parseHttpDate = (text: string): number => (/^[A-Z][a-z]{2}/.test(text) ? Date.parse(text.endsWith('GMT') ? text : `${text} GMT`) : Number.NaN);
+const parseHttpDate = (text: string): number =>
+  /^[A-Z][a-z]{2}/.test(text) ? Date.parse(text.endsWith('GMT') ? text : `${text} GMT`) : Number.NaN;

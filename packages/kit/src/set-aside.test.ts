@@ -45,7 +45,8 @@ describe('set-aside', () => {
 
   it('takes along files that lie on another file system, and puts them back there', async (context) => {
     const elsewhere = await mkdtemp('/dev/shm/quorate-set-aside-').catch(() => null);
-    if (elsewhere === null || (await stat(elsewhere)).dev === (await stat(dataDir)).dev) return context.skip('needs a second file system');
+    if (elsewhere === null || (await stat(elsewhere)).dev === (await stat(dataDir)).dev)
+      return context.skip('needs a second file system');
     try {
       const certFile = join(elsewhere, 'cluster-ca.crt');
       await writeFile(certFile, 'old ca', { mode: 0o600 });
@@ -65,7 +66,11 @@ describe('set-aside', () => {
       await fill(text);
       await setAside(old(), nameSetAside(Date.UTC(2026, 0, day + 1)));
     }
-    expect((await readdir(join(dataDir, 'set-aside'))).sort()).toEqual(['20260103T000000Z', '20260104T000000Z', '20260105T000000Z']);
+    expect((await readdir(join(dataDir, 'set-aside'))).sort()).toEqual([
+      '20260103T000000Z',
+      '20260104T000000Z',
+      '20260105T000000Z',
+    ]);
   });
 
   it('keeps what was set aside last also beside folders that a wrong clock has named', async () => {

@@ -65,12 +65,14 @@ const move = async (from: string, to: string): Promise<void> => {
   }
 };
 
-const isOtherFileSystem = (error: unknown): boolean => error instanceof Error && 'code' in error && error.code === 'EXDEV';
+const isOtherFileSystem = (error: unknown): boolean =>
+  error instanceof Error && 'code' in error && error.code === 'EXDEV';
 
 /** Keeps the newest folders. What is named after a later time than the one that was just made is the work of a wrong clock: it stays, and takes no place. */
 const pruneSetAside = async (dataDir: string, latest: string): Promise<void> => {
   const folders = (await readdir(asideRoot(dataDir))).filter((folder) => folder <= latest).sort();
-  for (const folder of folders.slice(0, Math.max(0, folders.length - KEPT))) await rm(join(asideRoot(dataDir), folder), { recursive: true, force: true });
+  for (const folder of folders.slice(0, Math.max(0, folders.length - KEPT)))
+    await rm(join(asideRoot(dataDir), folder), { recursive: true, force: true });
 };
 
 const exists = (path: string): Promise<boolean> =>

@@ -1,5 +1,14 @@
 /** What a failed connection comes down to. `not-http`: something answers that does not speak HTTP. */
-export type SocketFailure = 'refused' | 'timeout' | 'dns' | 'no-route' | 'no-socket' | 'tls' | 'not-http' | 'reset' | 'other';
+export type SocketFailure =
+  | 'refused'
+  | 'timeout'
+  | 'dns'
+  | 'no-route'
+  | 'no-socket'
+  | 'tls'
+  | 'not-http'
+  | 'reset'
+  | 'other';
 
 const BY_CODE: Readonly<Record<string, SocketFailure>> = {
   ECONNREFUSED: 'refused',

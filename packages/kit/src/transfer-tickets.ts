@@ -18,7 +18,11 @@ type TicketDeps = {
   readonly askAt?: (what: Transfer, name: string) => string;
 };
 
-export const createTransferTickets = ({ clock, secret, askAt = (what, name) => `POST /v1/backups/${name}/${what}` }: TicketDeps) => {
+export const createTransferTickets = ({
+  clock,
+  secret,
+  askAt = (what, name) => `POST /v1/backups/${name}/${what}`,
+}: TicketDeps) => {
   const macOf = (what: Transfer, name: string, expiresAtMs: number): Buffer =>
     createHmac('sha256', secret())
       .update(JSON.stringify([what, name, expiresAtMs]))
@@ -26,7 +30,10 @@ export const createTransferTickets = ({ clock, secret, askAt = (what, name) => `
   return {
     give: (what: Transfer, name: string): { readonly ticket: string; readonly expiresAt: string } => {
       const expiresAtMs = clock.now() + TICKET_MS;
-      return { ticket: `${expiresAtMs}.${macOf(what, name, expiresAtMs).toString('base64url')}`, expiresAt: new Date(expiresAtMs).toISOString() };
+      return {
+        ticket: `${expiresAtMs}.${macOf(what, name, expiresAtMs).toString('base64url')}`,
+        expiresAt: new Date(expiresAtMs).toISOString(),
+      };
     },
     /** Throws FORBIDDEN. */
     require: (what: Transfer, name: string, ticket: string): void => {

@@ -28,7 +28,8 @@ export const exchangeFrames = (socket: Duplex, onFrame: (frame: Frame) => void):
     head.writeUInt32BE(id, 1);
     head.writeUInt32BE(body.length, 5);
     socket.write(Buffer.concat([head, body]));
-    if (socket.writableLength > UNSENT_MAX_BYTES) socket.destroy(new Error('the peer is not reading from the connection'));
+    if (socket.writableLength > UNSENT_MAX_BYTES)
+      socket.destroy(new Error('the peer is not reading from the connection'));
   };
   let silent = 0;
   const pings = setTimeout(() => {
@@ -63,7 +64,8 @@ const readFrames = (onFrame: (frame: Frame) => void): ((chunk: Buffer) => void) 
     let rest = chunks.length === 1 ? chunk : Buffer.concat(chunks);
     for (;;) {
       needed = HEAD_BYTES + (rest.length < HEAD_BYTES ? 0 : rest.readUInt32BE(5));
-      if (needed > HEAD_BYTES + FRAME_MAX_BYTES) throw new RangeError(`a frame of ${formatBytes(needed)} exceeds the size limit`);
+      if (needed > HEAD_BYTES + FRAME_MAX_BYTES)
+        throw new RangeError(`a frame of ${formatBytes(needed)} exceeds the size limit`);
       if (rest.length < needed) break;
       // One that is not known is of a newer version.
       const type = TYPES[rest.readUInt8(0)] ?? 'ping';

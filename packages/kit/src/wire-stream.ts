@@ -80,7 +80,8 @@ export const createWireStream = ({ send, onClosed }: Ends) => {
 };
 
 /** A few bytes must not keep all that they came with in memory. */
-const alone = (body: Buffer): Buffer => (body.length * 4 < body.buffer.byteLength ? Buffer.from(Uint8Array.from(body).buffer) : body);
+const alone = (body: Buffer): Buffer =>
+  body.length * 4 < body.buffer.byteLength ? Buffer.from(Uint8Array.from(body).buffer) : body;
 
 const left = (): AppError => new AppError('CANCELLED', { message: 'the peer closed the stream' });
 

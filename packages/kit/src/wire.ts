@@ -14,9 +14,16 @@ import { z } from 'zod';
 import { exchangeFrames, FRAME_MAX_BYTES, type Frame, type SendFrame } from './wire-frames';
 import { createWireStream, joinStreams } from './wire-stream';
 
-const RequestSchema = z.object({ name: z.string().max(64), input: z.unknown(), operation: z.string().max(256).optional() });
+const RequestSchema = z.object({
+  name: z.string().max(64),
+  input: z.unknown(),
+  operation: z.string().max(256).optional(),
+});
 export type WireRequest = z.infer<typeof RequestSchema>;
-const ProgressSchema = z.object({ percent: z.number().nullable(), words: z.string().transform((words) => words.slice(0, 256)) });
+const ProgressSchema = z.object({
+  percent: z.number().nullable(),
+  words: z.string().transform((words) => words.slice(0, 256)),
+});
 const AnswerSchema = z.object({ output: z.unknown().optional(), isStream: z.boolean().optional() });
 const FailureSchema = z.object({
   code: z.string().overwrite(currentErrorCode),
@@ -65,14 +72,22 @@ export const openWire = (socket: Duplex, { hasDialled, serve, broken }: WireOpti
   const exchanges = new Map<number, Exchange>();
   const ownParity = hasDialled ? 1 : 0;
   let lastId = ownParity;
-  const isCrowded = () => exchanges.size >= SERVED_MAX && [...exchanges.keys()].filter((id) => id % 2 !== ownParity).length >= SERVED_MAX;
+  const isCrowded = () =>
+    exchanges.size >= SERVED_MAX && [...exchanges.keys()].filter((id) => id % 2 !== ownParity).length >= SERVED_MAX;
   const send = exchangeFrames(socket, (frame) => {
     const { type, id, body } = frame;
     if (type === 'fail') return exchanges.get(id)?.fail(failureIn(body));
     if (type !== 'open') return exchanges.get(id)?.receive(frame);
-    if (id % 2 === ownParity || exchanges.has(id)) throw new RangeError(`the peer opened a request with the invalid ID ${id}`);
-    if (!hasDialled && body.length > ASK_MAX_BYTES) return send('fail', id, failureOf(new AppError('INVALID_INPUT', { message: 'the request is too large' })));
-    if (isCrowded()) return send('fail', id, failureOf(new AppError('RATE_LIMITED', { message: 'too many requests are in progress on this connection' })));
+    if (id % 2 === ownParity || exchanges.has(id))
+      throw new RangeError(`the peer opened a request with the invalid ID ${id}`);
+    if (!hasDialled && body.length > ASK_MAX_BYTES)
+      return send('fail', id, failureOf(new AppError('INVALID_INPUT', { message: 'the request is too large' })));
+    if (isCrowded())
+      return send(
+        'fail',
+        id,
+        failureOf(new AppError('RATE_LIMITED', { message: 'too many requests are in progress on this connection' })),
+      );
     const request = RequestSchema.parse(JSON.parse(body.toString()));
     void answer({ send, exchanges }, id, (serving) => serve(request, serving));
   });
@@ -100,7 +115,11 @@ export const openWire = (socket: Duplex, { hasDialled, serve, broken }: WireOpti
   };
 };
 
-const ask = (line: Line, { id, body }: { readonly id: number; readonly body: Buffer }, { signal, onProgress, isLeaving }: Asking): Promise<unknown> =>
+const ask = (
+  line: Line,
+  { id, body }: { readonly id: number; readonly body: Buffer },
+  { signal, onProgress, isLeaving }: Asking,
+): Promise<unknown> =>
   new Promise((resolve, reject) => {
     const forget = (): void => {
       line.exchanges.delete(id);
@@ -139,7 +158,10 @@ const answer = async (line: Line, id: number, work: (serving: Serving) => Promis
   };
   line.exchanges.set(id, { receive, fail });
   try {
-    const output = await work({ signal, progress: (progress) => signal.aborted || line.send('progress', id, encode(progress)) });
+    const output = await work({
+      signal,
+      progress: (progress) => signal.aborted || line.send('progress', id, encode(progress)),
+    });
     if (signal.aborted) return void (output instanceof Duplex && output.destroy());
     line.exchanges.delete(id);
     if (!(output instanceof Duplex)) return line.send('answer', id, encode({ output }));
@@ -184,7 +206,9 @@ const streamOf = ({ send, exchanges }: Line, id: number, signal: AbortSignal | n
 const encode = (value: unknown): Buffer => {
   const body = Buffer.from(JSON.stringify(value));
   if (body.length > FRAME_MAX_BYTES)
-    throw new AppError('INVALID_INPUT', { message: `a message of ${formatBytes(body.length)} exceeds the size limit for messages between replicas and nodes` });
+    throw new AppError('INVALID_INPUT', {
+      message: `a message of ${formatBytes(body.length)} exceeds the size limit for messages between replicas and nodes`,
+    });
   return body;
 };
 
@@ -192,7 +216,12 @@ const encode = (value: unknown): Buffer => {
 const failureOf = (thrown: unknown): Buffer => {
   const error = toAppError(thrown);
   return Buffer.from(
-    JSON.stringify({ code: legacyErrorCode(error.code), message: errorChain(error).join(': ').slice(0, WORDS_MAX), hint: error.hint, data: error.data }),
+    JSON.stringify({
+      code: legacyErrorCode(error.code),
+      message: errorChain(error).join(': ').slice(0, WORDS_MAX),
+      hint: error.hint,
+      data: error.data,
+    }),
   );
 };
 

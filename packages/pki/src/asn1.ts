@@ -15,7 +15,11 @@ const SIGNED_BY = {
 
 /** The packages, evaluated when they are first needed: an idle daemon does not hold them in memory. */
 export const loadAsn1 = async () => {
-  const [schema, x509, csr] = await Promise.all([import('@peculiar/asn1-schema'), import('@peculiar/asn1-x509'), import('@peculiar/asn1-csr')]);
+  const [schema, x509, csr] = await Promise.all([
+    import('@peculiar/asn1-schema'),
+    import('@peculiar/asn1-x509'),
+    import('@peculiar/asn1-csr'),
+  ]);
   return {
     ...schema,
     ...x509,
@@ -38,8 +42,13 @@ export const signContent = (asn1: Asn1, content: object, keyPem: string): ArrayB
   toArrayBuffer(sign('sha256', Buffer.from(asn1.AsnConvert.serialize(content)), keyPem));
 
 /** Whether this key made the signature, and by the algorithm that is named. */
-export const isSignature = (asn1: Asn1, signed: { content: ArrayBuffer; algorithm: AlgorithmIdentifier; signature: ArrayBuffer }, keyPem: string): boolean =>
-  signed.algorithm.algorithm === algorithmOf(asn1, keyPem).algorithm && verify('sha256', Buffer.from(signed.content), keyPem, Buffer.from(signed.signature));
+export const isSignature = (
+  asn1: Asn1,
+  signed: { content: ArrayBuffer; algorithm: AlgorithmIdentifier; signature: ArrayBuffer },
+  keyPem: string,
+): boolean =>
+  signed.algorithm.algorithm === algorithmOf(asn1, keyPem).algorithm &&
+  verify('sha256', Buffer.from(signed.content), keyPem, Buffer.from(signed.signature));
 
 export const publicKeyInfoOf = (asn1: Asn1, keyPem: string): SubjectPublicKeyInfo =>
   asn1.AsnConvert.parse(createPublicKey(keyPem).export({ type: 'spki', format: 'der' }), asn1.SubjectPublicKeyInfo);
@@ -49,7 +58,9 @@ export const nameOf = (asn1: Asn1, attributes: readonly { readonly type: string;
   new asn1.Name(
     attributes.map(
       ({ type, value }) =>
-        new asn1.RelativeDistinguishedName([new asn1.AttributeTypeAndValue({ type, value: new asn1.AttributeValue({ utf8String: value }) })]),
+        new asn1.RelativeDistinguishedName([
+          new asn1.AttributeTypeAndValue({ type, value: new asn1.AttributeValue({ utf8String: value }) }),
+        ]),
     ),
   );
 

@@ -52,7 +52,10 @@ describe('readClusterCa', () => {
     await rm(files.certFile);
     await expect(readClusterCa(files)).rejects.toEqual(invalid);
     await writeFile(files.certFile, (await createClusterCa({ now: Date.now })).certPem);
-    await expect(loadOrCreateClusterCa(files)).rejects.toMatchObject({ code: 'CERT_INVALID', message: expect.stringContaining(files.certFile) });
+    await expect(loadOrCreateClusterCa(files)).rejects.toMatchObject({
+      code: 'CERT_INVALID',
+      message: expect.stringContaining(files.certFile),
+    });
     await writeFile(files.certFile, certPem.slice(0, 200));
     await expect(readClusterCa(files)).rejects.toEqual(invalid);
   });

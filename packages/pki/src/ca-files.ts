@@ -14,7 +14,10 @@ import { createClusterCa, ownsKey, parseCertificate, parseClusterCa } from './ca
 export type CaFiles = { readonly certFile: string; readonly keyFile: string };
 
 /** The CA on disk, or a new one. `now` is the wall clock in milliseconds. Throws CERT_INVALID for what is there and unusable. */
-export const loadOrCreateClusterCa = async (files: CaFiles, deps: { readonly now: () => number } = { now: Date.now }): Promise<ClusterCa> => {
+export const loadOrCreateClusterCa = async (
+  files: CaFiles,
+  deps: { readonly now: () => number } = { now: Date.now },
+): Promise<ClusterCa> => {
   const found = await readClusterCa(files);
   if (found !== null) return found;
   const ca = await createClusterCa(deps);
@@ -54,7 +57,8 @@ export const writeClusterCa = async (files: CaFiles, ca: ClusterCa): Promise<voi
 
 /** Puts another CA in place of the one that is here, in steps of which each leaves a pair that belongs together. Needs its key. */
 export const replaceClusterCa = async (files: CaFiles, ca: ClusterCa): Promise<void> => {
-  if (ca.keyPem === null) throw new AppError('CA_KEY_MISSING', { message: 'cannot replace the CA without the private key of the new CA' });
+  if (ca.keyPem === null)
+    throw new AppError('CA_KEY_MISSING', { message: 'cannot replace the CA without the private key of the new CA' });
   await writePrivate(pendingFile(files), ca.keyPem);
   await writePrivate(files.certFile, ca.certPem);
   await adoptPendingKey(files);
@@ -69,7 +73,8 @@ export const removeClusterCa = async (files: CaFiles): Promise<void> => {
 /** Adds the key to a certificate that is here already: what a new voter does. Throws CA_MISSING, CERT_INVALID when it is another CA's. */
 export const saveCaKey = async (files: CaFiles, keyPem: string): Promise<ClusterCa> => {
   const certPem = await readFileIfExists(files.certFile);
-  if (certPem === null) throw new AppError('CA_MISSING', { message: `the CA certificate ${files.certFile} does not exist` });
+  if (certPem === null)
+    throw new AppError('CA_MISSING', { message: `the CA certificate ${files.certFile} does not exist` });
   const ca = parseClusterCa({ certPem, keyPem });
   await writePrivate(files.keyFile, keyPem);
   return ca;

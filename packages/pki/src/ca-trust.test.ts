@@ -36,7 +36,11 @@ describe('createClusterCa for a cluster that exists', () => {
 
 describe('readTrust', () => {
   it('is the own CA alone where nothing else was said', async () => {
-    expect(await readTrust(files.certFile, old)).toEqual({ pem: old.certPem, fingerprints: [old.fingerprint], file: files.certFile });
+    expect(await readTrust(files.certFile, old)).toEqual({
+      pem: old.certPem,
+      fingerprints: [old.fingerprint],
+      file: files.certFile,
+    });
   });
 
   it('adds the other CA of this cluster, in one file for etcd, and nothing after it was taken back', async () => {
@@ -51,9 +55,22 @@ describe('readTrust', () => {
   });
 
   it('leaves out CAs of other clusters, leaves, and what is no certificate', async () => {
-    const leaf = await createLeaf(old, { kind: 'replica', clusterId: old.clusterId, generation: 1, memberName: 'n1', hosts: [] });
-    await writeTrust(files.certFile, [stranger.certPem, leaf.certPem, '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n']);
-    expect(await readTrust(files.certFile, old)).toMatchObject({ fingerprints: [old.fingerprint], file: files.certFile });
+    const leaf = await createLeaf(old, {
+      kind: 'replica',
+      clusterId: old.clusterId,
+      generation: 1,
+      memberName: 'n1',
+      hosts: [],
+    });
+    await writeTrust(files.certFile, [
+      stranger.certPem,
+      leaf.certPem,
+      '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n',
+    ]);
+    expect(await readTrust(files.certFile, old)).toMatchObject({
+      fingerprints: [old.fingerprint],
+      file: files.certFile,
+    });
   });
 });
 

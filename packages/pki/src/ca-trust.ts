@@ -30,7 +30,10 @@ export const nextCaFiles = (certFile: string): CaFiles => ({
 });
 
 /** Whom a start now would trust: the own CA, and those of the same cluster in the file. What cannot be read there counts as absent. */
-export const readTrust = async (certFile: string, own: Pick<ClusterCa, 'certPem' | 'fingerprint' | 'clusterId'>): Promise<CaTrust> => {
+export const readTrust = async (
+  certFile: string,
+  own: Pick<ClusterCa, 'certPem' | 'fingerprint' | 'clusterId'>,
+): Promise<CaTrust> => {
   const text = (await readFileIfExists(trustFile(certFile))) ?? '';
   const others = certificatesIn(text).flatMap((certPem) => {
     const ca = parsed(certPem);
@@ -38,11 +41,16 @@ export const readTrust = async (certFile: string, own: Pick<ClusterCa, 'certPem'
   });
   if (others.length === 0) return { pem: own.certPem, fingerprints: [own.fingerprint], file: certFile };
   const all = [own, ...others];
-  return { pem: all.map(({ certPem }) => certPem).join(''), fingerprints: all.map(({ fingerprint }) => fingerprint), file: trustFile(certFile) };
+  return {
+    pem: all.map(({ certPem }) => certPem).join(''),
+    fingerprints: all.map(({ fingerprint }) => fingerprint),
+    file: trustFile(certFile),
+  };
 };
 
 /** Whether anything is said of other CAs than the own one. */
-export const hasTrust = async (certFile: string): Promise<boolean> => (await readFileIfExists(trustFile(certFile))) !== null;
+export const hasTrust = async (certFile: string): Promise<boolean> =>
+  (await readFileIfExists(trustFile(certFile))) !== null;
 
 /** What the next start trusts beside its own CA; the file holds all of them, for etcd reads nothing else. Null: nothing beside it. */
 export const writeTrust = async (certFile: string, pems: readonly string[] | null): Promise<void> => {
@@ -53,7 +61,9 @@ export const writeTrust = async (certFile: string, pems: readonly string[] | nul
 
 /** Fingerprints of the CAs that this cluster had before. */
 export const readFormerCas = async (certFile: string): Promise<readonly string[]> =>
-  ((await readFileIfExists(formerFile(certFile))) ?? '').split('\n').filter((line) => /^sha256:[0-9a-f]{64}$/.test(line));
+  ((await readFileIfExists(formerFile(certFile))) ?? '')
+    .split('\n')
+    .filter((line) => /^sha256:[0-9a-f]{64}$/.test(line));
 
 export const addFormerCas = async (certFile: string, fingerprints: readonly string[]): Promise<void> => {
   const known = await readFormerCas(certFile);

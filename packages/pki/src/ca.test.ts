@@ -42,7 +42,13 @@ describe('parseClusterCa', () => {
   });
 
   it('refuses text that is no certificate, a leaf, a foreign key, another curve, and a CA of something else', async () => {
-    const leaf = await createLeaf(ca, { kind: 'server', clusterId: ca.clusterId, generation: 1, memberName: 'n1', hosts: [] });
+    const leaf = await createLeaf(ca, {
+      kind: 'server',
+      clusterId: ca.clusterId,
+      generation: 1,
+      memberName: 'n1',
+      hosts: [],
+    });
     const key = await generateKey('ec');
     const foreign = await buildCertificate({
       subject: [{ name: 'commonName', value: 'Some CA' }],
@@ -53,9 +59,14 @@ describe('parseClusterCa', () => {
       validForMs: 3_600_000,
       use: { kind: 'ca' },
     });
-    const otherCurve = await openssl(['req', '-x509', '-new', '-key', '@key', '-subj', `/CN=Quorate cluster CA/O=quorate-${ca.clusterId}`], {
-      key: generateKeyPairSync('ec', { namedCurve: 'P-384' }).privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(),
-    });
+    const otherCurve = await openssl(
+      ['req', '-x509', '-new', '-key', '@key', '-subj', `/CN=Quorate cluster CA/O=quorate-${ca.clusterId}`],
+      {
+        key: generateKeyPairSync('ec', { namedCurve: 'P-384' })
+          .privateKey.export({ type: 'pkcs8', format: 'pem' })
+          .toString(),
+      },
+    );
     const refusals: [string, { certPem: string; keyPem: string | null }][] = [
       ['failed to parse the certificate', { certPem: 'x', keyPem: null }],
       ['not a self-signed CA', { certPem: leaf.certPem, keyPem: null }],
@@ -65,6 +76,8 @@ describe('parseClusterCa', () => {
       ['does not contain a Quorate cluster ID', { certPem: foreign, keyPem: null }],
     ];
     for (const [message, pems] of refusals)
-      expect(() => parseClusterCa(pems)).toThrow(expect.objectContaining({ code: 'CERT_INVALID', message: expect.stringContaining(message) }));
+      expect(() => parseClusterCa(pems)).toThrow(
+        expect.objectContaining({ code: 'CERT_INVALID', message: expect.stringContaining(message) }),
+      );
   });
 });

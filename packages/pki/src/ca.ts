@@ -12,10 +12,23 @@ const TEN_YEARS_MS = 3_652 * 24 * 3_600_000;
  * A new cluster: P-256, ten years, the root of issuing CAs. `now` is the wall clock in milliseconds. With `clusterId`: another CA for
  * a cluster that exists.
  */
-export const createClusterCa = async (deps: { readonly now: () => number; readonly clusterId?: string }): Promise<ClusterCa> =>
-  certifyCa({ clusterId: deps.clusterId ?? randomBytes(8).toString('hex'), key: await generateKey('ec'), nowMs: deps.now(), isRoot: true });
+export const createClusterCa = async (deps: {
+  readonly now: () => number;
+  readonly clusterId?: string;
+}): Promise<ClusterCa> =>
+  certifyCa({
+    clusterId: deps.clusterId ?? randomBytes(8).toString('hex'),
+    key: await generateKey('ec'),
+    nowMs: deps.now(),
+    isRoot: true,
+  });
 
-type Certified = { readonly clusterId: string; readonly key: KeyPair; readonly nowMs: number; readonly isRoot?: boolean };
+type Certified = {
+  readonly clusterId: string;
+  readonly key: KeyPair;
+  readonly nowMs: number;
+  readonly isRoot?: boolean;
+};
 
 /** The CA of a cluster whose key this is. */
 export const certifyCa = async ({ clusterId, key, nowMs, isRoot = false }: Certified): Promise<ClusterCa> => {
@@ -42,10 +55,13 @@ export const parseClusterCa = (pems: { readonly certPem: string; readonly keyPem
   const certificate = parseCertificate(pems.certPem);
   if (!certificate.ca || !certificate.checkIssued(certificate) || !certificate.verify(certificate.publicKey))
     throw new AppError('CERT_INVALID', { message: 'the certificate is not a self-signed CA' });
-  if (keyTypeOf(pems.certPem) === null) throw new AppError('CERT_INVALID', { message: 'the CA key must be an RSA or ECDSA P-256 key' });
+  if (keyTypeOf(pems.certPem) === null)
+    throw new AppError('CERT_INVALID', { message: 'the CA key must be an RSA or ECDSA P-256 key' });
   const clusterId = clusterIdOf(certificate);
   if (clusterId === null)
-    throw new AppError('CERT_INVALID', { message: 'the CA certificate does not contain a Quorate cluster ID (O=quorate-<16 hex digits>)' });
+    throw new AppError('CERT_INVALID', {
+      message: 'the CA certificate does not contain a Quorate cluster ID (O=quorate-<16 hex digits>)',
+    });
   if (pems.keyPem !== null && !ownsKey(certificate, pems.keyPem))
     throw new AppError('CERT_INVALID', { message: 'the private key does not match the CA certificate' });
   return Object.freeze({

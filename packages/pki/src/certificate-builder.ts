@@ -11,7 +11,12 @@ import { keyTypeOf } from './keys';
 const DNS_NAME = /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?)*$/i;
 
 /** Object identifiers of RFC 4519. */
-const ATTRIBUTES = { commonName: '2.5.4.3', organizationName: '2.5.4.10', organizationalUnitName: '2.5.4.11', userId: '0.9.2342.19200300.100.1.1' } as const;
+const ATTRIBUTES = {
+  commonName: '2.5.4.3',
+  organizationName: '2.5.4.10',
+  organizationalUnitName: '2.5.4.11',
+  userId: '0.9.2342.19200300.100.1.1',
+} as const;
 
 export type CertificateSpec = {
   readonly subject: readonly { readonly name: keyof typeof ATTRIBUTES; readonly value: string }[];
@@ -40,7 +45,11 @@ export const buildCertificate = async (spec: CertificateSpec): Promise<string> =
     subject: spec.subject.map(({ name, value }) => ({ type: ATTRIBUTES[name], value })),
     serialNumber: spec.serialNumber ?? randomSerial(),
     notBefore: new Date(spec.nowMs - (spec.backdateMs ?? BACKDATE_MS)),
-    notAfter: new Date(spec.issuerCertPem === null ? notAfterMs : Math.min(notAfterMs, Date.parse(new X509Certificate(spec.issuerCertPem).validTo))),
+    notAfter: new Date(
+      spec.issuerCertPem === null
+        ? notAfterMs
+        : Math.min(notAfterMs, Date.parse(new X509Certificate(spec.issuerCertPem).validTo)),
+    ),
     use: spec.use.kind === 'ca' ? spec.use : { ...spec.use, hosts: [...new Set(spec.use.hosts.map(canonicalHost))] },
   };
   const isRsaAlone = [spec.publicKeyPem, spec.issuerKeyPem].every((pem) => keyTypeOf(pem) === 'rsa');
@@ -57,7 +66,10 @@ export const canonicalHost = (host: string): string => {
   if (version === 6 && !bare.includes('%')) return new URL(`http://[${bare}]`).hostname.slice(1, -1);
   if (version === 4) return bare;
   if (bare.length > 253 || !DNS_NAME.test(bare))
-    throw new AppError('INVALID_INPUT', { message: `"${host}" is neither a DNS name nor an IP address`, data: { host } });
+    throw new AppError('INVALID_INPUT', {
+      message: `"${host}" is neither a DNS name nor an IP address`,
+      data: { host },
+    });
   return bare.toLowerCase();
 };
 
@@ -81,10 +93,19 @@ const writeRsaCertificate = async (content: CertificateContent): Promise<string>
   certificate.serialNumber = content.serialNumber;
   certificate.validity.notBefore = content.notBefore;
   certificate.validity.notAfter = content.notAfter;
-  certificate.setSubject(content.subject.map((attribute) => ({ ...attribute, valueTagClass: forge.asn1.Type.UTF8 as unknown as Forge.asn1.Class })));
+  certificate.setSubject(
+    content.subject.map((attribute) => ({
+      ...attribute,
+      valueTagClass: forge.asn1.Type.UTF8 as unknown as Forge.asn1.Class,
+    })),
+  );
   certificate.setIssuer(issuer.subject.attributes);
   const issuerKeyId = issuer.generateSubjectKeyIdentifier().getBytes();
-  certificate.setExtensions([...useExtensions(content.use), { name: 'subjectKeyIdentifier' }, { name: 'authorityKeyIdentifier', keyIdentifier: issuerKeyId }]);
+  certificate.setExtensions([
+    ...useExtensions(content.use),
+    { name: 'subjectKeyIdentifier' },
+    { name: 'authorityKeyIdentifier', keyIdentifier: issuerKeyId },
+  ]);
   certificate.sign(NO_KEY, forge.md.sha256.create());
   // Forge holds bytes as binary strings.
   const signed = Buffer.from(forge.asn1.toDer(certificate.tbsCertificate).getBytes(), 'binary');
@@ -104,6 +125,11 @@ const useExtensions = (use: CertificateContent['use']): Record<string, unknown>[
     { name: 'extKeyUsage', serverAuth: use.server, clientAuth: use.client },
     ...(use.hosts.length === 0
       ? []
-      : [{ name: 'subjectAltName', altNames: use.hosts.map((host) => (isIP(host) === 0 ? { type: 2, value: host } : { type: 7, ip: host })) }]),
+      : [
+          {
+            name: 'subjectAltName',
+            altNames: use.hosts.map((host) => (isIP(host) === 0 ? { type: 2, value: host } : { type: 7, ip: host })),
+          },
+        ]),
   ];
 };

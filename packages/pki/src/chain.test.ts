@@ -11,17 +11,36 @@ let ca: ClusterCa;
 let other: ClusterCa;
 let key: KeyPair;
 beforeAll(async () => {
-  [ca, other, key] = await Promise.all([createClusterCa({ now: Date.now }), createClusterCa({ now: Date.now }), generateKey('ec')]);
+  [ca, other, key] = await Promise.all([
+    createClusterCa({ now: Date.now }),
+    createClusterCa({ now: Date.now }),
+    generateKey('ec'),
+  ]);
 });
 const leaf = async (kind: CertKind, by = ca, extra: object = {}) =>
-  new X509Certificate(await issueLeaf(by, { kind, clusterId: by.clusterId, generation: 2, memberName: 'n.1_a', hosts: [], ...extra }, key.publicKeyPem));
+  new X509Certificate(
+    await issueLeaf(
+      by,
+      { kind, clusterId: by.clusterId, generation: 2, memberName: 'n.1_a', hosts: [], ...extra },
+      key.publicKeyPem,
+    ),
+  );
 
 describe('identifyPeer', () => {
-  it.each(['peer', 'replica', 'server'] as const)('tells kind, cluster, generation, member and key of a %s leaf', async (kind) => {
-    const expected = { kind, clusterId: ca.clusterId, generation: 2, memberName: 'n.1_a', publicKeySha256: publicKeySha256(key.keyPem) };
-    expect(identifyPeer(await leaf(kind), ca.certPem)).toEqual(expected);
-    expect(identifyPeer((await leaf(kind)).raw, ca.certPem)).toEqual(expected);
-  });
+  it.each(['peer', 'replica', 'server'] as const)(
+    'tells kind, cluster, generation, member and key of a %s leaf',
+    async (kind) => {
+      const expected = {
+        kind,
+        clusterId: ca.clusterId,
+        generation: 2,
+        memberName: 'n.1_a',
+        publicKeySha256: publicKeySha256(key.keyPem),
+      };
+      expect(identifyPeer(await leaf(kind), ca.certPem)).toEqual(expected);
+      expect(identifyPeer((await leaf(kind)).raw, ca.certPem)).toEqual(expected);
+    },
+  );
 
   it('knows nobody by a certificate of another CA, the CA itself, or bytes that are no certificate', async () => {
     expect(identifyPeer(await leaf('replica', other), ca.certPem)).toBeNull();

@@ -10,8 +10,13 @@ export type Chain = readonly X509Certificate[];
  * Who a certificate is for, if our CA signed it or its issuer, they are valid at `nowMs` (wall clock, default now) and it has the form of a leaf;
  * null otherwise. `shown`: the leaf, which may be DER, or the leaf and what came behind it.
  */
-export const identifyPeer = (shown: X509Certificate | Uint8Array | Chain, caCertPem: string, nowMs = Date.now()): PeerIdentity | null => {
-  const chain = shown instanceof X509Certificate || shown instanceof Uint8Array ? [toCertificate(shown) ?? []].flat() : shown;
+export const identifyPeer = (
+  shown: X509Certificate | Uint8Array | Chain,
+  caCertPem: string,
+  nowMs = Date.now(),
+): PeerIdentity | null => {
+  const chain =
+    shown instanceof X509Certificate || shown instanceof Uint8Array ? [toCertificate(shown) ?? []].flat() : shown;
   const [leaf = null] = chain;
   const ca = new X509Certificate(caCertPem);
   if (leaf === null || leaf.ca || !pathTo(ca, chain)?.every((one) => validityAt(one, nowMs) === 'valid')) return null;
@@ -28,11 +33,14 @@ export const identifyPeer = (shown: X509Certificate | Uint8Array | Chain, caCert
 export const pathTo = (ca: X509Certificate, [leaf, issuer]: Chain): Chain | null => {
   if (leaf === undefined) return null;
   if (isSignedBy(leaf, ca)) return [leaf];
-  return issuer?.ca === true && isRoot(ca) && isSignedBy(issuer, ca) && isSignedBy(leaf, issuer) ? [leaf, issuer] : null;
+  return issuer?.ca === true && isRoot(ca) && isSignedBy(issuer, ca) && isSignedBy(leaf, issuer)
+    ? [leaf, issuer]
+    : null;
 };
 
 /** The certificates in a PEM text, each by itself. */
-export const certificatesIn = (text: string): readonly string[] => text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?/g) ?? [];
+export const certificatesIn = (text: string): readonly string[] =>
+  text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?/g) ?? [];
 
 /** The same, read; none when one of them cannot be. */
 export const chainIn = (text: string): Chain => {
@@ -44,7 +52,8 @@ export const chainIn = (text: string): Chain => {
 };
 
 /** True when `ca` is named as the issuer and its key made the signature. */
-export const isSignedBy = (certificate: X509Certificate, ca: X509Certificate): boolean => certificate.checkIssued(ca) && certificate.verify(ca.publicKey);
+export const isSignedBy = (certificate: X509Certificate, ca: X509Certificate): boolean =>
+  certificate.checkIssued(ca) && certificate.verify(ca.publicKey);
 
 /** Where a moment lies in the validity of a certificate. */
 export const validityAt = (certificate: X509Certificate, nowMs: number): 'valid' | 'expired' | 'not-yet-valid' => {

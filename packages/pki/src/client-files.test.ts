@@ -18,7 +18,9 @@ const caOf = async () => new X509Certificate(await readFile(join(dir, 'client-ca
 describe('ensureClientPki', () => {
   it('makes one server and one client certificate and forgets the key that signed them', async () => {
     const files = await ensure();
-    const [ca, server, client] = await Promise.all([files.caFile, files.server.certFile, files.client.certFile].map((file) => readFile(file, 'utf8')));
+    const [ca, server, client] = await Promise.all(
+      [files.caFile, files.server.certFile, files.client.certFile].map((file) => readFile(file, 'utf8')),
+    );
     const inputs = { ca: ca ?? '', server: server ?? '', client: client ?? '' };
     for (const [purpose, leaf] of [
       ['sslserver', '@server'],
@@ -26,7 +28,13 @@ describe('ensureClientPki', () => {
       ['sslclient', '@client'],
     ] as const)
       expect(await openssl(['verify', '-purpose', purpose, '-CAfile', '@ca', leaf], inputs)).toContain(': OK');
-    expect((await readdir(dir)).sort()).toEqual(['client-ca.crt', 'client-server.crt', 'client-server.key', 'client.crt', 'client.key']);
+    expect((await readdir(dir)).sort()).toEqual([
+      'client-ca.crt',
+      'client-server.crt',
+      'client-server.key',
+      'client.crt',
+      'client.key',
+    ]);
     for (const file of await readdir(dir)) expect((await stat(join(dir, file))).mode & 0o777).toBe(0o600);
     expect((await stat(dir)).mode & 0o777).toBe(0o700);
     expect(new X509Certificate(server ?? '').checkIP('127.0.0.1')).toBe('127.0.0.1');

@@ -50,7 +50,11 @@ export const clientPkiFiles = (dir: string): ClientPkiFiles => ({
 
 const createSet = async (files: ClientPkiFiles, hosts: readonly string[], nowMs: number): Promise<void> => {
   const [caKey, serverKey, clientKey] = await Promise.all([generateKey('ec'), generateKey('ec'), generateKey('ec')]);
-  const sign = (commonName: string, publicKeyPem: string, part: Pick<CertificateSpec, 'issuerCertPem' | 'use'>): Promise<string> =>
+  const sign = (
+    commonName: string,
+    publicKeyPem: string,
+    part: Pick<CertificateSpec, 'issuerCertPem' | 'use'>,
+  ): Promise<string> =>
     buildCertificate({
       subject: [{ name: 'commonName', value: commonName }],
       publicKeyPem,
@@ -62,8 +66,14 @@ const createSet = async (files: ClientPkiFiles, hosts: readonly string[], nowMs:
     });
   const caPem = await sign('Quorate etcd client CA', caKey.publicKeyPem, { issuerCertPem: null, use: { kind: 'ca' } });
   // etcd's own gateway dials its client listener with the server certificate, hence both uses.
-  const serverPem = await sign('etcd', serverKey.publicKeyPem, { issuerCertPem: caPem, use: { kind: 'leaf', server: true, client: true, hosts } });
-  const clientPem = await sign('quorated', clientKey.publicKeyPem, { issuerCertPem: caPem, use: { kind: 'leaf', server: false, client: true, hosts: [] } });
+  const serverPem = await sign('etcd', serverKey.publicKeyPem, {
+    issuerCertPem: caPem,
+    use: { kind: 'leaf', server: true, client: true, hosts },
+  });
+  const clientPem = await sign('quorated', clientKey.publicKeyPem, {
+    issuerCertPem: caPem,
+    use: { kind: 'leaf', server: false, client: true, hosts: [] },
+  });
   await writeFilesAtomic([
     [files.server.keyFile, serverKey.keyPem],
     [files.server.certFile, serverPem],
@@ -82,10 +92,18 @@ const isGood = async (files: ClientPkiFiles, hosts: readonly string[], nowMs: nu
   const keys = [await readFileIfExists(files.server.keyFile), await readFileIfExists(files.client.keyFile)];
   return (
     [ca, server, client].every(
-      (certificate) => isSignedBy(certificate, ca) && validityAt(certificate, nowMs) === 'valid' && Date.parse(certificate.validTo) - nowMs >= RENEW_BEFORE_MS,
+      (certificate) =>
+        isSignedBy(certificate, ca) &&
+        validityAt(certificate, nowMs) === 'valid' &&
+        Date.parse(certificate.validTo) - nowMs >= RENEW_BEFORE_MS,
     ) &&
     [server, client].every((certificate, i) => ownsKey(certificate, keys[i] ?? '')) &&
-    hosts.map(canonicalHost).every((host) => (isIP(host) === 0 ? server.checkHost(host, { subject: 'never' }) : server.checkIP(host)) !== undefined)
+    hosts
+      .map(canonicalHost)
+      .every(
+        (host) =>
+          (isIP(host) === 0 ? server.checkHost(host, { subject: 'never' }) : server.checkIP(host)) !== undefined,
+      )
   );
 };
 

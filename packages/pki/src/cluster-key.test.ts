@@ -41,18 +41,25 @@ describe('the cluster key on disk', () => {
 
   it('is one line that says what it is and which key', async () => {
     const { key } = await loadOrCreateClusterKey(file);
-    expect(await readFile(file, 'utf8')).toMatch(new RegExp(`^quorate-cluster-key-v1\\.[A-Za-z0-9_-]{43}\\.${key.keyId}\\n$`));
+    expect(await readFile(file, 'utf8')).toMatch(
+      new RegExp(`^quorate-cluster-key-v1\\.[A-Za-z0-9_-]{43}\\.${key.keyId}\\n$`),
+    );
   });
 
   it('is recognised as damaged whatever character differs, and never replaced', async () => {
     const { text } = await loadOrCreateClusterKey(file);
     for (let at = 0; at < text.length; at += 1) {
       const damaged = `${text.slice(0, at)}${text[at] === 'a' ? 'b' : 'a'}${text.slice(at + 1)}`;
-      expect(() => parseClusterKey(damaged, 'f'), `at ${at}`).toThrow(expect.objectContaining({ code: 'CLUSTER_KEY_INVALID' }));
+      expect(() => parseClusterKey(damaged, 'f'), `at ${at}`).toThrow(
+        expect.objectContaining({ code: 'CLUSTER_KEY_INVALID' }),
+      );
     }
     for (const damaged of ['', 'x', text.slice(0, -1), `${text}a`, `${text}.a`, text.repeat(2)]) {
       await writeFile(file, damaged);
-      await expect(loadOrCreateClusterKey(file)).rejects.toMatchObject({ code: 'CLUSTER_KEY_INVALID', message: expect.stringContaining(file) });
+      await expect(loadOrCreateClusterKey(file)).rejects.toMatchObject({
+        code: 'CLUSTER_KEY_INVALID',
+        message: expect.stringContaining(file),
+      });
       expect(await readFile(file, 'utf8')).toBe(damaged);
     }
   });
@@ -107,7 +114,8 @@ describe('several keys', () => {
     const found = await readClusterKey(file);
     expect(found?.text).toBe(`${old.text}\n${next.text}`);
     expect(found?.key.sealer.seal('s', 'c')).toContain(`.${old.key.keyId}.`);
-    for (const one of [old, next]) expect(found?.key.sealer.open(one.key.sealer.seal('s', 'c'), 'c').toString()).toBe('s');
+    for (const one of [old, next])
+      expect(found?.key.sealer.open(one.key.sealer.seal('s', 'c'), 'c').toString()).toBe('s');
     expect(found?.key.deriveKey('l').equals(old.key.deriveKey('l'))).toBe(true);
   });
 
@@ -136,6 +144,8 @@ describe('several keys', () => {
 
   it('still refuse what was sealed with none of them', () => {
     const both = withKey(old, next);
-    expect(() => both.key.sealer.open(createClusterKey().key.sealer.seal('s', 'c'), 'c')).toThrow(expect.objectContaining({ code: 'DECRYPTION_FAILED' }));
+    expect(() => both.key.sealer.open(createClusterKey().key.sealer.seal('s', 'c'), 'c')).toThrow(
+      expect.objectContaining({ code: 'DECRYPTION_FAILED' }),
+    );
   });
 });

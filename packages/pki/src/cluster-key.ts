@@ -33,7 +33,10 @@ export const parseClusterKey = (text: string, source: string): StoredClusterKey 
   const keys = lines.map((line) => bytesIn(line));
   const [current, ...former] = keys.filter((bytes) => bytes !== null);
   if (current === undefined || keys.includes(null))
-    throw new AppError('CLUSTER_KEY_INVALID', { message: `${source} does not contain a valid cluster key`, data: { source } });
+    throw new AppError('CLUSTER_KEY_INVALID', {
+      message: `${source} does not contain a valid cluster key`,
+      data: { source },
+    });
   return {
     key: openClusterKey(
       current,
@@ -59,15 +62,24 @@ export const withCurrent = (stored: StoredClusterKey, keyId: string): StoredClus
 };
 
 /** Ids of all keys, the one in use first. */
-export const idsOf = (stored: StoredClusterKey): readonly string[] => [stored.key.keyId, ...(stored.key.former ?? []).map(({ keyId }) => keyId)];
+export const idsOf = (stored: StoredClusterKey): readonly string[] => [
+  stored.key.keyId,
+  ...(stored.key.former ?? []).map(({ keyId }) => keyId),
+];
 
-const joinKeys = (all: readonly StoredClusterKey[]): StoredClusterKey => parseClusterKey(all.map(({ text }) => text).join('\n'), 'the cluster keys');
+const joinKeys = (all: readonly StoredClusterKey[]): StoredClusterKey =>
+  parseClusterKey(all.map(({ text }) => text).join('\n'), 'the cluster keys');
 
 /** Null: the line is no key, or a damaged one. */
 const bytesIn = (line: string): Buffer | null => {
   const [prefix, encoded = '', keyId, ...rest] = line.split('.');
   const bytes = Buffer.from(encoded, 'base64url');
-  const isWhole = prefix === PREFIX && rest.length === 0 && bytes.length === KEY_BYTES && bytes.toString('base64url') === encoded && keyIdOf(bytes) === keyId;
+  const isWhole =
+    prefix === PREFIX &&
+    rest.length === 0 &&
+    bytes.length === KEY_BYTES &&
+    bytes.toString('base64url') === encoded &&
+    keyIdOf(bytes) === keyId;
   return isWhole ? bytes : null;
 };
 

@@ -5,7 +5,8 @@ import { createCsr, readCsr } from './csr';
 import { generateKey } from './keys';
 import { openssl } from './testing/openssl';
 
-const refused = (message: string) => expect.objectContaining({ code: 'INVALID_INPUT', message: expect.stringContaining(message) });
+const refused = (message: string) =>
+  expect.objectContaining({ code: 'INVALID_INPUT', message: expect.stringContaining(message) });
 const HEAD = '-----BEGIN CERTIFICATE REQUEST-----';
 const FOOT = '-----END CERTIFICATE REQUEST-----';
 const toPem = (der: Buffer) => `${HEAD}\n${der.toString('base64')}\n${FOOT}\n`;
@@ -15,8 +16,13 @@ describe.each(['ec', 'rsa'] as const)('a request for a key of type %s', (type) =
   it('carries a public key whose owner signed it', async () => {
     const key = await generateKey(type);
     const csr = await createCsr(key.keyPem, 'n2');
-    expect(await openssl(['req', '-verify', '-noout', '-subject', '-in', '@csr'], { csr })).toMatch(/verify OK[\s\S]*CN = n2|CN = n2[\s\S]*verify OK/);
-    expect(await readCsr(csr)).toEqual({ publicKeyPem: key.publicKeyPem, publicKeySha256: publicKeySha256(key.keyPem) });
+    expect(await openssl(['req', '-verify', '-noout', '-subject', '-in', '@csr'], { csr })).toMatch(
+      /verify OK[\s\S]*CN = n2|CN = n2[\s\S]*verify OK/,
+    );
+    expect(await readCsr(csr)).toEqual({
+      publicKeyPem: key.publicKeyPem,
+      publicKeySha256: publicKeySha256(key.keyPem),
+    });
   });
 
   it('is read when openssl made it', async () => {
@@ -28,9 +34,11 @@ describe.each(['ec', 'rsa'] as const)('a request for a key of type %s', (type) =
   it('is refused when another key signed it', async () => {
     const one = await generateKey(type);
     const other = await generateKey(type);
-    const [csr, publicKey, foreign] = [await createCsr(one.keyPem, 'n1'), one.publicKeyPem, toDer(other.publicKeyPem)].map((part) =>
-      typeof part === 'string' ? toDer(part) : part,
-    ) as [Buffer, Buffer, Buffer];
+    const [csr, publicKey, foreign] = [
+      await createCsr(one.keyPem, 'n1'),
+      one.publicKeyPem,
+      toDer(other.publicKeyPem),
+    ].map((part) => (typeof part === 'string' ? toDer(part) : part)) as [Buffer, Buffer, Buffer];
     const at = csr.indexOf(publicKey);
     expect(at).toBeGreaterThan(0);
     const mixed = Buffer.concat([csr.subarray(0, at), foreign, csr.subarray(at + publicKey.length)]);
@@ -46,13 +54,18 @@ describe('readCsr', () => {
       generateKeyPairSync('ec', { namedCurve: 'P-384' }),
     ];
     for (const { privateKey } of keys) {
-      const csr = await openssl(['req', '-new', '-key', '@key', '-subj', '/CN=n3'], { key: privateKey.export({ type: 'pkcs8', format: 'pem' }).toString() });
+      const csr = await openssl(['req', '-new', '-key', '@key', '-subj', '/CN=n3'], {
+        key: privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(),
+      });
       await expect(readCsr(csr)).rejects.toEqual(refused('the key must be ECDSA P-256, or RSA'));
     }
   });
 
   it('refuses text that is no request, and one that nests deeper than any request does', async () => {
-    const nested = Array.from({ length: 60 }).reduce<Buffer>((inner) => Buffer.concat([Buffer.from([0x30, inner.length]), inner]), Buffer.alloc(0));
+    const nested = Array.from({ length: 60 }).reduce<Buffer>(
+      (inner) => Buffer.concat([Buffer.from([0x30, inner.length]), inner]),
+      Buffer.alloc(0),
+    );
     for (const text of ['', 'x', `${HEAD}\nAAAA\n${FOOT}`, toPem(nested)])
       await expect(readCsr(text), text).rejects.toEqual(refused('the request cannot be parsed'));
   });

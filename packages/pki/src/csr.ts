@@ -23,7 +23,11 @@ export const createCsr = async (keyPem: string, memberName: string): Promise<str
     attributes: new asn1.Attributes(),
   });
   const signature = signContent(asn1, certificationRequestInfo, keyPem);
-  const csr = new asn1.CertificationRequest({ certificationRequestInfo, signatureAlgorithm: algorithmOf(asn1, keyPem), signature });
+  const csr = new asn1.CertificationRequest({
+    certificationRequestInfo,
+    signatureAlgorithm: algorithmOf(asn1, keyPem),
+    signature,
+  });
   const lines = chunkText(Buffer.from(asn1.AsnConvert.serialize(csr)).toString('base64'), 64);
   return `${[HEAD, ...lines, FOOT].join('\n')}\n`;
 };
@@ -51,4 +55,5 @@ const parse = (asn1: Asn1, csrPem: string): { readonly csr: CertificationRequest
   }
 };
 
-const refused = (why: string, cause?: unknown): AppError => new AppError('INVALID_INPUT', { message: `invalid certificate signing request: ${why}`, cause });
+const refused = (why: string, cause?: unknown): AppError =>
+  new AppError('INVALID_INPUT', { message: `invalid certificate signing request: ${why}`, cause });

@@ -17,7 +17,14 @@ it('tells use, names, addresses and dates of what is there, and leaves out what 
   const ca = await loadOrCreateClusterCa({ certFile: caCertFile, keyFile: join(dir, 'ca.key') });
   const pkiDir = join(dir, 'pki');
   await mkdir(pkiDir);
-  await ensureLeaves({ dir: pkiDir, ca, clusterId: ca.clusterId, generation: 1, memberName: 'n1', hosts: ['10.0.0.1', 'n1.example'] });
+  await ensureLeaves({
+    dir: pkiDir,
+    ca,
+    clusterId: ca.clusterId,
+    generation: 1,
+    memberName: 'n1',
+    hosts: ['10.0.0.1', 'n1.example'],
+  });
   await writeFile(join(pkiDir, 'client.crt'), 'nothing of the kind');
 
   const found = await describeCertificates({ pkiDir, caCertFile, publicCertFile: join(dir, 'missing.pem') });
@@ -26,5 +33,7 @@ it('tells use, names, addresses and dates of what is there, and leaves out what 
   expect(found[0]).toMatchObject({ subject: 'Quorate cluster CA', fingerprint: ca.fingerprint, isRenewed: false });
   expect(found[4]).toMatchObject({ subject: 'n1', issuer: 'Quorate issuing CA', isRenewed: true });
   expect(found[4]?.hosts).toEqual(expect.arrayContaining(['10.0.0.1', 'n1.example']));
-  expect(Date.parse(found[4]?.notAfter ?? '') - Date.parse(found[4]?.notBefore ?? '')).toBeGreaterThan(120 * 86_400_000);
+  expect(Date.parse(found[4]?.notAfter ?? '') - Date.parse(found[4]?.notBefore ?? '')).toBeGreaterThan(
+    120 * 86_400_000,
+  );
 });

@@ -13,7 +13,11 @@ export type CertificatePlaces = {
 };
 
 /** What is on disk now; files that are missing or unreadable are left out. Keys are not touched. */
-export const describeCertificates = async ({ pkiDir, caCertFile, publicCertFile }: CertificatePlaces): Promise<Certificate[]> => {
+export const describeCertificates = async ({
+  pkiDir,
+  caCertFile,
+  publicCertFile,
+}: CertificatePlaces): Promise<Certificate[]> => {
   const files: readonly { readonly use: Certificate['use']; readonly file: string; readonly isRenewed: boolean }[] = [
     { use: 'cluster-ca', file: caCertFile, isRenewed: false },
     { use: 'peer', file: join(pkiDir, 'peer.crt'), isRenewed: true },
@@ -27,7 +31,9 @@ export const describeCertificates = async ({ pkiDir, caCertFile, publicCertFile 
   const found = await Promise.all(files.map(async ({ file, ...rest }) => describe(await readFileIfExists(file), rest)));
   const [, issuerPem = null] = certificatesIn((await readFileIfExists(join(pkiDir, 'peer.crt'))) ?? '');
   const [ca = null, ...others] = found;
-  return [ca, describe(issuerPem, { use: 'issuing-ca', isRenewed: true }), ...others].filter((certificate) => certificate !== null);
+  return [ca, describe(issuerPem, { use: 'issuing-ca', isRenewed: true }), ...others].filter(
+    (certificate) => certificate !== null,
+  );
 };
 
 const describe = (pem: string | null, rest: Pick<Certificate, 'use' | 'isRenewed'>): Certificate | null => {
@@ -37,7 +43,9 @@ const describe = (pem: string | null, rest: Pick<Certificate, 'use' | 'isRenewed
     ...rest,
     subject: commonNameOf(certificate.subject),
     issuer: commonNameOf(certificate.issuer),
-    hosts: (certificate.subjectAltName ?? '').split(', ').flatMap((name) => (name === '' ? [] : [name.replace(/^(DNS|IP Address|URI|email):/, '')])),
+    hosts: (certificate.subjectAltName ?? '')
+      .split(', ')
+      .flatMap((name) => (name === '' ? [] : [name.replace(/^(DNS|IP Address|URI|email):/, '')])),
     fingerprint: fingerprintOfDer(certificate.raw),
     notBefore: new Date(certificate.validFrom).toISOString(),
     notAfter: new Date(certificate.validTo).toISOString(),

@@ -9,7 +9,10 @@ export const writeEcCertificate = async (content: CertificateContent): Promise<B
   const asn1 = await loadAsn1();
   const { AsnConvert } = asn1;
   const subject = nameOf(asn1, content.subject);
-  const issuer = content.issuerCertPem === null ? null : AsnConvert.parse(new X509Certificate(content.issuerCertPem).raw, asn1.Certificate);
+  const issuer =
+    content.issuerCertPem === null
+      ? null
+      : AsnConvert.parse(new X509Certificate(content.issuerCertPem).raw, asn1.Certificate);
   const publicKey = publicKeyInfoOf(asn1, content.publicKeyPem);
   const signatureAlgorithm = algorithmOf(asn1, content.issuerKeyPem);
   const tbsCertificate = new asn1.TBSCertificate({
@@ -26,12 +29,16 @@ export const writeEcCertificate = async (content: CertificateContent): Promise<B
       extension(
         asn1,
         asn1.id_ce_authorityKeyIdentifier,
-        new asn1.AuthorityKeyIdentifier({ keyIdentifier: new asn1.KeyIdentifier(keyIdOf(issuer?.tbsCertificate.subjectPublicKeyInfo ?? publicKey)) }),
+        new asn1.AuthorityKeyIdentifier({
+          keyIdentifier: new asn1.KeyIdentifier(keyIdOf(issuer?.tbsCertificate.subjectPublicKeyInfo ?? publicKey)),
+        }),
       ),
     ]),
   });
   const signatureValue = signContent(asn1, tbsCertificate, content.issuerKeyPem);
-  return Buffer.from(AsnConvert.serialize(new asn1.Certificate({ tbsCertificate, signatureAlgorithm, signatureValue })));
+  return Buffer.from(
+    AsnConvert.serialize(new asn1.Certificate({ tbsCertificate, signatureAlgorithm, signatureValue })),
+  );
 };
 
 /** Method 1 of RFC 5280, 4.2.1.2, as node-forge and openssl have it. */
@@ -42,11 +49,21 @@ const useExtensions = (asn1: Asn1, use: CertificateContent['use']): Extension[] 
   const { KeyUsageFlags } = asn1;
   if (use.kind === 'ca')
     return [
-      critical(extension(asn1, asn1.id_ce_basicConstraints, new asn1.BasicConstraints({ cA: true, pathLenConstraint: use.isRoot ? 1 : 0 }))),
-      critical(extension(asn1, asn1.id_ce_keyUsage, new asn1.KeyUsage(KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign))),
+      critical(
+        extension(
+          asn1,
+          asn1.id_ce_basicConstraints,
+          new asn1.BasicConstraints({ cA: true, pathLenConstraint: use.isRoot ? 1 : 0 }),
+        ),
+      ),
+      critical(
+        extension(asn1, asn1.id_ce_keyUsage, new asn1.KeyUsage(KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign)),
+      ),
     ];
   const uses = [...(use.server ? [asn1.id_kp_serverAuth] : []), ...(use.client ? [asn1.id_kp_clientAuth] : [])];
-  const hosts = use.hosts.map((host) => new asn1.GeneralName(isIP(host) === 0 ? { dNSName: host } : { iPAddress: host }));
+  const hosts = use.hosts.map(
+    (host) => new asn1.GeneralName(isIP(host) === 0 ? { dNSName: host } : { iPAddress: host }),
+  );
   return [
     critical(extension(asn1, asn1.id_ce_basicConstraints, new asn1.BasicConstraints({ cA: false }))),
     critical(extension(asn1, asn1.id_ce_keyUsage, new asn1.KeyUsage(KeyUsageFlags.digitalSignature))),

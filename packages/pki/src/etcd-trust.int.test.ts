@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { findEtcdTool } from '@quorate/etcd/testing/etcd-binary';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { ClusterCa } from './api';
 import { type CaFiles, loadOrCreateClusterCa } from './ca-files';
 import { type ClientPkiFiles, ensureClientPki } from './client-files';
@@ -24,7 +24,14 @@ const clients: ClientPkiFiles[] = [];
 const startMember = async (index: number, generation: number) => {
   const { name, host } = CLUSTER[index] ?? { name: '', host: '' };
   const pki = join(dir, name, 'pki');
-  const leaves = await ensureLeaves({ dir: pki, ca, clusterId: ca.clusterId, generation, memberName: name, hosts: [host] });
+  const leaves = await ensureLeaves({
+    dir: pki,
+    ca,
+    clusterId: ca.clusterId,
+    generation,
+    memberName: name,
+    hosts: [host],
+  });
   const client = await ensureClientPki({ dir: pki, hosts: [host] });
   clients[index] = client;
   const flags = {
@@ -59,8 +66,21 @@ const startMember = async (index: number, generation: number) => {
 const etcdctl = (member: number, args: readonly string[], as = member) => {
   const files = clients[as];
   if (files === undefined) throw new Error('no such member');
-  const tls = ['--cacert', clients[member]?.caFile ?? '', '--cert', files.client.certFile, '--key', files.client.keyFile];
-  return run(findEtcdTool('etcdctl'), [`--endpoints=https://${CLUSTER[member]?.host}:2379`, '--dial-timeout=1s', '--command-timeout=2s', ...tls, ...args]);
+  const tls = [
+    '--cacert',
+    clients[member]?.caFile ?? '',
+    '--cert',
+    files.client.certFile,
+    '--key',
+    files.client.keyFile,
+  ];
+  return run(findEtcdTool('etcdctl'), [
+    `--endpoints=https://${CLUSTER[member]?.host}:2379`,
+    '--dial-timeout=1s',
+    '--command-timeout=2s',
+    ...tls,
+    ...args,
+  ]);
 };
 
 const succeedsSoon = async (act: () => Promise<unknown>) => {

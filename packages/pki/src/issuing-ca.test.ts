@@ -19,9 +19,21 @@ afterEach(() => rm(dir, { recursive: true }));
 
 const onDay = async (ca: ClusterCa, day: number) => {
   const now = () => BEGIN_MS + day * DAY_MS;
-  const { issued, peer } = await ensureLeaves({ dir, ca, clusterId: ca.clusterId, generation: 1, memberName: 'n0', hosts: ['10.0.0.1'], now });
+  const { issued, peer } = await ensureLeaves({
+    dir,
+    ca,
+    clusterId: ca.clusterId,
+    generation: 1,
+    memberName: 'n0',
+    hosts: ['10.0.0.1'],
+    now,
+  });
   const chain = chainIn(await readFile(peer.certFile, 'utf8'));
-  return { issued: issued.length, chain, endsOn: chain.map(({ validTo }) => (Date.parse(validTo) - BEGIN_MS) / DAY_MS) };
+  return {
+    issued: issued.length,
+    chain,
+    endsOn: chain.map(({ validTo }) => (Date.parse(validTo) - BEGIN_MS) / DAY_MS),
+  };
 };
 
 describe('below a root', () => {
@@ -36,15 +48,21 @@ describe('below a root', () => {
   it('a leaf is known with its issuer, and neither without nor with that of another cluster', async () => {
     const root = await createClusterCa({ now: () => BEGIN_MS });
     const { chain } = await onDay(root, 0);
-    const { chain: foreign } = await onDay(await createClusterCa({ now: () => BEGIN_MS, clusterId: root.clusterId }), 0);
-    const who = (shown: readonly X509Certificate[], day = 1) => identifyPeer(shown, root.certPem, BEGIN_MS + day * DAY_MS)?.memberName ?? null;
+    const { chain: foreign } = await onDay(
+      await createClusterCa({ now: () => BEGIN_MS, clusterId: root.clusterId }),
+      0,
+    );
+    const who = (shown: readonly X509Certificate[], day = 1) =>
+      identifyPeer(shown, root.certPem, BEGIN_MS + day * DAY_MS)?.memberName ?? null;
     expect(who(chain)).toBe('n0');
     const mixed = [
       [...chain.slice(0, 1), ...foreign.slice(1)],
       [...foreign.slice(0, 1), ...chain.slice(1)],
       [...chain.slice(1), new X509Certificate(root.certPem)],
     ];
-    expect([who(chain.slice(0, 1)), who(foreign), who(chain, 93), ...mixed.map((shown) => who(shown))]).toEqual(Array(6).fill(null));
+    expect([who(chain.slice(0, 1)), who(foreign), who(chain, 93), ...mixed.map((shown) => who(shown))]).toEqual(
+      Array(6).fill(null),
+    );
   });
 });
 

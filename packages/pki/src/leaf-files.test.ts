@@ -31,7 +31,11 @@ describe('ensureLeaves', () => {
     const files = await ensure();
     expect(files.issued).toEqual(['peer', 'replica', 'server']);
     for (const kind of ['peer', 'replica', 'server'] as const) {
-      expect(identifyPeer(chainIn(await readFile(files[kind].certFile, 'utf8')), ca.certPem)).toMatchObject({ kind, memberName: 'n1', generation: 1 });
+      expect(identifyPeer(chainIn(await readFile(files[kind].certFile, 'utf8')), ca.certPem)).toMatchObject({
+        kind,
+        memberName: 'n1',
+        generation: 1,
+      });
       expect((await stat(files[kind].keyFile)).mode & 0o777).toBe(0o600);
     }
     expect((await stat(dir)).mode & 0o777).toBe(0o700);
@@ -41,7 +45,11 @@ describe('ensureLeaves', () => {
   it('puts the CA behind the leaves that others see first, and not behind the one for etcd', async () => {
     const files = await ensure();
     const count = async (file: string) => (await readFile(file, 'utf8')).split('BEGIN CERTIFICATE').length - 1;
-    expect([await count(files.peer.certFile), await count(files.replica.certFile), await count(files.server.certFile)]).toEqual([2, 3, 3]);
+    expect([
+      await count(files.peer.certFile),
+      await count(files.replica.certFile),
+      await count(files.server.certFile),
+    ]).toEqual([2, 3, 3]);
     expect(await readFile(files.server.certFile, 'utf8')).toContain(ca.certPem.trim());
   });
 
@@ -64,9 +72,18 @@ describe('ensureLeaves', () => {
     const files = await ensure();
     const key = await readFile(files.peer.keyFile, 'utf8');
     const nowMs = Date.now();
-    const subject = { kind: 'peer' as const, clusterId: ca.clusterId, generation: 1, memberName: 'n1', hosts: ['127.0.22.1'] };
+    const subject = {
+      kind: 'peer' as const,
+      clusterId: ca.clusterId,
+      generation: 1,
+      memberName: 'n1',
+      hosts: ['127.0.22.1'],
+    };
     const publicKey = createPublicKey(key).export({ type: 'spki', format: 'pem' }).toString();
-    await writeFile(files.peer.certFile, await issueLeaf(ca, { ...subject, nowMs, validForMs: 6 * 3_600_000 }, publicKey));
+    await writeFile(
+      files.peer.certFile,
+      await issueLeaf(ca, { ...subject, nowMs, validForMs: 6 * 3_600_000 }, publicKey),
+    );
     expect((await ensure({ now: () => nowMs + 3 * 3_600_000 })).issued).toEqual([]);
     expect((await ensure({ now: () => nowMs + 5 * 3_600_000 })).issued).toEqual(['peer']);
     expect(await readFile(files.peer.keyFile, 'utf8')).toBe(key);
@@ -105,7 +122,11 @@ describe('ensureLeaves', () => {
     const files = await ensure({ ca: before, replaceKeys: true });
     const key = await readFile(files.peer.keyFile, 'utf8');
     expect((await ensure({ ca: before, replaceKeys: true })).issued).toEqual([]);
-    expect((await ensure({ ca: before, replaceKeys: true, generation: 2 })).issued).toEqual(['peer', 'replica', 'server']);
+    expect((await ensure({ ca: before, replaceKeys: true, generation: 2 })).issued).toEqual([
+      'peer',
+      'replica',
+      'server',
+    ]);
     expect(await readFile(files.peer.keyFile, 'utf8')).toBe(key);
   });
 
@@ -130,7 +151,11 @@ describe('leafExpiry', () => {
     expect(await leafExpiry(dir)).toEqual([]);
     const files = await ensure();
     const expiry = await leafExpiry(dir);
-    expect(expiry.map((entry) => entry.file)).toEqual([files.peer.certFile, files.replica.certFile, files.server.certFile]);
+    expect(expiry.map((entry) => entry.file)).toEqual([
+      files.peer.certFile,
+      files.replica.certFile,
+      files.server.certFile,
+    ]);
     for (const { notAfter } of expiry) expect(Math.abs(notAfter.getTime() - Date.now() - 92 * DAY)).toBeLessThan(DAY);
   });
 });

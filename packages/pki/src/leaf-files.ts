@@ -45,7 +45,10 @@ type Verdict = { readonly state: 'fresh' } | { readonly state: 'stale' | 'unusab
 
 /** Where the leaves of a replica live. */
 export const leafFiles = (dir: string): LeafFiles => {
-  const pair = (kind: CertKind): LeafFile => ({ certFile: join(dir, `${kind}.crt`), keyFile: join(dir, `${kind}.key`) });
+  const pair = (kind: CertKind): LeafFile => ({
+    certFile: join(dir, `${kind}.crt`),
+    keyFile: join(dir, `${kind}.key`),
+  });
   return { peer: pair('peer'), replica: pair('replica'), server: pair('server') };
 };
 
@@ -54,7 +57,9 @@ export const leafFiles = (dir: string): LeafFiles => {
  * without one of the hosts, or due (`renewsAtMs`) are issued anew; without it, usable ones are left alone.
  * Throws CERT_INVALID (data.file) for an unusable one that cannot be replaced here.
  */
-export const ensureLeaves = async (wanted: EnsureLeaves): Promise<LeafFiles & { readonly issued: readonly CertKind[] }> => {
+export const ensureLeaves = async (
+  wanted: EnsureLeaves,
+): Promise<LeafFiles & { readonly issued: readonly CertKind[] }> => {
   const files = leafFiles(wanted.dir);
   const nowMs = (wanted.now ?? Date.now)();
   const issued: CertKind[] = [];
@@ -86,31 +91,58 @@ export const leafExpiry = async (dir: string): Promise<{ readonly file: string; 
 
 type Pair = { readonly certPem: string | null; readonly keyPem: string | null };
 
-const readPair = async (file: LeafFile): Promise<Pair> => ({ certPem: await readFileIfExists(file.certFile), keyPem: await readFileIfExists(file.keyFile) });
+const readPair = async (file: LeafFile): Promise<Pair> => ({
+  certPem: await readFileIfExists(file.certFile),
+  keyPem: await readFileIfExists(file.keyFile),
+});
 
-const writePair = async (file: LeafFile, leaf: { kind: CertKind; certPem: string; keyPem: string; caCertPem: string }): Promise<void> => {
+const writePair = async (
+  file: LeafFile,
+  leaf: { kind: CertKind; certPem: string; keyPem: string; caCertPem: string },
+): Promise<void> => {
   await writeFileAtomic(file.keyFile, leaf.keyPem);
-  await writeFileAtomic(file.certFile, leaf.kind === 'peer' ? leaf.certPem : leaf.certPem + new X509Certificate(leaf.caCertPem).toString());
+  await writeFileAtomic(
+    file.certFile,
+    leaf.kind === 'peer' ? leaf.certPem : leaf.certPem + new X509Certificate(leaf.caCertPem).toString(),
+  );
 };
 
-const judge = (pair: Pair, wanted: LeafSubject & Pick<EnsureLeaves, 'ca' | 'replaceKeys' | 'rotateEveryMs'>, nowMs: number): Verdict => {
+const judge = (
+  pair: Pair,
+  wanted: LeafSubject & Pick<EnsureLeaves, 'ca' | 'replaceKeys' | 'rotateEveryMs'>,
+  nowMs: number,
+): Verdict => {
   const chain = chainIn(pair.certPem ?? '');
   const [certificate = null] = chain;
   if (certificate === null || pair.keyPem === null) return { state: 'unusable', why: 'is missing or unreadable' };
   if (!ownsKey(certificate, pair.keyPem)) return { state: 'unusable', why: 'does not match its key' };
   const identity = identifyPeer(chain, wanted.ca.certPem, nowMs);
-  if (identity === null) return { state: 'unusable', why: 'is expired, not valid yet, or not signed by the cluster CA' };
-  if (identity.kind !== wanted.kind || identity.generation !== wanted.generation || identity.memberName !== wanted.memberName)
-    return { state: 'unusable', why: `was issued for ${identity.kind} ${identity.memberName} in generation ${identity.generation}` };
-  if (!hostsOf(wanted).every((host) => covers(certificate, host))) return { state: 'stale', why: 'does not include all addresses of this replica' };
+  if (identity === null)
+    return { state: 'unusable', why: 'is expired, not valid yet, or not signed by the cluster CA' };
+  if (
+    identity.kind !== wanted.kind ||
+    identity.generation !== wanted.generation ||
+    identity.memberName !== wanted.memberName
+  )
+    return {
+      state: 'unusable',
+      why: `was issued for ${identity.kind} ${identity.memberName} in generation ${identity.generation}`,
+    };
+  if (!hostsOf(wanted).every((host) => covers(certificate, host)))
+    return { state: 'stale', why: 'does not include all addresses of this replica' };
   if (reusableKey(pair.keyPem, wanted) === null) return { state: 'stale', why: 'has a different key type than the CA' };
-  if (nowMs > renewsAtMs({ from: certificate.validFrom, to: certificate.validTo }, wanted.rotateEveryMs)) return { state: 'stale', why: 'expires soon' };
+  if (nowMs > renewsAtMs({ from: certificate.validFrom, to: certificate.validTo }, wanted.rotateEveryMs))
+    return { state: 'stale', why: 'expires soon' };
   return { state: 'fresh' };
 };
 
 const covers = (certificate: X509Certificate, host: string): boolean => {
   const name = canonicalHost(host);
-  return (isIP(name) === 0 ? certificate.checkHost(name, { subject: 'never', wildcards: false }) : certificate.checkIP(name)) !== undefined;
+  return (
+    (isIP(name) === 0
+      ? certificate.checkHost(name, { subject: 'never', wildcards: false })
+      : certificate.checkIP(name)) !== undefined
+  );
 };
 
 const toCertificate = (pem: string | null): X509Certificate | null => {
@@ -122,8 +154,12 @@ const toCertificate = (pem: string | null): X509Certificate | null => {
 };
 
 /** The key that is there, if a certificate may have it; null when it needs another. */
-const reusableKey = (keyPem: string | null, { ca, replaceKeys = false }: Pick<EnsureLeaves, 'ca' | 'replaceKeys'>): KeyPair | null => {
-  if (keyPem === null || !isFitForLeaf(keyPem) || (replaceKeys && keyTypeOf(keyPem) !== leafKeyType(ca.certPem))) return null;
+const reusableKey = (
+  keyPem: string | null,
+  { ca, replaceKeys = false }: Pick<EnsureLeaves, 'ca' | 'replaceKeys'>,
+): KeyPair | null => {
+  if (keyPem === null || !isFitForLeaf(keyPem) || (replaceKeys && keyTypeOf(keyPem) !== leafKeyType(ca.certPem)))
+    return null;
   return { keyPem, publicKeyPem: publicKeyOf(keyPem) };
 };
 

@@ -26,12 +26,19 @@ describe.each(PAIRS)('issueLeaf, by a CA of type $by for a key of type $of', ({ 
   const ca = () => cas[by];
   const issue = (kind: CertKind, extra: object = {}) => {
     const hosts = ['127.0.22.1', 'N1.example.org', '[2001:db8::1]', '::ffff:10.1.2.3'];
-    return issueLeaf(ca(), { kind, clusterId: ca().clusterId, generation: 3, memberName: 'n1', hosts, ...extra }, keys[of].publicKeyPem);
+    return issueLeaf(
+      ca(),
+      { kind, clusterId: ca().clusterId, generation: 3, memberName: 'n1', hosts, ...extra },
+      keys[of].publicKeyPem,
+    );
   };
 
   it('makes leaves that openssl accepts for their uses and refuses for others', async () => {
     const verify = async (kind: CertKind, purpose: string) =>
-      openssl(['verify', '-x509_strict', '-purpose', purpose, '-CAfile', '@ca', '@leaf'], { ca: ca().certPem, leaf: await issue(kind) });
+      openssl(['verify', '-x509_strict', '-purpose', purpose, '-CAfile', '@ca', '@leaf'], {
+        ca: ca().certPem,
+        leaf: await issue(kind),
+      });
     for (const [kind, purpose] of [
       ['peer', 'sslserver'],
       ['peer', 'sslclient'],
@@ -44,14 +51,19 @@ describe.each(PAIRS)('issueLeaf, by a CA of type $by for a key of type $of', ({ 
   });
 
   it('names a peer by cluster and generation, and the others by member', async () => {
-    const subject = async (kind: CertKind) => openssl(['x509', '-noout', '-subject', '-in', '@leaf'], { leaf: await issue(kind) });
-    expect(await subject('peer')).toContain(`CN = quorate-${ca().clusterId}-g3, O = quorate-${ca().clusterId}, OU = peer-g3, UID = n1`);
+    const subject = async (kind: CertKind) =>
+      openssl(['x509', '-noout', '-subject', '-in', '@leaf'], { leaf: await issue(kind) });
+    expect(await subject('peer')).toContain(
+      `CN = quorate-${ca().clusterId}-g3, O = quorate-${ca().clusterId}, OU = peer-g3, UID = n1`,
+    );
     expect(await subject('replica')).toContain(`CN = n1, O = quorate-${ca().clusterId}, OU = replica-g3`);
     expect(await subject('server')).toContain(`CN = n1, O = quorate-${ca().clusterId}, OU = server-g3`);
   });
 
   it('types hosts as DNS names and addresses, and adds loopback to peers', async () => {
-    const text = await openssl(['x509', '-noout', '-ext', 'subjectAltName', '-in', '@leaf'], { leaf: await issue('peer') });
+    const text = await openssl(['x509', '-noout', '-ext', 'subjectAltName', '-in', '@leaf'], {
+      leaf: await issue('peer'),
+    });
     expect(text).toContain(
       'IP Address:127.0.22.1, DNS:n1.example.org, IP Address:2001:DB8:0:0:0:0:0:1, IP Address:0:0:0:0:0:FFFF:A01:203, IP Address:127.0.0.1, IP Address:0:0:0:0:0:0:0:1, DNS:localhost',
     );
@@ -70,11 +82,18 @@ describe.each(PAIRS)('issueLeaf, by a CA of type $by for a key of type $of', ({ 
   });
 
   it('has a positive serial number of 127 bits, another one each time, and points to its CA by key id', async () => {
-    const serials = await Promise.all(Array.from({ length: 5 }, async () => new X509Certificate(await issue('server')).serialNumber));
+    const serials = await Promise.all(
+      Array.from({ length: 5 }, async () => new X509Certificate(await issue('server')).serialNumber),
+    );
     expect(new Set(serials).size).toBe(5);
     for (const serial of serials) expect(serial).toMatch(/^[4-7][0-9A-F]{31}$/);
-    const keyIds = await openssl(['x509', '-noout', '-ext', 'authorityKeyIdentifier,subjectKeyIdentifier', '-in', '@leaf'], { leaf: await issue('server') });
-    const caKeyId = await openssl(['x509', '-noout', '-ext', 'subjectKeyIdentifier', '-in', '@ca'], { ca: ca().certPem });
+    const keyIds = await openssl(
+      ['x509', '-noout', '-ext', 'authorityKeyIdentifier,subjectKeyIdentifier', '-in', '@leaf'],
+      { leaf: await issue('server') },
+    );
+    const caKeyId = await openssl(['x509', '-noout', '-ext', 'subjectKeyIdentifier', '-in', '@ca'], {
+      ca: ca().certPem,
+    });
     const hex = /([0-9A-F]{2}:){19}[0-9A-F]{2}/;
     expect(keyIds).toContain(hex.exec(caKeyId)?.[0]);
   });
@@ -85,27 +104,51 @@ describe('issueLeaf', () => {
     const ca = cas.ec;
     const subject = { kind: 'server', clusterId: ca.clusterId, generation: 1, memberName: 'n1', hosts: [] } as const;
     const { publicKeyPem } = keys.ec;
-    await expect(issueLeaf({ ...ca, keyPem: null }, subject, publicKeyPem)).rejects.toMatchObject({ code: 'CA_KEY_MISSING' });
-    await expect(issueLeaf(ca, { ...subject, clusterId: '0'.repeat(16) }, publicKeyPem)).rejects.toMatchObject({ code: 'INVALID_INPUT' });
+    await expect(issueLeaf({ ...ca, keyPem: null }, subject, publicKeyPem)).rejects.toMatchObject({
+      code: 'CA_KEY_MISSING',
+    });
+    await expect(issueLeaf(ca, { ...subject, clusterId: '0'.repeat(16) }, publicKeyPem)).rejects.toMatchObject({
+      code: 'INVALID_INPUT',
+    });
     for (const host of ['', 'a b', '-x', 'fe80::1%eth0', 'a..b', '*.example.org', 'x'.repeat(64)])
-      await expect(issueLeaf(ca, { ...subject, hosts: [host] }, publicKeyPem), host).rejects.toMatchObject({ code: 'INVALID_INPUT' });
+      await expect(issueLeaf(ca, { ...subject, hosts: [host] }, publicKeyPem), host).rejects.toMatchObject({
+        code: 'INVALID_INPUT',
+      });
   });
 
   it('signs for a year when nothing else is said', async () => {
     const nowMs = Date.parse('2030-01-01T00:00:00Z');
-    const request = { kind: 'peer', clusterId: cas.ec.clusterId, generation: 1, memberName: 'n1', hosts: [], nowMs } as const;
-    expect(new Date(new X509Certificate(await issueLeaf(cas.ec, request, keys.ec.publicKeyPem)).validTo).toISOString()).toBe('2031-01-01T00:00:00.000Z');
+    const request = {
+      kind: 'peer',
+      clusterId: cas.ec.clusterId,
+      generation: 1,
+      memberName: 'n1',
+      hosts: [],
+      nowMs,
+    } as const;
+    expect(
+      new Date(new X509Certificate(await issueLeaf(cas.ec, request, keys.ec.publicKeyPem)).validTo).toISOString(),
+    ).toBe('2031-01-01T00:00:00.000Z');
   });
 });
 
 describe('createLeaf', () => {
-  it.each(['ec', 'rsa'] as const)('makes a key of the type of its CA, %s, that belongs to the certificate', async (type) => {
-    const leaf = await createLeaf(cas[type], { kind: 'replica', clusterId: cas[type].clusterId, generation: 1, memberName: 'n1', hosts: [] });
-    const both = await Promise.all([
-      openssl(['x509', '-noout', '-pubkey', '-in', '@cert'], { cert: leaf.certPem }),
-      openssl(['pkey', '-pubout', '-in', '@key'], { key: leaf.keyPem }),
-    ]);
-    expect(both[0]).toBe(both[1]);
-    expect(leafKeyType(leaf.certPem)).toBe(type);
-  });
+  it.each(['ec', 'rsa'] as const)(
+    'makes a key of the type of its CA, %s, that belongs to the certificate',
+    async (type) => {
+      const leaf = await createLeaf(cas[type], {
+        kind: 'replica',
+        clusterId: cas[type].clusterId,
+        generation: 1,
+        memberName: 'n1',
+        hosts: [],
+      });
+      const both = await Promise.all([
+        openssl(['x509', '-noout', '-pubkey', '-in', '@cert'], { cert: leaf.certPem }),
+        openssl(['pkey', '-pubout', '-in', '@key'], { key: leaf.keyPem }),
+      ]);
+      expect(both[0]).toBe(both[1]);
+      expect(leafKeyType(leaf.certPem)).toBe(type);
+    },
+  );
 });

@@ -5,7 +5,15 @@ import type { ClusterCa, KeyAndCert, LeafSubject } from './api';
 import { buildCertificate, type CertificateSpec } from './certificate-builder';
 import { publicKeySha256 } from './chain';
 import { generateKey, type KeyType, keyTypeOf } from './keys';
-import { ISSUER_COMMON_NAME, isRoot, NODE_COMMON_NAME, nodeSerial, organizationOf, peerCommonName, unitOf } from './names';
+import {
+  ISSUER_COMMON_NAME,
+  isRoot,
+  NODE_COMMON_NAME,
+  nodeSerial,
+  organizationOf,
+  peerCommonName,
+  unitOf,
+} from './names';
 
 const ONE_YEAR_MS = 365 * 24 * 3_600_000;
 /** etcd compares a peer's certificate with the source address of its connection, which on one host is loopback whatever it listens on. */
@@ -16,9 +24,14 @@ export type LeafRequest = LeafSubject & { readonly nowMs?: number; readonly vali
 
 /** Signs a leaf for a public key. Throws CA_KEY_MISSING without the CA key, INVALID_INPUT for a bad host or another cluster's id. */
 export const issueLeaf = async (ca: ClusterCa, request: LeafRequest, publicKeyPem: string): Promise<string> => {
-  if (ca.keyPem === null) throw new AppError('CA_KEY_MISSING', { message: 'this replica cannot sign certificates because it does not have the CA key' });
+  if (ca.keyPem === null)
+    throw new AppError('CA_KEY_MISSING', {
+      message: 'this replica cannot sign certificates because it does not have the CA key',
+    });
   if (request.clusterId !== ca.clusterId)
-    throw new AppError('INVALID_INPUT', { message: `the CA of cluster ${ca.clusterId} cannot sign a certificate for cluster ${request.clusterId}` });
+    throw new AppError('INVALID_INPUT', {
+      message: `the CA of cluster ${ca.clusterId} cannot sign a certificate for cluster ${request.clusterId}`,
+    });
   return buildCertificate({
     subject: subjectFor(request),
     publicKeyPem,
@@ -38,8 +51,12 @@ export type Issuer = (request: LeafRequest, publicKeyPem: string) => Promise<str
  * What signs the certificates of one replica, once: a new issuing CA for three months, whose key is never written down; the CA of the cluster itself where that
  * is no root. Why: docs/decisions/0012. Throws CA_KEY_MISSING.
  */
-export const createIssuer = async (ca: ClusterCa, { memberName, nowMs }: { readonly memberName: string; readonly nowMs: number }): Promise<Issuer> => {
-  if (ca.keyPem === null || !isRoot(new X509Certificate(ca.certPem))) return (request, publicKeyPem) => issueLeaf(ca, request, publicKeyPem);
+export const createIssuer = async (
+  ca: ClusterCa,
+  { memberName, nowMs }: { readonly memberName: string; readonly nowMs: number },
+): Promise<Issuer> => {
+  if (ca.keyPem === null || !isRoot(new X509Certificate(ca.certPem)))
+    return (request, publicKeyPem) => issueLeaf(ca, request, publicKeyPem);
   const { keyPem, publicKeyPem } = await generateKey('ec');
   const certPem = await buildCertificate({
     subject: [
@@ -54,7 +71,8 @@ export const createIssuer = async (ca: ClusterCa, { memberName, nowMs }: { reado
     validForMs: ISSUER_LIFE_MS,
     use: { kind: 'ca' },
   });
-  return async (request, leafKeyPem) => `${await issueLeaf({ ...ca, certPem, keyPem }, { ...request, nowMs }, leafKeyPem)}${certPem}`;
+  return async (request, leafKeyPem) =>
+    `${await issueLeaf({ ...ca, certPem, keyPem }, { ...request, nowMs }, leafKeyPem)}${certPem}`;
 };
 
 /** The type of key that the leaves of a CA get: its own. So a cluster that began with RSA stays one, also for its replicas of before. */
@@ -74,7 +92,9 @@ const subjectFor = (subject: LeafSubject): CertificateSpec['subject'] => [
   { name: 'commonName', value: commonNameOf(subject) },
   { name: 'organizationName', value: organizationOf(subject.clusterId) },
   { name: 'organizationalUnitName', value: unitOf(subject.kind, subject.generation) },
-  ...(subject.kind === 'peer' || subject.kind === 'node' ? [{ name: 'userId' as const, value: subject.memberName }] : []),
+  ...(subject.kind === 'peer' || subject.kind === 'node'
+    ? [{ name: 'userId' as const, value: subject.memberName }]
+    : []),
 ];
 
 const commonNameOf = ({ kind, clusterId, generation, memberName }: LeafSubject): string => {

@@ -28,7 +28,8 @@ export const unitOf = (kind: LeafKind, generation: number): string => `${kind}-g
 export const peerCommonName = (clusterId: string, generation: number): string => `quorate-${clusterId}-g${generation}`;
 
 /** The id of the cluster that a certificate (the CA or a leaf) belongs to; null when it is not ours. */
-export const clusterIdOf = (certificate: X509Certificate): string | null => ORGANIZATION.exec(subjectOf(certificate).O ?? '')?.[1] ?? null;
+export const clusterIdOf = (certificate: X509Certificate): string | null =>
+  ORGANIZATION.exec(subjectOf(certificate).O ?? '')?.[1] ?? null;
 
 /** Whether issuing CAs stand below this CA. One of before 0.2.5 may sign none, and signs leaves itself. */
 export const isRoot = (ca: X509Certificate): boolean => subjectOf(ca).OU === ROOT_UNIT;

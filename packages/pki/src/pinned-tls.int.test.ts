@@ -3,8 +3,8 @@ import http from 'node:http';
 import https from 'node:https';
 import net from 'node:net';
 import tls from 'node:tls';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { postJson } from '@quorate/kit/http-json';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { CertKind, ClusterCa, KeyAndCert } from './api';
 import { createClusterCa } from './ca';
 import { createLeaf, type LeafRequest } from './leaf';
@@ -38,7 +38,12 @@ const listen = async (server: net.Server): Promise<number> => {
 const serve = async (leaf: KeyAndCert, shown: readonly ClusterCa[], options: tls.TlsOptions = {}) => {
   const received: Buffer[] = [];
   const server = tls.createServer(
-    { key: leaf.keyPem, cert: leaf.certPem + shown.map((one) => one.certPem).join(''), minVersion: 'TLSv1.3', ...options },
+    {
+      key: leaf.keyPem,
+      cert: leaf.certPem + shown.map((one) => one.certPem).join(''),
+      minVersion: 'TLSv1.3',
+      ...options,
+    },
     (socket) => {
       socket.on('data', (chunk: Buffer) => {
         received.push(chunk);
@@ -50,8 +55,10 @@ const serve = async (leaf: KeyAndCert, shown: readonly ClusterCa[], options: tls
   server.on('tlsClientError', () => undefined);
   return { port: await listen(server), received };
 };
-const fetch = (port: number, fingerprint = ca.fingerprint, extra: object = {}) => fetchPinnedCa({ host: HOST, port, fingerprint, ...extra });
-const refused = (code: string, data: object = {}) => expect.objectContaining({ code, data: expect.objectContaining(data) });
+const fetch = (port: number, fingerprint = ca.fingerprint, extra: object = {}) =>
+  fetchPinnedCa({ host: HOST, port, fingerprint, ...extra });
+const refused = (code: string, data: object = {}) =>
+  expect.objectContaining({ code, data: expect.objectContaining(data) });
 
 describe('fetchPinnedCa', () => {
   it('gets the CA behind a replica listener, measures the round trip, and sends nothing', async () => {
@@ -65,20 +72,29 @@ describe('fetchPinnedCa', () => {
 
   it('refuses a cluster with another CA and says which it saw', async () => {
     const { port, received } = await serve(await leafOf(other), [other]);
-    await expect(fetch(port)).rejects.toEqual(refused('JOIN_FINGERPRINT_MISMATCH', { expected: ca.fingerprint, presented: other.fingerprint }));
+    await expect(fetch(port)).rejects.toEqual(
+      refused('JOIN_FINGERPRINT_MISMATCH', { expected: ca.fingerprint, presented: other.fingerprint }),
+    );
     // The pin, and whether it was its own once.
-    expect(Buffer.concat(received).toString().split('\r\n')[0]).toBe(`GET /v1/ca/successor?of=${encodeURIComponent(ca.fingerprint)} HTTP/1.1`);
+    expect(Buffer.concat(received).toString().split('\r\n')[0]).toBe(
+      `GET /v1/ca/successor?of=${encodeURIComponent(ca.fingerprint)} HTTP/1.1`,
+    );
   });
 
   it('tells what such a cluster says of the pinned CA: that it was replaced', async () => {
     const leaf = await leafOf(other);
-    const server = https.createServer({ key: leaf.keyPem, cert: leaf.certPem + other.certPem, minVersion: 'TLSv1.3' }, (request, response) => {
-      const isOfOurs = request.url?.endsWith(encodeURIComponent(ca.fingerprint)) === true;
-      response.end(JSON.stringify({ successor: isOfOurs ? other.fingerprint : null }));
-    });
+    const server = https.createServer(
+      { key: leaf.keyPem, cert: leaf.certPem + other.certPem, minVersion: 'TLSv1.3' },
+      (request, response) => {
+        const isOfOurs = request.url?.endsWith(encodeURIComponent(ca.fingerprint)) === true;
+        response.end(JSON.stringify({ successor: isOfOurs ? other.fingerprint : null }));
+      },
+    );
     const port = await listen(server);
     await expect(fetch(port)).rejects.toEqual(refused('JOIN_FINGERPRINT_MISMATCH', { successor: other.fingerprint }));
-    await expect(fetch(port, `sha256:${'0'.repeat(64)}`)).rejects.toMatchObject({ message: expect.stringContaining('presented a CA that does not match') });
+    await expect(fetch(port, `sha256:${'0'.repeat(64)}`)).rejects.toMatchObject({
+      message: expect.stringContaining('presented a CA that does not match'),
+    });
   });
 
   it('refuses a listener that shows the right CA behind a certificate of its own', async () => {
@@ -119,7 +135,9 @@ describe('fetchPinnedCa', () => {
 
   it('does not blame the clock of this host when that of the replica says the same', async () => {
     const leaf = await leafOf(ca, 'server', { nowMs: Date.now() + 60 * 24 * 3_600_000 });
-    const port = await listen(https.createServer({ key: leaf.keyPem, cert: leaf.certPem + ca.certPem }, (_request, answer) => answer.end()));
+    const port = await listen(
+      https.createServer({ key: leaf.keyPem, cert: leaf.certPem + ca.certPem }, (_request, answer) => answer.end()),
+    );
     await expect(fetch(port)).rejects.toEqual(refused('JOIN_CERTIFICATE_DATES', { validity: 'not-yet-valid' }));
     const year = 365 * 24 * 3_600_000;
     await expect(fetch(port, ca.fingerprint, { now: () => Date.now() - year })).rejects.toEqual(
@@ -141,7 +159,9 @@ describe('fetchPinnedCa', () => {
       refused('JOIN_UNREACHABLE', { reason: 'dns' }),
     );
     const silent = await listen(net.createServer((socket) => closers.push(() => socket.destroy())));
-    await expect(fetch(silent, ca.fingerprint, { timeoutMs: 100 })).rejects.toEqual(refused('JOIN_UNREACHABLE', { reason: 'timeout' }));
+    await expect(fetch(silent, ca.fingerprint, { timeoutMs: 100 })).rejects.toEqual(
+      refused('JOIN_UNREACHABLE', { reason: 'timeout' }),
+    );
   });
 
   it('stops with the reason of its signal', async () => {
@@ -159,25 +179,36 @@ describe('fetchPinnedCa', () => {
 
 describe('pinnedTlsOptions', () => {
   const serveJson = async (leaf: KeyAndCert): Promise<string> => {
-    const server = https.createServer({ key: leaf.keyPem, cert: leaf.certPem, minVersion: 'TLSv1.3' }, (_, response) => response.end('{"ok":true}'));
+    const server = https.createServer({ key: leaf.keyPem, cert: leaf.certPem, minVersion: 'TLSv1.3' }, (_, response) =>
+      response.end('{"ok":true}'),
+    );
     return `https://${HOST}:${await listen(server)}/`;
   };
 
   it('lets requests through to a replica under an address its certificate does not know', async () => {
     const url = await serveJson(await leafOf(ca, 'server', { hosts: ['elsewhere.example.org'] }));
-    expect(await postJson({ url, body: {}, tls: pinnedTlsOptions(ca.certPem) })).toMatchObject({ status: 200, json: { ok: true } });
+    expect(await postJson({ url, body: {}, tls: pinnedTlsOptions(ca.certPem) })).toMatchObject({
+      status: 200,
+      json: { ok: true },
+    });
   });
 
   it('refuses other certificates of the same CA before anything is sent', async () => {
     const url = await serveJson(await leafOf(ca, 'peer'));
-    await expect(postJson({ url, body: {}, tls: pinnedTlsOptions(ca.certPem) })).rejects.toEqual(refused('JOIN_FINGERPRINT_MISMATCH'));
+    await expect(postJson({ url, body: {}, tls: pinnedTlsOptions(ca.certPem) })).rejects.toEqual(
+      refused('JOIN_FINGERPRINT_MISMATCH'),
+    );
   });
 
   it('refuses certificates of another CA, and expired ones', async () => {
     const tlsFailure = refused('DAEMON_UNREACHABLE', { reason: 'tls', sent: false });
-    await expect(postJson({ url: await serveJson(await leafOf(other)), body: {}, tls: pinnedTlsOptions(ca.certPem) })).rejects.toEqual(tlsFailure);
+    await expect(
+      postJson({ url: await serveJson(await leafOf(other)), body: {}, tls: pinnedTlsOptions(ca.certPem) }),
+    ).rejects.toEqual(tlsFailure);
     const expired = await leafOf(ca, 'server', { nowMs: Date.now() - 7_200_000, validForMs: 3_600_000 });
     expect(Date.parse(new X509Certificate(expired.certPem).validTo)).toBeLessThan(Date.now());
-    await expect(postJson({ url: await serveJson(expired), body: {}, tls: pinnedTlsOptions(ca.certPem) })).rejects.toEqual(tlsFailure);
+    await expect(
+      postJson({ url: await serveJson(expired), body: {}, tls: pinnedTlsOptions(ca.certPem) }),
+    ).rejects.toEqual(tlsFailure);
   });
 });

@@ -69,7 +69,9 @@ export const fetchPinnedCa = async (request: PinRequest): Promise<PinnedCa> => {
  * load balancer or a name it does not know. What is demanded instead is a certificate of this CA for the *server* role, which only
  * replicas get; chain, dates and use are checked by TLS itself.
  */
-export const pinnedTlsOptions = (caCertPem: string): Required<Pick<TlsOptions, 'ca' | 'minVersion' | 'checkServerIdentity'>> => ({
+export const pinnedTlsOptions = (
+  caCertPem: string,
+): Required<Pick<TlsOptions, 'ca' | 'minVersion' | 'checkServerIdentity'>> => ({
   ca: caCertPem,
   minVersion: 'TLSv1.3',
   checkServerIdentity: (host, certificate) => {
@@ -101,7 +103,10 @@ const presentedChain = (request: PinRequest): Promise<{ chain: X509Certificate[]
       socket.destroy();
       act();
     };
-    const onAbort = () => settle(() => reject(request.signal?.aborted ? request.signal.reason : unreachable(request, 'timeout', limit.reason)));
+    const onAbort = () =>
+      settle(() =>
+        reject(request.signal?.aborted ? request.signal.reason : unreachable(request, 'timeout', limit.reason)),
+      );
     limit.addEventListener('abort', onAbort, { once: true });
     socket.once('lookup', () => {
       startedAt = performance.now();
@@ -155,7 +160,16 @@ const assertValidNow = async (chain: readonly X509Certificate[], request: PinReq
 const askTime = ({ host, port, signal }: PinRequest): Promise<number | null> =>
   new Promise((resolve) => {
     // Its chain was proven by the fingerprint; only the dates do not hold.
-    const options = { host, port, method: 'HEAD', path: '/', agent: false, rejectUnauthorized: false, ca: [], minVersion: 'TLSv1.3' as const };
+    const options = {
+      host,
+      port,
+      method: 'HEAD',
+      path: '/',
+      agent: false,
+      rejectUnauthorized: false,
+      ca: [],
+      minVersion: 'TLSv1.3' as const,
+    };
     const asked = https.request({ ...options, signal: withTimeout(signal, ASK_TIME_MS) }, (answer) => {
       answer.resume();
       const dateMs = Date.parse(answer.headers.date ?? '');
@@ -209,11 +223,22 @@ const unreachable = (request: PinRequest, reason: SocketFailure | 'wrong-port', 
 const ASK_MS = 2_000;
 
 /** Fingerprint of the CA that took the place of `pinned`, as the host says; null: it says nothing. Only the pin is sent. Never throws. */
-const askSuccessor = async (host: { readonly host: string; readonly port: number }, pinned: string, signal?: AbortSignal): Promise<string | null> => {
+const askSuccessor = async (
+  host: { readonly host: string; readonly port: number },
+  pinned: string,
+  signal?: AbortSignal,
+): Promise<string | null> => {
   const name = host.host.includes(':') ? `[${host.host}]` : host.host;
   const url = `https://${name}:${host.port}${CA_SUCCESSOR_PATH}?of=${encodeURIComponent(pinned)}`;
   // Whoever it is, its certificate is not of the pinned CA: that is why it is asked.
-  const asked = { method: 'GET' as const, url, tls: { rejectUnauthorized: false as const }, timeoutMs: ASK_MS, maxBytes: 4_096, ...(signal ? { signal } : {}) };
+  const asked = {
+    method: 'GET' as const,
+    url,
+    tls: { rejectUnauthorized: false as const },
+    timeoutMs: ASK_MS,
+    maxBytes: 4_096,
+    ...(signal ? { signal } : {}),
+  };
   const { status, json } = await requestJson(asked).catch(() => ({ status: 0, json: null }));
   return status === 200 ? (CaSuccessorOutputSchema.safeParse(json).data?.successor ?? null) : null;
 };

@@ -34,15 +34,30 @@ describe('a sealed kit', () => {
   });
 
   it('shows whose it is, and nothing that is secret', () => {
-    expect(kit).toMatchObject({ v: 1, clusterId: content.clusterId, caFingerprint: 'sha256:aa', generation: 3, createdBy: 'ada' });
+    expect(kit).toMatchObject({
+      v: 1,
+      clusterId: content.clusterId,
+      caFingerprint: 'sha256:aa',
+      generation: 3,
+      createdBy: 'ada',
+    });
     const text = JSON.stringify(kit);
-    for (const secret of ['the key of the CA', 'quorate-cluster-key-v1', '10.0.0.1', Buffer.from('the key of the CA').toString('base64')])
+    for (const secret of [
+      'the key of the CA',
+      'quorate-cluster-key-v1',
+      '10.0.0.1',
+      Buffer.from('the key of the CA').toString('base64'),
+    ])
       expect(text).not.toContain(secret);
   });
 
   it('is another one each time: neither salt nor nonce is used twice', async () => {
     const again = await sealKit(content, head, { passphrase: PASSPHRASE, cost });
-    expect([again.kdf.salt === kit.kdf.salt, again.cipher.nonce === kit.cipher.nonce, again.sealed === kit.sealed]).toEqual([false, false, false]);
+    expect([
+      again.kdf.salt === kit.kdf.salt,
+      again.cipher.nonce === kit.cipher.nonce,
+      again.sealed === kit.sealed,
+    ]).toEqual([false, false, false]);
   });
 
   it('takes the full work when nothing else is said', async () => {
@@ -69,15 +84,28 @@ describe('what is refused', () => {
     ];
     const failures = await Promise.all(changed.map(([one, passphrase]) => failure(openKit(one, passphrase))));
     expect(new Set(failures.map((one) => JSON.stringify(one)))).toEqual(
-      new Set([JSON.stringify({ code: 'RECOVERY_KIT_REFUSED', message: 'the passphrase is wrong, or the recovery kit was modified' })]),
+      new Set([
+        JSON.stringify({
+          code: 'RECOVERY_KIT_REFUSED',
+          message: 'the passphrase is wrong, or the recovery kit was modified',
+        }),
+      ]),
     );
   });
 
   it('a file that is no kit, a cut one, a huge one, one of a later version', () => {
     const text = JSON.stringify(kit);
-    for (const other of ['', 'null', '[]', text.slice(0, -30), `${text.slice(0, -1)},"x":"${'x'.repeat(1024 * 1024)}"}`])
+    for (const other of [
+      '',
+      'null',
+      '[]',
+      text.slice(0, -30),
+      `${text.slice(0, -1)},"x":"${'x'.repeat(1024 * 1024)}"}`,
+    ])
       expect(() => parseKit(other, 'k.json')).toThrow('k.json is not a recovery kit, or is corrupt');
-    expect(() => parseKit(JSON.stringify({ ...kit, v: 2 }), 'k.json')).toThrow('k.json uses format version 2, which requires a newer Quorate release');
+    expect(() => parseKit(JSON.stringify({ ...kit, v: 2 }), 'k.json')).toThrow(
+      'k.json uses format version 2, which requires a newer Quorate release',
+    );
     expect(() => parseKit(JSON.stringify({ ...kit, kdf: { ...kit.kdf, ln: 30 } }), 'k.json')).toThrow('corrupt');
   });
 

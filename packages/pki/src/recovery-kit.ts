@@ -2,10 +2,23 @@
  * Seals and opens recovery kits: a key by scrypt from the passphrase (N=2^17, r=8: 128 MiB and about half a second for each guess), AES-256-GCM with
  * all that stands openly in the file authenticated. A wrong passphrase and a changed file cannot be told apart, and are not.
  */
-import { createCipheriv, createDecipheriv, randomBytes, type ScryptOptions, scrypt, X509Certificate } from 'node:crypto';
+import {
+  createCipheriv,
+  createDecipheriv,
+  randomBytes,
+  type ScryptOptions,
+  scrypt,
+  X509Certificate,
+} from 'node:crypto';
 import { normalisePassword } from '@quorate/core/access/password';
 import { AppError } from '@quorate/core/errors/app-error';
-import { KIT_LIMIT_BYTES, type RecoveryKit, type RecoveryKitContent, RecoveryKitContentSchema, RecoveryKitSchema } from '@quorate/core/recovery/kit';
+import {
+  KIT_LIMIT_BYTES,
+  type RecoveryKit,
+  type RecoveryKitContent,
+  RecoveryKitContentSchema,
+  RecoveryKitSchema,
+} from '@quorate/core/recovery/kit';
 import { parseClusterCa } from './ca';
 import { parseClusterKey } from './cluster-key';
 
@@ -37,7 +50,9 @@ export const sealKit = async (
     kdf: { name: 'scrypt', ...cost, salt: randomBytes(SALT_BYTES).toString('base64') },
     cipher: { name: CIPHER, nonce: nonce.toString('base64') },
   };
-  const cipher = createCipheriv(CIPHER, await deriveKey(passphrase, open.kdf), nonce, { authTagLength: TAG_BYTES }).setAAD(openPartOf(open));
+  const cipher = createCipheriv(CIPHER, await deriveKey(passphrase, open.kdf), nonce, {
+    authTagLength: TAG_BYTES,
+  }).setAAD(openPartOf(open));
   const sealed = Buffer.concat([cipher.update(JSON.stringify(content)), cipher.final(), cipher.getAuthTag()]);
   return { ...open, sealed: sealed.toString('base64') };
 };
@@ -48,7 +63,10 @@ export const parseKit = (text: string, source: string): RecoveryKit => {
   const kit = RecoveryKitSchema.safeParse(json);
   if (kit.success) return kit.data;
   const { v } = typeof json === 'object' && json !== null && 'v' in json ? json : { v: null };
-  const why = typeof v === 'number' && v > 1 ? `uses format version ${v}, which requires a newer Quorate release` : 'is not a recovery kit, or is corrupt';
+  const why =
+    typeof v === 'number' && v > 1
+      ? `uses format version ${v}, which requires a newer Quorate release`
+      : 'is not a recovery kit, or is corrupt';
   throw new AppError('RECOVERY_KIT_UNREADABLE', { message: `${source} ${why}`, data: { source } });
 };
 
@@ -58,7 +76,9 @@ export const openKit = async (kit: RecoveryKit, passphrase: string): Promise<Rec
   const body = Buffer.from(sealed, 'base64');
   const key = await deriveKey(passphrase, kit.kdf);
   try {
-    const decipher = createDecipheriv(CIPHER, key, Buffer.from(kit.cipher.nonce, 'base64'), { authTagLength: TAG_BYTES }).setAAD(openPartOf(open));
+    const decipher = createDecipheriv(CIPHER, key, Buffer.from(kit.cipher.nonce, 'base64'), {
+      authTagLength: TAG_BYTES,
+    }).setAAD(openPartOf(open));
     decipher.setAuthTag(body.subarray(-TAG_BYTES));
     const text = Buffer.concat([decipher.update(body.subarray(0, -TAG_BYTES)), decipher.final()]).toString('utf8');
     return RecoveryKitContentSchema.parse(JSON.parse(text));
@@ -73,13 +93,30 @@ const refuse = (): never => {
 };
 
 /** That what is in it can be used: the key belongs to the CA, the cluster key is whole. Throws CERT_INVALID, CLUSTER_KEY_INVALID. */
-export const checkKit = ({ caCert, caKey, clusterKey }: RecoveryKitContent): { readonly clusterKeyId: string; readonly caUntil: string } => {
+export const checkKit = ({
+  caCert,
+  caKey,
+  clusterKey,
+}: RecoveryKitContent): { readonly clusterKeyId: string; readonly caUntil: string } => {
   const ca = parseClusterCa({ certPem: caCert, keyPem: caKey });
-  return { clusterKeyId: parseClusterKey(clusterKey, 'the recovery kit').key.keyId, caUntil: new Date(new X509Certificate(ca.certPem).validTo).toISOString() };
+  return {
+    clusterKeyId: parseClusterKey(clusterKey, 'the recovery kit').key.keyId,
+    caUntil: new Date(new X509Certificate(ca.certPem).validTo).toISOString(),
+  };
 };
 
 /** In one order, whatever the order in the file: editors and tools may change that. */
-const openPartOf = ({ format, v, clusterId, caFingerprint, generation, createdAt, createdBy, kdf, cipher }: Omit<RecoveryKit, 'sealed'>): Buffer =>
+const openPartOf = ({
+  format,
+  v,
+  clusterId,
+  caFingerprint,
+  generation,
+  createdAt,
+  createdBy,
+  kdf,
+  cipher,
+}: Omit<RecoveryKit, 'sealed'>): Buffer =>
   Buffer.from(
     JSON.stringify([
       format,
@@ -102,7 +139,9 @@ const openPartOf = ({ format, v, clusterId, caFingerprint, generation, createdAt
 const deriveKey = (passphrase: string, { ln, r, p, salt }: Kdf): Promise<Buffer> =>
   new Promise((resolve, reject) => {
     const options: ScryptOptions = { N: 2 ** ln, r, p, maxmem: 2 * 128 * 2 ** ln * r };
-    scrypt(normalisePassword(passphrase), Buffer.from(salt, 'base64'), KEY_BYTES, options, (error, key) => (error ? reject(error) : resolve(key)));
+    scrypt(normalisePassword(passphrase), Buffer.from(salt, 'base64'), KEY_BYTES, options, (error, key) =>
+      error ? reject(error) : resolve(key),
+    );
   });
 
 const parseJson = (text: string): unknown => {

@@ -6,8 +6,8 @@ import { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
 import { readBytesIfExists, readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { z } from 'zod';
 import type { ClusterCa, KeyAndCert } from './api';
 import { type Asn1, algorithmOf, isSignature, loadAsn1, signContent, toArrayBuffer } from './asn1';
 import { certificatesIn } from './chain';
@@ -89,13 +89,20 @@ const entryOf = (asn1: Asn1, { serial, atMs }: EndedCertificate) => {
 };
 
 /** Reads a list. `trustPem`: who may have signed it; null: whoever did. Throws CERT_INVALID. */
-export const readRevocationList = async (der: Uint8Array, trustPem: string | null): Promise<readonly EndedCertificate[]> => {
+export const readRevocationList = async (
+  der: Uint8Array,
+  trustPem: string | null,
+): Promise<readonly EndedCertificate[]> => {
   const asn1 = await loadAsn1();
   const list = parse(asn1, der);
   const { tbsCertListRaw: content, signatureAlgorithm: algorithm, signature, tbsCertList } = list;
   const isTrusted =
-    trustPem === null || certificatesIn(trustPem).some((pem) => content !== undefined && isSignature(asn1, { content, algorithm, signature }, pem));
-  if (!isTrusted) throw new AppError('CERT_INVALID', { message: 'the certificate revocation list is not signed by the cluster CA' });
+    trustPem === null ||
+    certificatesIn(trustPem).some(
+      (pem) => content !== undefined && isSignature(asn1, { content, algorithm, signature }, pem),
+    );
+  if (!isTrusted)
+    throw new AppError('CERT_INVALID', { message: 'the certificate revocation list is not signed by the cluster CA' });
   return (tbsCertList.revokedCertificates ?? []).map(({ userCertificate, revocationDate }) => ({
     serial: plainSerial(Buffer.from(userCertificate).toString('hex')),
     atMs: revocationDate.getTime().getTime(),
@@ -123,7 +130,11 @@ export type SavedList = Omit<z.output<typeof SavedSchema>, 'v'>;
 const savedFile = (pkiDir: string): string => join(pkiDir, 'ended.json');
 
 /** Signs a list and keeps it. */
-export const saveRevocationList = async (ca: ClusterCa, pkiDir: string, content: { ended: readonly EndedCertificate[]; nowMs: number }): Promise<SavedList> => {
+export const saveRevocationList = async (
+  ca: ClusterCa,
+  pkiDir: string,
+  content: { ended: readonly EndedCertificate[]; nowMs: number },
+): Promise<SavedList> => {
   const crl = (await writeRevocationList(ca, pkiDir, content)).toString('base64');
   const saved = { ended: [...content.ended], signedBy: ca.keyPem === null ? null : ca.fingerprint, crl };
   await writeFileAtomic(savedFile(pkiDir), `${JSON.stringify({ v: 1, ...saved })}\n`);
@@ -142,7 +153,10 @@ export const restoreRevocationFile = async (pkiDir: string, { crl }: SavedList):
  * What is kept here, with the file that etcd reads in place: it takes no connection without one. Has to be done before etcd starts, and needs the leaves of
  * this replica. `isLost`: there was a list, and nobody can read it; an empty one took its place until others tell what they know.
  */
-export const openRevocationList = async (ca: ClusterCa, pkiDir: string): Promise<{ readonly saved: SavedList; readonly isLost: boolean }> => {
+export const openRevocationList = async (
+  ca: ClusterCa,
+  pkiDir: string,
+): Promise<{ readonly saved: SavedList; readonly isLost: boolean }> => {
   const text = await readFileIfExists(savedFile(pkiDir)).catch(() => '');
   try {
     const saved = SavedSchema.parse(JSON.parse(text ?? ''));

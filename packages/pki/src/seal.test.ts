@@ -7,7 +7,8 @@ const { seal, open } = createSealer(key);
 const broken = expect.objectContaining({ code: 'DECRYPTION_FAILED' });
 
 /** The text with one character replaced by another of the same alphabet. */
-const changed = (text: string, at: number): string => `${text.slice(0, at)}${text[at] === 'A' ? 'B' : 'A'}${text.slice(at + 1)}`;
+const changed = (text: string, at: number): string =>
+  `${text.slice(0, at)}${text[at] === 'A' ? 'B' : 'A'}${text.slice(at + 1)}`;
 
 describe('a sealed secret', () => {
   it.each(['', 'short', 'ключ 🔑', 'x'.repeat(10_000)])('opens to what was sealed: %#', (text) => {
@@ -28,14 +29,18 @@ describe('a sealed secret', () => {
 
   it('opens under its own context only', () => {
     const sealed = seal('secret', 'totp/u1');
-    for (const context of ['totp/u2', 'totp', '', 'totp/u1 ', 'session']) expect(() => open(sealed, context), context).toThrow(broken);
+    for (const context of ['totp/u2', 'totp', '', 'totp/u1 ', 'session'])
+      expect(() => open(sealed, context), context).toThrow(broken);
   });
 
   it('opens with its own key only, and says that the key is another', () => {
     const sealed = seal('secret', 'c');
     const other = createSealer(randomBytes(32));
     expect(() => other.open(sealed, 'c')).toThrow(
-      expect.objectContaining({ code: 'DECRYPTION_FAILED', message: expect.stringContaining('a different cluster key') }),
+      expect.objectContaining({
+        code: 'DECRYPTION_FAILED',
+        message: expect.stringContaining('a different cluster key'),
+      }),
     );
     // Also when somebody writes the right id in front of it.
     const [, , body] = sealed.split('.');
@@ -46,7 +51,8 @@ describe('a sealed secret', () => {
 
   it('does not open when any single character differs: prefix, key id, nonce, ciphertext, tag', () => {
     const sealed = seal('0123456789', 'c');
-    for (let at = 0; at < sealed.length; at += 1) expect(() => open(changed(sealed, at), 'c'), `at ${at}`).toThrow(broken);
+    for (let at = 0; at < sealed.length; at += 1)
+      expect(() => open(changed(sealed, at), 'c'), `at ${at}`).toThrow(broken);
   });
 
   it('does not open when any single bit of its bytes differs', () => {
@@ -95,14 +101,21 @@ describe('a cluster key', () => {
     const label = opened.deriveKey('session');
     expect(label).toHaveLength(32);
     expect(openClusterKey(Buffer.from(key)).deriveKey('session').equals(label)).toBe(true);
-    const others = [opened.deriveKey('sessions'), opened.deriveKey(''), openClusterKey(randomBytes(32)).deriveKey('session'), key];
+    const others = [
+      opened.deriveKey('sessions'),
+      opened.deriveKey(''),
+      openClusterKey(randomBytes(32)).deriveKey('session'),
+      key,
+    ];
     for (const other of others) expect(other.equals(label)).toBe(false);
   });
 
   it('keeps its derivation and its id from version to version', () => {
     const fixed = openClusterKey(Buffer.alloc(32, 7));
     expect(fixed.keyId).toMatchInlineSnapshot(`"243010c4eae19200"`);
-    expect(fixed.deriveKey('session').toString('hex')).toMatchInlineSnapshot(`"3a1419e848b8b4bdeed66a233bb9d2c549ce689041c3bc42e2cb8da4f5902e7b"`);
+    expect(fixed.deriveKey('session').toString('hex')).toMatchInlineSnapshot(
+      `"3a1419e848b8b4bdeed66a233bb9d2c549ce689041c3bc42e2cb8da4f5902e7b"`,
+    );
   });
 
   it('seals so that every holder of it can open', () => {

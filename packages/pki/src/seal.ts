@@ -37,7 +37,8 @@ const SUBKEY_BYTES = 32;
 export const isSealed = (text: string): boolean => /^qs1\.[0-9a-f]{16}\.[\w-]+$/.test(text);
 
 /** Tells which cluster key it is, and nothing about it: 16 hex digits of SHA-256 over a label and the key. */
-export const keyIdOf = (key: Buffer): string => createHash('sha256').update('quorate cluster key id v1').update(key).digest('hex').slice(0, 16);
+export const keyIdOf = (key: Buffer): string =>
+  createHash('sha256').update('quorate cluster key id v1').update(key).digest('hex').slice(0, 16);
 
 /** Seals and opens with subkeys of a cluster key (32 random bytes). */
 export const createSealer = (key: Buffer): Sealer => {
@@ -47,14 +48,18 @@ export const createSealer = (key: Buffer): Sealer => {
   return {
     seal: (plaintext, context) => {
       const nonce = randomBytes(NONCE_BYTES);
-      const cipher = createCipheriv(CIPHER, subkey(context), nonce, { authTagLength: TAG_BYTES }).setAAD(Buffer.from(context));
+      const cipher = createCipheriv(CIPHER, subkey(context), nonce, { authTagLength: TAG_BYTES }).setAAD(
+        Buffer.from(context),
+      );
       const body = Buffer.concat([nonce, cipher.update(plaintext), cipher.final(), cipher.getAuthTag()]);
       return `${PREFIX}.${keyId}.${body.toString('base64url')}`;
     },
     open: (sealed, context) => {
       const body = bodyOf(sealed, keyId);
       const nonce = body.subarray(0, NONCE_BYTES);
-      const decipher = createDecipheriv(CIPHER, subkey(context), nonce, { authTagLength: TAG_BYTES }).setAAD(Buffer.from(context));
+      const decipher = createDecipheriv(CIPHER, subkey(context), nonce, { authTagLength: TAG_BYTES }).setAAD(
+        Buffer.from(context),
+      );
       decipher.setAuthTag(body.subarray(-TAG_BYTES));
       try {
         return Buffer.concat([decipher.update(body.subarray(NONCE_BYTES, -TAG_BYTES)), decipher.final()]);
@@ -72,7 +77,8 @@ export const createSealer = (key: Buffer): Sealer => {
 /** The cluster key made ready for use; what was sealed with one of `former` is opened too. */
 export const openClusterKey = (key: Buffer, former: readonly ClusterKey[] = []): ClusterKey => {
   const own = createSealer(key);
-  const openerOf = (sealed: string): Sealer => former.find(({ keyId }) => sealed.startsWith(`${PREFIX}.${keyId}.`))?.sealer ?? own;
+  const openerOf = (sealed: string): Sealer =>
+    former.find(({ keyId }) => sealed.startsWith(`${PREFIX}.${keyId}.`))?.sealer ?? own;
   return {
     keyId: keyIdOf(key),
     sealer: { seal: own.seal, open: (sealed, context) => openerOf(sealed).open(sealed, context) },
@@ -81,13 +87,19 @@ export const openClusterKey = (key: Buffer, former: readonly ClusterKey[] = []):
   };
 };
 
-const derive = (key: Buffer, info: string): Buffer => Buffer.from(hkdfSync('sha256', key, Buffer.alloc(0), info, SUBKEY_BYTES));
+const derive = (key: Buffer, info: string): Buffer =>
+  Buffer.from(hkdfSync('sha256', key, Buffer.alloc(0), info, SUBKEY_BYTES));
 
 const bodyOf = (sealed: string, keyId: string): Buffer => {
   const [prefix, sealedWith, text = '', ...rest] = sealed.split('.');
   const body = Buffer.from(text, 'base64url');
   // Compared with its own encoding, so that there is exactly one text for these bytes.
-  if (prefix !== PREFIX || rest.length > 0 || body.length < NONCE_BYTES + TAG_BYTES || body.toString('base64url') !== text)
+  if (
+    prefix !== PREFIX ||
+    rest.length > 0 ||
+    body.length < NONCE_BYTES + TAG_BYTES ||
+    body.toString('base64url') !== text
+  )
     throw new AppError('DECRYPTION_FAILED', { message: 'an encrypted secret has an invalid format' });
   if (sealedWith !== keyId)
     throw new AppError('DECRYPTION_FAILED', {

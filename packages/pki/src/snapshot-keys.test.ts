@@ -9,7 +9,8 @@ import { createFileKey, createSnapshotKeys } from './snapshot-keys';
 const now = createClusterKey();
 const before = createClusterKey();
 const other = createClusterKey();
-const keysOf = (current: typeof now | null, former: (typeof now)[] = []) => createSnapshotKeys(async () => ({ current, former }));
+const keysOf = (current: typeof now | null, former: (typeof now)[] = []) =>
+  createSnapshotKeys(async () => ({ current, former }));
 
 describe('the key of an encrypted snapshot', () => {
   it('is another one for each file, and never stands in it in the clear', () => {
@@ -78,6 +79,8 @@ describe('the keyring of a host', () => {
     const newer = createFileKey(rotated.key);
     expect(newer.keyId).toBe(now.key.keyId);
     for (const one of [older, newer]) expect((await keys.open(one)).equals(one.fileKey)).toBe(true);
-    await expect(keys.open(createFileKey(other.key))).rejects.toMatchObject({ data: { here: [now.key.keyId, before.key.keyId] } });
+    await expect(keys.open(createFileKey(other.key))).rejects.toMatchObject({
+      data: { here: [now.key.keyId, before.key.keyId] },
+    });
   });
 });

@@ -52,5 +52,7 @@ const unseal = ({ sealer }: ClusterKey, wrapped: string): Buffer => {
   } catch (cause) {
     if (!isAppError(cause, 'DECRYPTION_FAILED')) throw cause;
   }
-  throw new AppError('SNAPSHOT_CORRUPT', { message: 'the header of the encrypted file was modified, so the file key cannot be decrypted' });
+  throw new AppError('SNAPSHOT_CORRUPT', {
+    message: 'the header of the encrypted file was modified, so the file key cannot be decrypted',
+  });
 };

@@ -14,7 +14,9 @@ export const readTlsFiles = async ({ certFile, keyFile }: TlsFiles): Promise<Tls
   const leaf = attempt(`${certFile} does not contain a PEM certificate`, () => new X509Certificate(certPem));
   const key = attempt(`${keyFile} does not contain an unencrypted PEM private key`, () => createPrivateKey(keyPem));
   if (!leaf.checkPrivateKey(key)) throw broken(`${keyFile} does not match the first certificate in ${certFile}`);
-  attempt(`${certFile} and ${keyFile} cannot be used for TLS`, () => createSecureContext({ cert: certPem, key: keyPem, ca: [] }));
+  attempt(`${certFile} and ${keyFile} cannot be used for TLS`, () =>
+    createSecureContext({ cert: certPem, key: keyPem, ca: [] }),
+  );
   return { certPem, keyPem, notAfter: new Date(leaf.validTo) };
 };
 
@@ -32,4 +34,8 @@ const attempt = <T>(message: string, run: () => T): T => {
 };
 
 const broken = (message: string, cause?: unknown): AppError =>
-  new AppError('CERT_INVALID', { message, cause, hint: 'Correct listeners.public.cert_file and listeners.public.key_file.' });
+  new AppError('CERT_INVALID', {
+    message,
+    cause,
+    hint: 'Correct listeners.public.cert_file and listeners.public.key_file.',
+  });

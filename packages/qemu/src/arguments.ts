@@ -44,17 +44,33 @@ type Wish = {
 const json = (option: string, value: Readonly<Record<string, unknown>>): string[] => [option, JSON.stringify(value)];
 
 /** It holds its disks and, unless `runsAtOnce`, runs nothing before it is told `cont`. */
-export const qemuArguments = ({ spec, accel, pathOf, bases, network, board, isIncoming, runsAtOnce }: Wish): string[] => {
+export const qemuArguments = ({
+  spec,
+  accel,
+  pathOf,
+  bases,
+  network,
+  board,
+  isIncoming,
+  runsAtOnce,
+}: Wish): string[] => {
   const fileOf = (volume: Volume, base?: Volume | null): Readonly<Record<string, unknown>> => ({
     driver: volume.format,
     file: { driver: 'file', filename: pathOf(volume) },
     ...(volume.format === 'raw' || base === undefined ? {} : { backing: base && fileOf(base, null) }),
   });
-  const readOnly = (node: string, volume: Volume): string[] => json('-blockdev', { 'node-name': node, ...fileOf(volume, null), 'read-only': true });
+  const readOnly = (node: string, volume: Volume): string[] =>
+    json('-blockdev', { 'node-name': node, ...fileOf(volume, null), 'read-only': true });
   const disks = spec.disks.flatMap(({ volume }, index) => [
     ...json('-blockdev', { 'node-name': diskNode(index), ...fileOf(volume, bases?.[index]), discard: 'unmap' }),
     // A write that fails holds the guest, and is repeated when it goes on.
-    ...json('-device', { driver: 'virtio-blk-pci', drive: diskNode(index), werror: 'stop', rerror: 'stop', ...(index === 0 ? { bootindex: 1 } : {}) }),
+    ...json('-device', {
+      driver: 'virtio-blk-pci',
+      drive: diskNode(index),
+      werror: 'stop',
+      rerror: 'stop',
+      ...(index === 0 ? { bootindex: 1 } : {}),
+    }),
   ]);
   return [
     ...['-name', spec.name, '-uuid', spec.id, ...(runsAtOnce ? [] : ['-S']), '-nodefaults', '-no-user-config'],
@@ -63,12 +79,19 @@ export const qemuArguments = ({ spec, accel, pathOf, bases, network, board, isIn
     // Its exit status is 0 whatever happened, so it stays until it has been asked.
     ...['-action', 'shutdown=pause,panic=pause', '-device', 'pvpanic'],
     ...[FILES.monitor, FILES.spareMonitor].flatMap((file) => ['-qmp', `unix:${file},server=on,wait=off`]),
-    ...['-chardev', `socket,id=serial,path=${FILES.serial},server=on,wait=off,logfile=${FILES.consoleLog},logappend=on`, '-serial', 'chardev:serial'],
+    ...[
+      '-chardev',
+      `socket,id=serial,path=${FILES.serial},server=on,wait=off,logfile=${FILES.consoleLog},logappend=on`,
+      '-serial',
+      'chardev:serial',
+    ],
     ...['-display', 'none', '-vnc', `unix:${FILES.screen},share=force-shared`, '-device', 'VGA'],
     ...['-device', 'qemu-xhci,p2=1,p3=1', '-device', 'usb-tablet', '-device', 'virtio-rng-pci'],
     ...disks,
     // As JSON too: QEMU gives slots to all other devices first, and the seed would be the guest's first disk.
-    ...(spec.seed === null ? [] : [...readOnly('seed', spec.seed), ...json('-device', { driver: 'virtio-blk-pci', drive: 'seed' })]),
+    ...(spec.seed === null
+      ? []
+      : [...readOnly('seed', spec.seed), ...json('-device', { driver: 'virtio-blk-pci', drive: 'seed' })]),
     ...(spec.iso === null ? [] : [...readOnly('iso', spec.iso.volume), '-device', 'ide-cd,drive=iso,bootindex=2']),
     ...(isIncoming ? ['-incoming', `unix:${FILES.incoming}`] : []),
     ...network,

@@ -46,13 +46,20 @@ const unitPrefixOf = ({ id }: VmSpec): string => `quorate-helper-backup-${id}`;
  * `detach` closes the connection to the server's monitor.
  * @throws AppError QEMU_FAILED or NODE_UNSCHEDULABLE.
  */
-export const startBackupServer = async ({ launcher, spec, dir: vmDir }: BackupSource, { program, runName, files }: Exports, signal: AbortSignal) => {
+export const startBackupServer = async (
+  { launcher, spec, dir: vmDir }: BackupSource,
+  { program, runName, files }: Exports,
+  signal: AbortSignal,
+) => {
   const dir = join(vmDir, SERVER_DIR);
   await mkdir(join(dir, SOCKET_DIR), { recursive: true });
   await chmod(join(dir, SOCKET_DIR), 0o777);
   const blockdevs = files.flatMap(({ name, path }) => {
     const file = { driver: 'file', filename: path };
-    return ['-blockdev', JSON.stringify({ 'node-name': name, driver: 'qcow2', file, discard: 'unmap', 'detect-zeroes': 'unmap' })];
+    return [
+      '-blockdev',
+      JSON.stringify({ 'node-name': name, driver: 'qcow2', file, discard: 'unmap', 'detect-zeroes': 'unmap' }),
+    ];
   });
   const process = await launchQemu(launcher, {
     spec: { ...spec, name: `${spec.name} (backup)`, cpus: 1, memoryBytes: 0, nics: [] },
@@ -75,12 +82,16 @@ export const startBackupServer = async ({ launcher, spec, dir: vmDir }: BackupSo
     others: [{ name: runName, startOrder: spec.startOrder + 1 }],
     signal,
   });
-  const failure = async () => diskFailure(`the backup helper process for VM ${spec.name} failed: ${(await lastOutput(dir)) ?? 'it exited without output'}`);
+  const failure = async () =>
+    diskFailure(
+      `the backup helper process for VM ${spec.name} failed: ${(await lastOutput(dir)) ?? 'it exited without output'}`,
+    );
   const qmp = process && (await connectMonitor(dir, process, signal));
   if (process === null || qmp === null) throw await failure();
   try {
     await qmp.run('nbd-server-start', { addr: { type: 'unix', data: { path: SOCKET } } }, { signal, timeoutMs: null });
-    for (const { name } of files) await qmp.run('block-export-add', { type: 'nbd', id: name, 'node-name': name, writable: true }, { signal });
+    for (const { name } of files)
+      await qmp.run('block-export-add', { type: 'nbd', id: name, 'node-name': name, writable: true }, { signal });
   } catch (error) {
     qmp.close();
     throw signal.aborted || (await lastOutput(dir)) === null ? error : await failure();
@@ -89,9 +100,11 @@ export const startBackupServer = async ({ launcher, spec, dir: vmDir }: BackupSo
     detach: qmp.close,
     finish: async (): Promise<void> => {
       // The VM has flushed its copies. An answer proves that the server was still running then.
-      if ((await qmp.run('query-status', {}, { signal, timeoutMs: null }).catch(() => null)) === null) throw await failure();
+      if ((await qmp.run('query-status', {}, { signal, timeoutMs: null }).catch(() => null)) === null)
+        throw await failure();
       await qmp.run('quit').catch(() => undefined);
-      if (!(await isGoneWithin(process, EXIT_MS))) throw new AppError('TIMEOUT', { message: `the backup helper process for VM ${spec.name} did not exit` });
+      if (!(await isGoneWithin(process, EXIT_MS)))
+        throw new AppError('TIMEOUT', { message: `the backup helper process for VM ${spec.name} did not exit` });
       if (/Failed to flush/.test((await lastOutput(dir)) ?? '')) throw await failure();
     },
   };

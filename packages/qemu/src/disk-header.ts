@@ -15,7 +15,9 @@ type Disk = { readonly path: string; readonly name: string; readonly format: 'qc
 /** Null: it is a link, or no plain file. */
 const headOf = async (path: string): Promise<Buffer | null> => {
   const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
-  const file = await open(path, flags).catch((error: NodeJS.ErrnoException) => (error.code === 'ELOOP' ? null : Promise.reject(error)));
+  const file = await open(path, flags).catch((error: NodeJS.ErrnoException) =>
+    error.code === 'ELOOP' ? null : Promise.reject(error),
+  );
   try {
     if (file === null || !(await file.stat()).isFile()) return null;
     const { buffer, bytesRead } = await file.read(Buffer.alloc(HEAD_BYTES), 0, HEAD_BYTES, 0);
@@ -48,9 +50,15 @@ export const requireHarmless = async ({ path, name, format }: Disk): Promise<Bas
   const base = baseIn(head, header);
   if (base === null) throw invalid('has a backing file that is not an image in its storage pool');
   const there = join(dirname(path), base.name);
-  const flaw = base.format === 'qcow2' ? await flawOfAlone(there) : (await headOf(there)) === null ? 'is not a regular file' : null;
+  const flaw =
+    base.format === 'qcow2'
+      ? await flawOfAlone(there)
+      : (await headOf(there)) === null
+        ? 'is not a regular file'
+        : null;
   if (flaw !== null) throw invalid(`has the backing file ${base.name}, which ${flaw}`);
   return base;
 };
 
-export const namesDataFile = async (path: string): Promise<boolean> => readQcow2Header((await headOf(path)) ?? new Uint8Array())?.hasDataFile === true;
+export const namesDataFile = async (path: string): Promise<boolean> =>
+  readQcow2Header((await headOf(path)) ?? new Uint8Array())?.hasDataFile === true;

@@ -25,13 +25,16 @@ type Exit = { readonly result: string; readonly code: string; readonly status: s
 
 /** Converts the arguments of a child process's `exit` event. */
 export const exitOf = (status: number | null, signal: string | null): Exit =>
-  signal === null ? { result: 'exit-code', code: 'exited', status: String(status) } : { result: 'signal', code: 'killed', status: signal.replace(/^SIG/, '') };
+  signal === null
+    ? { result: 'exit-code', code: 'exited', status: String(status) }
+    : { result: 'signal', code: 'killed', status: signal.replace(/^SIG/, '') };
 
 /** systemd substitutes these variables in a unit's `ExecStopPost=`. */
 export const SYSTEMD_EXIT: Exit = { result: '$SERVICE_RESULT', code: '$EXIT_CODE', status: '$EXIT_STATUS' };
 
 /** One line without its line break. It names the run, because it may be written after the next run has begun. */
-export const exitRecord = (run: string, { result, code, status }: Exit): string => `${RECORD_PREFIX} ${run} ${result} ${code} ${status}`;
+export const exitRecord = (run: string, { result, code, status }: Exit): string =>
+  `${RECORD_PREFIX} ${run} ${result} ${code} ${status}`;
 
 /** The current size of the QEMU log in a VM's directory, in bytes. */
 export const logSize = (dir: string): number => statSync(join(dir, FILES.log), { throwIfNoEntry: false })?.size ?? 0;
@@ -45,7 +48,10 @@ export const lastOutput = async (dir: string): Promise<string | null> => outputO
  * @param run - The name of the run that ended.
  * @param aliveAtBytes - The size of the log when QEMU last answered. Earlier lines are ignored. Null if the agent was not running.
  */
-export const describeExit = async (dir: string, { run, aliveAtBytes }: { readonly run: string; readonly aliveAtBytes: number | null }): Promise<string> => {
+export const describeExit = async (
+  dir: string,
+  { run, aliveAtBytes }: { readonly run: string; readonly aliveAtBytes: number | null },
+): Promise<string> => {
   const exit = await waitForExit(dir, run);
   const tail = await readLines(dir, 0);
   if (tail.includes(GUARD_MESSAGE)) return 'QEMU was killed because the HA lease of the VM was not renewed in time.';
@@ -59,7 +65,8 @@ export const describeExit = async (dir: string, { run, aliveAtBytes }: { readonl
   return output === null ? summary : `${summary} Last output: ${output}`;
 };
 
-const summaryOf = ({ code, status }: Exit): string => (code === 'exited' ? `QEMU exited with status ${status}.` : `QEMU was terminated by SIG${status}.`);
+const summaryOf = ({ code, status }: Exit): string =>
+  code === 'exited' ? `QEMU exited with status ${status}.` : `QEMU was terminated by SIG${status}.`;
 
 /** Whether QEMU always exits after this line, so that it explains the exit even if its age is unknown. */
 const isFatal = (line: string): boolean => /terminating on signal|[Aa]ssertion .*failed/.test(line);

@@ -12,7 +12,10 @@ const NOBODY = 65_534;
 /** CAP_DAC_OVERRIDE, CAP_KILL, CAP_SETGID and CAP_SETUID; see linux/capability.h. */
 const REQUIRED_CAPABILITIES = [1, 5, 6, 7];
 
-const SEPARATE_USERS: GuestUsers = { ofVm: (vmId) => FIRST_VM_UID + Number.parseInt(vmId.slice(0, 6), 16), ofSwitch: SWITCH_UID };
+const SEPARATE_USERS: GuestUsers = {
+  ofVm: (vmId) => FIRST_VM_UID + Number.parseInt(vmId.slice(0, 6), 16),
+  ofSwitch: SWITCH_UID,
+};
 const NOBODY_FOR_ALL: GuestUsers = { ofVm: () => NOBODY, ofSwitch: NOBODY };
 
 /**

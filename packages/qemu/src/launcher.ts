@@ -52,7 +52,8 @@ export type Launcher = {
  */
 export const detachedLauncher = (searchPath: string, users: GuestUsers | null = null, qemuVersion = ''): Launcher => ({
   users,
-  helper: ({ file, args, cwd, logPath }) => execDetached(file, args, { cwd, env: { PATH: searchPath }, logFile: logPath }),
+  helper: ({ file, args, cwd, logPath }) =>
+    execDetached(file, args, { cwd, env: { PATH: searchPath }, logFile: logPath }),
   launch: ({ spec, name, dir, command: [file = '', ...args] }) => {
     // The VM's user must reach the sockets in its working directory. The parent directory keeps all other users out.
     if (users !== null) chmodSync(dir, 0o711);

@@ -14,7 +14,9 @@ export const outSocket = (disk: number | null): string => `out-${disk ?? 'memory
 
 const MIRROR = 'mirror';
 const EVERY_MS = 500;
-const MirrorsSchema = z.array(z.object({ device: z.string(), status: z.string(), offset: z.number(), len: z.number() }));
+const MirrorsSchema = z.array(
+  z.object({ device: z.string(), status: z.string(), offset: z.number(), len: z.number() }),
+);
 const MigrationSchema = z.object({
   status: z.string().default('none'),
   'error-desc': z.string().optional(),
@@ -27,12 +29,18 @@ const KvmSchema = z.object({ enabled: z.boolean() });
 const ANNOUNCEMENTS = { rounds: 5, initial: 50, step: 100, max: 550 };
 const OVER = ['none', 'completed', 'failed', 'cancelled'];
 
-type How = { readonly disks: readonly number[]; readonly signal: AbortSignal; readonly onPercent: (percent: number) => void };
+type How = {
+  readonly disks: readonly number[];
+  readonly signal: AbortSignal;
+  readonly onPercent: (percent: number) => void;
+};
 
 const enable = (qmp: Qmp, ...names: string[]) =>
   qmp.run('migrate-set-capabilities', { capabilities: names.map((capability) => ({ capability, state: true })) });
-const migrationOf = async (qmp: Qmp, signal: AbortSignal) => MigrationSchema.parse(await qmp.run('query-migrate', {}, { signal, timeoutMs: null }));
-const mirrorsOf = async (qmp: Qmp) => MirrorsSchema.parse(await qmp.run('query-block-jobs')).filter(({ device }) => device.startsWith(MIRROR));
+const migrationOf = async (qmp: Qmp, signal: AbortSignal) =>
+  MigrationSchema.parse(await qmp.run('query-migrate', {}, { signal, timeoutMs: null }));
+const mirrorsOf = async (qmp: Qmp) =>
+  MirrorsSchema.parse(await qmp.run('query-block-jobs')).filter(({ device }) => device.startsWith(MIRROR));
 
 /** Whether the guest must be paused before its memory is sent. Asks the process, because the installed QEMU can be newer. */
 export const mustPauseGuest = async (qmp: Qmp, memoryBytes: number): Promise<boolean> => {
@@ -58,7 +66,8 @@ export const expectGuest = async (qmp: Qmp, disks: readonly number[]): Promise<v
   // Else it takes over disks that are shared as soon as it has the memory, and the source could not go on.
   await enable(qmp, 'late-block-activate');
   if (disks.length > 0) await qmp.run('nbd-server-start', { addr: { type: 'unix', data: { path: EXPORT_SOCKET } } });
-  for (const node of disks.map(diskNode)) await qmp.run('block-export-add', { type: 'nbd', id: node, 'node-name': node, writable: true });
+  for (const node of disks.map(diskNode))
+    await qmp.run('block-export-add', { type: 'nbd', id: node, 'node-name': node, writable: true });
 };
 
 /** Of the target: resolves when it has all of the guest. Where that fails it ends. */
@@ -71,8 +80,16 @@ export const receiveGuest = async (qmp: Qmp, { disks, signal }: Omit<How, 'onPer
 export const mirrorDisks = async (qmp: Qmp, { disks, signal, onPercent }: How): Promise<void> => {
   for (const disk of disks) {
     const name = MIRROR + disk;
-    await qmp.run('blockdev-add', { 'node-name': name, driver: 'nbd', server: { type: 'unix', path: outSocket(disk) }, export: diskNode(disk) }, { signal });
-    await qmp.run('blockdev-mirror', { 'job-id': name, device: diskNode(disk), target: name, sync: 'top', 'auto-dismiss': false }, { signal });
+    await qmp.run(
+      'blockdev-add',
+      { 'node-name': name, driver: 'nbd', server: { type: 'unix', path: outSocket(disk) }, export: diskNode(disk) },
+      { signal },
+    );
+    await qmp.run(
+      'blockdev-mirror',
+      { 'job-id': name, device: diskNode(disk), target: name, sync: 'top', 'auto-dismiss': false },
+      { signal },
+    );
   }
   const look = async (): Promise<true | null> => {
     const mirrors = await mirrorsOf(qmp);
@@ -85,7 +102,8 @@ export const mirrorDisks = async (qmp: Qmp, { disks, signal, onPercent }: How): 
   await qmp.until(look, { signal, everyMs: EVERY_MS });
 };
 
-const copyFailure = (words: string | null): AppError => diskFailure(`failed to copy a disk: ${words ?? 'the copy stopped before it was complete'}`);
+const copyFailure = (words: string | null): AppError =>
+  diskFailure(`failed to copy a disk: ${words ?? 'the copy stopped before it was complete'}`);
 
 /** Of the source: resolves when the guest stands still and all of it is sent. After a failure it runs on. */
 export const sendGuest = async (qmp: Qmp, { disks, signal, onPercent }: How): Promise<void> => {
@@ -94,8 +112,10 @@ export const sendGuest = async (qmp: Qmp, { disks, signal, onPercent }: How): Pr
       async () => {
         const { status, ram, 'error-desc': words } = await migrationOf(qmp, signal);
         if (status === wanted) return true;
-        if (OVER.includes(status)) throw new AppError('QEMU_FAILED', { message: `failed to transfer the memory of the VM: ${words ?? status}` });
-        if (ram !== undefined && ram.total > 0) onPercent(Math.max(0, Math.floor(100 - (100 * ram.remaining) / ram.total)));
+        if (OVER.includes(status))
+          throw new AppError('QEMU_FAILED', { message: `failed to transfer the memory of the VM: ${words ?? status}` });
+        if (ram !== undefined && ram.total > 0)
+          onPercent(Math.max(0, Math.floor(100 - (100 * ram.remaining) / ram.total)));
         return null;
       },
       { signal, everyMs: EVERY_MS },

@@ -16,11 +16,14 @@ beforeEach(async () => {
 afterEach(() => rm(dir, { recursive: true, force: true }));
 
 describe('the tiny guest', () => {
-  it.skipIf(process.arch !== 'x64' || spawnSync('as', ['--version']).status !== 0)('is what its source assembles to', async () => {
-    spawnSync('as', ['--32', join(import.meta.dirname, 'tiny-guest.s'), '-o', join(dir, 'guest.o')]);
-    spawnSync('objcopy', ['-O', 'binary', '-j', '.text', join(dir, 'guest.o'), join(dir, 'guest')]);
-    expect(tinyGuestImage().subarray(0, 512).toString('hex')).toBe(await readFile(join(dir, 'guest'), 'hex'));
-  });
+  it.skipIf(process.arch !== 'x64' || spawnSync('as', ['--version']).status !== 0)(
+    'is what its source assembles to',
+    async () => {
+      spawnSync('as', ['--32', join(import.meta.dirname, 'tiny-guest.s'), '-o', join(dir, 'guest.o')]);
+      spawnSync('objcopy', ['-O', 'binary', '-j', '.text', join(dir, 'guest.o'), join(dir, 'guest')]);
+      expect(tinyGuestImage().subarray(0, 512).toString('hex')).toBe(await readFile(join(dir, 'guest'), 'hex'));
+    },
+  );
 });
 
 describe('the probe', () => {
@@ -38,7 +41,11 @@ describe('the probe', () => {
   ])('chooses %s by one trial, and remembers it', async (accel, trial) => {
     const script = `#!/bin/sh\n[ "$1" = --version ] && exec echo 'QEMU emulator version 9.1.0'\necho >> '${dir}/trials'\n${trial}\n`;
     for (const name of ['qemu-system-x86_64', 'qemu-img']) await writeFile(join(dir, name), script, { mode: 0o755 });
-    for (const _ of [1, 2]) expect(await probeQemu({ searchPath: dir, accel: 'auto', dir }, signal)).toMatchObject({ version: '9.1.0', accel });
+    for (const _ of [1, 2])
+      expect(await probeQemu({ searchPath: dir, accel: 'auto', dir }, signal)).toMatchObject({
+        version: '9.1.0',
+        accel,
+      });
     expect(await readFile(join(dir, 'trials'), 'utf8')).toBe('\n');
   });
 });

@@ -6,7 +6,12 @@ import { exec } from '@quorate/kit/exec';
 import { TINY_GREETING, tinyGuestImage } from './tiny-guest';
 
 /** Paths of the two programs; `version` as in "7.2.22". */
-export type Qemu = { readonly system: string; readonly img: string; readonly version: string; readonly accel: 'kvm' | 'tcg' };
+export type Qemu = {
+  readonly system: string;
+  readonly img: string;
+  readonly version: string;
+  readonly accel: 'kvm' | 'tcg';
+};
 
 type Wish = {
   readonly searchPath: string;
@@ -26,7 +31,12 @@ export const probeQemu = async ({ searchPath, accel, dir }: Wish, signal: AbortS
   signal.throwIfAborted();
   const version = /version (\d+\.\d+\.\d+)/.exec(said?.stdout ?? '')?.[1];
   if (version === undefined) return null;
-  return { system, img, version, accel: accel === 'auto' ? await chooseAccel({ system, version, dir }, signal) : accel };
+  return {
+    system,
+    img,
+    version,
+    accel: accel === 'auto' ? await chooseAccel({ system, version, dir }, signal) : accel,
+  };
 };
 
 const may = (path: string, mode: number): Promise<boolean> =>
@@ -36,12 +46,16 @@ const may = (path: string, mode: number): Promise<boolean> =>
   );
 
 const find = async (name: string, searchPath: string): Promise<string | null> => {
-  for (const dir of searchPath.split(delimiter)) if (dir.startsWith('/') && (await may(join(dir, name), constants.X_OK))) return join(dir, name);
+  for (const dir of searchPath.split(delimiter))
+    if (dir.startsWith('/') && (await may(join(dir, name), constants.X_OK))) return join(dir, name);
   return null;
 };
 
 /** That /dev/kvm can be opened proves nothing: within another hypervisor a guest may hang at its first instruction. */
-const chooseAccel = async ({ system, version, dir }: { system: string; version: string; dir: string }, signal: AbortSignal): Promise<Qemu['accel']> => {
+const chooseAccel = async (
+  { system, version, dir }: { system: string; version: string; dir: string },
+  signal: AbortSignal,
+): Promise<Qemu['accel']> => {
   if (process.arch !== 'x64' || !(await may('/dev/kvm', constants.R_OK | constants.W_OK))) return 'tcg';
   const file = join(dir, 'accel');
   const occasion = `${(await readFileIfExists('/proc/sys/kernel/random/boot_id'))?.trim()} ${version}`;
@@ -61,8 +75,16 @@ const greetsWithKvm = async (system: string, dir: string, signal: AbortSignal): 
     if (heard.includes(TINY_GREETING)) greeted.abort();
   };
   await writeFile(join(dir, 'trial.img'), tinyGuestImage());
-  const args = '-accel kvm -cpu host -m 16 -nodefaults -no-user-config -display none -serial stdio -drive file=trial.img,format=raw,if=virtio'.split(' ');
-  await exec(system, args, { cwd: dir, timeoutMs: TRIAL_MS, signal: AbortSignal.any([signal, greeted.signal]), onOutput }).catch(() => undefined);
+  const args =
+    '-accel kvm -cpu host -m 16 -nodefaults -no-user-config -display none -serial stdio -drive file=trial.img,format=raw,if=virtio'.split(
+      ' ',
+    );
+  await exec(system, args, {
+    cwd: dir,
+    timeoutMs: TRIAL_MS,
+    signal: AbortSignal.any([signal, greeted.signal]),
+    onOutput,
+  }).catch(() => undefined);
   await rm(join(dir, 'trial.img'), { force: true });
   signal.throwIfAborted();
   return greeted.signal.aborted;

@@ -36,7 +36,8 @@ export const launchQemu = async (launcher: Launcher, launch: Launch): Promise<Qe
 
 /** The QEMU that runs in a directory: by the pid that it wrote, else among all processes. A pid counts only with the right command line. */
 export const findQemu = async (dir: string): Promise<QemuProcess | null> => {
-  const isIt = (pid: string): boolean => /^\d+$/.test(pid) && read(`/proc/${pid}/cmdline`).includes(`\0-pidfile\0${markOf(dir)}\0`);
+  const isIt = (pid: string): boolean =>
+    /^\d+$/.test(pid) && read(`/proc/${pid}/cmdline`).includes(`\0-pidfile\0${markOf(dir)}\0`);
   const written = read(markOf(dir)).trim();
   const pid = isIt(written) ? written : readdirSync('/proc').find(isIt);
   return pid === undefined ? null : identify(Number(pid));
@@ -57,7 +58,9 @@ const stepMs = (sinceMs: number): number => Math.min(1_000, Math.max(2, (perform
 export const connectMonitor = async (dir: string, found: QemuProcess, signal: AbortSignal): Promise<Qmp | null> => {
   for (const since = performance.now(); ; ) {
     signal.throwIfAborted();
-    const socket = existsSync(join(dir, FILES.monitor)) ? await connectSocket(join(dir, FILES.monitor)).catch(() => null) : null;
+    const socket = existsSync(join(dir, FILES.monitor))
+      ? await connectSocket(join(dir, FILES.monitor)).catch(() => null)
+      : null;
     if (socket !== null) return openQmp(socket);
     if (performance.now() - since > 50 && !(await isAlive(found))) return null;
     await delay(stepMs(since));
@@ -66,7 +69,8 @@ export const connectMonitor = async (dir: string, found: QemuProcess, signal: Ab
 
 /** Whether it is gone within that time. */
 export const isGoneWithin = async (found: QemuProcess, ms: number): Promise<boolean> => {
-  for (const since = performance.now(); await isAlive(found); await delay(stepMs(since))) if (performance.now() - since > ms) return false;
+  for (const since = performance.now(); await isAlive(found); await delay(stepMs(since)))
+    if (performance.now() - since > ms) return false;
   return true;
 };
 
@@ -76,5 +80,7 @@ export const usageOf = ({ pid }: QemuProcess): { readonly cpuSeconds: number; re
   const kib = /^VmRSS:\s*(\d+)/m.exec(read(`/proc/${pid}/status`))?.[1];
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   // In hundredths of a second, on every Linux.
-  return kib === undefined || stat === '' ? null : { cpuSeconds: (Number(fields[11]) + Number(fields[12])) / 100, memoryBytes: Number(kib) * 1_024 };
+  return kib === undefined || stat === ''
+    ? null
+    : { cpuSeconds: (Number(fields[11]) + Number(fields[12])) / 100, memoryBytes: Number(kib) * 1_024 };
 };

@@ -1,8 +1,8 @@
 /** One conversation with a QEMU over its machine protocol: JSON, a line for each message. */
 import type { Socket } from 'node:net';
 import { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
 import { raceAbort } from '@quorate/kit/abort';
+import { z } from 'zod';
 
 const MessageSchema = z.object({
   QMP: z.unknown().optional(),
@@ -27,7 +27,10 @@ export type Qmp = {
   /** Events come before the answer to what caused them: listen first. Returns how to stop listening. */
   readonly listen: (listener: Listener) => () => void;
   /** Asks `look` now, after each event and every `everyMs`, until it answers something else than null. */
-  readonly until: <T>(look: () => Promise<T | null>, how: { readonly signal?: AbortSignal; readonly everyMs: number }) => Promise<T>;
+  readonly until: <T>(
+    look: () => Promise<T | null>,
+    how: { readonly signal?: AbortSignal; readonly everyMs: number },
+  ) => Promise<T>;
   /** Resolves when the conversation is over. */
   readonly closed: Promise<void>;
   readonly close: () => void;
@@ -71,13 +74,17 @@ export const openQmp = (socket: Socket): Qmp => {
     const answered = new Promise<Message | null>((settle, reject) => {
       waiting.set(id, { line, settle });
       if (timeoutMs !== null)
-        timer = setTimeout(() => reject(new AppError('TIMEOUT', { message: `QEMU did not respond to the command "${command}"` })), timeoutMs);
+        timer = setTimeout(
+          () => reject(new AppError('TIMEOUT', { message: `QEMU did not respond to the command "${command}"` })),
+          timeoutMs,
+        );
     });
     if (isGreeted) socket.write(line);
     try {
       const answer = await (signal === undefined ? answered : raceAbort(answered, signal));
       if (answer === null) throw ended();
-      if (answer.error !== undefined) throw new AppError('QEMU_FAILED', { message: `QEMU rejected the command "${command}": ${answer.error.desc}` });
+      if (answer.error !== undefined)
+        throw new AppError('QEMU_FAILED', { message: `QEMU rejected the command "${command}": ${answer.error.desc}` });
       return answer.return;
     } finally {
       clearTimeout(timer);

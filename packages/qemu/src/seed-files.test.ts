@@ -10,7 +10,12 @@ const OFFICE = { name: 'office', type: 'bridge', bridge: 'br0', cidr: '192.168.7
 const STATIC: VmNic = { network: OFFICE, mac: '52:54:00:00:00:02', address: '192.168.7.50', forwards: [] };
 const ADA = { user: 'ada', passwordHash: '$6$salt$hash', sshKeys: ['ssh-ed25519 AAAA ada'] };
 
-const vmOf = (name: string, digit: string) => ({ id: `${digit.repeat(8)}-0000-4000-8000-000000000000`, name, seed: null, nics: [NAT] });
+const vmOf = (name: string, digit: string) => ({
+  id: `${digit.repeat(8)}-0000-4000-8000-000000000000`,
+  name,
+  seed: null,
+  nics: [NAT],
+});
 const web = vmOf('web', '1');
 const seedOfWeb = newSeedFiles({ instanceId: web.id, hostname: web.name, cloudInit: ADA, nics: web.nics });
 
@@ -23,7 +28,10 @@ const json = (value: object) => `${JSON.stringify(value, null, 1)}\n`;
 const seedOf032 = (user: object): SeedFiles => ({
   'meta-data': json({ 'instance-id': web.id, 'local-hostname': 'web' }),
   'user-data': `#cloud-config\n${json({ hostname: 'web', manage_etc_hosts: 'localhost', ...user })}`,
-  'network-config': json({ version: 2, ethernets: { eth0: { match: { macaddress: NAT.mac }, 'set-name': 'eth0', dhcp4: true } } }),
+  'network-config': json({
+    version: 2,
+    ethernets: { eth0: { match: { macaddress: NAT.mac }, 'set-name': 'eth0', dhcp4: true } },
+  }),
 });
 
 describe('a cloud-init seed', () => {
@@ -42,10 +50,13 @@ describe('a cloud-init seed', () => {
   });
 
   it('gets another instance ID for each network configuration, and keeps its user', () => {
-    const changes = [[STATIC], [NAT, STATIC], [{ ...STATIC, address: '192.168.7.51' }], []].map((nics) => read(updatedSeedFiles(seedOfWeb, { ...web, nics })));
+    const changes = [[STATIC], [NAT, STATIC], [{ ...STATIC, address: '192.168.7.51' }], []].map((nics) =>
+      read(updatedSeedFiles(seedOfWeb, { ...web, nics })),
+    );
     expect(new Set([web.id, ...changes.map(({ instanceId }) => instanceId)]).size).toBe(5);
     expect(changes[1]?.ethernets).toMatchObject({ eth0: { dhcp4: true }, eth1: { addresses: ['192.168.7.50/24'] } });
-    for (const { userData } of changes) expect(userData).toMatchObject({ ...read(seedOfWeb).userData, bootcmd: [expect.stringContaining(web.id)] });
+    for (const { userData } of changes)
+      expect(userData).toMatchObject({ ...read(seedOfWeb).userData, bootcmd: [expect.stringContaining(web.id)] });
   });
 
   it('names the first VM and keeps its user in a copy of a copy, and then stays unchanged', () => {
@@ -57,9 +68,13 @@ describe('a cloud-init seed', () => {
   });
 
   it('of 0.3.2 is unchanged by the upgrade, and follows a network change', () => {
-    const old = seedOf032({ user: { name: 'ada', lock_passwd: false, hashed_passwd: ADA.passwordHash, ssh_authorized_keys: ADA.sshKeys } });
+    const old = seedOf032({
+      user: { name: 'ada', lock_passwd: false, hashed_passwd: ADA.passwordHash, ssh_authorized_keys: ADA.sshKeys },
+    });
     expect(updatedSeedFiles(old, web)).toBeNull();
-    expect(updatedSeedFiles(old, { ...web, nics: [STATIC] })).toEqual(updatedSeedFiles(seedOfWeb, { ...web, nics: [STATIC] }));
+    expect(updatedSeedFiles(old, { ...web, nics: [STATIC] })).toEqual(
+      updatedSeedFiles(seedOfWeb, { ...web, nics: [STATIC] }),
+    );
   });
 
   it('of a 0.3.2 clone no longer enables the default user, and keeps its instance ID', () => {

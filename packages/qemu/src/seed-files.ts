@@ -14,7 +14,11 @@ import { VmIdSchema, type VmNic } from '@quorate/core/compute/vm';
 import { z } from 'zod';
 
 /** Text by file name. A VM without NICs has no `network-config`. */
-export type SeedFiles = { readonly 'meta-data': string; readonly 'user-data': string; readonly 'network-config'?: string };
+export type SeedFiles = {
+  readonly 'meta-data': string;
+  readonly 'user-data': string;
+  readonly 'network-config'?: string;
+};
 
 const VM_ID_LENGTH = 36;
 
@@ -23,7 +27,13 @@ const MetaDataSchema = z.object({
   'local-hostname': z.string(),
 });
 const UserDataSchema = z.object({
-  user: z.object({ name: z.string(), hashed_passwd: z.string().optional(), ssh_authorized_keys: z.array(z.string()).optional() }).optional(),
+  user: z
+    .object({
+      name: z.string(),
+      hashed_passwd: z.string().optional(),
+      ssh_authorized_keys: z.array(z.string()).optional(),
+    })
+    .optional(),
   users: z.array(z.unknown()).optional(),
 });
 
@@ -45,7 +55,10 @@ export const updatedSeedFiles = (current: SeedFiles, vm: SeedVm): SeedFiles | nu
 
   const { 'instance-id': currentId, 'local-hostname': currentHostname } = metaData;
   const { user, users } = userData;
-  const cloudInit = user === undefined ? null : { user: user.name, passwordHash: user.hashed_passwd ?? null, sshKeys: user.ssh_authorized_keys ?? [] };
+  const cloudInit =
+    user === undefined
+      ? null
+      : { user: user.name, passwordHash: user.hashed_passwd ?? null, sshKeys: user.ssh_authorized_keys ?? [] };
   const network = canonicalNetwork(networkConfigOf(vm.nics));
   const isOwn = currentId.includes(vm.id);
   const seed = { hostname: isOwn ? currentHostname : vm.name, cloudInit, nics: vm.nics };
@@ -57,11 +70,19 @@ export const updatedSeedFiles = (current: SeedFiles, vm: SeedVm): SeedFiles | nu
   }
   const originId = currentId.slice(0, VM_ID_LENGTH);
   const networkHash = createHash('sha256').update(network).digest('hex').slice(0, 12);
-  return render({ ...seed, instanceId: `${originId}_${vm.id}_${networkHash}` }, skipCompletedSteps({ originId, vmId: vm.id }));
+  return render(
+    { ...seed, instanceId: `${originId}_${vm.id}_${networkHash}` },
+    skipCompletedSteps({ originId, vmId: vm.id }),
+  );
 };
 
 const render = ({ instanceId, hostname, cloudInit, nics }: Seed, bootCommand: string | null): SeedFiles => {
-  const config = { hostname, manage_etc_hosts: 'localhost', ...userConfigOf(cloudInit), ...(bootCommand !== null && { bootcmd: [bootCommand] }) };
+  const config = {
+    hostname,
+    manage_etc_hosts: 'localhost',
+    ...userConfigOf(cloudInit),
+    ...(bootCommand !== null && { bootcmd: [bootCommand] }),
+  };
   const network = networkConfigOf(nics);
   return {
     'meta-data': yamlOf({ 'instance-id': instanceId, 'local-hostname': hostname }),
@@ -106,7 +127,9 @@ fi
 `;
 
 const networkConfigOf = (nics: readonly VmNic[]): string | undefined =>
-  nics.length === 0 ? undefined : yamlOf({ version: 2, ethernets: Object.fromEntries(nics.map((nic, at) => [`eth${at}`, cardOf(nic, at)])) });
+  nics.length === 0
+    ? undefined
+    : yamlOf({ version: 2, ethernets: Object.fromEntries(nics.map((nic, at) => [`eth${at}`, cardOf(nic, at)])) });
 
 /** systemd-networkd derives its default DHCP client ID from the machine ID, which a copy shares when it first boots. */
 const cardOf = ({ mac, address, network: { type, cidr, gateway, dns = [] } }: VmNic, at: number) => ({

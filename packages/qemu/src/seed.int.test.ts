@@ -19,16 +19,27 @@ const imageOf = (format: Volume['format']) => {
 };
 
 describe.skipIf(qemuHere === null)('a seed image', () => {
-  it.each(['raw', 'qcow2'] as const)('in %s format returns the largest possible files, whatever the key comments contain', async (format) => {
-    const image = imageOf(format);
-    const sshKeys = Array.from({ length: 16 }, () => `ssh-rsa ${'A'.repeat(4_000)} Zoë 🔑 #cloud-config { "version": 2, }`);
-    const nics = [{ network: DEFAULT_NETWORK, mac: '52:54:00:00:00:01', address: null, forwards: [] }];
-    const files = newSeedFiles({ instanceId: randomUUID(), hostname: 'web', cloudInit: { user: 'ada', passwordHash: null, sshKeys }, nics });
-    await writeSeed(files, image, signal);
-    expect(await readSeed(image, signal)).toEqual(files);
-    expect(readdirSync(image.scratch)).toEqual(['image']);
-    if (format === 'raw') expect(statSync(image.path).size).toBe(SEED_BYTES);
-  });
+  it.each(['raw', 'qcow2'] as const)(
+    'in %s format returns the largest possible files, whatever the key comments contain',
+    async (format) => {
+      const image = imageOf(format);
+      const sshKeys = Array.from(
+        { length: 16 },
+        () => `ssh-rsa ${'A'.repeat(4_000)} Zoë 🔑 #cloud-config { "version": 2, }`,
+      );
+      const nics = [{ network: DEFAULT_NETWORK, mac: '52:54:00:00:00:01', address: null, forwards: [] }];
+      const files = newSeedFiles({
+        instanceId: randomUUID(),
+        hostname: 'web',
+        cloudInit: { user: 'ada', passwordHash: null, sshKeys },
+        nics,
+      });
+      await writeSeed(files, image, signal);
+      expect(await readSeed(image, signal)).toEqual(files);
+      expect(readdirSync(image.scratch)).toEqual(['image']);
+      if (format === 'raw') expect(statSync(image.path).size).toBe(SEED_BYTES);
+    },
+  );
 
   it('is not recognized in another disk image', async () => {
     const image = imageOf('raw');

@@ -10,14 +10,23 @@ import { exec } from '@quorate/kit/exec';
 import type { SeedFiles } from './seed-files';
 
 /** `img` is the path of qemu-img. `scratch` is a directory that no other user can read. */
-type SeedImage = { readonly img: string; readonly path: string; readonly format: Volume['format']; readonly scratch: string };
+type SeedImage = {
+  readonly img: string;
+  readonly path: string;
+  readonly format: Volume['format'];
+  readonly scratch: string;
+};
 
 /**
  * Writes a seed image of `SEED_BYTES` to `path`.
  *
  * @throws AppError `QEMU_FAILED`.
  */
-export const writeSeed = (files: SeedFiles, { img, path, format, scratch }: SeedImage, signal: AbortSignal): Promise<void> =>
+export const writeSeed = (
+  files: SeedFiles,
+  { img, path, format, scratch }: SeedImage,
+  signal: AbortSignal,
+): Promise<void> =>
   inTemporaryDirectory(scratch, async (dir) => {
     await Promise.all(Object.entries(files).map(([name, content]) => writeFile(join(dir, name), content)));
     // QEMU shows a directory as a disk; as a floppy it has no partitions.
@@ -32,7 +41,10 @@ export const writeSeed = (files: SeedFiles, { img, path, format, scratch }: Seed
  * @returns Null if the image is not such a seed.
  * @throws AppError `QEMU_FAILED`.
  */
-export const readSeed = async ({ img, path, format, scratch }: SeedImage, signal: AbortSignal): Promise<SeedFiles | null> => {
+export const readSeed = async (
+  { img, path, format, scratch }: SeedImage,
+  signal: AbortSignal,
+): Promise<SeedFiles | null> => {
   const read = (file: string) => text(createReadStream(file, { end: SEED_BYTES - 1, signal }));
   const readConverted = async (dir: string) => {
     await convert(img, ['-f', format, '-O', 'raw', path, join(dir, 'raw')], signal);
@@ -53,7 +65,8 @@ export const readSeed = async ({ img, path, format, scratch }: SeedImage, signal
 
 const convert = async (img: string, args: readonly string[], signal: AbortSignal): Promise<void> => {
   const { code, stderr } = await exec(img, ['convert', ...args], { signal, timeoutMs: 60_000 });
-  if (code !== 0) throw new AppError('QEMU_FAILED', { message: `qemu-img could not convert a cloud-init seed: ${stderr.trim()}` });
+  if (code !== 0)
+    throw new AppError('QEMU_FAILED', { message: `qemu-img could not convert a cloud-init seed: ${stderr.trim()}` });
 };
 
 const inTemporaryDirectory = async <T>(parent: string, use: (dir: string) => Promise<T>): Promise<T> => {

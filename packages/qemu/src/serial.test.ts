@@ -50,7 +50,9 @@ describe('a serial console', () => {
     expect(quick().replaceAll(/[^x]/g, '')).toHaveLength(3_000_000);
     expect(stuck.readableLength).toBeLessThan(300_000);
     expect(String(stuck.read())).toContain('some output was skipped');
-    expect(readdirSync(dir).reduce((bytes, name) => bytes + statSync(join(dir, name)).size, 0)).toBeLessThanOrEqual(2 * LOG_BYTES);
+    expect(readdirSync(dir).reduce((bytes, name) => bytes + statSync(join(dir, name)).size, 0)).toBeLessThanOrEqual(
+      2 * LOG_BYTES,
+    );
     expect(serial.tail(6).toString()).toBe('xx<29>');
   });
 });

@@ -3,7 +3,17 @@
  * or doubled between the log and what follows it. The socket is for typing, and is held only while somebody looks: an agent that froze while holding it would
  * stall the guest's output.
  */
-import { closeSync, type FSWatcher, fstatSync, openSync, readSync, statSync, truncateSync, watch, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  type FSWatcher,
+  fstatSync,
+  openSync,
+  readSync,
+  statSync,
+  truncateSync,
+  watch,
+  writeFileSync,
+} from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { Duplex } from 'node:stream';
@@ -80,7 +90,8 @@ export const createSerial = (dir: string): Serial => {
       for (const viewer of [...viewers.keys()]) viewer.destroy(toAppError(error));
     }
   };
-  const withOlder = (newer: Buffer, maxBytes: number): Buffer => Buffer.concat([readEnd(older, 0, maxBytes - newer.length).bytes, newer]);
+  const withOlder = (newer: Buffer, maxBytes: number): Buffer =>
+    Buffer.concat([readEnd(older, 0, maxBytes - newer.length).bytes, newer]);
 
   const leave = (viewer: Duplex): void => {
     if (!viewers.delete(viewer) || viewers.size > 0) return;

@@ -13,7 +13,11 @@ const arrange = () => {
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
   const log = join(dir, 'calls');
   writeFileSync(join(dir, 'systemctl'), `#!/bin/sh\necho "systemctl $*" >> ${log}\n`, { mode: 0o755 });
-  writeFileSync(join(dir, 'systemd-run'), `#!/bin/sh\necho "systemd-run $1" >> ${log}\n[ "$1" = --no-block ] || exec sleep 600\n`, { mode: 0o755 });
+  writeFileSync(
+    join(dir, 'systemd-run'),
+    `#!/bin/sh\necho "systemd-run $1" >> ${log}\n[ "$1" = --no-block ] || exec sleep 600\n`,
+    { mode: 0o755 },
+  );
   const agent = new AbortController();
   const start = new AbortController();
   const launcher = unitLauncher({
@@ -25,12 +29,30 @@ const arrange = () => {
     signal: agent.signal,
   });
   const hardware = { cpus: 1, memoryBytes: 2 ** 24, disks: [], iso: null, seed: null, nics: [] };
-  const spec: VmSpec = { id: randomUUID(), name: 'web', ...hardware, ha: false, startOrder: 1, snapshots: [], createdAt: '', createdBy: '' };
+  const spec: VmSpec = {
+    id: randomUUID(),
+    name: 'web',
+    ...hardware,
+    ha: false,
+    startOrder: 1,
+    snapshots: [],
+    createdAt: '',
+    createdBy: '',
+  };
   return {
     agent,
     start,
     calls: () => (existsSync(log) ? readFileSync(log, 'utf8').trim().split('\n') : []),
-    startVm: () => launcher.launch({ spec, name: 'quorate-vm-web', dir, command: ['qemu'], disks: [], others: [], signal: start.signal }),
+    startVm: () =>
+      launcher.launch({
+        spec,
+        name: 'quorate-vm-web',
+        dir,
+        command: ['qemu'],
+        disks: [],
+        others: [],
+        signal: start.signal,
+      }),
     startHelper: () => launcher.helper({ name: 'guard', file: '/bin/sh', args: [], cwd: dir, logPath: log }),
   };
 };
@@ -42,7 +64,10 @@ describe('a start that waits for systemd', () => {
     await expect.poll(host.calls).toHaveLength(1);
     host[aborted].abort(new Error('stopping'));
     await expect(starting).rejects.toThrow('stopping');
-    expect(host.calls().slice(1)).toEqual(['systemctl stop --no-block quorate-vm-web', 'systemctl kill --signal=KILL quorate-vm-web']);
+    expect(host.calls().slice(1)).toEqual([
+      'systemctl stop --no-block quorate-vm-web',
+      'systemctl kill --signal=KILL quorate-vm-web',
+    ]);
   });
 
   it('of a helper stays queued when the agent stops, so that running VMs get their guard', async () => {

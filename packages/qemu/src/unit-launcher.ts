@@ -24,9 +24,19 @@ const GUEST_SECONDS = 120;
 const QEMU_OVERHEAD = { bytes: 2 ** 30, memoryShare: 0.25, cpus: 1, tasks: 1_024 };
 
 const SANDBOX = [
-  ...['NoNewPrivileges', 'LockPersonality', 'RestrictNamespaces', 'RestrictRealtime', 'RestrictSUIDSGID'].map((name) => `${name}=yes`),
-  ...['Clock', 'ControlGroups', 'Hostname', 'KernelLogs', 'KernelModules', 'KernelTunables'].map((name) => `Protect${name}=yes`),
-  ...['ProtectSystem=strict', 'ProtectHome=read-only', 'DevicePolicy=closed', 'SystemCallArchitectures=native', 'LimitNOFILE=65536'],
+  ...['NoNewPrivileges', 'LockPersonality', 'RestrictNamespaces', 'RestrictRealtime', 'RestrictSUIDSGID'].map(
+    (name) => `${name}=yes`,
+  ),
+  ...['Clock', 'ControlGroups', 'Hostname', 'KernelLogs', 'KernelModules', 'KernelTunables'].map(
+    (name) => `Protect${name}=yes`,
+  ),
+  ...[
+    'ProtectSystem=strict',
+    'ProtectHome=read-only',
+    'DevicePolicy=closed',
+    'SystemCallArchitectures=native',
+    'LimitNOFILE=65536',
+  ],
   'PrivateIPC=yes',
 ];
 
@@ -56,7 +66,9 @@ exit 0
 
 /** Units where this process is one of Quorate's own, run by the system; else detached processes. `version`: of QEMU. */
 export const chooseLauncher = async (host: Omit<Host, 'unit' | 'users'>): Promise<Launcher> => {
-  const unit = /\/system\.slice\/(quorate[\w-]*\.service)$/m.exec((await readFileIfExists('/proc/self/cgroup')) ?? '')?.[1];
+  const unit = /\/system\.slice\/(quorate[\w-]*\.service)$/m.exec(
+    (await readFileIfExists('/proc/self/cgroup')) ?? '',
+  )?.[1];
   const users = await readGuestUsers();
   if (unit !== undefined && process.getuid?.() === 0) return unitLauncher({ ...host, unit, users });
   return detachedLauncher(host.searchPath, (await canChangeUser()) ? users : null, host.version);
@@ -72,9 +84,16 @@ type Host = {
   /** Aborts when the agent stops. */
   readonly signal: AbortSignal;
 };
-type Unit = { readonly name: string; readonly dir: string; readonly log: string; readonly properties: readonly string[]; readonly command: readonly string[] };
+type Unit = {
+  readonly name: string;
+  readonly dir: string;
+  readonly log: string;
+  readonly properties: readonly string[];
+  readonly command: readonly string[];
+};
 
-const writable = (paths: readonly string[]): string[] => paths.map((path) => `ReadWritePaths=${JSON.stringify(`-${path}`)}`);
+const writable = (paths: readonly string[]): string[] =>
+  paths.map((path) => `ReadWritePaths=${JSON.stringify(`-${path}`)}`);
 
 /** Starts and removes transient units. */
 const createUnits = ({ searchPath, agentDir, signal: agentSignal }: Host) => {
@@ -83,7 +102,15 @@ const createUnits = ({ searchPath, agentDir, signal: agentSignal }: Host) => {
   const request = (file: string, args: readonly string[]) => exec(file, args, { timeoutMs: REQUEST_MS, env });
   const argumentsOf = ({ name, dir, log, properties, command }: Unit): string[] => {
     const hidden = secretPathsOf(agentDir).map((path) => `InaccessiblePaths=${JSON.stringify(`-${path}`)}`);
-    const all = [...SANDBOX, ...hidden, ...writable([dir]), `WorkingDirectory=${dir}`, `StandardOutput=append:${log}`, 'Type=exec', ...properties];
+    const all = [
+      ...SANDBOX,
+      ...hidden,
+      ...writable([dir]),
+      `WorkingDirectory=${dir}`,
+      `StandardOutput=append:${log}`,
+      'Type=exec',
+      ...properties,
+    ];
     // systemd would put variables in.
     const words = command.map((word) => word.replaceAll('$', '$$$$'));
     return ['--quiet', '--collect', `--unit=${name}`, ...all.map((one) => `--property=${one}`), '--', ...words];
@@ -101,7 +128,10 @@ const createUnits = ({ searchPath, agentDir, signal: agentSignal }: Host) => {
           hint: `Run "journalctl -u ${name}" on that node.`,
         });
       const shown = await request('systemctl', ['show', '--value', '--property=MainPID', name]);
-      if (shown.code !== 0) throw new AppError('TIMEOUT', { message: `failed to get the PID of ${name} from systemd: ${shown.stderr.trim()}` });
+      if (shown.code !== 0)
+        throw new AppError('TIMEOUT', {
+          message: `failed to get the PID of ${name} from systemd: ${shown.stderr.trim()}`,
+        });
       return Number(shown.stdout);
     },
     /** Queues the unit's start without waiting for it. Has no effect if the unit already exists. */
@@ -135,7 +165,10 @@ export const unitLauncher = (host: Host): Launcher => {
       for (const pipe of ['host.in', 'host.out']) rmSync(join(launch.dir, pipe), { force: true });
       writeFileSync(join(launch.dir, 'host-stops.sh'), STOP_SCRIPT);
       try {
-        return await units.start(unitOf(launch, host), AbortSignal.any([launch.signal, withTimeout(host.signal, 2 * START_MS)]));
+        return await units.start(
+          unitOf(launch, host),
+          AbortSignal.any([launch.signal, withTimeout(host.signal, 2 * START_MS)]),
+        );
       } catch (error) {
         await units.remove(launch.name);
         throw error;
@@ -146,7 +179,10 @@ export const unitLauncher = (host: Host): Launcher => {
   };
 };
 
-const helperUnitOf = ({ name, file, args, cwd, logPath, mayKill = false, changesUser = false }: Helper, host: Host): Unit => ({
+const helperUnitOf = (
+  { name, file, args, cwd, logPath, mayKill = false, changesUser = false }: Helper,
+  host: Host,
+): Unit => ({
   name: `quorate-helper-${name}-${randomBytes(3).toString('hex')}`,
   dir: cwd,
   log: logPath,
@@ -168,7 +204,11 @@ const helperUnitOf = ({ name, file, args, cwd, logPath, mayKill = false, changes
 /** Only a VM in a NAT network opens IP sockets. A VM on a bridge needs the host's network namespace to open its tap. */
 const networkAccessOf = ({ nics }: VmSpec): readonly string[] => {
   if (nics.length === 0) return NO_NETWORK;
-  return [nics.some(({ network }) => network.bridge === null) ? 'RestrictAddressFamilies=AF_UNIX AF_INET' : 'RestrictAddressFamilies=AF_UNIX'];
+  return [
+    nics.some(({ network }) => network.bridge === null)
+      ? 'RestrictAddressFamilies=AF_UNIX AF_INET'
+      : 'RestrictAddressFamilies=AF_UNIX',
+  ];
 };
 
 const limitsOf = ({ cpus, memoryBytes }: VmSpec): string[] => [
@@ -185,9 +225,22 @@ const unitOf = ({ spec, name, dir, command, disks, others }: Launch, { version, 
     name,
     dir,
     log: join(dir, FILES.log),
-    command: [...command, ...confinementArguments(users?.ofVm(spec.id) ?? null, version), '-chardev', 'pipe,id=host,path=host', '-mon', 'host,mode=control'],
+    command: [
+      ...command,
+      ...confinementArguments(users?.ofVm(spec.id) ?? null, version),
+      '-chardev',
+      'pipe,id=host,path=host',
+      '-mon',
+      'host,mode=control',
+    ],
     properties: [
-      ...[`Description=Quorate VM ${spec.name}`, 'Slice=machine.slice', ...writable(disks), 'DeviceAllow=/dev/kvm rw', 'DeviceAllow=/dev/net/tun rw'],
+      ...[
+        `Description=Quorate VM ${spec.name}`,
+        'Slice=machine.slice',
+        ...writable(disks),
+        'DeviceAllow=/dev/kvm rw',
+        'DeviceAllow=/dev/net/tun rw',
+      ],
       // The last is for forwards of low ports. All go with the change of user.
       'CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_NET_BIND_SERVICE',
       ...networkAccessOf(spec),
@@ -195,7 +248,11 @@ const unitOf = ({ spec, name, dir, command, disks, others }: Launch, { version, 
       'ProtectProc=invisible',
       // The agent has to reach sockets that the other user makes; nobody else gets into the directory.
       'UMask=0000',
-      ...['ExecStartPre=/usr/bin/mkfifo -m 0600 host.in host.out', 'ExecStop=/bin/sh host-stops.sh', `TimeoutStopSec=${GUEST_SECONDS}`],
+      ...[
+        'ExecStartPre=/usr/bin/mkfifo -m 0600 host.in host.out',
+        'ExecStop=/bin/sh host-stops.sh',
+        `TimeoutStopSec=${GUEST_SECONDS}`,
+      ],
       `ExecStopPost=-/bin/echo ${exitRecord(name, SYSTEMD_EXIT)}`,
       // Units stop in the reverse of their order: guests first, while their agent, network and pools are there.
       `After=${unit} network.target remote-fs.target`,

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { numberOf } from '@quorate/core/compute/network';
 import type { FilterUpdate } from '@quorate/core/compute/network-calls';
 import type { GuestFilter } from '@quorate/core/compute/network-rules';
-import { describe, expect, it, onTestFinished } from 'vitest';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { openFilter } from './filter';
 
 const { signal } = new AbortController();
@@ -20,14 +20,25 @@ const arrange = () => {
     open: () => openFilter({ clock: systemClock, logger: silentLogger }, dir),
     blocks: (address: string, port = 8_443) =>
       read().blocked.some(
-        ({ ports, ranges }) => ports.includes(port) && ranges.some(({ first, last }) => first <= numberOf(address) && numberOf(address) <= last),
+        ({ ports, ranges }) =>
+          ports.includes(port) &&
+          ranges.some(({ first, last }) => first <= numberOf(address) && numberOf(address) <= last),
       ),
     networksWithRules: () => read().networks.map(({ network }) => network),
   };
 };
 
-type Report = { readonly host: string; readonly members?: string[]; readonly generation?: number; readonly revision?: number; readonly network?: string };
-const report = (replica: string, { host, members = ['a', 'b'], generation = 1, revision = 10, network = 'default' }: Report): FilterUpdate => ({
+type Report = {
+  readonly host: string;
+  readonly members?: string[];
+  readonly generation?: number;
+  readonly revision?: number;
+  readonly network?: string;
+};
+const report = (
+  replica: string,
+  { host, members = ['a', 'b'], generation = 1, revision = 10, network = 'default' }: Report,
+): FilterUpdate => ({
   replica,
   members,
   protection: { ports: [8_443], endpoints: [{ service: 'cluster', hosts: [host], ports: [8_443] }] },
@@ -38,7 +49,13 @@ describe("a node's filter", () => {
   it('blocks the default management ports everywhere until a replica has reported', async () => {
     const { open, blocks } = arrange();
     const filter = await open();
-    expect([2_379, 2_380, 8_080, 8_443, 443].map((port) => blocks('203.0.113.9', port))).toEqual([true, true, true, true, false]);
+    expect([2_379, 2_380, 8_080, 8_443, 443].map((port) => blocks('203.0.113.9', port))).toEqual([
+      true,
+      true,
+      true,
+      true,
+      false,
+    ]);
     await filter.update(report('a', { host: '198.51.100.201' }), signal);
     expect([blocks('203.0.113.9'), blocks('198.51.100.201')]).toEqual([false, true]);
   });
@@ -62,14 +79,23 @@ describe("a node's filter", () => {
     await filter.update(report('a', { host: '198.51.100.201', network: 'new' }), signal);
     await filter.update(report('b', { host: '198.51.100.202', network: 'old', members: ['b'], revision: 9 }), signal);
     expect([networksWithRules(), blocks('198.51.100.201'), blocks('198.51.100.202')]).toEqual([['new'], true, true]);
-    await filter.update(report('b', { host: '198.51.100.202', network: 'restored', generation: 2, revision: 3 }), signal);
+    await filter.update(
+      report('b', { host: '198.51.100.202', network: 'restored', generation: 2, revision: 3 }),
+      signal,
+    );
     expect(networksWithRules()).toEqual(['restored']);
   });
 
   it('accepts the rules of an earlier generation after a recovery is undone', async () => {
     const { open, networksWithRules } = arrange();
-    await (await open()).update(report('a', { host: '198.51.100.201', network: 'recovered', generation: 2, revision: 1_000_000_010 }), signal);
-    await (await open()).update(report('a', { host: '198.51.100.201', network: 'original', generation: 1, revision: 10 }), signal);
+    await (await open()).update(
+      report('a', { host: '198.51.100.201', network: 'recovered', generation: 2, revision: 1_000_000_010 }),
+      signal,
+    );
+    await (await open()).update(
+      report('a', { host: '198.51.100.201', network: 'original', generation: 1, revision: 10 }),
+      signal,
+    );
     expect(networksWithRules()).toEqual(['original']);
   });
 

@@ -7,11 +7,11 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { FilterUpdate } from '@quorate/core/compute/network-calls';
 import { compileFilter, type Endpoints, ProtectionSchema, RuleSetSchema } from '@quorate/core/compute/network-rules';
-import { z } from 'zod';
 import { createAddressHistory, isHostName } from '@quorate/host/address-history';
 import { localIpv4Networks } from '@quorate/host/local-addresses';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { createOneAtATime } from '@quorate/kit/one-at-a-time';
+import { z } from 'zod';
 import type { AgentHere } from '../here';
 import { SWITCH_FILES } from './switch';
 import { writeForSwitch } from './switch-dir';
@@ -37,25 +37,38 @@ export const openFilter = async ({ clock, logger }: Pick<AgentHere, 'clock' | 'l
   try {
     const text = await readFileIfExists(reportsFile);
     if (text !== null) reports = ReportsSchema.parse(JSON.parse(text));
-    else if (!existsSync(filterFile)) writeForSwitch(filterFile, JSON.stringify(compileFilter([BEFORE_FIRST_REPORT], [])));
+    else if (!existsSync(filterFile))
+      writeForSwitch(filterFile, JSON.stringify(compileFilter([BEFORE_FIRST_REPORT], [])));
   } catch (err) {
     // The last filter stays in force. Without one, the switch lets no guest out.
-    logger.warn({ file: reportsFile, err }, 'failed to update the network filter; waiting for a replica to send it again');
+    logger.warn(
+      { file: reportsFile, err },
+      'failed to update the network filter; waiting for a replica to send it again',
+    );
   }
 
   const resolve = async (endpoints: Endpoints, signal: AbortSignal): Promise<Endpoints> => {
-    const answers = await Promise.all(endpoints.hosts.map((host) => (isHostName(host) ? addressesOf(host, signal) : [host])));
+    const answers = await Promise.all(
+      endpoints.hosts.map((host) => (isHostName(host) ? addressesOf(host, signal) : [host])),
+    );
     const hosts = answers.flatMap((addresses) => addresses ?? []);
     // While no address is known, the port is blocked everywhere. The service name is dropped so that no allow rule opens that.
-    if (hosts.length === 0 && answers.includes(null)) return { service: 'unresolved', hosts: [EVERYWHERE], ports: endpoints.ports };
+    if (hosts.length === 0 && answers.includes(null))
+      return { service: 'unresolved', hosts: [EVERYWHERE], ports: endpoints.ports };
     return { ...endpoints, hosts };
   };
 
   const refresh = async (signal: AbortSignal): Promise<void> => {
     if (reports === null) return;
     const { replicas, rules } = reports;
-    const thisHost = { service: 'cluster', hosts: await localIpv4Networks(), ports: [...new Set(replicas.flatMap(({ ports }) => ports))] };
-    const resolved = await Promise.all(replicas.flatMap(({ endpoints }) => endpoints).map((endpoints) => resolve(endpoints, signal)));
+    const thisHost = {
+      service: 'cluster',
+      hosts: await localIpv4Networks(),
+      ports: [...new Set(replicas.flatMap(({ ports }) => ports))],
+    };
+    const resolved = await Promise.all(
+      replicas.flatMap(({ endpoints }) => endpoints).map((endpoints) => resolve(endpoints, signal)),
+    );
     const text = JSON.stringify(compileFilter([thisHost, ...resolved], rules.networks));
     if (text !== (await readFileIfExists(filterFile))) writeForSwitch(filterFile, text);
   };
@@ -87,4 +100,6 @@ const merge = (before: Reports | null, update: FilterUpdate): Reports => {
  * lower one: the agent has links with one generation at a time, and returns to a lower one when a recovery is undone.
  */
 const isOutdated = ({ rules }: FilterUpdate, current: Reports['rules']): boolean =>
-  rules.clusterId === current.clusterId && rules.generation === current.generation && BigInt(rules.revision) < BigInt(current.revision);
+  rules.clusterId === current.clusterId &&
+  rules.generation === current.generation &&
+  BigInt(rules.revision) < BigInt(current.revision);

@@ -21,8 +21,12 @@ const card: Card = {
 const SYN = 2;
 const ACK = 16;
 
-const frameOf = (to: string, type: string, body: Buffer, from = OWN) => Buffer.concat([Buffer.from(to + from + type, 'hex'), body]);
-const ip = (to: string, { mac = TRANSLATOR, from = '10.92.0.3', protocol = 6, port = 80, flags = SYN, fragment = 0, words = 5 } = {}) => {
+const frameOf = (to: string, type: string, body: Buffer, from = OWN) =>
+  Buffer.concat([Buffer.from(to + from + type, 'hex'), body]);
+const ip = (
+  to: string,
+  { mac = TRANSLATOR, from = '10.92.0.3', protocol = 6, port = 80, flags = SYN, fragment = 0, words = 5 } = {},
+) => {
   const body = Buffer.alloc(words * 4 + 20);
   body.writeUInt8(0x40 + words, 0);
   body.writeUInt16BE(body.length, 2);
@@ -71,7 +75,10 @@ describe('a frame of a guest', () => {
       '224.0.0.1',
       '169.254.169.254',
       '100.100.100.200',
-    ].flatMap((to) => [[`that dials ${to}`, ip(to)] as const, [`with a datagram for ${to}`, ip(to, { protocol: 17 })] as const]),
+    ].flatMap((to) => [
+      [`that dials ${to}`, ip(to)] as const,
+      [`with a datagram for ${to}`, ip(to, { protocol: 17 })] as const,
+    ]),
     ['that dials the gateway behind options', ip(GATEWAY, { words: 8 })],
     ['for the gateway in fragments', ip(GATEWAY, { flags: ACK, fragment: 0x2000 })],
     ['for the gateway in a later fragment', ip(GATEWAY, { flags: ACK, fragment: 1 })],
@@ -87,7 +94,8 @@ describe('a frame of a guest', () => {
 
   it('goes nowhere when it is cut short, wherever', () => {
     for (const whole of [ip('192.0.2.7', { words: 15 }), arp('10.92.0.3', GATEWAY)])
-      for (let length = 0; length < whole.length; length += 1) expect(wayOf(whole.subarray(0, length), card)).toBe('nowhere');
+      for (let length = 0; length < whole.length; length += 1)
+        expect(wayOf(whole.subarray(0, length), card)).toBe('nowhere');
   });
 });
 
@@ -114,7 +122,8 @@ describe('the filter', () => {
     ['a first fragment', { fragment: 0x2000 }],
     ['a packet with IP options', { words: 9 }],
   ])('blocks a protected port for %s', (_, how) => {
-    for (const address of ['192.0.2.10', '198.51.100.15']) expect(passes(ip(address, { ...how, port: 2_380 }))).toBe(false);
+    for (const address of ['192.0.2.10', '198.51.100.15'])
+      expect(passes(ip(address, { ...how, port: 2_380 }))).toBe(false);
     expect(passes(ip('192.0.2.10', { ...how, port: 443 }))).toBe(true);
     expect(passes(ip('192.0.2.11', { ...how, port: 2_380 }))).toBe(true);
   });
@@ -137,7 +146,13 @@ describe('the filter', () => {
 
   it('lets the most specific rule decide', () => {
     const rules = { allow: ['203.0.113.0/24'], deny: ['0.0.0.0/0', '203.0.113.7', '203.0.113.0/24:22'] };
-    const frames = [ip('203.0.113.8'), ip('203.0.113.7'), ip('203.0.113.8', { port: 22 }), ip('192.0.2.99'), ip('192.0.2.99', { protocol: ICMP })];
+    const frames = [
+      ip('203.0.113.8'),
+      ip('203.0.113.7'),
+      ip('203.0.113.8', { port: 22 }),
+      ip('192.0.2.99'),
+      ip('192.0.2.99', { protocol: ICMP }),
+    ];
     expect(frames.map((frame) => passes(frame, rules))).toEqual([true, false, false, false, false]);
   });
 
@@ -146,10 +161,15 @@ describe('the filter', () => {
       expect(passes(frame, { deny: ['0.0.0.0/0'] })).toBe(true);
   });
 
-  it('lets nothing out while it cannot be read', () => expect(wayOf(ip('192.0.2.99'), { ...card, filter: null })).toBe('nowhere'));
+  it('lets nothing out while it cannot be read', () =>
+    expect(wayOf(ip('192.0.2.99'), { ...card, filter: null })).toBe('nowhere'));
 });
 
 it('only a datagram from the gateway opens its port for answers', () => {
-  const frames = [ip('10.92.0.3', { from: GATEWAY, protocol: 17 }), ip('10.92.0.3', { from: DNS, protocol: 17 }), ip('10.92.0.3', { from: GATEWAY })];
+  const frames = [
+    ip('10.92.0.3', { from: GATEWAY, protocol: 17 }),
+    ip('10.92.0.3', { from: DNS, protocol: 17 }),
+    ip('10.92.0.3', { from: GATEWAY }),
+  ];
   expect(frames.map((frame) => askingPortOf(frame, card))).toEqual([40_000, null, null]);
 });

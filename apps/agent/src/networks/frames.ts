@@ -66,13 +66,20 @@ export const wayOf = (frame: Buffer, card: Card): Way => {
 
 /** The UDP port of the node's loopback that this frame of the translator comes from; null: it is something else. */
 export const askingPortOf = (frame: Buffer, { gateway }: Pick<Card, 'gateway'>): number | null => {
-  if (frame.length < HEADER + 20 || frame.readUInt16BE(12) !== IPV4 || frame.readUInt32BE(HEADER + 12) !== gateway) return null;
+  if (frame.length < HEADER + 20 || frame.readUInt16BE(12) !== IPV4 || frame.readUInt32BE(HEADER + 12) !== gateway)
+    return null;
   const packet = packetOf(frame);
   return packet?.protocol === UDP ? packet.fromPort : null;
 };
 
 /** Ports are null in what has none, and in all fragments but the first. */
-type Packet = { readonly to: number; readonly protocol: number; readonly fromPort: number | null; readonly toPort: number | null; readonly isAnswer: boolean };
+type Packet = {
+  readonly to: number;
+  readonly protocol: number;
+  readonly fromPort: number | null;
+  readonly toPort: number | null;
+  readonly isAnswer: boolean;
+};
 
 const packetOf = (frame: Buffer): Packet | null => {
   const payload = HEADER + (frame.readUInt8(HEADER) & IPV4_HEADER_WORDS_MASK) * 4;
@@ -88,7 +95,11 @@ const packetOf = (frame: Buffer): Packet | null => {
     fromPort: hasPorts ? frame.readUInt16BE(payload) : null,
     toPort: hasPorts ? frame.readUInt16BE(payload + 2) : null,
     // Of a segment in fragments, a later one could bring other flags.
-    isAnswer: hasPorts && protocol === TCP && (fragment & IPV4_MORE_FRAGMENTS) === 0 && (frame.readUInt8(payload + 13) & TCP_ACK_OR_RST) !== 0,
+    isAnswer:
+      hasPorts &&
+      protocol === TCP &&
+      (fragment & IPV4_MORE_FRAGMENTS) === 0 &&
+      (frame.readUInt8(payload + 13) & TCP_ACK_OR_RST) !== 0,
   };
 };
 
@@ -98,10 +109,21 @@ const mayLeave = (packet: Packet, card: Card): boolean => {
   if (to === card.dns) return toPort === DNS;
   // What a forward brings from the node's loopback seems to come from the gateway: it is answered, but nothing is begun.
   if (to === card.gateway)
-    return protocol === ICMP || isAnswer || (protocol === UDP && (toPort === null || toPort === DHCP_SERVER || card.wasAskedFrom(toPort)));
+    return (
+      protocol === ICMP ||
+      isAnswer ||
+      (protocol === UDP && (toPort === null || toPort === DHCP_SERVER || card.wasAskedFrom(toPort)))
+    );
   const first = to >>> 24;
   const isOfCloud = to >>> 16 === LINK_LOCAL || METADATA.includes(to);
-  return first !== 0 && first !== 127 && first < 224 && !isOfCloud && (to < card.base || to > card.top) && passesFilter(packet, card.filter);
+  return (
+    first !== 0 &&
+    first !== 127 &&
+    first < 224 &&
+    !isOfCloud &&
+    (to < card.base || to > card.top) &&
+    passesFilter(packet, card.filter)
+  );
 };
 
 const passesFilter = ({ to, protocol, toPort, isAnswer }: Packet, filter: NetworkFilter | null): boolean => {

@@ -10,16 +10,19 @@ import { blockOf, natAddressesOf, numberOf } from '@quorate/core/compute/network
 import type { Forward, VmNic, VmSpec } from '@quorate/core/compute/vm';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { createOneAtATime } from '@quorate/kit/one-at-a-time';
 import { isProcessAlive } from '@quorate/kit/process-info';
 import type { Launcher } from '@quorate/qemu/launcher';
+import { z } from 'zod';
 import type { AgentHere } from '../here';
 import { dial, type Plug, SWITCH_FILES } from './switch';
 import { program } from './switch-program.ts?program';
 
-const SaidSchema = z.object({ pid: z.number(), ports: z.array(z.object({ vm: z.string(), receivedBytes: z.number(), sentBytes: z.number() })) });
+const SaidSchema = z.object({
+  pid: z.number(),
+  ports: z.array(z.object({ vm: z.string(), receivedBytes: z.number(), sentBytes: z.number() })),
+});
 type Said = z.infer<typeof SaidSchema>;
 
 const ANSWER_MS = 5_000;
@@ -28,7 +31,11 @@ const START_MS = 20_000;
 type Place = { readonly index: number; readonly dir: string; readonly forwardAddress: string };
 
 /** The arguments that make the netdev `net<index>`, and what the switch must know to serve it. */
-export const planNat = (spec: VmSpec, { network, mac, address, forwards }: VmNic, { index, dir, forwardAddress }: Place): { args: string[]; plug: Plug } => {
+export const planNat = (
+  spec: VmSpec,
+  { network, mac, address, forwards }: VmNic,
+  { index, dir, forwardAddress }: Place,
+): { args: string[]; plug: Plug } => {
   if (network.cidr === null || address === null)
     throw new AppError('INVALID_INPUT', { message: `VM ${spec.name} has no IP address in network ${network.name}` });
   const { gateway, dns } = natAddressesOf(network.cidr);
@@ -39,14 +46,27 @@ export const planNat = (spec: VmSpec, { network, mac, address, forwards }: VmNic
     listening(`nat${index}`),
     // It serves this card alone, so the first address that it gives out is the only one.
     `user,id=user${index},ipv6=off,net=${network.cidr},host=${gateway},dns=${dns},dhcpstart=${address},hostname=${spec.name}${forwards
-      .map(({ protocol, hostPort, guestPort }) => `,hostfwd=${protocol}:${forwardAddress}:${hostPort}-${address}:${guestPort}`)
+      .map(
+        ({ protocol, hostPort, guestPort }) =>
+          `,hostfwd=${protocol}:${forwardAddress}:${hostPort}-${address}:${guestPort}`,
+      )
       .join('')}`,
     ...['nat', 'user'].map((end) => `hubport,id=hub-${end}${index},hubid=${index},netdev=${end}${index}`),
   ];
   const sockets = { guest: join(dir, `net${index}.sock`), translator: join(dir, `nat${index}.sock`) };
   return {
     args: netdevs.flatMap((netdev) => ['-netdev', netdev]),
-    plug: { vm: spec.id, network: network.name, mac, address: numberOf(address), base, top, gateway: numberOf(gateway), dns: numberOf(dns), sockets },
+    plug: {
+      vm: spec.id,
+      network: network.name,
+      mac,
+      address: numberOf(address),
+      base,
+      top,
+      gateway: numberOf(gateway),
+      dns: numberOf(dns),
+      sockets,
+    },
   };
 };
 
@@ -54,7 +74,10 @@ export const planNat = (spec: VmSpec, { network, mac, address, forwards }: VmNic
 export type Forwarding = Pick<Config['node'], 'forward_address' | 'forward_ports'>;
 
 /** Of one that is taken QEMU would only say that it could not. Throws NODE_UNSCHEDULABLE. */
-export const requireFreePort = async ({ protocol, hostPort }: Forward, { forward_address: address, forward_ports: ports }: Forwarding): Promise<void> => {
+export const requireFreePort = async (
+  { protocol, hostPort }: Forward,
+  { forward_address: address, forward_ports: ports }: Forwarding,
+): Promise<void> => {
   const ranges = ports.split(',').map((range) => range.split('-').map(Number));
   // A machine would keep the port of a service that is down just then, and be asked in its place.
   if (!ranges.some(([first = 0, last = first]) => hostPort >= first && hostPort <= last))
@@ -62,11 +85,17 @@ export const requireFreePort = async ({ protocol, hostPort }: Forward, { forward
       message: `this node does not allow forwarding port ${hostPort} (allowed ports: ${ports || 'none'})`,
       hint: 'Choose an allowed port, or change node.forward_ports on the affected node.',
     });
-  const trial = protocol === 'tcp' ? createServer((socket) => socket.destroy()).listen(hostPort, address) : createSocket('udp4').bind(hostPort, address);
+  const trial =
+    protocol === 'tcp'
+      ? createServer((socket) => socket.destroy()).listen(hostPort, address)
+      : createSocket('udp4').bind(hostPort, address);
   try {
     await once(trial, 'listening');
   } catch (cause) {
-    const why = (cause as NodeJS.ErrnoException).code === 'EADDRINUSE' ? 'the port is in use by another process' : `cannot listen on ${address}`;
+    const why =
+      (cause as NodeJS.ErrnoException).code === 'EADDRINUSE'
+        ? 'the port is in use by another process'
+        : `cannot listen on ${address}`;
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `cannot forward port ${hostPort}/${protocol} on this node: ${why}`,
       hint: 'Choose another port.',
@@ -78,7 +107,10 @@ export const requireFreePort = async ({ protocol, hostPort }: Forward, { forward
 };
 
 /** `dir`: that of networks. */
-export const createSwitchKeeper = ({ clock, logger, dir }: Pick<AgentHere, 'clock' | 'logger' | 'dir'>, launcher: Pick<Launcher, 'helper' | 'users'>) => {
+export const createSwitchKeeper = (
+  { clock, logger, dir }: Pick<AgentHere, 'clock' | 'logger' | 'dir'>,
+  launcher: Pick<Launcher, 'helper' | 'users'>,
+) => {
   const inTurn = createOneAtATime();
   const programFile = join(dir, SWITCH_FILES.program);
   const logFile = join(dir, SWITCH_FILES.log);
@@ -97,7 +129,10 @@ export const createSwitchKeeper = ({ clock, logger, dir }: Pick<AgentHere, 'cloc
       return SaidSchema.parse(JSON.parse(await text(socket)));
     } catch (cause) {
       if (isSilent)
-        throw new AppError('TIMEOUT', { message: `the virtual switch on this node is not responding; kill the process that runs ${programFile}`, cause });
+        throw new AppError('TIMEOUT', {
+          message: `the virtual switch on this node is not responding; kill the process that runs ${programFile}`,
+          cause,
+        });
       return null;
     }
   };
@@ -105,7 +140,8 @@ export const createSwitchKeeper = ({ clock, logger, dir }: Pick<AgentHere, 'cloc
   const end = async (signal: AbortSignal): Promise<void> => {
     const running = await say('look');
     await say('end');
-    for (let tries = 0; running !== null && tries < 100 && (await isProcessAlive(running.pid, null)); tries += 1) await clock.sleep(10, signal);
+    for (let tries = 0; running !== null && tries < 100 && (await isProcessAlive(running.pid, null)); tries += 1)
+      await clock.sleep(10, signal);
   };
 
   const look = async (signal: AbortSignal): Promise<Said> => {
@@ -114,9 +150,24 @@ export const createSwitchKeeper = ({ clock, logger, dir }: Pick<AgentHere, 'cloc
     isOurs = true;
     const running = await say('look');
     if (running !== null) return running;
-    await Promise.all([writeFile(programFile, program), rm(join(dir, SWITCH_FILES.socket), { force: true }), rm(logFile, { force: true })]);
-    const args = ['--max-semi-space-size=2', programFile, ...(launcher.users === null ? [] : [String(launcher.users.ofSwitch)])];
-    await launcher.helper({ name: 'quorate-switch', file: process.execPath, args, cwd: dir, logPath: logFile, changesUser: true });
+    await Promise.all([
+      writeFile(programFile, program),
+      rm(join(dir, SWITCH_FILES.socket), { force: true }),
+      rm(logFile, { force: true }),
+    ]);
+    const args = [
+      '--max-semi-space-size=2',
+      programFile,
+      ...(launcher.users === null ? [] : [String(launcher.users.ofSwitch)]),
+    ];
+    await launcher.helper({
+      name: 'quorate-switch',
+      file: process.execPath,
+      args,
+      cwd: dir,
+      logPath: logFile,
+      changesUser: true,
+    });
     for (const untilMs = clock.monotonic() + START_MS; clock.monotonic() < untilMs; await clock.sleep(20, signal)) {
       const said = await say('look');
       if (said === null) continue;

@@ -4,7 +4,16 @@ import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { chmodSync, copyFileSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  copyFileSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { networkInterfaces, tmpdir } from 'node:os';
@@ -14,24 +23,26 @@ import { networkCalls, seedCalls } from '@quorate/core/compute/network-calls';
 import type { NetworkRules } from '@quorate/core/compute/network-rules';
 import type { Forward, VmNic, VmSpec, Volume } from '@quorate/core/compute/vm';
 import { vmCalls, vmStreams } from '@quorate/core/compute/vm-calls';
-import { encrypt } from 'unixcrypt';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { testPath } from '@quorate/etcd/testing/etcd-binary';
 import { FILES } from '@quorate/qemu/arguments';
 import type { Launcher } from '@quorate/qemu/launcher';
 import { connectSocket } from '@quorate/qemu/sockets';
 import { launcherHere, qemuHere } from '@quorate/qemu/testing/installed';
-import { openMachines } from '../vms/open';
+import { encrypt } from 'unixcrypt';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { openSeeds } from '../seeds';
 import { linkInMemory } from '../testing/link-in-memory';
 import { consoleOn, killQemusBelow, qemusBelow, signal } from '../testing/machines';
+import { openMachines } from '../vms/open';
 import { openNetworks } from './open';
 
 const IMAGE = join(import.meta.dirname, '../../../../.quorate/tools/tiny-linux.qcow2');
 const PATH = `${testPath()}:/usr/sbin:/sbin`;
 const UNSHARE = process.getuid?.() === 0 ? ['--net'] : ['--net', '--map-root-user'];
 /** A network namespace stands for a host that has a bridge. */
-const hasNamespaces = spawnSync('unshare', [...UNSHARE, 'ip', 'tuntap', 'add', 'dev', 'trial', 'mode', 'tap'], { env: { PATH } }).status === 0;
+const hasNamespaces =
+  spawnSync('unshare', [...UNSHARE, 'ip', 'tuntap', 'add', 'dev', 'trial', 'mode', 'tap'], { env: { PATH } }).status ===
+  0;
 const FORWARDED_AT = '127.0.172.1';
 /** Addresses in the network namespace. */
 const REPLICA = '192.0.2.10';
@@ -47,7 +58,11 @@ const PASSWORD = 'pässword';
 
 const { range: _, ...NAT } = DEFAULT_NETWORK;
 const OFFICE = { name: 'office', type: 'bridge', bridge: 'br0', cidr: '192.168.7.0/24', gateway: null } as const;
-const volumeOf = (name: string, format: Volume['format']): Volume => ({ pool: { name: 'local', type: 'dir', path: null }, name, format });
+const volumeOf = (name: string, format: Volume['format']): Volume => ({
+  pool: { name: 'local', type: 'dir', path: null },
+  name,
+  format,
+});
 const specOf = (name: string, nics: VmNic[]): VmSpec => ({
   ...{ id: randomUUID(), name, cpus: 1, memoryBytes: 2 ** 28, iso: null, seed: volumeOf(`${name}.seed`, 'raw'), nics },
   ...{ ha: false, startOrder: 1, snapshots: [], createdAt: '', createdBy: '' },
@@ -56,9 +71,13 @@ const specOf = (name: string, nics: VmNic[]): VmSpec => ({
 const forwards: Forward[] = [{ protocol: 'tcp', hostPort: 18_081, guestPort: 80 }];
 const WEB = specOf('web', [{ network: NAT, mac: '52:54:00:00:00:11', address: '10.92.3.7', forwards }]);
 const ON_BRIDGE: VmNic = { network: OFFICE, mac: '52:54:00:00:00:13', address: '192.168.7.50', forwards: [] };
-const DB = specOf('db', [{ network: NAT, mac: '52:54:00:00:00:12', address: '10.92.0.3', forwards: [] }, ...(hasNamespaces ? [ON_BRIDGE] : [])]);
+const DB = specOf('db', [
+  { network: NAT, mac: '52:54:00:00:00:12', address: '10.92.0.3', forwards: [] },
+  ...(hasNamespaces ? [ON_BRIDGE] : []),
+]);
 
-if (!existsSync(IMAGE)) process.stderr.write('The test with Linux guests is skipped: set-up could not build tiny-linux.\n');
+if (!existsSync(IMAGE))
+  process.stderr.write('The test with Linux guests is skipped: set-up could not build tiny-linux.\n');
 
 describe.skipIf(qemuHere === null || !existsSync(IMAGE))('guests in networks', { timeout: 180_000 }, () => {
   let dir: string;
@@ -79,7 +98,8 @@ describe.skipIf(qemuHere === null || !existsSync(IMAGE))('guests in networks', {
     const detached = await launcherHere(PATH);
     const launcher: Launcher = {
       ...detached,
-      launch: (launch) => detached.launch(launch.spec.id === DB.id ? { ...launch, command: [...enter, ...launch.command] } : launch),
+      launch: (launch) =>
+        detached.launch(launch.spec.id === DB.id ? { ...launch, command: [...enter, ...launch.command] } : launch),
       helper: async (helper) => {
         const pid = await detached.helper(helper);
         switches.push(pid);
@@ -101,16 +121,31 @@ describe.skipIf(qemuHere === null || !existsSync(IMAGE))('guests in networks', {
       networks,
       launcher,
     });
-    const consoleOf = async ({ id }: VmSpec) => consoleOn(await link.links.open({ node: link.node, stream: vmStreams.serial }, { id }, signal));
+    const consoleOf = async ({ id }: VmSpec) =>
+      consoleOn(await link.links.open({ node: link.node, stream: vmStreams.serial }, { id }, signal));
     return { ...link, networks, consoleOf, to: <Call>(call: Call) => ({ node: link.node, call }) };
   };
   const boot = async (spec: VmSpec) => {
     const { id, name, nics } = spec;
     const base = 'image-tiny-linux@0123456789abcdef.qcow2';
     if (!existsSync(join(dir, base))) copyFileSync(IMAGE, join(dir, base));
-    execFileSync(qemuHere?.img ?? '', ['create', '-q', '-f', 'qcow2', '-F', 'qcow2', '-b', base, join(dir, `${name}.qcow2`)]);
+    execFileSync(qemuHere?.img ?? '', [
+      'create',
+      '-q',
+      '-f',
+      'qcow2',
+      '-F',
+      'qcow2',
+      '-b',
+      base,
+      join(dir, `${name}.qcow2`),
+    ]);
     const cloudInit = { user: 'ada', passwordHash: encrypt(PASSWORD), sshKeys: [] };
-    await agent.links.call(agent.to(seedCalls.write), { volume: volumeOf(`${name}.seed`, 'raw'), instanceId: id, hostname: name, cloudInit, nics }, { signal });
+    await agent.links.call(
+      agent.to(seedCalls.write),
+      { volume: volumeOf(`${name}.seed`, 'raw'), instanceId: id, hostname: name, cloudInit, nics },
+      { signal },
+    );
     await agent.links.call(agent.to(vmCalls.start), { id, fence: '1', spec }, { signal });
     const terminal = await agent.consoleOf(spec);
     await expect.poll(terminal.text, { timeout: 150_000 }).toContain(`${name} login:`);
@@ -120,7 +155,8 @@ describe.skipIf(qemuHere === null || !existsSync(IMAGE))('guests in networks', {
     await terminal?.type(`${user}\n`, 'Password:');
     await terminal?.type(`${PASSWORD}\n`, prompt);
   };
-  const page = () => fetch(`http://${FORWARDED_AT}:18081/`, { headers: { connection: 'close' } }).then((answer) => answer.text());
+  const page = () =>
+    fetch(`http://${FORWARDED_AT}:18081/`, { headers: { connection: 'close' } }).then((answer) => answer.text());
 
   beforeAll(async () => {
     dir = mkdtempSync(join(tmpdir(), 'quorate-networks-'));
@@ -129,10 +165,17 @@ describe.skipIf(qemuHere === null || !existsSync(IMAGE))('guests in networks', {
       const cat = spawn('unshare', [...UNSHARE, 'sh', '-c', 'echo; exec cat']);
       holder = cat;
       await once(cat.stdout, 'data');
-      enter = ['nsenter', `--target=${cat.pid}`, '--net', ...(UNSHARE.length > 1 ? ['--user', '--preserve-credentials'] : [])];
+      enter = [
+        'nsenter',
+        `--target=${cat.pid}`,
+        '--net',
+        ...(UNSHARE.length > 1 ? ['--user', '--preserve-credentials'] : []),
+      ];
       // Within it our user is root.
       const asRoot = `[ "$1" != -batch ] || { sed 's/ user [0-9]*$/ user 0/' | ${enter.join(' ')} ip "$@"; exit; }`;
-      writeFileSync(join(dir, 'ip'), `#!/bin/sh\nPATH='${PATH}'\n${asRoot}\nexec ${enter.join(' ')} ip "$@"\n`, { mode: 0o755 });
+      writeFileSync(join(dir, 'ip'), `#!/bin/sh\nPATH='${PATH}'\n${asRoot}\nexec ${enter.join(' ')} ip "$@"\n`, {
+        mode: 0o755,
+      });
       for (const line of ['link add br0 up type bridge', 'address add 192.168.7.1/24 dev br0']) ip(line);
     }
     await once(onHost.listen(0, '0.0.0.0'), 'listening');
@@ -165,7 +208,9 @@ describe.skipIf(qemuHere === null || !existsSync(IMAGE))('guests in networks', {
     await expect.poll(async () => (await agent.networks.counters(WEB)).sentBytes).toBeGreaterThan(1_000);
   });
 
-  const outside = Object.values(networkInterfaces()).flatMap((all) => all?.filter(({ family, internal }) => family === 'IPv4' && !internal) ?? [])[0];
+  const outside = Object.values(networkInterfaces()).flatMap(
+    (all) => all?.filter(({ family, internal }) => family === 'IPv4' && !internal) ?? [],
+  )[0];
   it.skipIf(outside === undefined)('reach what is outside', async () => {
     await web?.type(`wget -qO- ${outside?.address}:${(onHost.address() as AddressInfo).port}/outside\n`, 'host 1');
     expect(heard.splice(0)).toEqual(['/outside']);
@@ -174,10 +219,16 @@ describe.skipIf(qemuHere === null || !existsSync(IMAGE))('guests in networks', {
   it('never reach the loopback of the host, not even as root', async () => {
     const tcp = (onHost.address() as AddressInfo).port;
     const udp = datagrams.address().port;
-    await web?.type('ip address flush dev lo; ip link set lo down; sysctl -w net.ipv4.conf.all.route_localnet=1\n', 'route_localnet = 1');
+    await web?.type(
+      'ip address flush dev lo; ip link set lo down; sysctl -w net.ipv4.conf.all.route_localnet=1\n',
+      'route_localnet = 1',
+    );
     await web?.type('ip route add 10.92.9.9 via 10.92.0.1; ip route get 127.0.0.1\n', '127.0.0.1 via 10.92.0.1');
     const tries = `timeout 2 wget -qO- $to:${tcp}/$to & timeout 2 tftp -g -r $to -l /dev/null $to ${udp} &`;
-    await web?.type(`(for to in 127.0.0.1 10.92.0.1 10.92.0.2 10.92.9.9; do ${tries} done; wait); echo tried-$?\n`, 'tried-0');
+    await web?.type(
+      `(for to in 127.0.0.1 10.92.0.1 10.92.0.2 10.92.9.9; do ${tries} done; wait); echo tried-$?\n`,
+      'tried-0',
+    );
     expect(heard).toEqual([]);
   });
 
@@ -192,89 +243,122 @@ describe.skipIf(qemuHere === null || !existsSync(IMAGE))('guests in networks', {
     expect(await page()).toBe('served-by-web\n');
   });
 
-  it.skipIf(process.getuid?.() !== 0)("are served by a switch and by QEMUs that do not run as the daemon's user", () => {
-    const uidOf = (pid: number) => /^Uid:\s+(\d+)\s+\1\s+\1\s+\1$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1];
-    const uids = [...switches.slice(-1), ...qemusBelow(dir)].map(uidOf);
-    expect(uids).toEqual(Array(3).fill(expect.stringMatching(/^[1-9]/)));
-  });
+  it.skipIf(process.getuid?.() !== 0)(
+    "are served by a switch and by QEMUs that do not run as the daemon's user",
+    () => {
+      const uidOf = (pid: number) =>
+        /^Uid:\s+(\d+)\s+\1\s+\1\s+\1$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1];
+      const uids = [...switches.slice(-1), ...qemusBelow(dir)].map(uidOf);
+      expect(uids).toEqual(Array(3).fill(expect.stringMatching(/^[1-9]/)));
+    },
+  );
 
-  it.skipIf(!hasNamespaces)('reach a protected port only when a rule allows it, also after an upgrade and without an agent', async () => {
-    for (const line of ['link set lo up', `address add ${REPLICA} dev lo`, `address add ${OTHER_HOST} dev lo`]) ip(line);
-    const listener = spawn(enter[0] ?? '', [...enter.slice(1), process.execPath, '-e', LISTENER]);
-    onTestFinished(() => void listener.kill());
-    let printed = '';
-    listener.stdout.on('data', (chunk) => (printed += chunk));
-    await expect.poll(() => printed).toContain('listening');
-    const targets = [`${REPLICA}:8080`, `${REPLICA}:8443`, `${REPLICA}:9000`, `${OTHER_HOST}:8080`];
-    /** The guest tries all targets. `allowed` ones get much more time, so that a slow host is not mistaken for the filter. */
-    const expectReachable = async (allowed: readonly string[]) => {
-      const serial = await connectSocket(join(dir, 'machines', DB.id, FILES.serial));
-      const terminal = consoleOn(serial);
-      for (const target of targets) {
-        const isAllowed = allowed.includes(target);
-        await terminal.type(`timeout ${isAllowed ? 40 : 2} wget -qO- ${target} && echo $?-open || echo 0-$((1))-closed\n`, isAllowed ? '0-open' : '0-1-closed');
-      }
-      serial.destroy();
-    };
-    const send = async (rules: NetworkRules) => {
-      const endpoints = [
-        { service: 'cluster', hosts: [REPLICA], ports: [8_080, 8_443] },
-        { service: 'api', hosts: [REPLICA], ports: [8_080] },
-        { service: 'object-store', hosts: [REPLICA], ports: [9_000] },
-      ];
-      const ruleSet = { clusterId: 'c1', generation: 1, revision: '1', networks: [{ network: NAT.name, ...rules }] };
-      const update = { replica: 'a', members: ['a'], protection: { ports: [8_080, 8_443], endpoints }, rules: ruleSet };
-      await agent.links.call(agent.to(networkCalls.filter), update, { signal });
-    };
+  it.skipIf(!hasNamespaces)(
+    'reach a protected port only when a rule allows it, also after an upgrade and without an agent',
+    async () => {
+      for (const line of ['link set lo up', `address add ${REPLICA} dev lo`, `address add ${OTHER_HOST} dev lo`])
+        ip(line);
+      const listener = spawn(enter[0] ?? '', [...enter.slice(1), process.execPath, '-e', LISTENER]);
+      onTestFinished(() => void listener.kill());
+      let printed = '';
+      listener.stdout.on('data', (chunk) => (printed += chunk));
+      await expect.poll(() => printed).toContain('listening');
+      const targets = [`${REPLICA}:8080`, `${REPLICA}:8443`, `${REPLICA}:9000`, `${OTHER_HOST}:8080`];
+      /** The guest tries all targets. `allowed` ones get much more time, so that a slow host is not mistaken for the filter. */
+      const expectReachable = async (allowed: readonly string[]) => {
+        const serial = await connectSocket(join(dir, 'machines', DB.id, FILES.serial));
+        const terminal = consoleOn(serial);
+        for (const target of targets) {
+          const isAllowed = allowed.includes(target);
+          await terminal.type(
+            `timeout ${isAllowed ? 40 : 2} wget -qO- ${target} && echo $?-open || echo 0-$((1))-closed\n`,
+            isAllowed ? '0-open' : '0-1-closed',
+          );
+        }
+        serial.destroy();
+      };
+      const send = async (rules: NetworkRules) => {
+        const endpoints = [
+          { service: 'cluster', hosts: [REPLICA], ports: [8_080, 8_443] },
+          { service: 'api', hosts: [REPLICA], ports: [8_080] },
+          { service: 'object-store', hosts: [REPLICA], ports: [9_000] },
+        ];
+        const ruleSet = { clusterId: 'c1', generation: 1, revision: '1', networks: [{ network: NAT.name, ...rules }] };
+        const update = {
+          replica: 'a',
+          members: ['a'],
+          protection: { ports: [8_080, 8_443], endpoints },
+          rules: ruleSet,
+        };
+        await agent.links.call(agent.to(networkCalls.filter), update, { signal });
+      };
 
-    // Version 0.3.2 leaves another switch program, private files, no links and no filter.
-    await agent.close();
-    const networks = join(dir, 'networks');
-    for (const name of ['ports', 'filter.json']) rmSync(join(networks, name), { recursive: true });
-    writeFileSync(join(networks, 'switch.mjs'), 'an older program');
-    for (const path of ['', 'cards', `cards/${DB.id}.json`]) chmodSync(join(networks, path), 0o700);
-    agent = await openAgent();
-    await agent.networks.counters(DB);
-    await expectReachable([`${REPLICA}:9000`]);
+      // Version 0.3.2 leaves another switch program, private files, no links and no filter.
+      await agent.close();
+      const networks = join(dir, 'networks');
+      for (const name of ['ports', 'filter.json']) rmSync(join(networks, name), { recursive: true });
+      writeFileSync(join(networks, 'switch.mjs'), 'an older program');
+      for (const path of ['', 'cards', `cards/${DB.id}.json`]) chmodSync(join(networks, path), 0o700);
+      agent = await openAgent();
+      await agent.networks.counters(DB);
+      await expectReachable([`${REPLICA}:9000`]);
 
-    await send({ allow: [], deny: [] });
-    await agent.close();
-    await expectReachable([`${OTHER_HOST}:8080`]);
-    agent = await openAgent();
-    await send({ allow: ['api', 'object-store'], deny: [OTHER_HOST] });
-    await expectReachable([`${REPLICA}:8080`, `${REPLICA}:9000`]);
+      await send({ allow: [], deny: [] });
+      await agent.close();
+      await expectReachable([`${OTHER_HOST}:8080`]);
+      agent = await openAgent();
+      await send({ allow: ['api', 'object-store'], deny: [OTHER_HOST] });
+      await expectReachable([`${REPLICA}:8080`, `${REPLICA}:9000`]);
 
-    await (await agent.consoleOf(DB)).type(
-      `for port in 8443 9001; do timeout 2 tftp -g -r x -l /dev/null ${REPLICA} $port; done; echo sent-$((1))\n`,
-      'sent-1',
-    );
-    await expect.poll(() => printed).toContain('datagram 9001');
-    expect(printed).not.toContain('datagram 8443');
-  });
+      await (await agent.consoleOf(DB)).type(
+        `for port in 8443 9001; do timeout 2 tftp -g -r x -l /dev/null ${REPLICA} $port; done; echo sent-$((1))\n`,
+        'sent-1',
+      );
+      await expect.poll(() => printed).toContain('datagram 9001');
+      expect(printed).not.toContain('datagram 8443');
+    },
+  );
 
   it('are told which port cannot be forwarded', async () => {
-    await expect(agent.networks.connect({ ...WEB, id: randomUUID() }, { dir }, signal)).rejects.toThrow('cannot forward port 18081/tcp on this node');
-    const nics = WEB.nics.map((nic) => ({ ...nic, forwards: [{ protocol: 'tcp', hostPort: 2_380, guestPort: 80 } as const] }));
-    await expect(agent.networks.connect({ ...WEB, id: randomUUID(), nics }, { dir }, signal)).rejects.toThrow('does not allow forwarding port 2380');
+    await expect(agent.networks.connect({ ...WEB, id: randomUUID() }, { dir }, signal)).rejects.toThrow(
+      'cannot forward port 18081/tcp on this node',
+    );
+    const nics = WEB.nics.map((nic) => ({
+      ...nic,
+      forwards: [{ protocol: 'tcp', hostPort: 2_380, guestPort: 80 } as const],
+    }));
+    await expect(agent.networks.connect({ ...WEB, id: randomUUID(), nics }, { dir }, signal)).rejects.toThrow(
+      'does not allow forwarding port 2380',
+    );
   });
 
-  it.skipIf(!hasNamespaces)('are on a bridge, which keeps its MAC, by a tap that is put back when it is lost', async () => {
-    expect(await agent.links.call(agent.to(networkCalls.bridges), {}, { signal })).toEqual({ bridges: ['br0'] });
-    const [{ ifname = '', address = '' } = {}] = JSON.parse(ip('-json link show master br0')) as Record<string, string>[];
-    expect(ip('link show br0')).not.toContain(address);
-    ip(`link set ${ifname} nomaster`);
-    const stray = `${ifname.slice(0, 6)}000000000`;
-    for (const name of [stray, 'foreign']) ip(`tuntap add dev ${name} mode tap`);
-    await expect.poll(() => agent.networks.counters(DB).then(() => ip('link show master br0'))).toContain(ifname);
-    expect(ip('link show')).not.toContain(stray);
-    expect(ip('link show')).toContain('foreign');
-    await (await agent.consoleOf(DB)).type('ping -c 1 -w 30 192.168.7.1\n', '1 packets received');
-    const elsewhere = { ...DB, id: randomUUID(), nics: [{ ...ON_BRIDGE, network: { ...OFFICE, bridge: 'br1' } }] };
-    await expect(agent.networks.connect(elsewhere, { dir }, signal)).rejects.toThrow('bridge br1 does not exist');
-  });
+  it.skipIf(!hasNamespaces)(
+    'are on a bridge, which keeps its MAC, by a tap that is put back when it is lost',
+    async () => {
+      expect(await agent.links.call(agent.to(networkCalls.bridges), {}, { signal })).toEqual({ bridges: ['br0'] });
+      const [{ ifname = '', address = '' } = {}] = JSON.parse(ip('-json link show master br0')) as Record<
+        string,
+        string
+      >[];
+      expect(ip('link show br0')).not.toContain(address);
+      ip(`link set ${ifname} nomaster`);
+      const stray = `${ifname.slice(0, 6)}000000000`;
+      for (const name of [stray, 'foreign']) ip(`tuntap add dev ${name} mode tap`);
+      await expect.poll(() => agent.networks.counters(DB).then(() => ip('link show master br0'))).toContain(ifname);
+      expect(ip('link show')).not.toContain(stray);
+      expect(ip('link show')).toContain('foreign');
+      await (await agent.consoleOf(DB)).type('ping -c 1 -w 30 192.168.7.1\n', '1 packets received');
+      const elsewhere = { ...DB, id: randomUUID(), nics: [{ ...ON_BRIDGE, network: { ...OFFICE, bridge: 'br1' } }] };
+      await expect(agent.networks.connect(elsewhere, { dir }, signal)).rejects.toThrow('bridge br1 does not exist');
+    },
+  );
 
   it('obey the power button, and leave no tap, no card and no switch behind', async () => {
-    await Promise.all([WEB, DB].map(({ id }) => agent.links.call(agent.to(vmCalls.stop), { id, fence: '1', waitMs: 60_000, isForced: false }, { signal })));
+    await Promise.all(
+      [WEB, DB].map(({ id }) =>
+        agent.links.call(agent.to(vmCalls.stop), { id, fence: '1', waitMs: 60_000, isForced: false }, { signal }),
+      ),
+    );
     await expect.poll(() => readdirSync(join(dir, 'networks/cards'))).toEqual([]);
     if (hasNamespaces) expect(ip('link show')).not.toContain(': qt');
     await agent.close();

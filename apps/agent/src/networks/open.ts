@@ -11,11 +11,11 @@ import { inNaturalOrder } from '@quorate/core/cluster/natural-order';
 import { networkCalls } from '@quorate/core/compute/network-calls';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
 import { withTimeout } from '@quorate/kit/abort';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { createOneAtATime } from '@quorate/kit/one-at-a-time';
 import type { Launcher } from '@quorate/qemu/launcher';
+import { z } from 'zod';
 import type { AgentHere } from '../here';
 import { openFilter } from './filter';
 import { createSwitchKeeper, type Forwarding, planNat, requireFreePort } from './nat';
@@ -31,7 +31,10 @@ type Others = {
 };
 
 const PlugSchema = z.looseObject({ vm: z.string(), sockets: z.object({ guest: z.string(), translator: z.string() }) });
-const CardsSchema = z.object({ plugs: z.array(PlugSchema), taps: z.array(z.object({ name: z.string(), bridge: z.string() })) });
+const CardsSchema = z.object({
+  plugs: z.array(PlugSchema),
+  taps: z.array(z.object({ name: z.string(), bridge: z.string() })),
+});
 type Cards = z.infer<typeof CardsSchema>;
 type Counters = { readonly receivedBytes: number; readonly sentBytes: number };
 
@@ -75,13 +78,15 @@ export const openNetworks = async (here: NetworksHere, { qemuVersion, forwarding
   /** Stops waiting when the VM's cards are released or replaced. */
   const plugInWhenListening = async (id: string, own: Cards): Promise<void> => {
     await keeper.look(signal);
-    const isListening = () => own.plugs.every(({ sockets }) => Object.values(sockets).every((socket) => existsSync(socket)));
+    const isListening = () =>
+      own.plugs.every(({ sockets }) => Object.values(sockets).every((socket) => existsSync(socket)));
     while (cards.of(id) === own && !isListening()) await clock.sleep(SOCKET_POLL_MS, signal);
     if (cards.of(id) === own) await plugIn();
   };
 
   /** Also what brings back a switch that was killed, and a tap that lost its bridge. */
-  const tend = () => Promise.all([cards.hasPlugs() ? plugIn().catch(warn) : null, cards.taps().length > 0 ? sweep().catch(warn) : null]);
+  const tend = () =>
+    Promise.all([cards.hasPlugs() ? plugIn().catch(warn) : null, cards.taps().length > 0 ? sweep().catch(warn) : null]);
   let counted = { atMs: clock.monotonic(), all: tend() };
 
   here.handle(networkCalls.bridges, async (_, run) => ({ bridges: await taps.bridges(run.signal) }));
@@ -114,9 +119,19 @@ export const openNetworks = async (here: NetworksHere, { qemuVersion, forwarding
       const planned = spec.nics.map((nic, index) => {
         const device = ['-device', `virtio-net-pci,netdev=net${index},mac=${nic.mac},romfile=`];
         const { bridge } = nic.network;
-        if (bridge === null) return { ...planNat(spec, nic, { index, dir: runDir, forwardAddress: forwarding.forward_address }), device, tap: null };
+        if (bridge === null)
+          return {
+            ...planNat(spec, nic, { index, dir: runDir, forwardAddress: forwarding.forward_address }),
+            device,
+            tap: null,
+          };
         const name = taps.nameOf(spec.id, index);
-        return { args: ['-netdev', `tap,id=net${index},ifname=${name},script=no,downscript=no`], device, tap: { name, bridge }, plug: null };
+        return {
+          args: ['-netdev', `tap,id=net${index},ifname=${name},script=no,downscript=no`],
+          device,
+          tap: { name, bridge },
+          plug: null,
+        };
       });
       const own = { plugs: planned.flatMap(({ plug }) => plug ?? []), taps: planned.flatMap(({ tap }) => tap ?? []) };
       // A QEMU that was killed leaves its sockets behind.
@@ -138,7 +153,10 @@ export const openNetworks = async (here: NetworksHere, { qemuVersion, forwarding
       if (clock.monotonic() - counted.atMs > COUNTED_MS) counted = { atMs: clock.monotonic(), all: tend() };
       const [ofSwitch, ofTaps] = await counted.all;
       const names = cards.of(id)?.taps.map(({ name }) => name) ?? [];
-      const own = [...(ofSwitch?.ports ?? []).filter(({ vm }) => vm === id), ...(ofTaps ?? []).filter(({ name }) => names.includes(name))];
+      const own = [
+        ...(ofSwitch?.ports ?? []).filter(({ vm }) => vm === id),
+        ...(ofTaps ?? []).filter(({ name }) => names.includes(name)),
+      ];
       const sumOf = (key: keyof Counters) => own.reduce((sum, one) => sum + one[key], 0);
       return { receivedBytes: sumOf('receivedBytes'), sentBytes: sumOf('sentBytes') };
     },

@@ -33,7 +33,9 @@ export const writeForSwitch = (path: string, text: string): void => {
  * A socket that QEMU has not created yet is skipped.
  */
 export const linkSockets = (dir: string, plugs: readonly Linkable[]): void => {
-  const wanted = plugs.flatMap((plug) => Object.values(plug.sockets).map((socket) => ({ socket, link: join(dir, linkOf(plug, socket)) })));
+  const wanted = plugs.flatMap((plug) =>
+    Object.values(plug.sockets).map((socket) => ({ socket, link: join(dir, linkOf(plug, socket)) })),
+  );
   const links = new Set(wanted.map(({ link }) => link));
   const ports = join(dir, SWITCH_FILES.ports);
   for (const name of readdirSync(ports)) if (!links.has(join(ports, name))) rmSync(join(ports, name));

@@ -12,7 +12,14 @@ import type { GuestFilter } from '@quorate/core/compute/network-rules';
 import { askingPortOf, type Card, wayOf } from './frames';
 
 /** In the directory of networks, which is the switch's working directory. */
-export const SWITCH_FILES = { cards: 'cards', ports: 'ports', filter: 'filter.json', socket: 'switch.sock', program: 'switch.mjs', log: 'switch.log' } as const;
+export const SWITCH_FILES = {
+  cards: 'cards',
+  ports: 'ports',
+  filter: 'filter.json',
+  socket: 'switch.sock',
+  program: 'switch.mjs',
+  log: 'switch.log',
+} as const;
 
 /** What the agent leaves in `cards`, a list for each machine. `sockets`: absolute paths. */
 export type Plug = Pick<Card, 'address' | 'base' | 'top' | 'gateway' | 'dns'> & {
@@ -23,7 +30,8 @@ export type Plug = Pick<Card, 'address' | 'base' | 'top' | 'gateway' | 'dns'> & 
 };
 
 /** The hard link, relative to the switch's directory, through which the switch reaches one of a plug's sockets. */
-export const linkOf = ({ vm }: Pick<Plug, 'vm'>, socket: string): string => `${SWITCH_FILES.ports}/${vm}-${basename(socket)}`;
+export const linkOf = ({ vm }: Pick<Plug, 'vm'>, socket: string): string =>
+  `${SWITCH_FILES.ports}/${vm}-${basename(socket)}`;
 
 /** What is waiting for a guest that is paused, or slow; more is dropped, as a cable would. */
 const MOST_WAITING_BYTES = 2 ** 20;
@@ -176,16 +184,22 @@ export const runSwitch = (uid: number | null, exit: () => void): void => {
     const plugs = readPlugs();
     if (plugs === null) exit();
     for (const [key, port] of ports) if (!plugs?.has(key) && ports.delete(key)) port.end();
-    for (const [key, plug] of plugs ?? []) if (!ports.has(key)) ports.set(key, startPort(plug, { lost: look, toNeighbours: (framed) => spread(plug, framed) }));
+    for (const [key, plug] of plugs ?? [])
+      if (!ports.has(key))
+        ports.set(key, startPort(plug, { lost: look, toNeighbours: (framed) => spread(plug, framed) }));
     const filter = readFilter();
     for (const { card, plug } of ports.values())
-      card.filter = filter && { blocked: filter.blocked, rules: filter.networks.find(({ network }) => network === plug.network)?.rules ?? [] };
+      card.filter = filter && {
+        blocked: filter.blocked,
+        rules: filter.networks.find(({ network }) => network === plug.network)?.rules ?? [],
+      };
     idle.refresh();
   };
   const spread = (from: Plug, framed: Buffer): void => {
     const isForAll = isMulticast(framed);
     for (const { plug, mac, deliver } of ports.values())
-      if (plug !== from && plug.network === from.network && (isForAll || mac.compare(framed, 4, 10) === 0)) deliver(framed);
+      if (plug !== from && plug.network === from.network && (isForAll || mac.compare(framed, 4, 10) === 0))
+        deliver(framed);
   };
   const idle = setTimeout(() => ([...ports.values()].some(({ isUp }) => isUp()) ? idle.refresh() : exit()), IDLE_MS);
   createServer((socket) => {
@@ -193,7 +207,12 @@ export const runSwitch = (uid: number | null, exit: () => void): void => {
     socket.once('data', (wish) => {
       if (wish.toString() === 'end') exit();
       look();
-      socket.end(JSON.stringify({ pid: process.pid, ports: [...ports.values()].map(({ plug, counted }) => ({ vm: plug.vm, ...counted })) }));
+      socket.end(
+        JSON.stringify({
+          pid: process.pid,
+          ports: [...ports.values()].map(({ plug, counted }) => ({ vm: plug.vm, ...counted })),
+        }),
+      );
     });
   }).listen(SWITCH_FILES.socket);
   if (uid !== null) becomeUser(uid);

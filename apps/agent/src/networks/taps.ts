@@ -1,8 +1,8 @@
 /** Cards on a bridge of the host: a tap for each, made by `ip`. A tap outlives its QEMU, so those that nobody needs are looked for. */
 import { createHash } from 'node:crypto';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
 import { exec } from '@quorate/kit/exec';
+import { z } from 'zod';
 import type { AgentHere } from '../here';
 
 const BytesSchema = z.object({ bytes: z.number() });
@@ -25,16 +25,21 @@ export const createTaps = ({ dir, searchPath }: Pick<AgentHere, 'dir' | 'searchP
   // A host may have several nodes, and each sweeps only its own.
   const prefix = `qt${hashed(dir, 4)}`;
 
-  const ip = async (args: readonly string[], { input = '', signal }: { readonly input?: string; readonly signal: AbortSignal }): Promise<string> => {
+  const ip = async (
+    args: readonly string[],
+    { input = '', signal }: { readonly input?: string; readonly signal: AbortSignal },
+  ): Promise<string> => {
     const env = { PATH: `${searchPath}:/usr/sbin:/sbin`, LC_ALL: 'C' };
-    const { code, stdout, stderr } = await exec('ip', args, { input, env, signal, maxBytes: 2 ** 24 }).catch((cause: unknown) => {
-      if (!isAppError(cause, 'UNSUPPORTED')) throw cause;
-      throw new AppError('NODE_UNSCHEDULABLE', {
-        message: 'bridge networks require the "ip" command, which is not installed on this node',
-        hint: 'Run "apt install iproute2" on the affected node.',
-        cause,
-      });
-    });
+    const { code, stdout, stderr } = await exec('ip', args, { input, env, signal, maxBytes: 2 ** 24 }).catch(
+      (cause: unknown) => {
+        if (!isAppError(cause, 'UNSUPPORTED')) throw cause;
+        throw new AppError('NODE_UNSCHEDULABLE', {
+          message: 'bridge networks require the "ip" command, which is not installed on this node',
+          hint: 'Run "apt install iproute2" on the affected node.',
+          cause,
+        });
+      },
+    );
     if (code === 0) return stdout;
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `failed to attach the VM to a bridge on this node: ${stderr.trim().split('\n')[0]}`,
@@ -44,7 +49,8 @@ export const createTaps = ({ dir, searchPath }: Pick<AgentHere, 'dir' | 'searchP
   const run = async (lines: readonly string[], signal: AbortSignal): Promise<void> => {
     if (lines.length > 0) await ip(['-batch', '-'], { input: `${lines.join('\n')}\n`, signal });
   };
-  const links = async (signal: AbortSignal) => LinksSchema.parse(JSON.parse(await ip(['-json', '-details', '-stats', 'link', 'show'], { signal })));
+  const links = async (signal: AbortSignal) =>
+    LinksSchema.parse(JSON.parse(await ip(['-json', '-details', '-stats', 'link', 'show'], { signal })));
   const isBridge = ({ linkinfo }: Link) => linkinfo?.info_kind === 'bridge';
 
   /** A bridge whose MAC nobody has set takes that of a port, and its host then drops off the network; and it takes the lowest MTU of them. */
@@ -56,7 +62,8 @@ export const createTaps = ({ dir, searchPath }: Pick<AgentHere, 'dir' | 'searchP
   return {
     nameOf: (vm: string, index: number): string => `${prefix}${hashed(vm, 8)}${index}`,
     /** None where `ip` is missing. */
-    bridges: async (signal: AbortSignal): Promise<string[]> => (await links(signal).catch(() => [])).filter(isBridge).map(({ ifname }) => ifname),
+    bridges: async (signal: AbortSignal): Promise<string[]> =>
+      (await links(signal).catch(() => [])).filter(isBridge).map(({ ifname }) => ifname),
     /** Anew; only our user may open them. Throws NODE_UNSCHEDULABLE. */
     make: async (taps: readonly Tap[], signal: AbortSignal): Promise<void> => {
       const found = await links(signal);
@@ -83,7 +90,11 @@ export const createTaps = ({ dir, searchPath }: Pick<AgentHere, 'dir' | 'searchP
         return master === undefined && bridge !== undefined ? joining(ifname, bridge) : [];
       });
       await run(lines, signal);
-      return own.map(({ ifname, stats64 }) => ({ name: ifname, receivedBytes: stats64?.tx.bytes ?? 0, sentBytes: stats64?.rx.bytes ?? 0 }));
+      return own.map(({ ifname, stats64 }) => ({
+        name: ifname,
+        receivedBytes: stats64?.tx.bytes ?? 0,
+        sentBytes: stats64?.rx.bytes ?? 0,
+      }));
     },
   };
 };

@@ -63,7 +63,8 @@ export const directoryPool = (pool: PoolPlace, { dir, nowMs, sinceMs, promised }
   const root = pool.path ?? join(dir, 'pools', pool.name);
   const pathOf = (name: string): string => join(root, name);
   const owner = async (): Promise<string | null> => (await readFileIfExists(pathOf(MARK)))?.trim() ?? null;
-  const told = <T>(work: () => Promise<T>): Promise<T> => work().catch((error: unknown) => Promise.reject(troubleOf(error, pool.name)));
+  const told = <T>(work: () => Promise<T>): Promise<T> =>
+    work().catch((error: unknown) => Promise.reject(troubleOf(error, pool.name)));
   const within = <T>(work: () => Promise<T>): Promise<T> =>
     told(async () => {
       if (pool.path === null) await mkdir(root, { recursive: true, mode: 0o700 });
@@ -89,7 +90,10 @@ export const directoryPool = (pool: PoolPlace, { dir, nowMs, sinceMs, promised }
   const scratch = async <T>(use: (path: string) => Promise<T>, needsBytes = 0): Promise<T> => {
     if (needsBytes > 0) await sweep();
     const { freeBytes, totalBytes } = await space();
-    const spare = pool.path === null ? Math.max(RESERVE_BYTES, Math.min(OWN_RESERVE.bytes, Math.floor(totalBytes * OWN_RESERVE.part))) : RESERVE_BYTES;
+    const spare =
+      pool.path === null
+        ? Math.max(RESERVE_BYTES, Math.min(OWN_RESERVE.bytes, Math.floor(totalBytes * OWN_RESERVE.part)))
+        : RESERVE_BYTES;
     const takes = needsBytes === 0 ? RESERVE_BYTES : needsBytes + spare + (promised.get(pool.name) ?? 0);
     if (freeBytes < takes)
       throw new AppError('POOL_FULL', {
@@ -109,7 +113,8 @@ export const directoryPool = (pool: PoolPlace, { dir, nowMs, sinceMs, promised }
     pathOf,
     mark: () =>
       told(async () => {
-        if (!(await unlessMissing(stat(root)))?.isDirectory()) throw new AppError('POOL_UNUSABLE', { message: `directory ${root} does not exist` });
+        if (!(await unlessMissing(stat(root)))?.isDirectory())
+          throw new AppError('POOL_UNUSABLE', { message: `directory ${root} does not exist` });
         const before = await owner();
         if (before !== null && before !== pool.name)
           throw new AppError('CONFLICT', {
@@ -117,12 +122,17 @@ export const directoryPool = (pool: PoolPlace, { dir, nowMs, sinceMs, promised }
             hint: `Choose another directory. If the pool that used this directory no longer exists, delete ${MARK} from the directory.`,
           });
         // Also one that is marked must take a file.
-        await (before === null ? writeFileAtomic(pathOf(MARK), `${pool.name}\n`, { mode: 0o644 }) : writeFile(pathOf(MARK), '', { flag: 'a' }));
+        await (before === null
+          ? writeFileAtomic(pathOf(MARK), `${pool.name}\n`, { mode: 0o644 })
+          : writeFile(pathOf(MARK), '', { flag: 'a' }));
         return before !== null;
       }),
     unmark: () => told(async () => ((await owner()) === pool.name ? removeFile(pathOf(MARK)) : undefined)),
     space: () => within(space),
-    names: () => within(async () => (await readdir(root, { withFileTypes: true })).flatMap((one) => (one.isDirectory() ? [] : [one.name])).sort()),
+    names: () =>
+      within(async () =>
+        (await readdir(root, { withFileTypes: true })).flatMap((one) => (one.isDirectory() ? [] : [one.name])).sort(),
+      ),
     lengthOf: (name) =>
       within(async () => {
         const found = await unlessMissing(lstat(pathOf(name)));
@@ -153,7 +163,8 @@ export const directoryPool = (pool: PoolPlace, { dir, nowMs, sinceMs, promised }
 
 const codeOf = (error: unknown): unknown => (error instanceof Error && 'code' in error ? error.code : null);
 
-const unlessMissing = <T>(found: Promise<T>): Promise<T | null> => found.catch((error: unknown) => (codeOf(error) === 'ENOENT' ? null : Promise.reject(error)));
+const unlessMissing = <T>(found: Promise<T>): Promise<T | null> =>
+  found.catch((error: unknown) => (codeOf(error) === 'ENOENT' ? null : Promise.reject(error)));
 
 /** A link cannot replace anything; a file system without links gets a look and a rename. */
 const giveName = async (from: string, to: string): Promise<void> => {
@@ -193,7 +204,12 @@ const describeFile = async (path: string, name: string): Promise<FoundVolume | n
 /** What the system refuses is a matter of the pool. */
 const troubleOf = (error: unknown, pool: string): unknown => {
   if (isAppError(error) || !(error instanceof Error) || !('syscall' in error)) return error;
-  if (codeOf(error) === 'ENOSPC' || codeOf(error) === 'EDQUOT') return new AppError('POOL_FULL', { message: `storage pool ${pool} is full`, cause: error });
-  const hint = 'The systemd unit restricts where Quorate can write. Use "systemctl edit" to add this directory to ReadWritePaths=, then restart the service.';
-  return new AppError('POOL_UNUSABLE', { message: `cannot use storage pool ${pool}: ${error.message}`, ...(codeOf(error) === 'EROFS' ? { hint } : {}) });
+  if (codeOf(error) === 'ENOSPC' || codeOf(error) === 'EDQUOT')
+    return new AppError('POOL_FULL', { message: `storage pool ${pool} is full`, cause: error });
+  const hint =
+    'The systemd unit restricts where Quorate can write. Use "systemctl edit" to add this directory to ReadWritePaths=, then restart the service.';
+  return new AppError('POOL_UNUSABLE', {
+    message: `cannot use storage pool ${pool}: ${error.message}`,
+    ...(codeOf(error) === 'EROFS' ? { hint } : {}),
+  });
 };

@@ -25,7 +25,12 @@ const AT_ONCE = 16;
 
 export const openPools = (here: PoolsHere) => {
   // The times of files are a little behind the clock.
-  const around = { dir: here.dir, nowMs: here.clock.now, sinceMs: here.clock.now() - 100, promised: new Map<string, number>() };
+  const around = {
+    dir: here.dir,
+    nowMs: here.clock.now,
+    sinceMs: here.clock.now() - 100,
+    promised: new Map<string, number>(),
+  };
   const driverOf = (pool: PoolPlace): PoolDriver => DRIVERS[pool.type](pool, around);
   const tool = createDiskTool(here.searchPath);
   const hands = { driverOf, tool };
@@ -92,12 +97,18 @@ const handlePools = ({ handle, serve }: PoolsHere, { driverOf, tool }: Hands): v
     await driverOf(pool).unmark();
     return {};
   });
-  handle(poolCalls.space, async ({ pool }) => ({ ...(await driverOf(pool).space()), volumes: (await driverOf(pool).names()).filter(isFinished).length }));
+  handle(poolCalls.space, async ({ pool }) => ({
+    ...(await driverOf(pool).space()),
+    volumes: (await driverOf(pool).names()).filter(isFinished).length,
+  }));
   handle(poolCalls.list, async ({ pool }, { signal }) => {
     const driver = driverOf(pool);
     await driver.sweep();
     const names = (await driver.names()).filter(isFinished);
-    return { volumes: await describeAll(driver, names.slice(0, VOLUMES_MAX), signal), isComplete: names.length <= VOLUMES_MAX };
+    return {
+      volumes: await describeAll(driver, names.slice(0, VOLUMES_MAX), signal),
+      isComplete: names.length <= VOLUMES_MAX,
+    };
   });
   const prefixOf = (trial: string): string => `.quorate-trial-${trial}-`;
   serve(poolStreams.trial, async ({ pool, trial, part }, signal) => {
@@ -128,29 +139,46 @@ const handlePools = ({ handle, serve }: PoolsHere, { driverOf, tool }: Hands): v
           message: `this node cannot read files that another node wrote to storage pool ${pool.name}`,
           hint: 'Run Quorate with the same user ID (UID) on all nodes that share the pool.',
         });
-      seen.push({ part: Number(name.slice(prefixOf(trial).length)), isLocked: await tool.isLocked({ path: driver.pathOf(name), format: 'qcow2' }, signal) });
+      seen.push({
+        part: Number(name.slice(prefixOf(trial).length)),
+        isLocked: await tool.isLocked({ path: driver.pathOf(name), format: 'qcow2' }, signal),
+      });
     }
     return { seen };
   });
 };
 
-const describeAll = async (driver: PoolDriver, names: readonly string[], signal: AbortSignal): Promise<FoundVolume[]> => {
+const describeAll = async (
+  driver: PoolDriver,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<FoundVolume[]> => {
   const found: FoundVolume[] = [];
   for (let at = 0; at < names.length; at += AT_ONCE) {
     signal.throwIfAborted();
-    for (const one of await Promise.all(names.slice(at, at + AT_ONCE).map(driver.describe))) if (one !== null) found.push(one);
+    for (const one of await Promise.all(names.slice(at, at + AT_ONCE).map(driver.describe)))
+      if (one !== null) found.push(one);
   }
   return found;
 };
 
-const copy = async ({ driverOf, tool }: Hands, { from, to }: { readonly from: Volume; readonly to: Volume }, { signal, progress }: Run) => {
+const copy = async (
+  { driverOf, tool }: Hands,
+  { from, to }: { readonly from: Volume; readonly to: Volume },
+  { signal, progress }: Run,
+) => {
   const source = driverOf(from.pool);
   const fill = async (path: string): Promise<void> => {
     if ((await source.lengthOf(from.name)) === null)
-      throw new AppError('NOT_FOUND', { message: `volume ${from.name} does not exist in storage pool ${from.pool.name}` });
+      throw new AppError('NOT_FOUND', {
+        message: `volume ${from.name} does not exist in storage pool ${from.pool.name}`,
+      });
     const base = await requireHarmless({ ...from, path: source.pathOf(from.name) });
     const onPercent = (percent: number) => progress({ percent, words: `copying ${from.name}` });
-    await tool.convert({ from: { path: source.pathOf(from.name), format: from.format }, to: { path, format: to.format }, base }, { signal, onPercent });
+    await tool.convert(
+      { from: { path: source.pathOf(from.name), format: from.format }, to: { path, format: to.format }, base },
+      { signal, onPercent },
+    );
   };
   await driverOf(to.pool).make(to.name, fill, (await source.describe(from.name))?.sizeBytes);
   return {};

@@ -9,9 +9,9 @@ import type { PoolPlace, Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { legacyErrorCode } from '@quorate/core/versions/legacy-names';
-import type { z } from 'zod';
 import { flawOfAlone, requireHarmless } from '@quorate/qemu/disk-header';
 import type { DiskTool } from '@quorate/qemu/disk-tool';
+import type { z } from 'zod';
 import type { AgentHere } from '../here';
 import type { PoolDriver } from './directory';
 
@@ -36,22 +36,34 @@ export const serveVolumes = ({ serve }: Pick<AgentHere, 'serve'>, deps: StreamsD
   serve(volumeStreams.read, async ({ volume, sizeBytes }, signal) => {
     const driver = deps.driverOf(volume.pool);
     const length = await driver.lengthOf(volume.name);
-    if (length === null) throw new AppError('NOT_FOUND', { message: `volume ${volume.name} does not exist in storage pool ${volume.pool.name}` });
+    if (length === null)
+      throw new AppError('NOT_FOUND', {
+        message: `volume ${volume.name} does not exist in storage pool ${volume.pool.name}`,
+      });
     if (length !== sizeBytes)
-      throw new AppError('FILE_CORRUPT', { message: `volume ${volume.name} has the wrong size (${length} bytes instead of ${sizeBytes})` });
+      throw new AppError('FILE_CORRUPT', {
+        message: `volume ${volume.name} has the wrong size (${length} bytes instead of ${sizeBytes})`,
+      });
     await deps.requireIdle(volume, signal);
     const file = await open(driver.pathOf(volume.name), constants.O_RDONLY | constants.O_NOFOLLOW);
     const { stream, input, output } = duplexOf();
     input.resume();
     // A failure cuts the stream: the other end misses the digest.
-    pipeline(withDigest(addAbortSignal(signal, file.createReadStream({ highWaterMark: PIECE_BYTES }))), output, () => undefined);
+    pipeline(
+      withDigest(addAbortSignal(signal, file.createReadStream({ highWaterMark: PIECE_BYTES }))),
+      output,
+      () => undefined,
+    );
     return stream;
   });
   serve(volumeStreams.write, async (wanted, signal) => {
     const { stream, input, output } = duplexOf();
     const answer = (error: Pick<AppError, 'code' | 'message'> | null): void => {
       input.resume();
-      if (!output.destroyed) output.end(`${JSON.stringify({ error: error && { code: legacyErrorCode(error.code), message: error.message } })}\n`);
+      if (!output.destroyed)
+        output.end(
+          `${JSON.stringify({ error: error && { code: legacyErrorCode(error.code), message: error.message } })}\n`,
+        );
     };
     write(deps, { ...wanted, content: input.iterator({ destroyOnReturn: false }) }, signal).then(
       () => answer(null),
@@ -74,7 +86,11 @@ const withDigest = async function* (content: AsyncIterable<Buffer>): AsyncGenera
   yield hash.digest();
 };
 
-const write = async ({ driverOf, tool }: StreamsDeps, wanted: Written & { readonly content: AsyncIterable<Buffer> }, signal: AbortSignal): Promise<void> => {
+const write = async (
+  { driverOf, tool }: StreamsDeps,
+  wanted: Written & { readonly content: AsyncIterable<Buffer> },
+  signal: AbortSignal,
+): Promise<void> => {
   const { volume, sizeBytes, as } = wanted;
   const driver = driverOf(volume.pool);
   const fill = async (path: string): Promise<void> => {
@@ -90,11 +106,18 @@ const write = async ({ driverOf, tool }: StreamsDeps, wanted: Written & { readon
     if (flaw !== null) throw new AppError('IMAGE_INVALID', { message: `${volume.name} ${flaw}` });
   };
   if (as === 'sample') return driver.scratch(fill, sizeBytes);
-  return driver.make(volume.name, (path) => fill(path).then(() => (as === 'image' ? chmod(path, 0o400) : undefined)), sizeBytes);
+  return driver.make(
+    volume.name,
+    (path) => fill(path).then(() => (as === 'image' ? chmod(path, 0o400) : undefined)),
+    sizeBytes,
+  );
 };
 
 /** What is all zero is left out: it takes no room. */
-const takeIn = async (file: FileHandle, { volume, sizeBytes, content }: Written & { readonly content: AsyncIterable<Buffer> }): Promise<void> => {
+const takeIn = async (
+  file: FileHandle,
+  { volume, sizeBytes, content }: Written & { readonly content: AsyncIterable<Buffer> },
+): Promise<void> => {
   const hash = createHash('sha256');
   let at = 0;
   let digest = Buffer.alloc(0);
@@ -102,7 +125,8 @@ const takeIn = async (file: FileHandle, { volume, sizeBytes, content }: Written 
     const data = piece.subarray(0, sizeBytes - at);
     hash.update(data);
     const isZero = data[0] === 0 && data.subarray(1).equals(data.subarray(0, -1));
-    for (let done = 0; !isZero && done < data.length; ) done += (await file.write(data, done, data.length - done, at + done)).bytesWritten;
+    for (let done = 0; !isZero && done < data.length; )
+      done += (await file.write(data, done, data.length - done, at + done)).bytesWritten;
     at += data.length;
     digest = Buffer.concat([digest, piece.subarray(data.length)]);
     if (digest.length >= DIGEST_BYTES) break;
@@ -112,6 +136,8 @@ const takeIn = async (file: FileHandle, { volume, sizeBytes, content }: Written 
       message: `the transfer of volume ${volume.name} was interrupted after ${formatBytes(at)} of ${formatBytes(sizeBytes)}`,
     });
   if (!digest.equals(hash.digest()))
-    throw new AppError('FILE_CORRUPT', { message: `the received copy of volume ${volume.name} does not match its SHA-256 checksum` });
+    throw new AppError('FILE_CORRUPT', {
+      message: `the received copy of volume ${volume.name} does not match its SHA-256 checksum`,
+    });
   await file.truncate(sizeBytes);
 };

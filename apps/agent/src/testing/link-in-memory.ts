@@ -36,12 +36,17 @@ export const linkInMemory = ({ node = 'n1', clock = systemClock, searchPath = te
   const { handle, serve, answer } = createSwitchboard({ clock, logger: silentLogger, signal });
   const dial = (): Wire => {
     const [near, far] = socketPair();
-    const dialled = openWire(near, { hasDialled: true, serve: answer, broken: () => new AppError('DAEMON_UNREACHABLE', { message: 'the link is broken' }) });
+    const dialled = openWire(near, {
+      hasDialled: true,
+      serve: answer,
+      broken: () => new AppError('DAEMON_UNREACHABLE', { message: 'the link is broken' }),
+    });
     replica.attach(node, far);
     return dialled;
   };
   let wire = dial();
-  const ask: AgentHere['ask'] = async ({ name, output }, input, at) => parseMessage(output, await wire.request({ name, input }, { signal: at }), name);
+  const ask: AgentHere['ask'] = async ({ name, output }, input, at) =>
+    parseMessage(output, await wire.request({ name, input }, { signal: at }), name);
   const here: AgentHere = { dir, searchPath, logger: silentLogger, clock, signal, closer, handle, serve, ask };
   return {
     here,

@@ -7,11 +7,11 @@ import { join } from 'node:path';
 import type { NodeCall } from '@quorate/core/compute/link';
 import type { VmSpec, VmStatus, Volume } from '@quorate/core/compute/vm';
 import { vmAsks, vmCalls, vmStreams } from '@quorate/core/compute/vm-calls';
-import { expect, onTestFinished } from 'vitest';
-import type { z } from 'zod';
 import { detachedLauncher } from '@quorate/qemu/launcher';
 import { qemuHere } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING, tinyGuestImage } from '@quorate/qemu/tiny-guest';
+import { expect, onTestFinished } from 'vitest';
+import type { z } from 'zod';
 import type { AgentHere } from '../here';
 import type { MachineNeeds } from '../vms/needs';
 import { type Machines, openMachines } from '../vms/open';
@@ -45,7 +45,10 @@ export const killQemusBelow = (dir: string): void => {
 };
 
 /** Its directory has a comma in its name, and is deeper than the address of a socket is long. All of it goes with the test. */
-export const openTestNode = async (given: Partial<MachineNeeds> = {}, openMore?: (here: AgentHere, machines: Machines) => Promise<void>) => {
+export const openTestNode = async (
+  given: Partial<MachineNeeds> = {},
+  openMore?: (here: AgentHere, machines: Machines) => Promise<void>,
+) => {
   const root = mkdtempSync(join(tmpdir(), 'quorate-machines-'));
   const dir = join(root, `a,b $c %d ${'deep'.repeat(25)}`);
   const pathOf = ({ pool, name }: Volume): string => join(dir, pool.name, name);
@@ -87,7 +90,8 @@ export const openTestNode = async (given: Partial<MachineNeeds> = {}, openMore?:
 
   const call = <I extends z.ZodType, O extends z.ZodType>(what: NodeCall<I, O>, input: z.input<I>, at = signal) =>
     link.links.call({ node: link.node, call: what }, input, { signal: at });
-  const status = async ({ id }: { readonly id: string }) => (await call(vmCalls.list, {})).vms.find((one) => one.id === id);
+  const status = async ({ id }: { readonly id: string }) =>
+    (await call(vmCalls.list, {})).vms.find((one) => one.id === id);
 
   /** A machine whose disk is made, and that the node does not know yet. */
   const make = (change: Partial<VmSpec> = {}, pool = 'local') => {
@@ -98,11 +102,13 @@ export const openTestNode = async (given: Partial<MachineNeeds> = {}, openMore?:
     execFileSync(qemuHere?.img ?? '', ['create', '-q', '-f', 'qcow2', '-F', 'raw', '-b', BASE, disk]);
     return { id: spec.id, fence: '1', spec, disk, dir: join(dir, 'machines', spec.id) };
   };
-  const serial = async ({ id }: { readonly id: string }) => consoleOn(await link.links.open({ node: link.node, stream: vmStreams.serial }, { id }, signal));
+  const serial = async ({ id }: { readonly id: string }) =>
+    consoleOn(await link.links.open({ node: link.node, stream: vmStreams.serial }, { id }, signal));
 
   return {
     ...{ dir, told, connected, call, status, make, serial },
-    screen: ({ id }: { readonly id: string }) => link.links.open({ node: link.node, stream: vmStreams.screen }, { id }, signal),
+    screen: ({ id }: { readonly id: string }) =>
+      link.links.open({ node: link.node, stream: vmStreams.screen }, { id }, signal),
     /** Made, started, and greeting on its console. */
     boot: async (change: Partial<VmSpec> = {}, pool = 'local') => {
       const vm = make(change, pool);
@@ -111,7 +117,8 @@ export const openTestNode = async (given: Partial<MachineNeeds> = {}, openMore?:
       await terminal.shows(TINY_GREETING);
       return { ...vm, pid: pid ?? Number.NaN, terminal };
     },
-    becomes: (vm: { readonly id: string }, state: string) => expect.poll(async () => (await status(vm))?.state).toBe(state),
+    becomes: (vm: { readonly id: string }, state: string) =>
+      expect.poll(async () => (await status(vm))?.state).toBe(state),
     /** The agent ends, and another one begins. */
     restart: async (meanwhile: () => unknown = () => undefined): Promise<void> => {
       await link.close();
@@ -125,7 +132,16 @@ const specOf = (change: Partial<VmSpec>, pool: string): VmSpec => {
   const id = randomUUID();
   const volume = { pool: { name: pool, type: 'dir', path: null }, name: `${id}.qcow2`, format: 'qcow2' } as const;
   const disks = [{ volume, sizeBytes: 2 ** 20, image: 'tiny' }];
-  const rest = { iso: null, seed: null, nics: [], ha: false, startOrder: 100, snapshots: [], createdAt: '2026-01-01T00:00:00.000Z', createdBy: 'a test' };
+  const rest = {
+    iso: null,
+    seed: null,
+    nics: [],
+    ha: false,
+    startOrder: 100,
+    snapshots: [],
+    createdAt: '2026-01-01T00:00:00.000Z',
+    createdBy: 'a test',
+  };
   return { id, name: 'tiny', cpus: 1, memoryBytes: 16 * 2 ** 20, disks, ...rest, ...change };
 };
 

@@ -41,7 +41,8 @@ export const reportingFullPool = async <T>(vm: Vm, operation: () => Promise<T>):
   } catch (error) {
     if (!isAppError(error, 'QEMU_FAILED')) throw error;
     for (const { volume } of vm.record.spec.disks)
-      if (await isPoolFull(vm, volume).catch(() => false)) throw poolFullError(vm, `storage pool ${volume.pool.name} is full: ${error.message}`);
+      if (await isPoolFull(vm, volume).catch(() => false))
+        throw poolFullError(vm, `storage pool ${volume.pool.name} is full: ${error.message}`);
     throw error;
   }
 };

@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import type { ProcessState, VmSpec, VmStatus } from '@quorate/core/compute/vm';
 import { vmAsks } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { createOneAtATime } from '@quorate/kit/one-at-a-time';
 import { FILES, isSameMachine } from '@quorate/qemu/arguments';
@@ -13,6 +12,7 @@ import { describeExit, logSize } from '@quorate/qemu/exit-report';
 import { connectMonitor, isAlive, isGoneWithin, memoryBytesOf, type QemuProcess, usageOf } from '@quorate/qemu/process';
 import type { Qmp } from '@quorate/qemu/qmp';
 import { createSerial, type Serial } from '@quorate/qemu/serial';
+import { z } from 'zod';
 import { reserveSpace, usingReservedSpace } from './full-pool';
 import type { Surroundings } from './needs';
 import type { MachineRecord } from './record';
@@ -90,18 +90,29 @@ export class Machine {
     const { spec, state, since, detail, move } = this.record;
     const shown = move === null ? (this.passing ?? state) : 'migrating';
     const isRestartNeeded = this.live !== null && !isSameMachine(this.live.run.spec, spec);
-    return { id: spec.id, state: shown, since, pid: this.live?.process.pid ?? null, detail: shown === state ? detail : null, isRestartNeeded };
+    return {
+      id: spec.id,
+      state: shown,
+      since,
+      pid: this.live?.process.pid ?? null,
+      detail: shown === state ? detail : null,
+      isRestartNeeded,
+    };
   }
 
   /** Throws VM_STATE, saying what it is and what `wish` takes. */
   refuse(wish: string): never {
-    throw new AppError('VM_STATE', { message: `VM ${this.record.spec.name} is in the ${this.status().state} state: ${wish}` });
+    throw new AppError('VM_STATE', {
+      message: `VM ${this.record.spec.name} is in the ${this.status().state} state: ${wish}`,
+    });
   }
 
   /** Throws JOB_LEASE_LOST for a fence below the highest. */
   admit(fence: string): void {
     if (BigInt(fence) < BigInt(this.record.fence))
-      throw new AppError('JOB_LEASE_LOST', { message: `a newer job attempt has already modified VM ${this.record.spec.name}` });
+      throw new AppError('JOB_LEASE_LOST', {
+        message: `a newer job attempt has already modified VM ${this.record.spec.name}`,
+      });
     if (fence !== this.record.fence) this.record = { ...this.record, fence };
   }
 
@@ -131,7 +142,8 @@ export class Machine {
 
   /** Ends what works on it now, and what waits to. */
   interrupt(why: string): void {
-    for (const one of this.pending) one.abort(new AppError('CANCELLED', { message: `VM ${this.record.spec.name} ${why}` }));
+    for (const one of this.pending)
+      one.abort(new AppError('CANCELLED', { message: `VM ${this.record.spec.name} ${why}` }));
   }
 
   /** Changes the record, on disk too; when that fails it is as it was. */
@@ -149,7 +161,9 @@ export class Machine {
   /** Changes the record, and writes it if that can be done: a full disk must not keep a machine from being stopped. */
   async note(change?: Partial<MachineRecord>): Promise<void> {
     if (change !== undefined) this.record = { ...this.record, ...change };
-    await this.write({ mayCreate: false }).catch((err: unknown) => this.around.logger.warn({ vm: this.record.spec.name, err }, 'failed to save the VM state'));
+    await this.write({ mayCreate: false }).catch((err: unknown) =>
+      this.around.logger.warn({ vm: this.record.spec.name, err }, 'failed to save the VM state'),
+    );
   }
 
   private write({ mayCreate }: { readonly mayCreate: boolean }): Promise<void> {
@@ -217,7 +231,16 @@ export class Machine {
 
   /** Follows a process until it is gone. Resolves once its monitor is connected, which proves nothing yet; to null when it ended first. */
   follow(process: QemuProcess, run: Live['run']): Promise<Qmp | null> {
-    const live: Live = { process, run, samples: createSamples(), over: new AbortController(), qmp: null, aliveAtBytes: null, asked: null, gone: null };
+    const live: Live = {
+      process,
+      run,
+      samples: createSamples(),
+      over: new AbortController(),
+      qmp: null,
+      aliveAtBytes: null,
+      asked: null,
+      gone: null,
+    };
     this.live = live;
     const connect = async (): Promise<Qmp | null> => {
       const qmp = await connectMonitor(this.dir, process, live.over.signal).catch(() => null);
@@ -238,28 +261,41 @@ export class Machine {
   }
 
   lookSoon(): void {
-    void this.look().catch((err: unknown) => this.around.logger.debug({ vm: this.record.spec.name, err }, 'failed to query the VM status'));
+    void this.look().catch((err: unknown) =>
+      this.around.logger.debug({ vm: this.record.spec.name, err }, 'failed to query the VM status'),
+    );
   }
 
   /** Asks the process what it does, and resolves to QEMU's word for it. Events only say when to ask: they are lost while nobody listens, and have many causes. */
   async look(signal: AbortSignal = NEVER): Promise<string> {
     const { live } = this;
     const qmp = this.monitor('the QEMU process is not running');
-    const { status } = StatusSchema.parse(await qmp.run('query-status', {}, { timeoutMs: null, ...(signal === NEVER ? {} : { signal }) }));
-    const seen = status === 'io-error' ? await this.diskTrouble(qmp) : { state: STATES[status], isNews: STATES[status] === 'panicked' };
+    const { status } = StatusSchema.parse(
+      await qmp.run('query-status', {}, { timeoutMs: null, ...(signal === NEVER ? {} : { signal }) }),
+    );
+    const seen =
+      status === 'io-error'
+        ? await this.diskTrouble(qmp)
+        : { state: STATES[status], isNews: STATES[status] === 'panicked' };
     if (live === null || this.live !== live || live.gone !== null) return status;
     if (this.passing === 'unresponsive') this.passing = null;
     if (status === 'shutdown') await this.end(live.asked ?? { state: 'powered-off', isNews: true });
-    else if (seen.state !== undefined && seen.state !== this.record.state) await this.become({ ...seen, state: seen.state });
+    else if (seen.state !== undefined && seen.state !== this.record.state)
+      await this.become({ ...seen, state: seen.state });
     return status;
   }
 
   private async diskTrouble(qmp: Qmp): Promise<Seen> {
     const { index, isFull } = await failedDisk(qmp);
     const volume = this.live?.run.spec.disks[index]?.volume;
-    if (volume === undefined) return { state: 'io-error', detail: "one of the VM's files cannot be read", isNews: true };
+    if (volume === undefined)
+      return { state: 'io-error', detail: "one of the VM's files cannot be read", isNews: true };
     if (isFull) return { state: 'out-of-space', detail: `storage pool ${volume.pool.name} is full`, isNews: true };
-    return { state: 'io-error', detail: `I/O error on volume ${volume.name} in storage pool ${volume.pool.name}`, isNews: true };
+    return {
+      state: 'io-error',
+      detail: `I/O error on volume ${volume.name} in storage pool ${volume.pool.name}`,
+      isNews: true,
+    };
   }
 
   /** Takes a sample now and then, until its process is gone. That is also how one is found out that has frozen. */
@@ -267,7 +303,8 @@ export class Machine {
     const { live } = this;
     if (live === null) return;
     const { clock, logger } = this.around;
-    const missed = (err: unknown): void => logger.debug({ vm: this.record.spec.name, err }, 'failed to collect VM metrics');
+    const missed = (err: unknown): void =>
+      logger.debug({ vm: this.record.spec.name, err }, 'failed to collect VM metrics');
     let sampling: Promise<void> | null = null;
     const all = async (): Promise<void> => {
       for (;;) {
@@ -280,7 +317,10 @@ export class Machine {
               sampling = null;
             });
         // All machines at the same moment: the agent wakes once, and asks its networks once.
-        await clock.sleep(SAMPLE_EVERY_MS * 1.5 - ((clock.monotonic() + SAMPLE_EVERY_MS / 2) % SAMPLE_EVERY_MS), live.over.signal);
+        await clock.sleep(
+          SAMPLE_EVERY_MS * 1.5 - ((clock.monotonic() + SAMPLE_EVERY_MS / 2) % SAMPLE_EVERY_MS),
+          live.over.signal,
+        );
       }
     };
     void all().catch(() => undefined);
@@ -299,7 +339,14 @@ export class Machine {
     if (this.passing === 'unresponsive') this.lookSoon();
     const { receivedBytes, sentBytes } = await networks.counters(live.run.spec);
     const usage = usageOf(live.process);
-    if (usage !== null) live.samples.add({ atMs: clock.now(), ...usage, ...disks, networkReceivedBytes: receivedBytes, networkSentBytes: sentBytes });
+    if (usage !== null)
+      live.samples.add({
+        atMs: clock.now(),
+        ...usage,
+        ...disks,
+        networkReceivedBytes: receivedBytes,
+        networkSentBytes: sentBytes,
+      });
   }
 
   /** If QEMU still answers, records that the lines in its log so far did not end it. Never rejects. */
@@ -335,14 +382,22 @@ export class Machine {
   async untilGone(signal: AbortSignal): Promise<void> {
     const { live } = this;
     if (live === null) return;
-    if (!live.over.signal.aborted) await raceAbort(new Promise((resolve) => live.over.signal.addEventListener('abort', resolve, { once: true })), signal);
+    if (!live.over.signal.aborted)
+      await raceAbort(
+        new Promise((resolve) => live.over.signal.addEventListener('abort', resolve, { once: true })),
+        signal,
+      );
     await live.gone;
   }
 
   private bury(live: Live): Promise<void> {
     live.gone ??= (async () => {
       // A start that fails is told to whoever asked for it, and is no news.
-      const seen = live.asked ?? (this.passing === 'starting' ? { state: 'stopped' as const } : await this.death(live.run.name, live.aliveAtBytes));
+      const seen =
+        live.asked ??
+        (this.passing === 'starting'
+          ? { state: 'stopped' as const }
+          : await this.death(live.run.name, live.aliveAtBytes));
       await this.release(live.run.spec);
       this.live = null;
       if (this.passing === 'unresponsive') this.passing = null;
@@ -360,7 +415,8 @@ export class Machine {
 
   /** Records that the run is over; but one that the host ended as it went down stays, and begins again after the boot. */
   async afterRun(seen: Seen): Promise<void> {
-    if (existsSync(join(this.dir, FILES.hostStops))) return this.become({ state: 'stopped', detail: 'the VM was stopped because its node shut down' });
+    if (existsSync(join(this.dir, FILES.hostStops)))
+      return this.become({ state: 'stopped', detail: 'the VM was stopped because its node shut down' });
     await this.become(seen, { run: null });
   }
 
@@ -377,7 +433,9 @@ export class Machine {
       },
     ];
     for (const step of steps)
-      await (async () => step())().catch((err: unknown) => logger.warn({ vm: spec.name, err }, 'failed to clean up after the VM stopped'));
+      await (async () => step())().catch((err: unknown) =>
+        logger.warn({ vm: spec.name, err }, 'failed to clean up after the VM stopped'),
+      );
   }
 
   /** The agent ends; the process goes on. */

@@ -3,10 +3,16 @@ import { chmodSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { join } from 'node:path';
 import { Duplex, PassThrough } from 'node:stream';
-import { MIGRATION_PROTOCOL, type MoveMark, type MoveVerdict, moveAsks, moveCalls, moveStreams } from '@quorate/core/compute/move-calls';
+import {
+  MIGRATION_PROTOCOL,
+  type MoveMark,
+  type MoveVerdict,
+  moveAsks,
+  moveCalls,
+  moveStreams,
+} from '@quorate/core/compute/move-calls';
 import { isAmong, isPausedByDisk, ownVolumesOf, type Volume } from '@quorate/core/compute/vm';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
-import type { z } from 'zod';
 import { withTimeout } from '@quorate/kit/abort';
 import { joinStreams } from '@quorate/kit/wire-stream';
 import { FILES } from '@quorate/qemu/arguments';
@@ -24,6 +30,7 @@ import {
 } from '@quorate/qemu/migration';
 import type { Qmp } from '@quorate/qemu/qmp';
 import { connectSocket, listenSocket } from '@quorate/qemu/sockets';
+import type { z } from 'zod';
 import type { AgentHere, Run } from '../here';
 import { releaseReservedSpace, reportingFullPool, reserveSpace } from './full-pool';
 import type { Machine } from './machine';
@@ -70,7 +77,9 @@ export const handleMoves = ({ handle, serve }: Here, around: Surroundings, table
       return {};
     }),
   );
-  handle(moveCalls.leave, (input, run) => change(input, run.signal, (machine, signal) => leave(machine, input, signal)));
+  handle(moveCalls.leave, (input, run) =>
+    change(input, run.signal, (machine, signal) => leave(machine, input, signal)),
+  );
   handle(moveCalls.prepare, (input, run) =>
     step(input, run, async (machine, signal) => {
       const { isRunning, isPaused, board, consoleLog } = input.luggage;
@@ -79,27 +88,44 @@ export const handleMoves = ({ handle, serve }: Here, around: Surroundings, table
       await machine.save({ move: move && { ...move, isRunning, isPaused } });
       writeFileSync(join(machine.dir, FILES.consoleLog), Buffer.from(consoleLog, 'base64'), { mode: 0o600 });
       if (board === null || machine.live !== null) return;
-      if (move?.savedMemory !== undefined) return loadSavedMemory(machine, { volume: move.savedMemory, board, memoryBytes }, signal);
+      if (move?.savedMemory !== undefined)
+        return loadSavedMemory(machine, { volume: move.savedMemory, board, memoryBytes }, signal);
       mkdirSync(join(machine.dir, EXPORT_DIR), { recursive: true });
       chmodSync(join(machine.dir, EXPORT_DIR), 0o777);
-      await launch(machine, spec, { signal, board, memoryBytes, isIncoming: true, andThen: (qmp) => expectGuest(qmp, input.disks) });
+      await launch(machine, spec, {
+        signal,
+        board,
+        memoryBytes,
+        isIncoming: true,
+        andThen: (qmp) => expectGuest(qmp, input.disks),
+      });
     }),
   );
   handle(moveCalls.mirror, (input, run) =>
     step(input, run, (machine, signal) =>
-      mirrorDisks(monitorOf(machine), { ...input, signal, onPercent: telling(run, 'copying disks while the VM is running') }),
+      mirrorDisks(monitorOf(machine), {
+        ...input,
+        signal,
+        onPercent: telling(run, 'copying disks while the VM is running'),
+      }),
     ),
   );
   handle(moveCalls.send, (input, run) =>
     step(input, run, async (machine, signal) => {
       const qmp = monitorOf(machine);
       // If the migration fails, `goOn` resumes the guest, also after a restart of the agent.
-      if (await mustPauseGuest(qmp, machine.processMemoryBytes())) await qmp.run('stop', {}, { signal, timeoutMs: null });
-      const words = (await machine.look(signal)) === 'running' ? 'transferring memory while the VM is running' : 'transferring memory while the VM is paused';
+      if (await mustPauseGuest(qmp, machine.processMemoryBytes()))
+        await qmp.run('stop', {}, { signal, timeoutMs: null });
+      const words =
+        (await machine.look(signal)) === 'running'
+          ? 'transferring memory while the VM is running'
+          : 'transferring memory while the VM is paused';
       await reportingFullPool(machine, () => sendGuest(qmp, { ...input, signal, onPercent: telling(run, words) }));
     }),
   );
-  handle(moveCalls.receive, (input, run) => step(input, run, (machine, signal) => receiveGuest(monitorOf(machine), { ...input, signal })));
+  handle(moveCalls.receive, (input, run) =>
+    step(input, run, (machine, signal) => receiveGuest(monitorOf(machine), { ...input, signal })),
+  );
   handle(moveCalls.settle, async ({ id }, { signal }) => {
     const machine = find(id);
     if (machine !== undefined) await settle(machine, signal);
@@ -121,13 +147,20 @@ export const handleMoves = ({ handle, serve }: Here, around: Surroundings, table
 };
 
 /** Marks the VM on the source node, and shuts the guest down unless its memory is migrated. */
-const leave = async (machine: Machine, { mark, isLive, waitMs, ...input }: z.output<typeof moveCalls.leave.input>, signal: AbortSignal) => {
+const leave = async (
+  machine: Machine,
+  { mark, isLive, waitMs, ...input }: z.output<typeof moveCalls.leave.input>,
+  signal: AbortSignal,
+) => {
   const { state } = machine.status();
   const { name } = machine.record.spec;
   const isRunning = machine.live !== null;
   if (isRunning && state !== 'running' && state !== 'paused' && !(isLive && isPausedByDisk(state)))
     machine.refuse('only a running, paused or stopped VM can be migrated');
-  const process = isRunning && isLive ? { board: await boardOf(monitorOf(machine)), memoryBytes: machine.processMemoryBytes() } : undefined;
+  const process =
+    isRunning && isLive
+      ? { board: await boardOf(monitorOf(machine)), memoryBytes: machine.processMemoryBytes() }
+      : undefined;
   // A 0.3.2 replica does not pass the size on, so the target would reject the memory. The next attempt may run on another replica.
   if (process !== undefined && process.memoryBytes !== (input.memoryBytes ?? machine.record.spec.memoryBytes))
     throw new AppError('NODE_UNSCHEDULABLE', {
@@ -139,9 +172,21 @@ const leave = async (machine: Machine, { mark, isLive, waitMs, ...input }: z.out
   await markAs(machine, { ...mark, isRunning, isPaused, savedProcess: mark.savedMemory && process }, {});
   // QEMU may need space to flush the disks.
   if (isPausedByDisk(state)) releaseReservedSpace(machine.dir);
-  if (isRunning && !isLive) await stop(machine, { waitMs, isForced: false, state }, AbortSignal.any([signal, undecided(machine, mark.attempt)]));
-  const pausesGuest = process !== undefined && state === 'running' && (await mustPauseGuest(monitorOf(machine), process.memoryBytes));
-  return { isRunning, isPaused, pausesGuest, board: process?.board ?? null, consoleLog: machine.serial.tail(LOG_TAKEN_BYTES).toString('base64') };
+  if (isRunning && !isLive)
+    await stop(
+      machine,
+      { waitMs, isForced: false, state },
+      AbortSignal.any([signal, undecided(machine, mark.attempt)]),
+    );
+  const pausesGuest =
+    process !== undefined && state === 'running' && (await mustPauseGuest(monitorOf(machine), process.memoryBytes));
+  return {
+    isRunning,
+    isPaused,
+    pausesGuest,
+    board: process?.board ?? null,
+    consoleLog: machine.serial.tail(LOG_TAKEN_BYTES).toString('base64'),
+  };
 };
 
 const endingWith = (signal: AbortSignal, stream: Duplex): Duplex => {
@@ -167,7 +212,9 @@ const awaitQemu = async (path: string): Promise<Duplex> => {
 /** Aborts when the move is decided. Throws JOB_LEASE_LOST for one that is, or that the machine is not marked for. */
 const undecided = (machine: Machine, attempt: string): AbortSignal => {
   if (machine.record.move?.attempt !== attempt || machine.moving.signal.aborted)
-    throw new AppError('JOB_LEASE_LOST', { message: `this migration attempt for VM ${machine.record.spec.name} is no longer active` });
+    throw new AppError('JOB_LEASE_LOST', {
+      message: `this migration attempt for VM ${machine.record.spec.name} is no longer active`,
+    });
   return machine.moving.signal;
 };
 
@@ -219,10 +266,16 @@ const removeAll = async ({ around }: Machine, volumes: readonly Volume[]): Promi
   for (const volume of volumes)
     await around
       .removeVolume(volume)
-      .catch((err: unknown) => around.logger.warn({ volume: volume.name, err }, 'failed to delete a leftover volume after a migration'));
+      .catch((err: unknown) =>
+        around.logger.warn({ volume: volume.name, err }, 'failed to delete a leftover volume after a migration'),
+      );
 };
 
-const keep = async (machine: Machine, { spec, isStale }: Extract<MoveVerdict, { is: 'here' }>, signal: AbortSignal): Promise<void> => {
+const keep = async (
+  machine: Machine,
+  { spec, isStale }: Extract<MoveVerdict, { is: 'here' }>,
+  signal: AbortSignal,
+): Promise<void> => {
   const { move, state } = machine.record;
   if (move === null) return;
   if (spec !== null) await machine.save({ spec });
@@ -230,7 +283,11 @@ const keep = async (machine: Machine, { spec, isStale }: Extract<MoveVerdict, { 
   const recordCrash = (error: unknown): Promise<void> => {
     if (machine.around.signal.aborted) throw error;
     failure = error;
-    return machine.become({ state: 'crashed', detail: `the VM failed to start after the migration: ${errorChain(error)[0]}`, isNews: true });
+    return machine.become({
+      state: 'crashed',
+      detail: `the VM failed to start after the migration: ${errorChain(error)[0]}`,
+      isNews: true,
+    });
   };
   if (isStale === true) await machine.end({ state: 'stopped' });
   else {
@@ -252,7 +309,11 @@ const removeUnused = (machine: Machine, volumes: readonly Volume[]): Promise<voi
 };
 
 /** Completes a migration with saved memory within this node: a new process on the new disks replaces the old process. */
-const switchToNewPool = async (machine: Machine, onFailure: (error: unknown) => Promise<void>, signal: AbortSignal): Promise<void> => {
+const switchToNewPool = async (
+  machine: Machine,
+  onFailure: (error: unknown) => Promise<void>,
+  signal: AbortSignal,
+): Promise<void> => {
   const { move, spec } = machine.record;
   if (move?.savedMemory === undefined || move.savedProcess === undefined) return;
   const { savedMemory, savedProcess } = move;

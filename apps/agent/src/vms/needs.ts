@@ -30,7 +30,11 @@ export type MachineNeeds = {
   readonly updateSeed: (spec: VmSpec, signal: AbortSignal) => Promise<void>;
   readonly networks: {
     /** Before each process, which runs in `dir`. It opens all that its arguments name as the agent's user. */
-    readonly connect: (spec: VmSpec, where: { readonly dir: string; readonly uid: null }, signal: AbortSignal) => Promise<{ readonly args: readonly string[] }>;
+    readonly connect: (
+      spec: VmSpec,
+      where: { readonly dir: string; readonly uid: null },
+      signal: AbortSignal,
+    ) => Promise<{ readonly args: readonly string[] }>;
     /** After each, also one that never began. */
     readonly release: (spec: VmSpec) => Promise<void> | void;
     readonly counters: (spec: VmSpec) => Promise<Traffic> | Traffic;

@@ -30,7 +30,11 @@ export type HeldMachine = {
 
 export type Machines = {
   /** Runs `work` in the turn of a machine; a stop by force aborts its signal. Throws NOT_FOUND, JOB_LEASE_LOST. */
-  readonly use: <T>(which: MaybeFenced, signal: AbortSignal, work: (machine: HeldMachine, signal: AbortSignal) => Promise<T>) => Promise<T>;
+  readonly use: <T>(
+    which: MaybeFenced,
+    signal: AbortSignal,
+    work: (machine: HeldMachine, signal: AbortSignal) => Promise<T>,
+  ) => Promise<T>;
   /** Of all that the node keeps. */
   readonly specs: () => readonly VmSpec[];
 };
@@ -45,14 +49,21 @@ export const openMachines = async (here: Here, needs: MachineNeeds): Promise<Mac
     ...{ logger, clock, signal, ask, records },
     // The first process as well as the kernel: a container boots without that. Whoever only plays a host, as the lab does, tells of a boot in a file.
     boot: `${(await processStartTime(1)) ?? ''}${(await readFileIfExists(join(here.dir, 'boot'))) ?? ''}`,
-    runs: () => [...machines.values()].flatMap(({ live }) => (live === null ? [] : [{ name: live.run.name, startOrder: live.run.spec.startOrder }])),
+    runs: () =>
+      [...machines.values()].flatMap(({ live }) =>
+        live === null ? [] : [{ name: live.run.name, startOrder: live.run.spec.startOrder }],
+      ),
   };
   for (const record of records.found) machines.set(record.spec.id, new Machine(around, record, true));
   here.closer.push('machines', () => Promise.all([...machines.values()].map((machine) => machine.leave())));
 
   const all = [...machines.values()].sort((one, other) => one.record.spec.startOrder - other.record.spec.startOrder);
   const isDue = await Promise.all(all.map(adopt));
-  if (all.length > 0) logger.info({ running: all.filter(({ live }) => live !== null).length, total: all.length }, 'reattached to existing VMs');
+  if (all.length > 0)
+    logger.info(
+      { running: all.filter(({ live }) => live !== null).length, total: all.length },
+      'reattached to existing VMs',
+    );
   for (const machine of all) machine.tell();
   for (const machine of all) keepAsking(machine, 0);
   const due = all.filter((_, index) => isDue[index]);
@@ -65,7 +76,16 @@ export const openMachines = async (here: Here, needs: MachineNeeds): Promise<Mac
   return {
     use: (which, outer, work) =>
       table.change(which, outer, ({ record: { spec }, live, dir }, mine) =>
-        work({ spec, runName: live?.run.name ?? null, qmp: live?.qmp ?? null, diskNodes: spec.disks.map((_, index) => diskNode(index)), dir }, mine),
+        work(
+          {
+            spec,
+            runName: live?.run.name ?? null,
+            qmp: live?.qmp ?? null,
+            diskNodes: spec.disks.map((_, index) => diskNode(index)),
+            dir,
+          },
+          mine,
+        ),
       ),
     specs: () => table.kept().map(({ record }) => record.spec),
   };
@@ -98,14 +118,18 @@ const handleChanges = ({ handle }: Here, { find, get, change }: Table): void => 
   handle(vmCalls.resume, (input, run) => changing(input, run, resume));
   handle(vmCalls.grow, (input, run) => changing(input, run, (machine) => grow(machine, input)));
   handle(vmCalls.revert, (input, run) => changing(input, run, (machine, signal) => revert(machine, input, signal)));
-  handle(vmCalls.snapshot, (input, run) => change(input, run.signal, (machine, signal) => snapshot(machine, input.name, signal)));
+  handle(vmCalls.snapshot, (input, run) =>
+    change(input, run.signal, (machine, signal) => snapshot(machine, input.name, signal)),
+  );
   handle(vmCalls.deleteSnapshot, async (input, run) => {
     await change(input, run.signal, (machine) => deleteSnapshot(machine, input.name));
     return {};
   });
   handle(vmCalls.undefine, async (input, run) => {
     if (find(input.id) !== undefined)
-      await change(input, run.signal, (machine) => (machine.live === null ? machine.forget() : machine.refuse('stop the VM first')));
+      await change(input, run.signal, (machine) =>
+        machine.live === null ? machine.forget() : machine.refuse('stop the VM first'),
+      );
     return {};
   });
 };
@@ -124,12 +148,16 @@ const handleLooks = ({ handle, serve }: Here, { get, kept }: Table): void => {
   }));
   handle(vmCalls.samples, async ({ id }) => ({ samples: get(id).live?.samples.last() ?? [] }));
   handle(vmCalls.counters, async () => ({
-    vms: kept().flatMap(({ live, record }) => live?.samples.last(1).map((sample) => ({ ...sample, id: record.spec.id })) ?? []),
+    vms: kept().flatMap(
+      ({ live, record }) => live?.samples.last(1).map((sample) => ({ ...sample, id: record.spec.id })) ?? [],
+    ),
   }));
   handle(vmCalls.consoleLog, async ({ id, maxBytes }) => ({ text: get(id).serial.tail(maxBytes).toString() }));
   serve(vmStreams.serial, async ({ id }) => get(id).serial.view());
   serve(vmStreams.screen, async ({ id }) => {
     const machine = get(id);
-    return connectSocket(join(machine.dir, FILES.screen)).catch(() => machine.refuse('the VNC console is not available'));
+    return connectSocket(join(machine.dir, FILES.screen)).catch(() =>
+      machine.refuse('the VNC console is not available'),
+    );
   });
 };

@@ -1,15 +1,25 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
-import { describe, expect, it, onTestFinished } from 'vitest';
 import { detachedLauncher, type Launcher } from '@quorate/qemu/launcher';
 import { openQmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
 import { qemuHere } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { killQemusBelow, openTestNode, qemusBelow } from '../testing/machines';
 import type { Claims } from './needs';
 
@@ -33,9 +43,13 @@ describe.skipIf(qemuHere === null)('a machine', () => {
     await node.call(vmCalls.pause, vm);
     expect(await node.call(vmCalls.reset, vm)).toMatchObject({ state: 'running', pid: vm.pid });
     await vm.terminal.shows(TINY_GREETING);
-    expect(await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, cpus: 2 } })).toMatchObject({ isRestartNeeded: true });
+    expect(await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, cpus: 2 } })).toMatchObject({
+      isRestartNeeded: true,
+    });
     await expect(node.call(vmCalls.undefine, vm)).rejects.toMatchObject({ code: 'VM_STATE' });
-    expect((await node.call(vmCalls.counters, {})).vms).toMatchObject([{ id: vm.id, networkSentBytes: 2, memoryBytes: expect.toSatisfy((n) => n > 2 ** 20) }]);
+    expect((await node.call(vmCalls.counters, {})).vms).toMatchObject([
+      { id: vm.id, networkSentBytes: 2, memoryBytes: expect.toSatisfy((n) => n > 2 ** 20) },
+    ]);
     expect(String((await once(await node.screen(vm), 'data'))[0])).toMatch(/^RFB 003/);
 
     expect(await node.call(vmCalls.stop, { ...vm, ...BY_BUTTON })).toMatchObject({ state: 'stopped', pid: null });
@@ -91,11 +105,16 @@ describe.skipIf(qemuHere === null)('a machine', () => {
       // A launcher that ends with its agent writes no exit record.
       writeFileSync(join(vm.dir, 'qemu.log'), 'an earlier error that QEMU survived\n');
     });
-    expect(await node.status(vm)).toMatchObject({ state: 'crashed', detail: 'QEMU exited unexpectedly, and its exit status is unknown.' });
+    expect(await node.status(vm)).toMatchObject({
+      state: 'crashed',
+      detail: 'QEMU exited unexpectedly, and its exit status is unknown.',
+    });
   });
 
   it('that fails to start before QEMU is launched does not report the log of its previous run', async () => {
-    const node = await openTestNode({ updateSeed: () => Promise.reject(new AppError('QEMU_FAILED', { message: 'the seed is unreadable' })) });
+    const node = await openTestNode({
+      updateSeed: () => Promise.reject(new AppError('QEMU_FAILED', { message: 'the seed is unreadable' })),
+    });
     const vm = node.make();
     await node.call(vmCalls.define, vm);
     writeFileSync(join(vm.dir, 'qemu.log'), 'an error of the previous run\n');
@@ -106,10 +125,14 @@ describe.skipIf(qemuHere === null)('a machine', () => {
     const node = await openTestNode();
     const vm = await node.boot();
     await vm.terminal.type('I', 'ignoring');
-    await expect(node.call(vmCalls.stop, { ...vm, waitMs: 100, isForced: false })).rejects.toMatchObject({ code: 'VM_SHUTDOWN_TIMEOUT' });
+    await expect(node.call(vmCalls.stop, { ...vm, waitMs: 100, isForced: false })).rejects.toMatchObject({
+      code: 'VM_SHUTDOWN_TIMEOUT',
+    });
     const waiting = node.call(vmCalls.stop, { ...vm, ...BY_BUTTON, fence: '9' }).catch((error: unknown) => error);
     await vm.terminal.type('C', 'count 1');
-    await expect(node.call(vmCalls.stop, { ...vm, ...BY_FORCE, fence: '8' })).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
+    await expect(node.call(vmCalls.stop, { ...vm, ...BY_FORCE, fence: '8' })).rejects.toMatchObject({
+      code: 'JOB_LEASE_LOST',
+    });
     expect(await node.call(vmCalls.stop, { ...vm, ...BY_FORCE, fence: '10' })).toMatchObject({ state: 'stopped' });
     expect(await waiting).toMatchObject({ code: 'CANCELLED' });
     await node.restart();
@@ -121,7 +144,10 @@ describe.skipIf(qemuHere === null)('a machine', () => {
     const first = node.make();
     await node.call(vmCalls.start, first);
     const second = node.make({ disks: first.spec.disks, name: 'second' });
-    await expect(node.call(vmCalls.start, second)).rejects.toMatchObject({ code: 'QEMU_FAILED', message: expect.stringContaining('"write" lock') });
+    await expect(node.call(vmCalls.start, second)).rejects.toMatchObject({
+      code: 'QEMU_FAILED',
+      message: expect.stringContaining('"write" lock'),
+    });
     expect([qemusBelow(node.dir).length, [...node.connected], node.told]).toEqual([1, ['tiny'], []]);
     expect(readdirSync(second.dir).sort()).toEqual(['console.log', 'machine.json', 'qemu.log']);
     expect(await node.status(second)).toMatchObject({ state: 'stopped', pid: null });
@@ -146,7 +172,8 @@ describe.skipIf(qemuHere === null)('a machine', () => {
     const node = await openTestNode();
     const secret = join(node.dir, 'secret');
     writeFileSync(secret, Buffer.alloc(2 ** 20));
-    const create = (...args: string[]) => execFileSync(qemuHere?.img ?? '', ['create', '-q', '-f', 'qcow2', ...args, '1M'], { cwd: node.dir });
+    const create = (...args: string[]) =>
+      execFileSync(qemuHere?.img ?? '', ['create', '-q', '-f', 'qcow2', ...args, '1M'], { cwd: node.dir });
     const tricks: Record<string, (disk: string) => unknown> = {
       'not an image in its storage pool': (disk) => create('-b', '../secret', '-F', 'raw', disk),
       'has an external data file': (disk) => create('-o', 'data_file=data', disk),
@@ -178,7 +205,9 @@ describe.skipIf(qemuHere === null)('a machine', () => {
       release: () => void steps.push('release'),
     };
     const node = await openTestNode({ claims });
-    await expect(node.call(vmCalls.start, node.make({ ha: true, name: 'taken' }))).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
+    await expect(node.call(vmCalls.start, node.make({ ha: true, name: 'taken' }))).rejects.toMatchObject({
+      code: 'JOB_LEASE_LOST',
+    });
     expect(qemusBelow(node.dir)).toEqual([]);
     const vm = node.make({ ha: true });
     await node.call(vmCalls.start, vm);
@@ -186,14 +215,17 @@ describe.skipIf(qemuHere === null)('a machine', () => {
     await node.call(vmCalls.stop, { ...vm, ...BY_FORCE });
     expect(steps).toEqual(['hold prelaunch', 'release', 'hold prelaunch', 'resume', 'release']);
     const without = await openTestNode();
-    await expect(without.call(vmCalls.start, without.make({ ha: true }))).rejects.toMatchObject({ code: 'NODE_UNSCHEDULABLE' });
+    await expect(without.call(vmCalls.start, without.make({ ha: true }))).rejects.toMatchObject({
+      code: 'NODE_UNSCHEDULABLE',
+    });
   });
 
   it('is held when its pool is full, and loses nothing', async ({ skip }) => {
     const node = await openTestNode();
     const pool = join(node.dir, 'small');
     mkdirSync(pool);
-    if (spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=12m', 'tmpfs', pool]).status !== 0) skip('mounting a small file system takes root');
+    if (spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=12m', 'tmpfs', pool]).status !== 0)
+      skip('mounting a small file system takes root');
     onTestFinished(() => void execFileSync('umount', ['--lazy', pool]));
     const vm = await node.boot({}, 'small');
     expect(() => writeFileSync(join(pool, 'ballast'), Buffer.alloc(12 * 2 ** 20))).toThrow(/ENOSPC/);
@@ -235,9 +267,12 @@ describe.skipIf(qemuHere === null)('an agent that begins anew', () => {
   it('starts in order what ran when the power failed, but nothing with ha and nothing that was stopped', async () => {
     const claims: Claims = { hold: async () => undefined, resume: () => undefined, release: () => undefined };
     const node = await openTestNode({ claims });
-    const vms = [{ name: 'late', startOrder: 9 }, { name: 'early', startOrder: 1 }, { name: 'guarded', ha: true }, { name: 'resting' }].map((one) =>
-      node.make(one),
-    );
+    const vms = [
+      { name: 'late', startOrder: 9 },
+      { name: 'early', startOrder: 1 },
+      { name: 'guarded', ha: true },
+      { name: 'resting' },
+    ].map((one) => node.make(one));
     for (const vm of vms) await node.call(vm.spec.name === 'resting' ? vmCalls.define : vmCalls.start, vm);
     await node.restart(async () => {
       killQemusBelow(node.dir);
@@ -248,11 +283,19 @@ describe.skipIf(qemuHere === null)('an agent that begins anew', () => {
     });
     // Its pool comes later than the host.
     await expect
-      .poll(async () => (await node.call(vmCalls.list, {})).vms.filter(({ detail }) => detail?.includes('(retrying)')), { interval: 5 })
+      .poll(
+        async () => (await node.call(vmCalls.list, {})).vms.filter(({ detail }) => detail?.includes('(retrying)')),
+        { interval: 5 },
+      )
       .toHaveLength(2);
     renameSync(join(node.dir, 'away'), join(node.dir, 'local'));
     await expect.poll(() => node.told.length).toBe(2);
     expect([...node.connected]).toEqual(['early', 'late']);
-    expect(await Promise.all(vms.map(async (vm) => (await node.status(vm))?.state))).toEqual(['running', 'running', 'stopped', 'stopped']);
+    expect(await Promise.all(vms.map(async (vm) => (await node.status(vm))?.state))).toEqual([
+      'running',
+      'running',
+      'stopped',
+      'stopped',
+    ]);
   });
 });

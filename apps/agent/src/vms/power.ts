@@ -43,11 +43,17 @@ type How = {
 };
 
 /** Begins a process. Whatever fails, none is left. */
-export const launch = async (machine: Machine, spec: VmSpec, { signal, board = null, memoryBytes, isIncoming = false, andThen }: How): Promise<void> => {
+export const launch = async (
+  machine: Machine,
+  spec: VmSpec,
+  { signal, board = null, memoryBytes, isIncoming = false, andThen }: How,
+): Promise<void> => {
   const { around, dir } = machine;
   const { system, accel, version } = qemuOf(around);
   if (spec.ha && around.claims === undefined)
-    throw new AppError('NODE_UNSCHEDULABLE', { message: `this node cannot hold the HA lease that VM ${spec.name} requires` });
+    throw new AppError('NODE_UNSCHEDULABLE', {
+      message: `this node cannot hold the HA lease that VM ${spec.name} requires`,
+    });
   const run = { name: `quorate-vm-${spec.name}-${randomBytes(3).toString('hex')}`, boot: around.boot, spec };
   const disks = spec.disks.map(({ volume }) => around.pathOf(volume));
   const others = around.runs();
@@ -64,7 +70,19 @@ export const launch = async (machine: Machine, spec: VmSpec, { signal, board = n
     signal.throwIfAborted();
     const runsAtOnce = andThen === undefined && !spec.ha;
     const sized = { ...spec, memoryBytes: memoryBytes ?? bootMemoryBytes({ accel, version }, spec.memoryBytes) };
-    const command = [system, ...qemuArguments({ spec: sized, accel, pathOf: around.pathOf, bases, network: args, board, isIncoming, runsAtOnce })];
+    const command = [
+      system,
+      ...qemuArguments({
+        spec: sized,
+        accel,
+        pathOf: around.pathOf,
+        bases,
+        network: args,
+        board,
+        isIncoming,
+        runsAtOnce,
+      }),
+    ];
     const found = await launchQemu(around.launcher, { spec, name: run.name, dir, command, disks, others, signal });
     isLaunched = true;
     const qmp = found === null ? null : await answering(machine.follow(found, run), signal);
@@ -90,12 +108,18 @@ const answering = async (connected: Promise<Qmp | null>, outer: AbortSignal): Pr
 };
 
 /** Adds what QEMU wrote during this start, or how it ended, to an error that came from QEMU. */
-const explainFailure = async ({ live, dir }: Machine, run: { readonly name: string; readonly spec: VmSpec }, error: unknown): Promise<unknown> => {
+const explainFailure = async (
+  { live, dir }: Machine,
+  run: { readonly name: string; readonly spec: VmSpec },
+  error: unknown,
+): Promise<unknown> => {
   if (!isAppError(error, 'QEMU_FAILED')) return error;
   // If it is ending by itself, it may not have said why yet.
   const hasEnded = live === null || (await isGoneWithin(live.process, 200));
   const reason = hasEnded ? await describeExit(dir, { run: run.name, aliveAtBytes: 0 }) : await lastOutput(dir);
-  return reason === null ? error : new AppError('QEMU_FAILED', { message: `VM ${run.spec.name} failed to start: ${reason}` });
+  return reason === null
+    ? error
+    : new AppError('QEMU_FAILED', { message: `VM ${run.spec.name} failed to start: ${reason}` });
 };
 
 const takeBack = async (machine: Machine, spec: VmSpec, error: unknown): Promise<unknown> => {
@@ -115,7 +139,8 @@ const letRun = async (machine: Machine, signal: AbortSignal): Promise<void> => {
 
 /** Takes the claim of a machine that needs one. */
 export const claim = async ({ live, around, dir }: Machine, signal: AbortSignal): Promise<void> => {
-  if (live?.run.spec.ha === true) await around.claims?.hold(live.run.spec, { ...live.process, name: live.run.name, dir }, signal);
+  if (live?.run.spec.ha === true)
+    await around.claims?.hold(live.run.spec, { ...live.process, name: live.run.name, dir }, signal);
 };
 
 /** Finds the process that a record tells of. Resolves to true for a machine that is to start again: the host went down while it ran. */
@@ -143,7 +168,9 @@ export const adopt = async (machine: Machine): Promise<boolean> => {
     machine.keepWatch();
     if ((await machine.look()) !== 'prelaunch' || machine.record.move !== null) return;
     // The agent died in the middle of a start. Nobody knows whether it had got the claim.
-    await (run.spec.ha ? machine.end({ state: 'stopped', detail: 'the VM was interrupted while starting', isNews: true }) : qmp.run('cont'));
+    await (run.spec.ha
+      ? machine.end({ state: 'stopped', detail: 'the VM was interrupted while starting', isNews: true })
+      : qmp.run('cont'));
   };
   await raceAbort(look(), withTimeout(undefined, ADOPT_MS)).catch(() => undefined);
   return false;
@@ -156,7 +183,9 @@ export const startAllAgain = async ({ clock, signal }: Surroundings, machines: r
   for (let restMs = 500; due.length > 0; restMs = Math.min(2 * restMs, AGAIN_EVERY_MS)) {
     const isLast = clock.monotonic() > untilMs;
     const left: Machine[] = [];
-    for (const machine of due) if (!(await machine.inTurn(null, signal, (mine) => startAgain(machine, isLast, mine)).catch(() => true))) left.push(machine);
+    for (const machine of due)
+      if (!(await machine.inTurn(null, signal, (mine) => startAgain(machine, isLast, mine)).catch(() => true)))
+        left.push(machine);
     due = left;
     if (due.length > 0) await clock.sleep(restMs, signal);
   }
@@ -193,7 +222,11 @@ export const start = async (machine: Machine, spec: VmSpec, signal: AbortSignal)
 /** `state`: what it was doing, where its status does not say. */
 type Stopping = { readonly waitMs: number; readonly isForced: boolean; readonly state?: ProcessState };
 
-export const stop = async (machine: Machine, { waitMs, isForced, state = machine.status().state }: Stopping, signal: AbortSignal): Promise<void> => {
+export const stop = async (
+  machine: Machine,
+  { waitMs, isForced, state = machine.status().state }: Stopping,
+  signal: AbortSignal,
+): Promise<void> => {
   const canHear = state === 'running' || state === 'paused';
   if (canHear && waitMs > 0) await pressButton(machine, waitMs, signal);
   if (machine.live !== null && !isForced && state !== 'panicked') {
@@ -204,7 +237,8 @@ export const stop = async (machine: Machine, { waitMs, isForced, state = machine
   }
   await machine.end({ state: 'stopped' });
   machine.passing = null;
-  if (machine.record.state !== 'stopped' || machine.record.run !== null) await machine.become({ state: 'stopped' }, { run: null });
+  if (machine.record.state !== 'stopped' || machine.record.run !== null)
+    await machine.become({ state: 'stopped' }, { run: null });
 };
 
 const pressButton = async (machine: Machine, waitMs: number, outer: AbortSignal): Promise<void> => {
@@ -235,7 +269,11 @@ const monitorIf = (machine: Machine, states: readonly string[], wish: string): Q
   states.includes(machine.status().state) ? machine.monitor(wish) : machine.refuse(wish);
 
 export const reset = async (machine: Machine, signal: AbortSignal): Promise<void> => {
-  const qmp = monitorIf(machine, ['running', 'paused', 'panicked'], 'only a running, paused or panicked VM can be reset');
+  const qmp = monitorIf(
+    machine,
+    ['running', 'paused', 'panicked'],
+    'only a running, paused or panicked VM can be reset',
+  );
   let isReset = false;
   const unlisten = qmp.listen((event) => {
     isReset ||= event === 'RESET';
@@ -257,10 +295,17 @@ export const pause = async (machine: Machine, signal: AbortSignal): Promise<void
 };
 
 export const resume = async (machine: Machine, signal: AbortSignal): Promise<void> => {
-  const wish = machine.status().state === 'panicked' ? 'reset or stop the VM instead' : 'only a VM that was paused manually or by a disk error can be resumed';
+  const wish =
+    machine.status().state === 'panicked'
+      ? 'reset or stop the VM instead'
+      : 'only a VM that was paused manually or by a disk error can be resumed';
   const qmp = monitorIf(machine, ['running', 'paused', 'out-of-space', 'io-error'], wish);
-  const volume = machine.record.state === 'out-of-space' ? machine.live?.run.spec.disks[(await failedDisk(qmp)).index]?.volume : undefined;
-  if (volume !== undefined && (await isPoolFull(machine, volume))) throw poolFullError(machine, `storage pool ${volume.pool.name} is still full`);
+  const volume =
+    machine.record.state === 'out-of-space'
+      ? machine.live?.run.spec.disks[(await failedDisk(qmp)).index]?.volume
+      : undefined;
+  if (volume !== undefined && (await isPoolFull(machine, volume)))
+    throw poolFullError(machine, `storage pool ${volume.pool.name} is still full`);
   await resumeGuest(qmp, signal);
   await machine.look(signal);
 };

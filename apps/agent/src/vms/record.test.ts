@@ -2,8 +2,8 @@ import { randomUUID } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, it, onTestFinished, vi } from 'vitest';
 import { silentLogger } from '@quorate/kit/logger';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { openRecords } from './record';
 
 it.for([

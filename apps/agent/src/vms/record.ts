@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { MoveMarkSchema } from '@quorate/core/compute/move-calls';
 import { PROCESS_STATES, VmIdSchema, VmSpecSchema } from '@quorate/core/compute/vm';
 import { FencedSchema } from '@quorate/core/compute/vm-calls';
-import { z } from 'zod';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Logger } from '@quorate/kit/logger';
 import { createOneAtATime } from '@quorate/kit/one-at-a-time';
+import { z } from 'zod';
 
 const FILE = 'machine.json';
 const FenceSchema = FencedSchema.shape.fence;
@@ -70,8 +70,9 @@ export const openRecords = async (root: string, logger: Logger) => {
     forget: async (id: string, fence: string): Promise<void> => {
       forgotten = [...forgotten.filter(([one]) => one !== id), [id, fence] as [string, string]].slice(-FORGOTTEN_KEPT);
       // Deleting is how room is made on a full disk.
-      await inTurn(() => writeFileAtomic(forgottenFile, JSON.stringify(forgotten)), new AbortController().signal).catch((err: unknown) =>
-        logger.warn({ id, err }, 'failed to save the fencing token of a deleted VM; keeping it in memory'),
+      await inTurn(() => writeFileAtomic(forgottenFile, JSON.stringify(forgotten)), new AbortController().signal).catch(
+        (err: unknown) =>
+          logger.warn({ id, err }, 'failed to save the fencing token of a deleted VM; keeping it in memory'),
       );
       await removeFile(join(dirOf(id), FILE));
       await rm(dirOf(id), { recursive: true, force: true });

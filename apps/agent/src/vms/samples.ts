@@ -3,13 +3,22 @@ import type { VmSample } from '@quorate/core/compute/vm';
 /** An hour of them. */
 export const SAMPLE_EVERY_MS = 10_000;
 const KEPT = 360;
-const FIELDS = ['atMs', 'cpuSeconds', 'memoryBytes', 'diskReadBytes', 'diskWrittenBytes', 'networkReceivedBytes', 'networkSentBytes'] as const;
+const FIELDS = [
+  'atMs',
+  'cpuSeconds',
+  'memoryBytes',
+  'diskReadBytes',
+  'diskWrittenBytes',
+  'networkReceivedBytes',
+  'networkSentBytes',
+] as const;
 
 /** The newest samples of one process, in a ring of plain numbers: 20 KiB. */
 export const createSamples = () => {
   const ring = new Float64Array(KEPT * FIELDS.length);
   let count = 0;
-  const at = (index: number): VmSample => Object.fromEntries(FIELDS.map((field, place) => [field, ring[(index % KEPT) * FIELDS.length + place]])) as VmSample;
+  const at = (index: number): VmSample =>
+    Object.fromEntries(FIELDS.map((field, place) => [field, ring[(index % KEPT) * FIELDS.length + place]])) as VmSample;
   return {
     add: (sample: VmSample): void => {
       const values = FIELDS.map((field) => sample[field]);

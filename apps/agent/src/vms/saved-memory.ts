@@ -35,7 +35,11 @@ export const openMemoryWriter = ({ around }: Machine, volume: Volume): Duplex =>
 };
 
 /** Starts a process and loads the saved memory into it. The guest stays paused. Throws QEMU_FAILED and leaves no process. */
-export const loadSavedMemory = (machine: Machine, { volume, board, memoryBytes }: SavedMemory, signal: AbortSignal): Promise<void> => {
+export const loadSavedMemory = (
+  machine: Machine,
+  { volume, board, memoryBytes }: SavedMemory,
+  signal: AbortSignal,
+): Promise<void> => {
   const copyToQemu = async (): Promise<void> => {
     const socket = await connectSocket(join(machine.dir, FILES.incoming));
     const file = await open(machine.around.pathOf(volume), constants.O_RDONLY | constants.O_NOFOLLOW);
@@ -49,7 +53,10 @@ export const loadSavedMemory = (machine: Machine, { volume, board, memoryBytes }
     await expectGuest(qmp, []);
     await copyToQemu().catch((cause: unknown) => {
       signal.throwIfAborted();
-      throw new AppError('QEMU_FAILED', { message: `failed to load the saved memory of VM ${machine.record.spec.name}`, cause });
+      throw new AppError('QEMU_FAILED', {
+        message: `failed to load the saved memory of VM ${machine.record.spec.name}`,
+        cause,
+      });
     });
     await receiveGuest(qmp, { disks: [], signal });
   };

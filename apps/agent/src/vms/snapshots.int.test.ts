@@ -1,15 +1,20 @@
 import { execFileSync } from 'node:child_process';
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
-import { describe, expect, it } from 'vitest';
 import { qemuHere } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
+import { describe, expect, it } from 'vitest';
 import { openTestNode } from '../testing/machines';
 
 const MIB = 2 ** 20;
 const imageOf = (disk: string) => {
-  const info = JSON.parse(execFileSync(qemuHere?.img ?? '', ['info', '-U', '--output=json', disk], { encoding: 'utf8' }));
-  return { sizeBytes: info['virtual-size'], snapshots: (info.snapshots ?? []).map(({ name }: { name: string }) => name) };
+  const info = JSON.parse(
+    execFileSync(qemuHere?.img ?? '', ['info', '-U', '--output=json', disk], { encoding: 'utf8' }),
+  );
+  return {
+    sizeBytes: info['virtual-size'],
+    snapshots: (info.snapshots ?? []).map(({ name }: { name: string }) => name),
+  };
 };
 
 describe.skipIf(qemuHere === null)('snapshots', () => {
@@ -20,10 +25,16 @@ describe.skipIf(qemuHere === null)('snapshots', () => {
     await vm.terminal.type('CW', 'disk 1');
     const snapshots = [await node.call(vmCalls.snapshot, { ...vm, name: 'before' })];
     await vm.terminal.type('CW', 'disk 2');
-    await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots, nics: [nic, { ...nic, mac: '52:54:00:00:00:02' }] } });
+    await node.call(vmCalls.define, {
+      ...vm,
+      spec: { ...vm.spec, snapshots, nics: [nic, { ...nic, mac: '52:54:00:00:00:02' }] },
+    });
 
     const status = await node.call(vmCalls.revert, { ...vm, name: 'before', hasMemory: true });
-    expect(status).toMatchObject({ state: 'running', detail: expect.stringContaining('its network configuration has changed') });
+    expect(status).toMatchObject({
+      state: 'running',
+      detail: expect.stringContaining('its network configuration has changed'),
+    });
     await vm.terminal.shows(TINY_GREETING);
     await vm.terminal.type('D', 'disk 1');
     expect(node.told).toEqual([]);
@@ -42,23 +53,34 @@ describe.skipIf(qemuHere === null)('snapshots', () => {
     await node.call(vmCalls.grow, { ...vm, disk: 0, sizeBytes: 2 * MIB });
     await node.call(vmCalls.stop, { ...vm, waitMs: 0, isForced: true });
     expect(imageOf(vm.disk).sizeBytes).toBe(2 * MIB);
-    for (const _ of ['made', 'made again']) expect(await node.call(vmCalls.snapshot, { ...vm, name: 'cold' })).toMatchObject({ hasMemory: false });
+    for (const _ of ['made', 'made again'])
+      expect(await node.call(vmCalls.snapshot, { ...vm, name: 'cold' })).toMatchObject({ hasMemory: false });
     for (const _ of ['grown', 'found so']) await node.call(vmCalls.grow, { ...vm, disk: 0, sizeBytes: 3 * MIB });
-    await expect(node.call(vmCalls.grow, { ...vm, disk: 0, sizeBytes: MIB })).rejects.toMatchObject({ code: 'VM_STATE' });
+    await expect(node.call(vmCalls.grow, { ...vm, disk: 0, sizeBytes: MIB })).rejects.toMatchObject({
+      code: 'VM_STATE',
+    });
 
-    expect(await node.call(vmCalls.revert, { ...vm, name: 'warm', hasMemory: true })).toMatchObject({ state: 'running' });
+    expect(await node.call(vmCalls.revert, { ...vm, name: 'warm', hasMemory: true })).toMatchObject({
+      state: 'running',
+    });
     await terminal.type('D', 'disk 1');
     await terminal.type('C', 'count 3');
-    await expect(node.call(vmCalls.revert, { ...vm, name: 'none', hasMemory: false })).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    await expect(node.call(vmCalls.revert, { ...vm, name: 'none', hasMemory: false })).rejects.toMatchObject({
+      code: 'NOT_FOUND',
+    });
     await node.call(vmCalls.define, {
       ...vm,
       spec: { ...vm.spec, memoryBytes: 32 * MIB, disks: vm.spec.disks.map((one) => ({ ...one, sizeBytes: 3 * MIB })) },
     });
-    await expect(node.call(vmCalls.revert, { ...vm, name: 'warm', hasMemory: true })).rejects.toMatchObject({ code: 'VM_STATE' });
+    await expect(node.call(vmCalls.revert, { ...vm, name: 'warm', hasMemory: true })).rejects.toMatchObject({
+      code: 'VM_STATE',
+    });
     for (const _ of ['deleted', 'found so']) await node.call(vmCalls.deleteSnapshot, { ...vm, name: 'warm' });
     await terminal.type('C', 'count 4');
 
-    expect(await node.call(vmCalls.revert, { ...vm, name: 'cold', hasMemory: false })).toMatchObject({ state: 'stopped' });
+    expect(await node.call(vmCalls.revert, { ...vm, name: 'cold', hasMemory: false })).toMatchObject({
+      state: 'stopped',
+    });
     expect(imageOf(vm.disk)).toEqual({ sizeBytes: 3 * MIB, snapshots: ['cold'] });
     await node.call(vmCalls.start, vm);
     await terminal.shows(TINY_GREETING);

@@ -3,7 +3,13 @@
 import { isDeepStrictEqual } from 'node:util';
 import { possibleMemorySizes } from '@quorate/core/compute/guest-memory';
 import { nicAddressesOf, type VmSnapshot, type VmSpec } from '@quorate/core/compute/vm';
-import { decodeHardware, describeHardware, encodeHardware, hardwareOf, isSameHardware } from '@quorate/core/compute/vm-hardware';
+import {
+  decodeHardware,
+  describeHardware,
+  encodeHardware,
+  hardwareOf,
+  isSameHardware,
+} from '@quorate/core/compute/vm-hardware';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { basesOf } from '@quorate/qemu/disk-chain';
@@ -22,22 +28,34 @@ const disksOf = async (machine: Machine): Promise<Disks> => {
     await basesOf(record.spec, around.pathOf);
     return restingDisks(qemuOf(around).img, files, around.signal);
   }
-  if (machine.status().state === 'unresponsive') machine.refuse('the disks are not accessible because QEMU is not responding');
-  return heldDisks(machine.monitor('the disks are not accessible because QEMU is not responding'), live.run.spec.disks.length);
+  if (machine.status().state === 'unresponsive')
+    machine.refuse('the disks are not accessible because QEMU is not responding');
+  return heldDisks(
+    machine.monitor('the disks are not accessible because QEMU is not responding'),
+    live.run.spec.disks.length,
+  );
 };
 
 /** The exact version of the board that a process emulates, as "pc-i440fx-7.2". */
-export const boardOf = async (qmp: Qmp): Promise<string> => String(await qmp.run('qom-get', { path: '/machine', property: 'type' })).replace(/-machine$/, '');
+export const boardOf = async (qmp: Qmp): Promise<string> =>
+  String(await qmp.run('qom-get', { path: '/machine', property: 'type' })).replace(/-machine$/, '');
 
-export const grow = async (machine: Machine, { disk, sizeBytes }: { readonly disk: number; readonly sizeBytes: number }): Promise<void> => {
+export const grow = async (
+  machine: Machine,
+  { disk, sizeBytes }: { readonly disk: number; readonly sizeBytes: number },
+): Promise<void> => {
   const disks = await disksOf(machine);
   const { spec } = machine.record;
   const size = (await disks.look())[disk]?.['virtual-size'];
   if (size === undefined) throw new AppError('NOT_FOUND', { message: `VM ${spec.name} has no disk ${disk}` });
   if (size > sizeBytes)
-    throw new AppError('VM_STATE', { message: `disk ${disk} of VM ${spec.name} is already ${formatBytes(size)}, and disks cannot be shrunk` });
+    throw new AppError('VM_STATE', {
+      message: `disk ${disk} of VM ${spec.name} is already ${formatBytes(size)}, and disks cannot be shrunk`,
+    });
   if (size < sizeBytes) await reportingFullPool(machine, () => disks.resize(disk, sizeBytes));
-  await machine.note({ spec: { ...spec, disks: spec.disks.map((one, index) => (index === disk ? { ...one, sizeBytes } : one)) } });
+  await machine.note({
+    spec: { ...spec, disks: spec.disks.map((one, index) => (index === disk ? { ...one, sizeBytes } : one)) },
+  });
 };
 
 export const snapshot = async (machine: Machine, name: string, signal: AbortSignal): Promise<VmSnapshot> => {
@@ -46,15 +64,22 @@ export const snapshot = async (machine: Machine, name: string, signal: AbortSign
   const disks = await disksOf(machine);
   if (known !== undefined && (await disks.look()).every((image) => snapshotIn(image, name) !== undefined)) return known;
   if (record.spec.disks.length === 0 || record.spec.disks.some(({ volume }) => volume.format !== 'qcow2'))
-    throw new AppError('VM_STATE', { message: `cannot create a snapshot of VM ${record.spec.name}: snapshots require all disks to be in qcow2 format` });
-  if (record.state === 'out-of-space') throw poolFullError(machine, `cannot create a snapshot of VM ${record.spec.name}: ${record.detail}`);
-  if (live !== null && record.state !== 'running' && record.state !== 'paused') machine.refuse('a snapshot requires a running, paused or stopped VM');
+    throw new AppError('VM_STATE', {
+      message: `cannot create a snapshot of VM ${record.spec.name}: snapshots require all disks to be in qcow2 format`,
+    });
+  if (record.state === 'out-of-space')
+    throw poolFullError(machine, `cannot create a snapshot of VM ${record.spec.name}: ${record.detail}`);
+  if (live !== null && record.state !== 'running' && record.state !== 'paused')
+    machine.refuse('a snapshot requires a running, paused or stopped VM');
   // One that no spec names is what an attempt left behind, of any age.
   await deleteSnapshot(machine, name);
   // The actual memory size is part of `hardware`, which 0.3.2 passes on unchanged and checks before it reverts any disk.
   const fits = live?.qmp
     ? {
-        fits: { hardware: encodeHardware(hardwareOf({ ...live.run.spec, memoryBytes: machine.processMemoryBytes() })), board: await boardOf(live.qmp) },
+        fits: {
+          hardware: encodeHardware(hardwareOf({ ...live.run.spec, memoryBytes: machine.processMemoryBytes() })),
+          board: await boardOf(live.qmp),
+        },
         nics: nicAddressesOf(live.run.spec.nics),
       }
     : {};
@@ -70,13 +95,20 @@ export const snapshot = async (machine: Machine, name: string, signal: AbortSign
 
 export const deleteSnapshot = async (machine: Machine, name: string): Promise<void> => {
   const disks = await disksOf(machine);
-  if ((await disks.look()).some((image) => snapshotIn(image, name) !== undefined)) await reportingFullPool(machine, () => disks.deleteSnapshot(name));
+  if ((await disks.look()).some((image) => snapshotIn(image, name) !== undefined))
+    await reportingFullPool(machine, () => disks.deleteSnapshot(name));
 };
 
 /** The exact size of a snapshot's memory in bytes. Throws VM_STATE if the VM's hardware was edited since the snapshot. */
-const snapshotMemoryBytes = (spec: VmSpec, { name, hardware }: { readonly name: string; readonly hardware: string }): number => {
+const snapshotMemoryBytes = (
+  spec: VmSpec,
+  { name, hardware }: { readonly name: string; readonly hardware: string },
+): number => {
   const saved = decodeHardware(hardware);
-  const isLoadable = saved !== null && isSameHardware(saved, hardwareOf(spec)) && possibleMemorySizes(spec.memoryBytes).includes(saved.memoryBytes);
+  const isLoadable =
+    saved !== null &&
+    isSameHardware(saved, hardwareOf(spec)) &&
+    possibleMemorySizes(spec.memoryBytes).includes(saved.memoryBytes);
   if (isLoadable) return saved.memoryBytes;
   const configuredHardware = saved === null ? hardware : describeHardware(saved);
   throw new AppError('VM_STATE', {
@@ -86,7 +118,11 @@ const snapshotMemoryBytes = (spec: VmSpec, { name, hardware }: { readonly name: 
 };
 
 /** Always into a new process: the one that runs may have panicked, or be of other hardware. */
-export const revert = async (machine: Machine, { name, hasMemory }: { readonly name: string; readonly hasMemory: boolean }, signal: AbortSignal) => {
+export const revert = async (
+  machine: Machine,
+  { name, hasMemory }: { readonly name: string; readonly hasMemory: boolean },
+  signal: AbortSignal,
+) => {
   const { spec } = machine.record;
   const images = await (await disksOf(machine)).look();
   if (images.length === 0 || images.some((image) => snapshotIn(image, name) === undefined))
@@ -98,7 +134,8 @@ export const revert = async (machine: Machine, { name, hasMemory }: { readonly n
   const loadsMemory = hasMemory && !hasOtherNics;
   const memory = loadsMemory ? saved?.fits : undefined;
   // QEMU finds that out only after it has put the disks back.
-  const memoryBytes = memory === undefined ? spec.memoryBytes : snapshotMemoryBytes(spec, { name, hardware: memory.hardware });
+  const memoryBytes =
+    memory === undefined ? spec.memoryBytes : snapshotMemoryBytes(spec, { name, hardware: memory.hardware });
   signal.throwIfAborted();
   await machine.end({ state: 'stopped' });
   const goBack = async (disks: Disks): Promise<void> => {

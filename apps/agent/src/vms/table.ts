@@ -10,8 +10,13 @@ export type MaybeFenced = { readonly id: string; readonly fence: string | null }
 export type Table = ReturnType<typeof createTable>;
 
 /** `settle`: asks what came of the move that a machine is marked for. */
-export const createTable = (around: Surroundings, machines: Map<string, Machine>, settle: (machine: Machine, signal: AbortSignal) => Promise<void>) => {
-  const unknown = (id: string): AppError => new AppError('NOT_FOUND', { message: `VM ${id} does not exist on this node` });
+export const createTable = (
+  around: Surroundings,
+  machines: Map<string, Machine>,
+  settle: (machine: Machine, signal: AbortSignal) => Promise<void>,
+) => {
+  const unknown = (id: string): AppError =>
+    new AppError('NOT_FOUND', { message: `VM ${id} does not exist on this node` });
   const find = (id: string): Machine | undefined => (machines.get(id)?.isKept === true ? machines.get(id) : undefined);
   const get = (id: string): Machine => {
     const machine = find(id);
@@ -25,12 +30,26 @@ export const createTable = (around: Surroundings, machines: Map<string, Machine>
     work: (machine: Machine, signal: AbortSignal) => Promise<T>,
   ) => {
     if (spec !== undefined && spec.id !== id)
-      throw new AppError('INTERNAL', { message: `the specification of VM ${spec.name} does not match the VM ID ${id}` });
+      throw new AppError('INTERNAL', {
+        message: `the specification of VM ${spec.name} does not match the VM ID ${id}`,
+      });
     const known = find(id);
     if (known?.record.move) await settle(known, signal).catch(() => undefined);
     if (spec !== undefined && !machines.has(id)) {
-      const stopped = { state: 'stopped', since: new Date(around.clock.now()).toISOString(), detail: null, isNews: false } as const;
-      machines.set(id, new Machine(around, { v: 1, spec, fence: around.records.fenceOf(id), run: null, ...stopped, move: null }, false));
+      const stopped = {
+        state: 'stopped',
+        since: new Date(around.clock.now()).toISOString(),
+        detail: null,
+        isNews: false,
+      } as const;
+      machines.set(
+        id,
+        new Machine(
+          around,
+          { v: 1, spec, fence: around.records.fenceOf(id), run: null, ...stopped, move: null },
+          false,
+        ),
+      );
     }
     const machine = machines.get(id);
     if (machine === undefined) throw unknown(id);
@@ -38,7 +57,10 @@ export const createTable = (around: Surroundings, machines: Map<string, Machine>
       return await machine.inTurn(fence, signal, (mine) => {
         if (spec === undefined && !machine.isKept) throw unknown(id);
         if (machine.record.move !== null)
-          throw new AppError('VM_BUSY', { message: `the migration of VM ${machine.record.spec.name} has not finished yet`, data: { isFinal: false } });
+          throw new AppError('VM_BUSY', {
+            message: `the migration of VM ${machine.record.spec.name} has not finished yet`,
+            data: { isFinal: false },
+          });
         return work(machine, mine);
       });
     } finally {

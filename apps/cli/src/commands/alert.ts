@@ -21,9 +21,12 @@ import { foundView, withSearchAlone } from './paging';
 import { showSecret } from './show-secret';
 
 const read = async (session: Session, search?: string): Promise<AlertsOutput> =>
-  (await session.connect()).ask(AlertsOutputSchema, (api, at) => api.alerts.list.query(search ? { search } : undefined, at));
+  (await session.connect()).ask(AlertsOutputSchema, (api, at) =>
+    api.alerts.list.query(search ? { search } : undefined, at),
+  );
 
-const NO_CHANNEL = 'No alert channels are configured, so alerts are not sent. Create one with "quorate alert channel set".\n';
+const NO_CHANNEL =
+  'No alert channels are configured, so alerts are not sent. Create one with "quorate alert channel set".\n';
 
 const alertsView = ({ alerts, channels, mutes }: AlertsOutput, { terminal }: Session): string => {
   const rows = table<AlertsOutput['alerts'][number]>(
@@ -33,7 +36,11 @@ const alertsView = ({ alerts, channels, mutes }: AlertsOutput, { terminal }: Ses
       { title: 'SUBJECT', cell: ({ subject }) => subject ?? '-' },
       { title: 'STARTED', cell: ({ since }) => formatTime(since) },
       { title: 'RESOLVED', cell: ({ until }) => (until === null ? '-' : formatTime(until)), extra: 1 },
-      { title: 'NOTIFIED', cell: ({ notifiedChannels, isMuted }) => [...notifiedChannels, ...(isMuted ? ['(muted)'] : [])].join(', ') || '-' },
+      {
+        title: 'NOTIFIED',
+        cell: ({ notifiedChannels, isMuted }) =>
+          [...notifiedChannels, ...(isMuted ? ['(muted)'] : [])].join(', ') || '-',
+      },
     ],
     alerts,
     terminal,
@@ -62,7 +69,11 @@ const channelsView = (channels: readonly Channel[], { terminal }: Session): stri
           { title: 'KIND', cell: ({ kind }) => kind },
           { title: 'DESTINATION', cell: ({ origin, to }) => (to.length === 0 ? origin : to.join(', ')) },
           { title: 'MIN SEVERITY', cell: ({ severity }) => severity },
-          { title: 'QUIET HOURS', cell: ({ quiet }) => (quiet === null ? '-' : `${quiet.from}-${quiet.to} ${quiet.timeZone}`), extra: 1 },
+          {
+            title: 'QUIET HOURS',
+            cell: ({ quiet }) => (quiet === null ? '-' : `${quiet.from}-${quiet.to} ${quiet.timeZone}`),
+            extra: 1,
+          },
           { title: 'LAST ERROR', cell: ({ failure }) => failure ?? '-' },
         ],
         channels,
@@ -70,10 +81,11 @@ const channelsView = (channels: readonly Channel[], { terminal }: Session): stri
       );
 
 const listCommand: AddCommand = (run) =>
-  verb('list', 'List firing and recently resolved alerts, their delivery status and active mutes. Works without quorum.', [
-    'quorate alert list',
-    `quorate alert list --json | jq '.alerts[] | select(.until == null)'`,
-  ]).action(
+  verb(
+    'list',
+    'List firing and recently resolved alerts, their delivery status and active mutes. Works without quorum.',
+    ['quorate alert list', `quorate alert list --json | jq '.alerts[] | select(.until == null)'`],
+  ).action(
     run(async (session) => {
       const all = await read(session);
       show(session, all, () => alertsView(all, session));
@@ -84,30 +96,45 @@ const FINDING = ['<check>', 'health check code, as shown by "quorate status"'] a
 const SUBJECT = ['[subject]', 'affected resource, usually a replica name (default: all resources)'] as const;
 
 const muteCommand: AddCommand = (run) =>
-  verb('mute', 'Mute alert notifications for a health check for a limited time. The failing health check is still displayed.', [
-    'quorate alert mute DISK_NEARLY_FULL quorate-2 --for 2d --reason "new disk ordered"',
-    'quorate alert mute RECOVERY_KIT_MISSING --for 30d',
-  ])
+  verb(
+    'mute',
+    'Mute alert notifications for a health check for a limited time. The failing health check is still displayed.',
+    [
+      'quorate alert mute DISK_NEARLY_FULL quorate-2 --for 2d --reason "new disk ordered"',
+      'quorate alert mute RECOVERY_KIT_MISSING --for 30d',
+    ],
+  )
     .argument(...FINDING)
     .argument(...SUBJECT)
     .option('--for <duration>', 'how long to mute the alert, up to 365d', '1d')
     .option('--reason <text>', 'reason for muting the alert, shown to other users')
     .action(
       run(async (session, options: { for: string; reason?: string }, [finding, subject]) => {
-        const input = checkInput(MuteInputSchema, { code: findingOf(finding), subject, for: options.for, reason: options.reason });
-        const now = await (await session.connect()).ask(MutesOutputSchema, (api, at) => api.alerts.mute.mutate(input, at));
+        const input = checkInput(MuteInputSchema, {
+          code: findingOf(finding),
+          subject,
+          for: options.for,
+          reason: options.reason,
+        });
+        const now = await (await session.connect()).ask(MutesOutputSchema, (api, at) =>
+          api.alerts.mute.mutate(input, at),
+        );
         show(session, now, () => mutesView(now));
       }),
     );
 
 const unmuteCommand: AddCommand = (run) =>
-  verb('unmute', 'Resume alert notifications for a muted health check.', ['quorate alert unmute DISK_NEARLY_FULL quorate-2'])
+  verb('unmute', 'Resume alert notifications for a muted health check.', [
+    'quorate alert unmute DISK_NEARLY_FULL quorate-2',
+  ])
     .argument(...FINDING)
     .argument(...SUBJECT)
     .action(
       run(async (session, _options, [finding, subject]) => {
         const input = checkInput(UnmuteInputSchema, { code: findingOf(finding), subject });
-        const now = await (await session.connect()).ask(MutesOutputSchema, (api, at) => api.alerts.unmute.mutate(input, at));
+        const now = await (await session.connect()).ask(MutesOutputSchema, (api, at) =>
+          api.alerts.unmute.mutate(input, at),
+        );
         show(session, now, () => mutesView(now));
       }),
     );
@@ -122,7 +149,10 @@ const findingOf = (text = ''): ConditionCode => {
 };
 
 const channelListCommand: AddCommand = (run) =>
-  withSearchAlone('name, kind, recipients or severity', verb('list', 'List alert channels.', ['quorate alert channel list'])).action(
+  withSearchAlone(
+    'name, kind, recipients or severity',
+    verb('list', 'List alert channels.', ['quorate alert channel list']),
+  ).action(
     run(async (session, { search }: { readonly search?: string }) => {
       const { channels } = await read(session, search);
       show(session, { channels }, () => foundView(channelsView(channels, session), channels.length, search));
@@ -142,15 +172,23 @@ type SetOptions = {
 };
 
 const channelSetCommand: AddCommand = (run) =>
-  verb('set', 'Create or replace an alert channel. The existing URL and secret are kept unless you specify new values.', [
-    'quorate alert channel set pager --kind webhook --url https://hooks.example.net/quorate --severity critical',
-    'quorate alert channel set chat --kind slack --url-stdin --quiet-hours 22:00-07:00 --time-zone Europe/Berlin',
-    'quorate alert channel set phone --kind ntfy --url https://ntfy.example.net/cluster --secret-stdin',
-    'quorate alert channel set mail --kind mail --url smtp://ops@mail.example.net:587 --secret-stdin --from quorate@example.net --to ops@example.net',
-  ])
+  verb(
+    'set',
+    'Create or replace an alert channel. The existing URL and secret are kept unless you specify new values.',
+    [
+      'quorate alert channel set pager --kind webhook --url https://hooks.example.net/quorate --severity critical',
+      'quorate alert channel set chat --kind slack --url-stdin --quiet-hours 22:00-07:00 --time-zone Europe/Berlin',
+      'quorate alert channel set phone --kind ntfy --url https://ntfy.example.net/cluster --secret-stdin',
+      'quorate alert channel set mail --kind mail --url smtp://ops@mail.example.net:587 --secret-stdin --from quorate@example.net --to ops@example.net',
+    ],
+  )
     .argument('<name>', 'alert channel name')
     .addOption(new Option('--kind <kind>', 'type of alert channel').choices(CHANNEL_KINDS).makeOptionMandatory())
-    .addOption(new Option('--url <url>', 'destination URL; for email, use smtp://USER@HOST:587 or smtps://USER@HOST').conflicts('urlStdin'))
+    .addOption(
+      new Option('--url <url>', 'destination URL; for email, use smtp://USER@HOST:587 or smtps://USER@HOST').conflicts(
+        'urlStdin',
+      ),
+    )
     .option('--url-stdin', 'read the URL from standard input, for URLs that contain a secret')
     .option(
       '--secret-stdin',
@@ -158,7 +196,11 @@ const channelSetCommand: AddCommand = (run) =>
     )
     .option('--from <address>', 'sender address for email notifications')
     .option('--to <address...>', 'recipient addresses for email notifications')
-    .addOption(new Option('--severity <level>', 'minimum severity of alerts sent to this channel').choices(SeveritySchema.options).default('warning'))
+    .addOption(
+      new Option('--severity <level>', 'minimum severity of alerts sent to this channel')
+        .choices(SeveritySchema.options)
+        .default('warning'),
+    )
     .option('--quiet-hours <from-to>', 'daily period during which only critical alerts are sent, such as 22:00-07:00')
     .option('--time-zone <zone>', 'time zone for --quiet-hours', 'UTC')
     .action(
@@ -167,18 +209,33 @@ const channelSetCommand: AddCommand = (run) =>
         const lines = wanted.length === 0 ? [] : await readSecretLines(session, wanted);
         const [url, secret] = options.urlStdin ? lines : [options.url, ...lines];
         const { kind, from, to, severity } = options;
-        const input = checkInput(PutChannelInputSchema, { name, kind, url, secret, from, to, severity, quiet: quietOf(options) });
+        const input = checkInput(PutChannelInputSchema, {
+          name,
+          kind,
+          url,
+          secret,
+          from,
+          to,
+          severity,
+          quiet: quietOf(options),
+        });
         const client = await session.connect();
         const newSecret = 'To set a new signing secret, run this command again with --secret-stdin.';
         const noteOn = (generated: string | null): string => {
-          if (generated !== null) return `\nWebhook requests are signed with this secret, which is shown only once:\n  ${generated}\n`;
-          return kind === 'webhook' && secret === undefined ? `\nThe channel keeps its signing secret, which cannot be shown again. ${newSecret}\n` : '';
+          if (generated !== null)
+            return `\nWebhook requests are signed with this secret, which is shown only once:\n  ${generated}\n`;
+          return kind === 'webhook' && secret === undefined
+            ? `\nThe channel keeps its signing secret, which cannot be shown again. ${newSecret}\n`
+            : '';
         };
         await showSecret(session, {
           create: () => client.ask(PutChannelOutputSchema, (api, at) => api.alerts.putChannel.mutate(input, at)),
-          view: (put) => `${channelsView([put.channel], session)}${noteOn(put.secret)}\nTo send a test notification, run: quorate alert channel test ${name}\n`,
+          view: (put) =>
+            `${channelsView([put.channel], session)}${noteOn(put.secret)}\nTo send a test notification, run: quorate alert channel test ${name}\n`,
           recover: (put) =>
-            put.secret === null ? 'The channel was saved.' : `The channel was saved, but its signing secret cannot be shown again. ${newSecret}`,
+            put.secret === null
+              ? 'The channel was saved.'
+              : `The channel was saved, but its signing secret cannot be shown again. ${newSecret}`,
         });
       }),
     );
@@ -187,16 +244,22 @@ const quietOf = ({ quietHours, timeZone }: SetOptions) => {
   if (quietHours === undefined) return null;
   const [, from, to] = /^((?:[01]\d|2[0-3]):[0-5]\d)-((?:[01]\d|2[0-3]):[0-5]\d)$/.exec(quietHours) ?? [];
   if (from !== undefined && to !== undefined) return { from, to, timeZone };
-  throw new AppError('INVALID_INPUT', { message: `invalid --quiet-hours ${JSON.stringify(quietHours)}: expected a time range such as 22:00-07:00` });
+  throw new AppError('INVALID_INPUT', {
+    message: `invalid --quiet-hours ${JSON.stringify(quietHours)}: expected a time range such as 22:00-07:00`,
+  });
 };
 
 const channelTestCommand: AddCommand = (run) =>
-  verb('test', 'Send a test notification from the connected replica and wait until it is delivered.', ['quorate alert channel test pager'])
+  verb('test', 'Send a test notification from the connected replica and wait until it is delivered.', [
+    'quorate alert channel test pager',
+  ])
     .argument('<name>', 'alert channel name')
     .action(
       run(async (session, _options, [name = '']) => {
         const input = checkInput(ChannelInputSchema, { name });
-        const sent = await (await session.connect()).ask(ChannelOutputSchema, (api, at) => api.alerts.testChannel.mutate(input, at));
+        const sent = await (await session.connect()).ask(ChannelOutputSchema, (api, at) =>
+          api.alerts.testChannel.mutate(input, at),
+        );
         show(session, sent, () => `delivered a test notification to ${sent.channel.origin}\n`);
       }),
     );
@@ -209,7 +272,13 @@ const channelDeleteCommand: AddCommand = (run) =>
       run(async (session, { yes }: { yes?: boolean }, [name = '']) => {
         const input = checkInput(ChannelInputSchema, { name });
         const client = await session.connect();
-        if (!yes) await confirm(session, { word: name, doing: `deleting ${name}`, act: 'delete this alert channel', done: 'deleted' });
+        if (!yes)
+          await confirm(session, {
+            word: name,
+            doing: `deleting ${name}`,
+            act: 'delete this alert channel',
+            done: 'deleted',
+          });
         const deleted = await client.ask(ChannelInputSchema, (api, at) => api.alerts.deleteChannel.mutate(input, at));
         show(session, deleted, () => `deleted ${name}\n`);
       }),
@@ -218,7 +287,12 @@ const channelDeleteCommand: AddCommand = (run) =>
 /** `quorate alert …`. */
 export const alertCommand = noun('alert', 'List and mute alerts, and manage alert channels.', [
   listCommand,
-  noun('channel', 'Manage alert channels (webhook, Slack, ntfy and email).', [channelListCommand, channelSetCommand, channelTestCommand, channelDeleteCommand]),
+  noun('channel', 'Manage alert channels (webhook, Slack, ntfy and email).', [
+    channelListCommand,
+    channelSetCommand,
+    channelTestCommand,
+    channelDeleteCommand,
+  ]),
   muteCommand,
   unmuteCommand,
 ]);

@@ -2,7 +2,12 @@ import { createReadStream, createWriteStream } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { ListAuditInputSchema, ListAuditOutputSchema, type VerifyAuditOutput, VerifyAuditOutputSchema } from '@quorate/core/api/audit';
+import {
+  ListAuditInputSchema,
+  ListAuditOutputSchema,
+  type VerifyAuditOutput,
+  VerifyAuditOutputSchema,
+} from '@quorate/core/api/audit';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { describeIssue } from '@quorate/core/text/validation';
 import { Command, Option } from 'commander';
@@ -46,7 +51,9 @@ const save = async (chunks: AsyncIterable<Buffer>, to: string, signal: AbortSign
     }
   };
   try {
-    await pipeline(Readable.from(checked(), { objectMode: false }), createWriteStream(part, { mode: 0o600 }), { signal });
+    await pipeline(Readable.from(checked(), { objectMode: false }), createWriteStream(part, { mode: 0o600 }), {
+      signal,
+    });
     await rename(part, to);
   } catch (cause) {
     await rm(part, { force: true });
@@ -56,7 +63,8 @@ const save = async (chunks: AsyncIterable<Buffer>, to: string, signal: AbortSign
   return check.report();
 };
 
-type AuditOptions = ListOptions & Readonly<Partial<Record<'actor' | 'action' | 'target' | 'result' | 'text' | 'since' | 'until', string>>>;
+type AuditOptions = ListOptions &
+  Readonly<Partial<Record<'actor' | 'action' | 'target' | 'result' | 'text' | 'since' | 'until', string>>>;
 
 const auditListCommand: AddCommand = (run) =>
   withPaging(verb('list', 'List audit log entries, newest first. Requires the operator role.'))
@@ -81,8 +89,15 @@ Examples:
           session,
           { limit, cursor, all, watch },
           {
-            read: (page) => client.ask(ListAuditOutputSchema, (api, at) => api.audit.list.query(parseInput({ ...filter, ...page }), at)),
-            join: (before, next) => ({ ...next, entries: [...before.entries, ...next.entries], searched: before.searched + next.searched }),
+            read: (page) =>
+              client.ask(ListAuditOutputSchema, (api, at) =>
+                api.audit.list.query(parseInput({ ...filter, ...page }), at),
+              ),
+            join: (before, next) => ({
+              ...next,
+              entries: [...before.entries, ...next.entries],
+              searched: before.searched + next.searched,
+            }),
             view: auditView,
           },
         );
@@ -94,7 +109,9 @@ const parseInput = (given: object) => {
   const input = ListAuditInputSchema.safeParse(given);
   if (input.success) return input.data;
   const [issue] = input.error.issues;
-  throw new AppError('INVALID_INPUT', { message: describeIssue(`--${issue?.path.join('.') ?? 'limit'}`, issue?.message) });
+  throw new AppError('INVALID_INPUT', {
+    message: describeIssue(`--${issue?.path.join('.') ?? 'limit'}`, issue?.message),
+  });
 };
 
 const auditVerifyCommand: AddCommand = (run) =>
@@ -134,4 +151,8 @@ const verifyFile = async (file: string, signal: AbortSignal): Promise<VerifyAudi
 };
 
 /** `quorate audit …`. */
-export const auditCommand = noun('audit', 'List, export and verify the tamper-evident audit log.', [auditListCommand, auditVerifyCommand, auditExportCommand]);
+export const auditCommand = noun('audit', 'List, export and verify the tamper-evident audit log.', [
+  auditListCommand,
+  auditVerifyCommand,
+  auditExportCommand,
+]);

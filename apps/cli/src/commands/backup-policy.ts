@@ -15,14 +15,20 @@ import { type AddCommand, askSecret, checkInput, confirm, readSecretLines, show,
 
 type Preview = z.input<typeof PreviewBackupPolicyInputSchema>;
 
-const previewOf = (client: QuorateClient, input: Preview) => client.ask(BackupPolicyPreviewSchema, (api, at) => api.backups.policy.preview.query(input, at));
+const previewOf = (client: QuorateClient, input: Preview) =>
+  client.ask(BackupPolicyPreviewSchema, (api, at) => api.backups.policy.preview.query(input, at));
 
 /** Shows what would be deleted, and asks; asks nothing when no snapshot goes. Throws CONFIRMATION_REQUIRED. */
 const confirmPolicy = async (session: Session, client: QuorateClient, input: Preview): Promise<void> => {
   const preview = await previewOf(client, input);
   if (preview.removed.length === 0) return;
   session.terminal.err(policyPreviewView(preview, session.terminal.now()));
-  await confirm(session, { word: 'delete', doing: 'deleting these backups', act: 'change the policy and delete these backups', done: 'changed' });
+  await confirm(session, {
+    word: 'delete',
+    doing: 'deleting these backups',
+    act: 'change the policy and delete these backups',
+    done: 'changed',
+  });
 };
 
 const backupPolicyResetCommand: AddCommand = (run) =>
@@ -71,18 +77,23 @@ const S3 = {
 } as const satisfies Partial<Record<keyof NonNullable<PlaceWish['s3']>, readonly [string, string]>>;
 type PlaceWish = Pick<z.input<typeof SetBackupPolicyInputSchema>, 'dir' | 's3' | 'ping_url'>;
 
-type SetOptions = Readonly<Record<string, string | boolean | undefined>> & { readonly yes?: boolean; readonly dryRun?: boolean };
+type SetOptions = Readonly<Record<string, string | boolean | undefined>> & {
+  readonly yes?: boolean;
+  readonly dryRun?: boolean;
+};
 
 const backupPolicySetCommand: AddCommand = (run) => {
   const command = verb(
     'set',
     'Update the cluster-wide backup policy. Omitted options keep their values. Prompts before deleting backups. Requires the admin role.',
   );
-  for (const [rule, [value, description]] of Object.entries(RULES)) command.option(`${optionOf(rule)} ${value}`, description);
+  for (const [rule, [value, description]] of Object.entries(RULES))
+    command.option(`${optionOf(rule)} ${value}`, description);
   command
     .option('--dir <path>', 'backup directory on every replica, or "default" for <data_dir>/backups')
     .option('--ping-url <url>', 'monitoring URL to request after each verified backup, or "none" to disable');
-  for (const [key, [value, description]] of Object.entries(S3)) command.option(`${optionOf(`s3_${key}`)} ${value}`, description);
+  for (const [key, [value, description]] of Object.entries(S3))
+    command.option(`${optionOf(`s3_${key}`)} ${value}`, description);
   return command
     .option('--s3-secret-stdin', 'read the S3 secret access key from standard input')
     .option('--no-s3', 'stop using the object store for backups')
@@ -100,19 +111,30 @@ Examples:
     .action(
       run(async (session, options: SetOptions) => {
         const client = await session.connect();
-        const { policy } = await client.ask(BackupPolicyOutputSchema, (api, at) => api.backups.policy.get.query(undefined, at));
+        const { policy } = await client.ask(BackupPolicyOutputSchema, (api, at) =>
+          api.backups.policy.get.query(undefined, at),
+        );
         const given = givenOf(options, policy.rules);
         const place = await placeOf(session, options, policy.place);
         if (Object.keys({ ...given, ...place }).length === 0)
-          throw new AppError('INVALID_INPUT', { message: 'no changes were specified', hint: 'Specify at least one option, such as --retention 7.' });
+          throw new AppError('INVALID_INPUT', {
+            message: 'no changes were specified',
+            hint: 'Specify at least one option, such as --retention 7.',
+          });
         const rules = { ...policy.rules, ...given };
-        const input = checkInput(SetBackupPolicyInputSchema, { ...rules, ...place, ifMatch: policy.etag }, place.s3 == null ? '' : 'backup policy');
+        const input = checkInput(
+          SetBackupPolicyInputSchema,
+          { ...rules, ...place, ifMatch: policy.etag },
+          place.s3 == null ? '' : 'backup policy',
+        );
         if (options.dryRun === true) {
           const preview = await previewOf(client, rules);
           return show(session, preview, () => policyPreviewView(preview, session.terminal.now()));
         }
         if (options.yes !== true) await confirmPolicy(session, client, rules);
-        const answer = await client.ask(BackupPolicyOutputSchema, (api, at) => api.backups.policy.set.mutate(input, at));
+        const answer = await client.ask(BackupPolicyOutputSchema, (api, at) =>
+          api.backups.policy.set.mutate(input, at),
+        );
         return show(session, answer, () => backupPolicyView(answer.policy, session.terminal.now()));
       }),
     );
@@ -124,7 +146,14 @@ const placeOf = async (session: Session, options: SetOptions, now: BackupPolicy[
   const given = Object.keys(S3).flatMap((key) => {
     const option = `s3_${key}`;
     const text = options[attributeOf(option)];
-    return typeof text === 'string' ? [[key, key === 'path_style' || key === 'continuous' ? typedValueOf(optionOf(option), text, true) : text] as const] : [];
+    return typeof text === 'string'
+      ? [
+          [
+            key,
+            key === 'path_style' || key === 'continuous' ? typedValueOf(optionOf(option), text, true) : text,
+          ] as const,
+        ]
+      : [];
   });
   const isNewSecret = options.s3SecretStdin === true;
   return {
@@ -132,14 +161,25 @@ const placeOf = async (session: Session, options: SetOptions, now: BackupPolicy[
     ...(typeof pingUrl === 'string' ? { ping_url: pingUrl === 'none' ? null : pingUrl } : {}),
     ...(options.s3 === false ? { s3: null } : {}),
     ...(given.length > 0 || isNewSecret
-      ? { s3: { ...now.s3, ...Object.fromEntries(given), ...(await secretOf(session, { isNewSecret, isSet: now.s3 !== null })) } as PlaceWish['s3'] }
+      ? {
+          s3: {
+            ...now.s3,
+            ...Object.fromEntries(given),
+            ...(await secretOf(session, { isNewSecret, isSet: now.s3 !== null })),
+          } as PlaceWish['s3'],
+        }
       : {}),
   };
 };
 
-const secretOf = async (session: Session, { isNewSecret, isSet }: { readonly isNewSecret: boolean; readonly isSet: boolean }) => {
+const secretOf = async (
+  session: Session,
+  { isNewSecret, isSet }: { readonly isNewSecret: boolean; readonly isSet: boolean },
+) => {
   if (isNewSecret) return { secret_access_key: (await readSecretLines(session, ['secret']))[0] ?? '' };
-  return isSet ? {} : { secret_access_key: await askSecret(session, 'S3 secret access key: ', 'Use --s3-secret-stdin.') };
+  return isSet
+    ? {}
+    : { secret_access_key: await askSecret(session, 'S3 secret access key: ', 'Use --s3-secret-stdin.') };
 };
 
 const optionOf = (rule: string): string => `--${rule.replaceAll('_', '-')}`;
@@ -168,14 +208,19 @@ const backupPolicyShowCommand: AddCommand = (run) =>
   ]).action(
     run(async (session) => {
       const client = await session.connect();
-      const answer = await client.ask(BackupPolicyOutputSchema, (api, at) => api.backups.policy.get.query(undefined, at));
+      const answer = await client.ask(BackupPolicyOutputSchema, (api, at) =>
+        api.backups.policy.get.query(undefined, at),
+      );
       show(session, answer, () => backupPolicyView(answer.policy, session.terminal.now()));
     }),
   );
 
 /** `quorate backup policy …`. */
 export const backupPolicyCommand: AddCommand = (run) =>
-  verb('policy', "Manage the cluster-wide backup policy, which is used instead of the backup settings in each replica's configuration file.")
+  verb(
+    'policy',
+    "Manage the cluster-wide backup policy, which is used instead of the backup settings in each replica's configuration file.",
+  )
     .addCommand(backupPolicyShowCommand(run))
     .addCommand(backupPolicySetCommand(run))
     .addCommand(backupPolicyResetCommand(run));

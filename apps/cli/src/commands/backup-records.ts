@@ -19,21 +19,39 @@ import { Command, Option } from 'commander';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { comparedView, diffView, recordKindsView, recordsView, recordView } from '../view/browse';
-import { recordRestorePlanView, recordRestoresView, recordsRestoredView, recordsUndoneView } from '../view/record-restore';
+import {
+  recordRestorePlanView,
+  recordRestoresView,
+  recordsRestoredView,
+  recordsUndoneView,
+} from '../view/record-restore';
 import { count } from '../view/words';
 import { type AddCommand, confirm, show, verb } from './command';
 import { type ListOptions, showPages, withPaging } from './paging';
 
-type BrowseOptions = ListOptions & { readonly prefix?: string; readonly text?: string; readonly record?: string; readonly secrets?: boolean };
+type BrowseOptions = ListOptions & {
+  readonly prefix?: string;
+  readonly text?: string;
+  readonly record?: string;
+  readonly secrets?: boolean;
+};
 type Browsing = { readonly session: Session; readonly client: QuorateClient; readonly name: string };
 
 export const backupBrowseCommand: AddCommand = (run) =>
-  withPaging(verb('browse', 'Browse the records in a cluster backup stored on the connected replica. Requires the operator role.'))
+  withPaging(
+    verb(
+      'browse',
+      'Browse the records in a cluster backup stored on the connected replica. Requires the operator role.',
+    ),
+  )
     .argument('<backup>', 'backup name, as shown by "quorate backup list"')
     .option('--prefix <path>', 'list records whose path starts with this prefix, such as access/users/')
     .option('--text <text>', 'list records whose path contains this text')
     .option('--record <path>', 'show the record at this path, with secrets redacted')
-    .option('--secrets', 'include secrets in the output of --record (requires the admin role and is recorded in the audit log)')
+    .option(
+      '--secrets',
+      'include secrets in the output of --record (requires the admin role and is recorded in the audit log)',
+    )
     .addHelpText(
       'after',
       `
@@ -46,7 +64,9 @@ Examples:
       run(async (session, { prefix, text, record, secrets, ...paging }: BrowseOptions, [name = '']) => {
         const browsing = { session, client: await session.connect(), name };
         if (record !== undefined) return showRecord(browsing, { path: record, secrets: secrets === true });
-        return prefix === undefined && text === undefined ? showKinds(browsing) : listRecords(browsing, { prefix, text }, paging);
+        return prefix === undefined && text === undefined
+          ? showKinds(browsing)
+          : listRecords(browsing, { prefix, text }, paging);
       }),
     );
 
@@ -61,22 +81,40 @@ const listRecords = (
   paging: ListOptions,
 ): Promise<void> =>
   showPages(session, paging, {
-    read: (page) => client.ask(ListRecordsOutputSchema, (api, at) => api.browse.list.query({ name, ...filter, ...page }, at)),
-    join: (before, next) => ({ ...next, records: [...before.records, ...next.records], searched: before.searched + next.searched }),
+    read: (page) =>
+      client.ask(ListRecordsOutputSchema, (api, at) => api.browse.list.query({ name, ...filter, ...page }, at)),
+    join: (before, next) => ({
+      ...next,
+      records: [...before.records, ...next.records],
+      searched: before.searched + next.searched,
+    }),
     view: recordsView,
   });
 
-const showRecord = async ({ session, client, name }: Browsing, { path, secrets }: { readonly path: string; readonly secrets: boolean }): Promise<void> => {
+const showRecord = async (
+  { session, client, name }: Browsing,
+  { path, secrets }: { readonly path: string; readonly secrets: boolean },
+): Promise<void> => {
   const answer = await client.ask(ShowRecordOutputSchema, (api, at) =>
     secrets ? api.browse.reveal.mutate({ name, path }, at) : api.browse.get.query({ name, path }, at),
   );
   return show(session, answer, () => recordView(answer));
 };
 
-type DiffOptions = ListOptions & { readonly prefix?: string; readonly change?: RecordChange; readonly internal?: boolean; readonly record?: string };
+type DiffOptions = ListOptions & {
+  readonly prefix?: string;
+  readonly change?: RecordChange;
+  readonly internal?: boolean;
+  readonly record?: string;
+};
 
 export const backupDiffCommand: AddCommand = (run) =>
-  withPaging(verb('diff', 'Show the records that differ between a cluster backup and the live data or another backup. Requires the operator role.'))
+  withPaging(
+    verb(
+      'diff',
+      'Show the records that differ between a cluster backup and the live data or another backup. Requires the operator role.',
+    ),
+  )
     .argument('<backup>', 'backup name, as shown by "quorate backup list"')
     .argument('[other]', 'backup to compare with, or "live" for the current data', 'live')
     .option('--prefix <path>', 'compare only records whose path starts with this prefix, such as access/')
@@ -92,22 +130,41 @@ Examples:
   quorate backup diff quorate-20260606T031500Z.db quorate-20260607T031500Z.db --record schedules/nightly`,
     )
     .action(
-      run(async (session, { prefix, change, internal: includeInternal, record, ...paging }: DiffOptions, [name = '', against = 'live']) => {
-        const client = await session.connect();
-        if (record !== undefined) {
-          const answer = await client.ask(CompareRecordOutputSchema, (api, at) => api.browse.compare.query({ name, against, path: record }, at));
-          return show(session, answer, () => comparedView(answer));
-        }
-        return showPages(session, paging, {
-          read: (page) =>
-            client.ask(DiffSnapshotOutputSchema, (api, at) => api.browse.diff.query({ name, against, prefix, change, includeInternal, ...page }, at)),
-          join: (before, next) => ({ ...next, differences: [...before.differences, ...next.differences], searched: before.searched + next.searched }),
-          view: diffView,
-        });
-      }),
+      run(
+        async (
+          session,
+          { prefix, change, internal: includeInternal, record, ...paging }: DiffOptions,
+          [name = '', against = 'live'],
+        ) => {
+          const client = await session.connect();
+          if (record !== undefined) {
+            const answer = await client.ask(CompareRecordOutputSchema, (api, at) =>
+              api.browse.compare.query({ name, against, path: record }, at),
+            );
+            return show(session, answer, () => comparedView(answer));
+          }
+          return showPages(session, paging, {
+            read: (page) =>
+              client.ask(DiffSnapshotOutputSchema, (api, at) =>
+                api.browse.diff.query({ name, against, prefix, change, includeInternal, ...page }, at),
+              ),
+            join: (before, next) => ({
+              ...next,
+              differences: [...before.differences, ...next.differences],
+              searched: before.searched + next.searched,
+            }),
+            view: diffView,
+          });
+        },
+      ),
     );
 
-type RestoreOptions = { readonly path?: readonly string[]; readonly prefix?: readonly string[]; readonly dryRun?: boolean; readonly yes?: boolean };
+type RestoreOptions = {
+  readonly path?: readonly string[];
+  readonly prefix?: readonly string[];
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+};
 
 export const backupRestoreRecordsCommand: AddCommand = (run) =>
   new Command('restore-records')
@@ -116,7 +173,10 @@ export const backupRestoreRecordsCommand: AddCommand = (run) =>
     )
     .argument('<backup>', 'backup name, as shown by "quorate backup list"')
     .option('--path <path...>', 'paths of the records to restore, such as schedules/nightly')
-    .option('--prefix <path...>', 'restore all records whose path starts with one of these prefixes, such as schedules/')
+    .option(
+      '--prefix <path...>',
+      'restore all records whose path starts with one of these prefixes, such as schedules/',
+    )
     .option('--dry-run', 'show the changes without applying them')
     .option('--yes', 'skip the confirmation prompt')
     .addHelpText(
@@ -131,24 +191,38 @@ Examples:
     )
     .action(
       run(async (session, { path, prefix, dryRun, yes }: RestoreOptions, [name = '']) => {
-        if ((path === undefined) === (prefix === undefined)) throw new AppError('INVALID_INPUT', { message: 'specify exactly one of --path and --prefix' });
+        if ((path === undefined) === (prefix === undefined))
+          throw new AppError('INVALID_INPUT', { message: 'specify exactly one of --path and --prefix' });
         // Each is put back, and can be undone, by itself.
-        for (const wish of path === undefined ? [...new Set(prefix)].map((one) => ({ prefix: one })) : [{ paths: [...path] }])
+        for (const wish of path === undefined
+          ? [...new Set(prefix)].map((one) => ({ prefix: one }))
+          : [{ paths: [...path] }])
           await restoreSome(session, { name, ...wish }, { dryRun, yes });
       }),
     );
 
 type Wish = { readonly name: string; readonly prefix?: string; readonly paths?: string[] };
 
-const restoreSome = async (session: Session, wish: Wish, { dryRun, yes }: Pick<RestoreOptions, 'dryRun' | 'yes'>): Promise<void> => {
+const restoreSome = async (
+  session: Session,
+  wish: Wish,
+  { dryRun, yes }: Pick<RestoreOptions, 'dryRun' | 'yes'>,
+): Promise<void> => {
   const client = await session.connect();
   const plan = await client.ask(RecordRestorePlanSchema, (api, at) => api.recordRestore.plan.mutate(wish, at));
   if (dryRun) return show(session, plan, () => recordRestorePlanView(plan));
   if (session.isJson) session.terminal.err(yes ? '' : recordRestorePlanView(plan));
   else session.terminal.out(recordRestorePlanView(plan));
   if (!yes && writesOf(plan) > 0)
-    await confirm(session, { word: 'restore', doing: 'restoring records', act: `restore ${count(writesOf(plan), 'record')}`, done: 'changed' });
-  const done = await client.ask(ApplyRecordRestoreOutputSchema, (api, at) => api.recordRestore.start.mutate({ ...wish, revision: plan.live.revision }, at));
+    await confirm(session, {
+      word: 'restore',
+      doing: 'restoring records',
+      act: `restore ${count(writesOf(plan), 'record')}`,
+      done: 'changed',
+    });
+  const done = await client.ask(ApplyRecordRestoreOutputSchema, (api, at) =>
+    api.recordRestore.start.mutate({ ...wish, revision: plan.live.revision }, at),
+  );
   return show(session, done, () => recordsRestoredView(done));
 };
 
@@ -166,7 +240,9 @@ export const backupUndoRecordsCommand: AddCommand = (run) =>
       run(async (session, { skipChanged }: { readonly skipChanged?: boolean }, [id]) => {
         const client = await session.connect();
         if (id === undefined) {
-          const list = await client.ask(ListRecordRestoresOutputSchema, (api, at) => api.recordRestore.list.query(undefined, at));
+          const list = await client.ask(ListRecordRestoresOutputSchema, (api, at) =>
+            api.recordRestore.list.query(undefined, at),
+          );
           return show(session, list, () => recordRestoresView(list.restores, session.terminal.now()));
         }
         const undone = await client.ask(UndoRecordRestoreOutputSchema, (api, at) =>

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { open, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
+import { mayHaveApplied } from '@quorate/client/unknown-outcome';
 import {
   BackupStatusOutputSchema,
   DeleteSnapshotOutputSchema,
@@ -15,7 +16,6 @@ import {
 } from '@quorate/core/api/backups';
 import { LastSeenInputSchema, LastSeenOutputSchema } from '@quorate/core/api/browse';
 import { snapshotNameAt, snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
-import { mayHaveApplied } from '@quorate/client/unknown-outcome';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
 import { backupStatusView, deletedView, snapshotsView, snapshotView } from '../view/backups';
@@ -23,17 +23,26 @@ import { lastSeenView } from '../view/browse';
 import { olderLine } from '../view/table';
 import { bytes } from '../view/words';
 import { backupPolicyCommand } from './backup-policy';
-import { backupBrowseCommand, backupDiffCommand, backupRestoreRecordsCommand, backupUndoRecordsCommand } from './backup-records';
+import {
+  backupBrowseCommand,
+  backupDiffCommand,
+  backupRestoreRecordsCommand,
+  backupUndoRecordsCommand,
+} from './backup-records';
 import { type AddCommand, checkInput, confirm, noun, show, verb, wholeNumber } from './command';
 import { awaitJobs } from './job-outcome';
 import { type ListOptions, showPages, withSearch } from './paging';
 import { watchPoll } from './watch';
 
 const backupFindCommand: AddCommand = (run) =>
-  verb('find', 'Find the latest cluster backup that contains a record. Searching each backup takes a few seconds. Requires the operator role.', [
-    'quorate backup find quorate-20260606T031500Z.db schedules/nightly',
-    'quorate backup find quorate-20260606T031500Z.db schedules/nightly --limit 20 --json | jq -r .found.name',
-  ])
+  verb(
+    'find',
+    'Find the latest cluster backup that contains a record. Searching each backup takes a few seconds. Requires the operator role.',
+    [
+      'quorate backup find quorate-20260606T031500Z.db schedules/nightly',
+      'quorate backup find quorate-20260606T031500Z.db schedules/nightly --limit 20 --json | jq -r .found.name',
+    ],
+  )
     .argument('<backup>', 'backup to search first; the search continues with older backups')
     .argument('<record>', 'record path, such as schedules/nightly')
     .option('--limit <n>', 'maximum number of backups to search, from 1 to 20', '5')
@@ -49,18 +58,25 @@ const backupFindCommand: AddCommand = (run) =>
 type CreateOptions = { readonly replica?: string; readonly wait?: boolean };
 
 const backupCreateCommand: AddCommand = (run) =>
-  verb('create', 'Create a cluster backup in a background job. The backup is verified automatically. Requires the operator role.', [
-    'quorate backup create --wait',
-    'quorate backup create --replica n2 --json | jq -r .jobId',
-  ])
+  verb(
+    'create',
+    'Create a cluster backup in a background job. The backup is verified automatically. Requires the operator role.',
+    ['quorate backup create --wait', 'quorate backup create --replica n2 --json | jq -r .jobId'],
+  )
     .option('--replica <name>', 'replica that creates the backup (default: a follower with a backup directory)')
     .option('--wait', 'wait for the job to finish, and exit with the same status as "quorate job wait"')
     .action(
       run(async (session, { replica, wait }: CreateOptions) => {
         const client = await session.connect();
-        const taken = await client.ask(SnapshotJobOutputSchema, (api, at) => api.backups.create.mutate({ replica: replica ?? null }, at));
+        const taken = await client.ask(SnapshotJobOutputSchema, (api, at) =>
+          api.backups.create.mutate({ replica: replica ?? null }, at),
+        );
         if (wait === true) return awaitJobs(session, { client, ids: [taken.jobId], timeoutMs: null });
-        return show(session, taken, () => `Started backup job ${taken.jobId}. To wait for it, run: quorate job wait ${taken.jobId}\n`);
+        return show(
+          session,
+          taken,
+          () => `Started backup job ${taken.jobId}. To wait for it, run: quorate job wait ${taken.jobId}\n`,
+        );
       }),
     );
 
@@ -72,7 +88,10 @@ const backupDeleteCommand: AddCommand = (run) =>
     'quorate backup delete quorate-20260606T031500Z.db --replica n2 --yes',
   ])
     .argument('<backup>', 'backup name, as shown by "quorate backup list"')
-    .option('--replica <name>', 'delete only the copy on this replica (if copying between replicas is enabled, the replica may fetch the backup again)')
+    .option(
+      '--replica <name>',
+      'delete only the copy on this replica (if copying between replicas is enabled, the replica may fetch the backup again)',
+    )
     .option('--force', 'allow deleting the last verified copy of the latest verified backup')
     .option('--yes', 'skip the confirmation prompt')
     .action(
@@ -82,7 +101,12 @@ const backupDeleteCommand: AddCommand = (run) =>
           const { snapshot } = await client.ask(SnapshotOutputSchema, (api, at) => api.backups.get.query({ name }, at));
           session.terminal.err(snapshotView(snapshot, session.terminal.now()));
           const where = replica === undefined ? 'every replica' : replica;
-          await confirm(session, { word: name, doing: `deleting ${name}`, act: `delete this backup from ${where}`, done: 'deleted' });
+          await confirm(session, {
+            word: name,
+            doing: `deleting ${name}`,
+            act: `delete this backup from ${where}`,
+            done: 'deleted',
+          });
         }
         const input = { name, replica: replica ?? null, force: force === true };
         const gone = await client.ask(DeleteSnapshotOutputSchema, (api, at) => api.backups.remove.mutate(input, at));
@@ -104,7 +128,11 @@ const backupDownloadCommand: AddCommand = (run) =>
         const { snapshot } = await client.ask(SnapshotOutputSchema, (api, at) => api.backups.get.query({ name }, at));
         const ticket = await client.ask(SnapshotDownloadSchema, (api, at) => api.backups.download.mutate({ name }, at));
         const sizeBytes = await save(client.getFile(ticket.file), { file, snapshot, session });
-        show(session, { file, sizeBytes, sha256: snapshot.sha256 }, () => `Wrote ${file} (${bytes(sizeBytes)}, checksum verified).\n`);
+        show(
+          session,
+          { file, sizeBytes, sha256: snapshot.sha256 },
+          () => `Wrote ${file} (${bytes(sizeBytes)}, checksum verified).\n`,
+        );
       }),
     );
 
@@ -158,52 +186,90 @@ export const createProgress = ({ terminal, isJson }: Session, ofBytes: number): 
 type FetchOptions = { readonly replica?: string; readonly wait?: boolean };
 
 const backupFetchCommand: AddCommand = (run) =>
-  verb('fetch', 'Download a cluster backup from the object store (S3) to a replica, where it is verified and kept for one day. Requires the operator role.', [
-    'quorate backup fetch quorate-20260606T031500Z.db --wait',
-    'quorate backup fetch quorate-20260606T031500Z.db --replica n2',
-  ])
+  verb(
+    'fetch',
+    'Download a cluster backup from the object store (S3) to a replica, where it is verified and kept for one day. Requires the operator role.',
+    [
+      'quorate backup fetch quorate-20260606T031500Z.db --wait',
+      'quorate backup fetch quorate-20260606T031500Z.db --replica n2',
+    ],
+  )
     .argument('<backup>', 'backup name, as shown by "quorate backup list"')
     .option('--replica <name>', 'destination replica (default: the first replica with workers.backup.s3 configured)')
     .option('--wait', 'wait for the job to finish, and exit with the same status as "quorate job wait"')
     .action(
       run(async (session, { replica, wait }: FetchOptions, [name = '']) => {
         const client = await session.connect();
-        const begun = await client.ask(SnapshotJobOutputSchema, (api, at) => api.backups.fetch.mutate({ name, replica: replica ?? null }, at));
+        const begun = await client.ask(SnapshotJobOutputSchema, (api, at) =>
+          api.backups.fetch.mutate({ name, replica: replica ?? null }, at),
+        );
         if (wait === true) return awaitJobs(session, { client, ids: [begun.jobId], timeoutMs: null });
-        return show(session, begun, () => `Started download job ${begun.jobId}. To wait for it, run: quorate job wait ${begun.jobId}\n`);
+        return show(
+          session,
+          begun,
+          () => `Started download job ${begun.jobId}. To wait for it, run: quorate job wait ${begun.jobId}\n`,
+        );
       }),
     );
 
 const backupImportCommand: AddCommand = (run) =>
-  verb('import', 'Upload a cluster backup or an "etcdctl snapshot save" file to the connected replica, which verifies it. Requires the admin role.', [
-    'quorate backup import quorate-20260606T031500Z.db',
-    'quorate backup import etcd.snapshot --name quorate-20260606T031500Z.db',
-  ])
+  verb(
+    'import',
+    'Upload a cluster backup or an "etcdctl snapshot save" file to the connected replica, which verifies it. Requires the admin role.',
+    [
+      'quorate backup import quorate-20260606T031500Z.db',
+      'quorate backup import etcd.snapshot --name quorate-20260606T031500Z.db',
+    ],
+  )
     .argument('<file>', 'backup or etcd snapshot file to upload')
-    .option('--name <backup>', "name of the imported backup (default: the file name, or a name based on the file's modification time)")
+    .option(
+      '--name <backup>',
+      "name of the imported backup (default: the file name, or a name based on the file's modification time)",
+    )
     .action(
       run(async (session, { name }: { readonly name?: string }, [file = '']) => {
         const found = await stat(file).catch((cause: unknown) => {
-          throw new AppError('INVALID_INPUT', { message: `cannot read ${file}`, hint: 'Specify an existing backup or etcd snapshot file.', cause });
+          throw new AppError('INVALID_INPUT', {
+            message: `cannot read ${file}`,
+            hint: 'Specify an existing backup or etcd snapshot file.',
+            cause,
+          });
         });
         const own = path.basename(file);
         const as = name ?? (snapshotTimeOf(own) === null ? snapshotNameAt(found.mtimeMs) : own);
         const client = await session.connect();
         const upload = await client.ask(SnapshotUploadSchema, (api, at) => api.backups.upload.mutate({ name: as }, at));
         const body = createReadStream(file);
-        const imported = await client.putFile(ImportedSnapshotSchema, { path: upload.file, body, sizeBytes: found.size }).catch((cause: unknown) => {
-          // The replica may have stored a file that was sent completely.
-          if (body.bytesRead < found.size || !mayHaveApplied({ kind: 'mutation', path: 'backups.import', input: null, key: null }, toAppError(cause)))
-            throw cause;
-          const hint = `Run "quorate backup show ${as}". If the backup does not exist, import the file again.`;
-          throw new AppError('OUTCOME_UNKNOWN', { message: `the result of the import of ${as} is unknown`, hint, cause });
-        });
-        show(session, imported, () => `Imported ${imported.name} (${bytes(imported.sizeBytes)}) to ${imported.replica}. A background job will verify it.\n`);
+        const imported = await client
+          .putFile(ImportedSnapshotSchema, { path: upload.file, body, sizeBytes: found.size })
+          .catch((cause: unknown) => {
+            // The replica may have stored a file that was sent completely.
+            if (
+              body.bytesRead < found.size ||
+              !mayHaveApplied({ kind: 'mutation', path: 'backups.import', input: null, key: null }, toAppError(cause))
+            )
+              throw cause;
+            const hint = `Run "quorate backup show ${as}". If the backup does not exist, import the file again.`;
+            throw new AppError('OUTCOME_UNKNOWN', {
+              message: `the result of the import of ${as} is unknown`,
+              hint,
+              cause,
+            });
+          });
+        show(
+          session,
+          imported,
+          () =>
+            `Imported ${imported.name} (${bytes(imported.sizeBytes)}) to ${imported.replica}. A background job will verify it.\n`,
+        );
       }),
     );
 
 const backupListCommand: AddCommand = (run) =>
-  withSearch('name, time, state, origin or replica', verb('list', 'List cluster backups, newest first, with their size, verification state and copies.'))
+  withSearch(
+    'name, time, state, origin or replica',
+    verb('list', 'List cluster backups, newest first, with their size, verification state and copies.'),
+  )
     .addHelpText(
       'after',
       `
@@ -217,7 +283,9 @@ Examples:
         return showPages(session, options, {
           read: (page) => client.ask(ListSnapshotsOutputSchema, (api, at) => api.backups.list.query(page, at)),
           join: (before, next) => ({ ...next, snapshots: [...before.snapshots, ...next.snapshots] }),
-          view: (page) => snapshotsView(page.snapshots, session.terminal.now(), session.terminal) + olderLine('backup list', page.nextCursor),
+          view: (page) =>
+            snapshotsView(page.snapshots, session.terminal.now(), session.terminal) +
+            olderLine('backup list', page.nextCursor),
         });
       }),
     );
@@ -237,10 +305,11 @@ const backupShowCommand: AddCommand = (run) =>
     );
 
 const backupStatusCommand: AddCommand = (run) =>
-  verb('status', 'Show the age of the latest verified cluster backup, the measured restore time, and the backup status of each replica.', [
-    'quorate backup status',
-    'quorate backup status --json | jq .status.newestVerifiedAgeMs',
-  ])
+  verb(
+    'status',
+    'Show the age of the latest verified cluster backup, the measured restore time, and the backup status of each replica.',
+    ['quorate backup status', 'quorate backup status --json | jq .status.newestVerifiedAgeMs'],
+  )
     .option('--watch', 'keep refreshing the output until interrupted')
     .action(
       run(async (session, { watch }: { readonly watch?: boolean }) => {
@@ -259,7 +328,10 @@ const backupVerifyCommand: AddCommand = (run) =>
   verb(
     'verify',
     'Verify a cluster backup by restoring it into a temporary etcd instance and comparing the result with the backup manifest. Requires the operator role.',
-    ['quorate backup verify quorate-20260606T031500Z.db --wait', 'quorate backup verify quorate-20260606T031500Z.db --replica n2'],
+    [
+      'quorate backup verify quorate-20260606T031500Z.db --wait',
+      'quorate backup verify quorate-20260606T031500Z.db --replica n2',
+    ],
   )
     .argument('<backup>', 'backup name, as shown by "quorate backup list"')
     .option('--replica <name>', 'verify the copy on this replica (default: a copy that has not been verified)')
@@ -267,26 +339,36 @@ const backupVerifyCommand: AddCommand = (run) =>
     .action(
       run(async (session, { replica, wait }: VerifyOptions, [name = '']) => {
         const client = await session.connect();
-        const begun = await client.ask(SnapshotJobOutputSchema, (api, at) => api.backups.verify.mutate({ name, replica: replica ?? null }, at));
+        const begun = await client.ask(SnapshotJobOutputSchema, (api, at) =>
+          api.backups.verify.mutate({ name, replica: replica ?? null }, at),
+        );
         if (wait === true) return awaitJobs(session, { client, ids: [begun.jobId], timeoutMs: null });
-        return show(session, begun, () => `Started verification job ${begun.jobId}. To wait for it, run: quorate job wait ${begun.jobId}\n`);
+        return show(
+          session,
+          begun,
+          () => `Started verification job ${begun.jobId}. To wait for it, run: quorate job wait ${begun.jobId}\n`,
+        );
       }),
     );
 /** `quorate backup …`. */
-export const backupCommand = noun('backup', 'Manage cluster backups (verified etcd snapshots). For VM backups, see "quorate vm backup".', [
-  backupListCommand,
-  backupShowCommand,
-  backupStatusCommand,
-  backupPolicyCommand,
-  backupCreateCommand,
-  backupVerifyCommand,
-  backupBrowseCommand,
-  backupDiffCommand,
-  backupFindCommand,
-  backupRestoreRecordsCommand,
-  backupUndoRecordsCommand,
-  backupDownloadCommand,
-  backupFetchCommand,
-  backupImportCommand,
-  backupDeleteCommand,
-]);
+export const backupCommand = noun(
+  'backup',
+  'Manage cluster backups (verified etcd snapshots). For VM backups, see "quorate vm backup".',
+  [
+    backupListCommand,
+    backupShowCommand,
+    backupStatusCommand,
+    backupPolicyCommand,
+    backupCreateCommand,
+    backupVerifyCommand,
+    backupBrowseCommand,
+    backupDiffCommand,
+    backupFindCommand,
+    backupRestoreRecordsCommand,
+    backupUndoRecordsCommand,
+    backupDownloadCommand,
+    backupFetchCommand,
+    backupImportCommand,
+    backupDeleteCommand,
+  ],
+);

@@ -10,7 +10,9 @@ import { type AddCommand, confirm, isRetryableQueryError, show, verb } from './c
 
 const caBundleCommand: AddCommand = (run) =>
   new Command('bundle')
-    .description('Print the cluster CA certificate in PEM format. During a CA rotation, prints both the old and the new certificate.')
+    .description(
+      'Print the cluster CA certificate in PEM format. During a CA rotation, prints both the old and the new certificate.',
+    )
     .addHelpText(
       'after',
       `
@@ -31,9 +33,11 @@ Examples:
     );
 
 const caRotateAbortCommand: AddCommand = (run) =>
-  verb('abort', 'Abort a CA rotation. Possible only before certificates from the new CA are in use. Replicas that already trust both CAs will restart again.', [
-    'quorate ca rotate abort',
-  ]).action(
+  verb(
+    'abort',
+    'Abort a CA rotation. Possible only before certificates from the new CA are in use. Replicas that already trust both CAs will restart again.',
+    ['quorate ca rotate abort'],
+  ).action(
     run(async (session) => {
       const client = await session.connect();
       const answer = await client.ask(CaRotationOutputSchema, (api, at) => api.ca.abort.mutate(undefined, at));
@@ -42,9 +46,11 @@ const caRotateAbortCommand: AddCommand = (run) =>
   );
 
 const caRotateResumeCommand: AddCommand = (run) =>
-  verb('resume', 'Resume a CA rotation that was paused by "start --pause". Replicas then switch to certificates from the new CA.', [
-    'quorate ca rotate resume',
-  ]).action(
+  verb(
+    'resume',
+    'Resume a CA rotation that was paused by "start --pause". Replicas then switch to certificates from the new CA.',
+    ['quorate ca rotate resume'],
+  ).action(
     run(async (session) => {
       const client = await session.connect();
       const answer = await client.ask(CaRotationOutputSchema, (api, at) => api.ca.resume.mutate(undefined, at));
@@ -56,9 +62,14 @@ const LOOK_EVERY_MS = 500;
 
 const caRotateStartCommand: AddCommand = (run) =>
   new Command('start')
-    .description('Rotate the cluster CA. Creates a new CA, distributes it to all replicas, reissues all certificates, and removes the old CA.')
+    .description(
+      'Rotate the cluster CA. Creates a new CA, distributes it to all replicas, reissues all certificates, and removes the old CA.',
+    )
     .option('--yes', 'skip the confirmation prompt')
-    .option('--pause', 'pause when all replicas trust both CAs, so that you can update clients before running "quorate ca rotate resume"')
+    .option(
+      '--pause',
+      'pause when all replicas trust both CAs, so that you can update clients before running "quorate ca rotate resume"',
+    )
     .option('--no-wait', 'return immediately and let the rotation continue in the background')
     .addHelpText(
       'after',
@@ -78,10 +89,15 @@ type StartOptions = { readonly yes?: boolean; readonly wait?: boolean; readonly 
 
 const start = async (session: Session, options: StartOptions): Promise<void> => {
   const client = await session.connect();
-  const { caFingerprint, members } = await client.ask(ClusterStatusSchema, (api, at) => api.cluster.status.query(undefined, at));
+  const { caFingerprint, members } = await client.ask(ClusterStatusSchema, (api, at) =>
+    api.cluster.status.query(undefined, at),
+  );
   if (!session.isJson) session.terminal.out(`The CA ${caFingerprint} will be replaced. ${wordsFor(members.length)}\n`);
-  if (options.yes !== true) await confirm(session, { word: 'rotate', doing: 'rotating the CA', act: 'rotate the cluster CA', done: 'changed' });
-  const { rotation } = await client.ask(CaRotationOutputSchema, (api, at) => api.ca.start.mutate({ confirm: caFingerprint, hold: options.pause === true }, at));
+  if (options.yes !== true)
+    await confirm(session, { word: 'rotate', doing: 'rotating the CA', act: 'rotate the cluster CA', done: 'changed' });
+  const { rotation } = await client.ask(CaRotationOutputSchema, (api, at) =>
+    api.ca.start.mutate({ confirm: caFingerprint, hold: options.pause === true }, at),
+  );
   if (rotation === null) throw new AppError('CONFLICT', { message: 'the CA rotation did not start' });
   if (!session.isJson) session.terminal.out(`started CA rotation ${rotation.id}; the new CA is ${rotation.to}\n`);
   // The commands that follow meet certificates of either.
@@ -106,9 +122,11 @@ const follow = async (session: Session, client: QuorateClient, begun: CaRotation
       return show(
         session,
         { rotation: state },
-        () => '\nThe rotation is paused. Give clients both CA certificates ("quorate ca bundle"), then run: quorate ca rotate resume\n',
+        () =>
+          '\nThe rotation is paused. Give clients both CA certificates ("quorate ca bundle"), then run: quorate ca rotate resume\n',
       );
-    if (state.phase === 'done' || state.phase === 'aborted') return show(session, { rotation: state }, () => `\n${caRotationView(state)}`);
+    if (state.phase === 'done' || state.phase === 'aborted')
+      return show(session, { rotation: state }, () => `\n${caRotationView(state)}`);
     await sleep(LOOK_EVERY_MS, undefined, { signal: session.signal });
     const next = await client
       .ask(CaRotationOutputSchema, (api, at) => api.ca.rotation.query(undefined, at))
@@ -122,7 +140,8 @@ const passing = (thrown: unknown, fingerprint: string): null => {
   // Whoever pins the old CA does not know the certificates that are in use now.
   if (isAppError(error, 'JOIN_FINGERPRINT_MISMATCH'))
     throw new AppError('JOIN_FINGERPRINT_MISMATCH', {
-      message: 'the replicas now use certificates from the new CA, which this client does not trust; the rotation continues in the background',
+      message:
+        'the replicas now use certificates from the new CA, which this client does not trust; the rotation continues in the background',
       hint: `To trust the new CA, run "quorate login --ca-fingerprint ${fingerprint}".`,
       cause: error,
     });
@@ -131,7 +150,10 @@ const passing = (thrown: unknown, fingerprint: string): null => {
 };
 
 const caRotateStatusCommand: AddCommand = (run) =>
-  verb('status', 'Show the progress of the latest CA rotation on each replica.', ['quorate ca rotate status', 'quorate ca rotate status --json']).action(
+  verb('status', 'Show the progress of the latest CA rotation on each replica.', [
+    'quorate ca rotate status',
+    'quorate ca rotate status --json',
+  ]).action(
     run(async (session) => {
       const client = await session.connect();
       const answer = await client.ask(CaRotationOutputSchema, (api, at) => api.ca.rotation.query(undefined, at));

@@ -12,7 +12,8 @@ const certificateListCommand: AddCommand = (run) =>
     .action(
       run(async (session, options: { watch?: boolean }) => {
         const client = await session.connect();
-        const read = () => client.ask(ListCertificatesOutputSchema, (api, at) => api.certificates.list.query(undefined, at));
+        const read = () =>
+          client.ask(ListCertificatesOutputSchema, (api, at) => api.certificates.list.query(undefined, at));
         if (options.watch) return watchPoll(session, read, certificatesView);
         const list = await read();
         return show(session, list, () => certificatesView(list));

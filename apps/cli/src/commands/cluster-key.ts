@@ -9,7 +9,9 @@ const LOOK_EVERY_MS = 500;
 
 const clusterKeyRotateCommand: AddCommand = (run) =>
   new Command('rotate')
-    .description('Rotate the cluster encryption key. Distributes a new key to all voters, then re-encrypts the stored secrets.')
+    .description(
+      'Rotate the cluster encryption key. Distributes a new key to all voters, then re-encrypts the stored secrets.',
+    )
     .option('--yes', 'skip the confirmation prompt')
     .option('--no-wait', 'return immediately and let the rotation continue in the background')
     .addHelpText(
@@ -25,8 +27,16 @@ Create a new recovery kit after the rotation.`,
     .action(
       run(async (session, options: { yes?: boolean; wait?: boolean }) => {
         const client = await session.connect();
-        if (options.yes !== true) await confirm(session, { word: 'rotate', doing: 'rotating the cluster key', act: 'rotate the cluster key', done: 'changed' });
-        const begun = await client.ask(KeyRotationOutputSchema, (api, at) => api.clusterKey.start.mutate(undefined, at));
+        if (options.yes !== true)
+          await confirm(session, {
+            word: 'rotate',
+            doing: 'rotating the cluster key',
+            act: 'rotate the cluster key',
+            done: 'changed',
+          });
+        const begun = await client.ask(KeyRotationOutputSchema, (api, at) =>
+          api.clusterKey.start.mutate(undefined, at),
+        );
         let state = begun.rotation;
         if (state === null) throw new AppError('CONFLICT', { message: 'the key rotation did not start' });
         const { id } = state;
@@ -51,7 +61,9 @@ const clusterKeyStatusCommand: AddCommand = (run) =>
   ]).action(
     run(async (session) => {
       const client = await session.connect();
-      const answer = await client.ask(KeyRotationOutputSchema, (api, at) => api.clusterKey.rotation.query(undefined, at));
+      const answer = await client.ask(KeyRotationOutputSchema, (api, at) =>
+        api.clusterKey.rotation.query(undefined, at),
+      );
       show(session, answer, () => keyRotationView(answer.rotation));
     }),
   );

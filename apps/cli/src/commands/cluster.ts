@@ -20,15 +20,23 @@ import { takeOverCommand } from './take-over';
 import { watchStatus } from './watch';
 
 const statusCommand: AddCommand = (run) =>
-  verb('status', 'Show the quorum, leader, members, joins in progress and failing health checks. Works without quorum.', [
-    'quorate cluster status',
-    'quorate cluster status --watch',
-    'quorate cluster status --json | jq .quorum.toleranceNow',
-  ])
+  verb(
+    'status',
+    'Show the quorum, leader, members, joins in progress and failing health checks. Works without quorum.',
+    [
+      'quorate cluster status',
+      'quorate cluster status --watch',
+      'quorate cluster status --json | jq .quorum.toleranceNow',
+    ],
+  )
     .option('--watch', 'keep refreshing the output until interrupted')
     .action(
       run(async (session, options: { watch?: boolean }) => {
-        if (options.watch) return watchStatus(session, { json: (status) => status, text: (status) => statusView(status, session.terminal) });
+        if (options.watch)
+          return watchStatus(session, {
+            json: (status) => status,
+            text: (status) => statusView(status, session.terminal),
+          });
         const status = await (await session.connect()).status();
         return show(session, status, () => statusView(status, session.terminal));
       }),
@@ -51,19 +59,29 @@ const activeCommand: AddCommand = (run) =>
   );
 
 const simulateCommand: AddCommand = (run) =>
-  verb('simulate', 'Simulate replica failures and network partitions, and show their effect on quorum. Makes no changes.', [
-    'quorate cluster simulate --down quorate-1',
-    'quorate cluster simulate --links quorate-0-quorate-1,quorate-0-quorate-2',
-    'quorate cluster simulate --down quorate-1,quorate-2 --json',
-  ])
+  verb(
+    'simulate',
+    'Simulate replica failures and network partitions, and show their effect on quorum. Makes no changes.',
+    [
+      'quorate cluster simulate --down quorate-1',
+      'quorate cluster simulate --links quorate-0-quorate-1,quorate-0-quorate-2',
+      'quorate cluster simulate --down quorate-1,quorate-2 --json',
+    ],
+  )
     .option('--down <members>', 'comma-separated IDs or names of the members to simulate as down')
-    .option('--links <pairs>', 'comma-separated network links to simulate as down, each written as two member IDs or names joined by a dash')
+    .option(
+      '--links <pairs>',
+      'comma-separated network links to simulate as down, each written as two member IDs or names joined by a dash',
+    )
     .action(
       run(async (session, options: { down?: string; links?: string }) => {
         const down = splitList(options.down);
         const links = splitList(options.links);
-        if (down.length + links.length === 0) throw new AppError('INVALID_INPUT', { message: 'specify at least one failure with --down or --links' });
-        const simulated = await (await session.connect()).ask(SimulateOutputSchema, (api, at) => api.cluster.simulate.query({ down, links }, at));
+        if (down.length + links.length === 0)
+          throw new AppError('INVALID_INPUT', { message: 'specify at least one failure with --down or --links' });
+        const simulated = await (await session.connect()).ask(SimulateOutputSchema, (api, at) =>
+          api.cluster.simulate.query({ down, links }, at),
+        );
         show(session, simulated, () => simulationView(simulated));
       }),
     );
@@ -75,10 +93,11 @@ const splitList = (text = ''): string[] =>
     .filter((part) => part !== '');
 
 const databaseCommand: AddCommand = (run) =>
-  verb('database', 'Show the size of the etcd database, usage by record type, and the estimated time until the database is full.', [
-    'quorate cluster database',
-    `quorate cluster database --json | jq '.families[0]'`,
-  ]).action(
+  verb(
+    'database',
+    'Show the size of the etcd database, usage by record type, and the estimated time until the database is full.',
+    ['quorate cluster database', `quorate cluster database --json | jq '.families[0]'`],
+  ).action(
     run(async (session) => {
       const client = await session.connect();
       const usage = await client.ask(DatabaseUsageSchema, (api, at) => api.database.usage.query(undefined, at));
@@ -92,7 +111,9 @@ const SILENCE_MS = 120_000;
 
 const reclaimCommand: AddCommand = (run) =>
   new Command('defrag')
-    .description('Free unused space in the etcd database. Compacts the history, defragments each member (leader last) and clears the NOSPACE alarm.')
+    .description(
+      'Free unused space in the etcd database. Compacts the history, defragments each member (leader last) and clears the NOSPACE alarm.',
+    )
     .option('--yes', 'skip the confirmation prompt')
     .addHelpText(
       'after',
@@ -112,7 +133,8 @@ const reclaim = async (session: Session, { yes }: { yes?: boolean }): Promise<vo
   const usage = await client.ask(DatabaseUsageSchema, (api, at) => api.database.usage.query(undefined, at));
   say(`${databaseView(usage)}\n`);
   const act = 'compact the database and defragment one member at a time';
-  if (yes !== true) await confirm(session, { word: 'defrag', doing: 'defragmenting the database', act, done: 'changed' });
+  if (yes !== true)
+    await confirm(session, { word: 'defrag', doing: 'defragmenting the database', act, done: 'changed' });
   const begun = await client.ask(DefragmentStatusSchema, (api, at) => api.database.defragment.mutate(undefined, at));
   const end = await follow(session, { client, begun });
   if (end.error !== null) {
@@ -139,7 +161,9 @@ const follow = async (
     if (state.phase === 'done' || state.phase === 'failed') return state;
     await sleep(LOOK_EVERY_MS, undefined, { signal });
     try {
-      const next = await client.ask(DefragmentStatusSchema, (api, at) => api.database.defragmentStatus.query(undefined, at));
+      const next = await client.ask(DefragmentStatusSchema, (api, at) =>
+        api.database.defragmentStatus.query(undefined, at),
+      );
       // Another replica may not have heard of it yet.
       if ((next.startedAt ?? '') >= (state.startedAt ?? '')) state = next;
       heardAt = performance.now();
@@ -151,18 +175,22 @@ const follow = async (
 };
 
 /** `quorate cluster …`. */
-export const clusterCommand = noun('cluster', 'Manage the cluster, including members, leadership, join tokens, the etcd database and events.', [
-  statusCommand,
-  memberCommand,
-  rejoinCommand,
-  leaderCommand,
-  activeCommand,
-  joinTokenCommand,
-  simulateCommand,
-  failoverSafeCommand,
-  rebootSafeCommand,
-  databaseCommand,
-  reclaimCommand,
-  eventsCommand,
-  takeOverCommand,
-]);
+export const clusterCommand = noun(
+  'cluster',
+  'Manage the cluster, including members, leadership, join tokens, the etcd database and events.',
+  [
+    statusCommand,
+    memberCommand,
+    rejoinCommand,
+    leaderCommand,
+    activeCommand,
+    joinTokenCommand,
+    simulateCommand,
+    failoverSafeCommand,
+    rebootSafeCommand,
+    databaseCommand,
+    reclaimCommand,
+    eventsCommand,
+    takeOverCommand,
+  ],
+);

@@ -1,5 +1,5 @@
-import { isTooDeep, tooDeep } from '@quorate/core/api/depth';
 import { decideRetry } from '@quorate/client/retry';
+import { isTooDeep, tooDeep } from '@quorate/core/api/depth';
 import type { Member } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
 import { describeIssue } from '@quorate/core/text/validation';
@@ -10,7 +10,9 @@ import type { Session } from '../session';
 /**
  * Turns what a command does into an action of commander: it gets the session of this run, its own options, and its arguments.
  */
-export type Run = <O extends object>(act: (session: Session, options: O, args: readonly string[]) => Promise<void>) => (...given: unknown[]) => Promise<void>;
+export type Run = <O extends object>(
+  act: (session: Session, options: O, args: readonly string[]) => Promise<void>,
+) => (...given: unknown[]) => Promise<void>;
 
 /** A command, given what runs it. */
 export type AddCommand = (run: Run) => Command;
@@ -18,7 +20,9 @@ export type AddCommand = (run: Run) => Command;
 /** A command: its name, what it does, and examples, each as it is typed. */
 export const verb = (name: string, about: string, examples: readonly string[] = []): Command => {
   const command = new Command(name).description(about);
-  return examples.length === 0 ? command : command.addHelpText('after', ['\nExamples:', ...examples.map((line) => `  ${line}`)].join('\n'));
+  return examples.length === 0
+    ? command
+    : command.addHelpText('after', ['\nExamples:', ...examples.map((line) => `  ${line}`)].join('\n'));
 };
 
 /** `quorate NAME …`: nothing by itself, its verbs below it. */
@@ -36,7 +40,8 @@ export const show = (session: Session, answer: unknown, text: () => string): voi
 };
 
 /** True when the same question may have another answer in a moment: whoever follows something goes on after it. */
-export const isRetryableQueryError = (error: AppError): boolean => decideRetry({ kind: 'query', hasKey: false, code: error.code }).next !== 'give-up';
+export const isRetryableQueryError = (error: AppError): boolean =>
+  decideRetry({ kind: 'query', hasKey: false, code: error.code }).next !== 'give-up';
 
 /** Checks what goes to a replica before it goes, and names the option that is wrong. `where` stands before that name. Throws INVALID_INPUT. */
 export const checkInput = <S extends z.ZodType>(schema: S, given: z.input<S>, where = ''): z.input<S> => {
@@ -49,14 +54,21 @@ export const checkInput = <S extends z.ZodType>(schema: S, given: z.input<S>, wh
   const option = where !== '' ? names.join('.') : name === '' ? '' : `--${kebab(name)}`;
   const message = [where, describeIssue(option, issue?.message)].filter((part) => part !== '').join(': ');
   const known = issue?.code === 'unrecognized_keys' && schema instanceof z.ZodObject ? Object.keys(schema.shape) : [];
-  throw new AppError('INVALID_INPUT', { message, ...(known.length === 0 ? {} : { hint: `Valid keys: ${known.join(', ')}.` }) });
+  throw new AppError('INVALID_INPUT', {
+    message,
+    ...(known.length === 0 ? {} : { hint: `Valid keys: ${known.join(', ')}.` }),
+  });
 };
 
 /** The member with this id, or else with this name. Throws MEMBER_NOT_FOUND, and INVALID_INPUT when the word fits several. */
 export const findMember = (members: readonly Member[], wanted: string): Member => {
   const fitting = members.filter((member) => member.id === wanted || (member.name === wanted && wanted !== ''));
   const [first, ...others] = fitting;
-  if (first === undefined) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID or name ${JSON.stringify(wanted)}`, data: { wanted } });
+  if (first === undefined)
+    throw new AppError('MEMBER_NOT_FOUND', {
+      message: `no member has the ID or name ${JSON.stringify(wanted)}`,
+      data: { wanted },
+    });
   if (others.length === 0) return first;
   throw new AppError('INVALID_INPUT', {
     message: `${JSON.stringify(wanted)} matches more than one member: ${fitting.map((member) => `${member.name} (${member.id})`).join(', ')}`,
@@ -70,7 +82,8 @@ export const wholeNumber = (option: string, text: string): number => {
   throw new AppError('INVALID_INPUT', { message: `${option} must be a whole number, but is ${JSON.stringify(text)}` });
 };
 
-const kebab = (name: string): string => name.replaceAll('_', '-').replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+const kebab = (name: string): string =>
+  name.replaceAll('_', '-').replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 
 /** What is about to be done: "removing n2", "remove it", "removed". */
 type Deed = { readonly word: string; readonly doing: string; readonly act: string; readonly done: string };
@@ -104,7 +117,10 @@ export const readSecretLines = async ({ terminal }: Session, names: readonly str
 /** Asks for a secret, unseen. Throws INVALID_INPUT when there is nobody to ask (`instead` says what to do then) or nothing comes. */
 export const askSecret = async ({ terminal, signal }: Session, question: string, instead: string): Promise<string> => {
   if (!terminal.canAsk)
-    throw new AppError('INVALID_INPUT', { message: 'cannot prompt for a password or secret because the terminal is not interactive', hint: instead });
+    throw new AppError('INVALID_INPUT', {
+      message: 'cannot prompt for a password or secret because the terminal is not interactive',
+      hint: instead,
+    });
   const secret = await terminal.askSecret(question, signal);
   if (secret !== '') return secret;
   throw new AppError('INVALID_INPUT', { message: 'the input was empty, so nothing was changed' });

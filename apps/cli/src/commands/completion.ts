@@ -10,12 +10,16 @@ type Shell = keyof typeof SCRIPTS;
 
 /** `program` gives the tree of commands once it is whole. */
 export const completionCommand = (run: Run, program: () => Command): Command =>
-  verb('completion', 'Print a shell completion script. The script completes commands, options and the names of resources such as VMs and nodes.', [
-    'quorate completion bash > /etc/bash_completion.d/quorate',
-    `quorate completion zsh > "\${fpath[1]}/_quorate"`,
-    'quorate completion fish > ~/.config/fish/completions/quorate.fish',
-    'source <(quorate completion bash)                # enable completion in the current shell only',
-  ])
+  verb(
+    'completion',
+    'Print a shell completion script. The script completes commands, options and the names of resources such as VMs and nodes.',
+    [
+      'quorate completion bash > /etc/bash_completion.d/quorate',
+      `quorate completion zsh > "\${fpath[1]}/_quorate"`,
+      'quorate completion fish > ~/.config/fish/completions/quorate.fish',
+      'source <(quorate completion bash)                # enable completion in the current shell only',
+    ],
+  )
     .addArgument(new Argument('<shell>', 'shell to generate the script for').choices(Object.keys(SCRIPTS)))
     .action(
       run(async (session, _options, [shell = 'bash']) => {

@@ -15,17 +15,24 @@ const configListCommand: AddCommand = (run) =>
   );
 
 const configRemoveCommand: AddCommand = (run) =>
-  verb('delete', 'Delete a context from this computer. Its API token is not revoked, so run "quorate logout" before you delete the context.', [
-    'quorate config delete laptop',
-    'quorate config delete laptop --yes',
-  ])
+  verb(
+    'delete',
+    'Delete a context from this computer. Its API token is not revoked, so run "quorate logout" before you delete the context.',
+    ['quorate config delete laptop', 'quorate config delete laptop --yes'],
+  )
     .argument('<context>', 'context name, as shown by "quorate config list"')
     .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, options: { yes?: boolean }, [name = '']) => {
         const all = await session.contexts.read();
         contextNamed(all, name);
-        if (!options.yes) await confirm(session, { word: name, doing: `deleting context ${name}`, act: 'delete this context', done: 'deleted' });
+        if (!options.yes)
+          await confirm(session, {
+            word: name,
+            doing: `deleting context ${name}`,
+            act: 'delete this context',
+            done: 'deleted',
+          });
         await session.contexts.write(withoutContext(all, name));
         show(session, { removed: name }, () => `deleted context ${name}\n`);
       }),
@@ -53,7 +60,9 @@ const configShowCommand: AddCommand = (run) =>
     );
 
 const configUseCommand: AddCommand = (run) =>
-  verb('use', 'Set the current context, which is used by commands without --context, --endpoint or --socket.', ['quorate config use production'])
+  verb('use', 'Set the current context, which is used by commands without --context, --endpoint or --socket.', [
+    'quorate config use production',
+  ])
     .argument('<context>', 'context name, as shown by "quorate config list"')
     .action(
       run(async (session, _options, [name = '']) => {
@@ -65,9 +74,8 @@ const configUseCommand: AddCommand = (run) =>
     );
 
 /** `quorate config …`. */
-export const configCommand = noun('config', "Manage client contexts. A context stores a cluster's endpoints, its trusted CA and your credentials.", [
-  configListCommand,
-  configUseCommand,
-  configShowCommand,
-  configRemoveCommand,
-]);
+export const configCommand = noun(
+  'config',
+  "Manage client contexts. A context stores a cluster's endpoints, its trusted CA and your credentials.",
+  [configListCommand, configUseCommand, configShowCommand, configRemoveCommand],
+);

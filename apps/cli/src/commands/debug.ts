@@ -39,16 +39,25 @@ const hostsView = ({ hosts }: HostsOutput, { terminal }: Session): string => {
     of('QUORATED', ({ daemon }) => use(daemon), 2),
     of('ETCD', ({ etcd }) => use(etcd), 2),
     of('CLOCK OFFSET', ({ clockOffsetMs }) => `${clockOffsetMs > 0 ? '+' : ''}${clockOffsetMs} ms`),
-    of('LATENCY (RTT)', ({ roundTrips }) => roundTrips.map(({ to, ms }) => `${to} ${ms === null ? 'unreachable' : `${ms} ms`}`).join(', '), 1),
+    of(
+      'LATENCY (RTT)',
+      ({ roundTrips }) =>
+        roundTrips.map(({ to, ms }) => `${to} ${ms === null ? 'unreachable' : `${ms} ms`}`).join(', '),
+      1,
+    ),
   ];
-  return [table<Host>(columns, hosts, terminal), ...hosts.flatMap(({ problem }) => (problem === null ? [] : [`${oneLine(problem)}\n`]))].join('');
+  return [
+    table<Host>(columns, hosts, terminal),
+    ...hosts.flatMap(({ problem }) => (problem === null ? [] : [`${oneLine(problem)}\n`])),
+  ].join('');
 };
 
 const hostsCommand: AddCommand = (run) =>
-  verb('hosts', "Show CPU usage, free memory, free disk space, clock offset and network latency for each replica's host. Works without quorum.", [
-    'quorate debug hosts',
-    'quorate debug hosts --watch',
-  ])
+  verb(
+    'hosts',
+    "Show CPU usage, free memory, free disk space, clock offset and network latency for each replica's host. Works without quorum.",
+    ['quorate debug hosts', 'quorate debug hosts --watch'],
+  )
     .option('--watch', 'keep refreshing the output until interrupted')
     .action(
       run(async (session, { watch }: { watch?: boolean }) => {
@@ -61,9 +70,16 @@ const hostsCommand: AddCommand = (run) =>
     );
 
 const FOLLOW_MS = 1_000;
-const lineView = ({ at, level, message, facts }: LogLine): string => `${oneLine(`${at}  ${level.padEnd(5)}  ${message}  ${facts}`).trim()}\n`;
+const lineView = ({ at, level, message, facts }: LogLine): string =>
+  `${oneLine(`${at}  ${level.padEnd(5)}  ${message}  ${facts}`).trim()}\n`;
 
-type LogOptions = { readonly etcd?: boolean; readonly level: LogLine['level']; readonly text?: string; readonly limit: string; readonly follow?: boolean };
+type LogOptions = {
+  readonly etcd?: boolean;
+  readonly level: LogLine['level'];
+  readonly text?: string;
+  readonly limit: string;
+  readonly follow?: boolean;
+};
 
 const logCommand: AddCommand = (run) =>
   verb('logs', 'Print the most recent log lines of a replica. Works without quorum.', [
@@ -79,11 +95,24 @@ const logCommand: AddCommand = (run) =>
     .action(
       run(async (session, { etcd, level, text, limit, follow }: LogOptions, [name]) => {
         const client = await session.connect();
-        const replica = name ?? (await client.ask(ClusterStatusSchema, (api, at) => api.cluster.status.query(undefined, at))).servedBy.name;
-        const input = checkInput(ReadLogInputSchema, { replica, source: etcd ? 'etcd' : 'daemon', level, text, limit: wholeNumber('--limit', limit) });
+        const replica =
+          name ??
+          (await client.ask(ClusterStatusSchema, (api, at) => api.cluster.status.query(undefined, at))).servedBy.name;
+        const input = checkInput(ReadLogInputSchema, {
+          replica,
+          source: etcd ? 'etcd' : 'daemon',
+          level,
+          text,
+          limit: wholeNumber('--limit', limit),
+        });
         const print = async (asked: z.input<typeof ReadLogInputSchema>): Promise<string> => {
-          const { lines, cursor, hasGap } = await client.ask(ReadLogOutputSchema, (api, at) => api.diagnostics.log.query(asked, at));
-          if (hasGap) session.terminal.err(`some log lines may be missing because ${replica} restarted or its log buffer overflowed\n`);
+          const { lines, cursor, hasGap } = await client.ask(ReadLogOutputSchema, (api, at) =>
+            api.diagnostics.log.query(asked, at),
+          );
+          if (hasGap)
+            session.terminal.err(
+              `some log lines may be missing because ${replica} restarted or its log buffer overflowed\n`,
+            );
           for (const line of lines) show(session, line, () => lineView(line));
           return cursor;
         };
@@ -112,22 +141,30 @@ const followLog = async (session: Session, first: string, print: (after: string)
 };
 
 const bundleCommand: AddCommand = (run) =>
-  verb('bundle', 'Create a debug bundle with the status, settings, events and logs of all replicas. Secrets are excluded. Works without quorum.', [
-    'quorate debug bundle',
-    'quorate debug bundle --to /tmp/debug-bundle.json',
-  ])
-    .option('--to <file>', 'output file, which must not exist and is created with mode 0600 (default: quorate-debug-<time>.json)')
+  verb(
+    'bundle',
+    'Create a debug bundle with the status, settings, events and logs of all replicas. Secrets are excluded. Works without quorum.',
+    ['quorate debug bundle', 'quorate debug bundle --to /tmp/debug-bundle.json'],
+  )
+    .option(
+      '--to <file>',
+      'output file, which must not exist and is created with mode 0600 (default: quorate-debug-<time>.json)',
+    )
     .action(
       run(async (session, { to }: { to?: string }) => {
-        const bundle = await (await session.connect()).ask(DebugBundleSchema, (api, at) => api.diagnostics.bundle.query(undefined, at));
+        const bundle = await (await session.connect()).ask(DebugBundleSchema, (api, at) =>
+          api.diagnostics.bundle.query(undefined, at),
+        );
         const file = to ?? bundleFileName(bundle);
-        await writeFile(file, `${JSON.stringify(bundle, null, 1)}\n`, { mode: 0o600, flag: 'wx' }).catch((cause: unknown) => {
-          throw new AppError('INVALID_INPUT', {
-            message: `cannot write ${file}`,
-            hint: 'Use --to to specify a new file in a writable directory.',
-            cause,
-          });
-        });
+        await writeFile(file, `${JSON.stringify(bundle, null, 1)}\n`, { mode: 0o600, flag: 'wx' }).catch(
+          (cause: unknown) => {
+            throw new AppError('INVALID_INPUT', {
+              message: `cannot write ${file}`,
+              hint: 'Use --to to specify a new file in a writable directory.',
+              cause,
+            });
+          },
+        );
         const { parts, missing } = bundle;
         const without = Object.entries(missing).map(([part, why]) => `${oneLine(`skipped ${part}: ${why}`)}\n`);
         const told = `Wrote ${count(Object.keys(parts).length, 'section')} to ${file}. The bundle contains names and addresses but no secrets. Review it before you share it.\n`;
@@ -136,4 +173,8 @@ const bundleCommand: AddCommand = (run) =>
     );
 
 /** `quorate debug …`. */
-export const debugCommand = noun('debug', 'Collect logs, host metrics and debug bundles from any replica.', [hostsCommand, logCommand, bundleCommand]);
+export const debugCommand = noun('debug', 'Collect logs, host metrics and debug bundles from any replica.', [
+  hostsCommand,
+  logCommand,
+  bundleCommand,
+]);

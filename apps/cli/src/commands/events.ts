@@ -26,14 +26,22 @@ const followEvents = async (session: Session, { client, first, filter }: Follow)
   const { terminal, isJson } = session;
   const isWanted = eventMatcher(filter);
   let printed: ReadonlySet<string> | null = null;
-  const messages = client.follow(EventsMessageSchema, (api, observer) => api.events.watch.subscribe(undefined, observer), { onLost: tellLost(session) });
+  const messages = client.follow(
+    EventsMessageSchema,
+    (api, observer) => api.events.watch.subscribe(undefined, observer),
+    { onLost: tellLost(session) },
+  );
   for await (const { kind, events } of messages) {
     const before: ReadonlySet<string> = printed ?? new Set();
     const oldestFirst = kind === 'reset' ? events.toReversed() : events;
     const fresh = oldestFirst.filter((event) => !before.has(event.id) && isWanted(event));
-    for (const event of printed === null ? fresh.slice(-first) : fresh) terminal.out(isJson ? session.serialize(event) : eventLine(event));
+    for (const event of printed === null ? fresh.slice(-first) : fresh)
+      terminal.out(isJson ? session.serialize(event) : eventLine(event));
     // A reset repeats at most one page of the newest: those are what must be remembered.
-    printed = new Set([...(kind === 'reset' ? [] : [...before].slice(-REMEMBERED)), ...oldestFirst.map(({ id }) => id)]);
+    printed = new Set([
+      ...(kind === 'reset' ? [] : [...before].slice(-REMEMBERED)),
+      ...oldestFirst.map(({ id }) => id),
+    ]);
   }
 };
 
@@ -70,7 +78,11 @@ Examples:
         const read = (page: { limit: number; cursor?: string }) =>
           client.ask(ListEventsOutputSchema, (api, at) => api.events.list.query({ ...page, ...filter }, at));
         if (options.follow === true) return followEvents(session, { client, first: parseLimit(options.limit), filter });
-        return showPages(session, options, { read, join: (before, next) => ({ ...next, events: [...before.events, ...next.events] }), view: eventsView });
+        return showPages(session, options, {
+          read,
+          join: (before, next) => ({ ...next, events: [...before.events, ...next.events] }),
+          view: eventsView,
+        });
       }),
     );
 

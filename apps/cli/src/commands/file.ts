@@ -3,6 +3,7 @@ import { createReadStream } from 'node:fs';
 import { open, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { Readable } from 'node:stream';
+import { putFile } from '@quorate/client/put-file';
 import {
   FileUploadSchema,
   GetFileOutputSchema,
@@ -12,7 +13,6 @@ import {
   type StoredFile,
   StoredFileSchema,
 } from '@quorate/core/api/files';
-import { putFile } from '@quorate/client/put-file';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { describeCopies } from '@quorate/core/files/describe-copies';
 import { systemClock } from '@quorate/kit/clock';
@@ -35,7 +35,8 @@ const sumOf = async (file: string, signal: AbortSignal): Promise<string> => {
   return hash.digest('hex');
 };
 
-const ask = (client: QuorateClient, name: string) => client.ask(GetFileOutputSchema, (api, at) => api.files.get.query({ name }, at));
+const ask = (client: QuorateClient, name: string) =>
+  client.ask(GetFileOutputSchema, (api, at) => api.files.get.query({ name }, at));
 
 /** Brings a file of this host to the cluster, and resolves when a majority has it. */
 export const sendFile = async (
@@ -48,12 +49,17 @@ export const sendFile = async (
   const sha256 = found?.isFile() ? await sumOf(file, signal).catch(() => null) : null;
   signal.throwIfAborted();
   if (found === null || sha256 === null)
-    throw new AppError('INVALID_INPUT', { message: `cannot read ${file}`, hint: 'Specify a regular file, not a directory or a pipe.' });
+    throw new AppError('INVALID_INPUT', {
+      message: `cannot read ${file}`,
+      hint: 'Specify a regular file, not a directory or a pipe.',
+    });
   const sizeBytes = found.size;
   const told = createProgress(session, sizeBytes);
   const from = async function* (start: number): AsyncGenerator<Buffer> {
     let at = start;
-    for await (const piece of start < sizeBytes ? createReadStream(file, { start, end: sizeBytes - 1, highWaterMark: PIECE_BYTES }) : []) {
+    for await (const piece of start < sizeBytes
+      ? createReadStream(file, { start, end: sizeBytes - 1, highWaterMark: PIECE_BYTES })
+      : []) {
       yield piece;
       at += piece.length;
       told(at);
@@ -64,7 +70,11 @@ export const sendFile = async (
     begin: () => client.ask(FileUploadSchema, (api, at) => api.files.upload.mutate({ name, sizeBytes, sha256 }, at)),
     send: (to, offset) => {
       if (offset > 0 && !session.isJson) session.terminal.err(`resuming the upload at ${bytes(offset)}\n`);
-      return client.putFile(StoredFileSchema, { path: to, body: Readable.from(from(offset), { objectMode: false }), sizeBytes: sizeBytes - offset });
+      return client.putFile(StoredFileSchema, {
+        path: to,
+        body: Readable.from(from(offset), { objectMode: false }),
+        sizeBytes: sizeBytes - offset,
+      });
     },
     look: async () => (await ask(client, name)).file,
     sleep: (ms) => systemClock.sleep(ms, signal),
@@ -84,7 +94,12 @@ const putCommand: AddCommand = (run) =>
         const { name } = checkInput(NamedFileSchema, { name: options.name ?? path.basename(file) });
         const stored = await sendFile(session, await session.connect(), { file, name });
         const { sizeBytes, sha256 } = stored;
-        show(session, stored, () => `uploaded ${name}: ${bytes(sizeBytes)}, ${stored.copies} of ${stored.replicas.length} copies so far, SHA-256 ${sha256}\n`);
+        show(
+          session,
+          stored,
+          () =>
+            `uploaded ${name}: ${bytes(sizeBytes)}, ${stored.copies} of ${stored.replicas.length} copies so far, SHA-256 ${sha256}\n`,
+        );
       }),
     );
 
@@ -97,7 +112,8 @@ const fetchRest = async (session: Session, { client, file, part }: Fetching): Pr
   try {
     for (let tries = 1, size = (await handle.stat()).size; size < file.sizeBytes; tries += 1) {
       const { content, file: now } = await ask(client, file.name);
-      if (now.sha256 !== file.sha256) throw new AppError('CONFLICT', { message: `${file.name} was replaced during the download` });
+      if (now.sha256 !== file.sha256)
+        throw new AppError('CONFLICT', { message: `${file.name} was replaced during the download` });
       try {
         for await (const piece of client.getFile(content, size)) {
           await handle.appendFile(piece);
@@ -106,7 +122,8 @@ const fetchRest = async (session: Session, { client, file, part }: Fetching): Pr
           told(size);
         }
       } catch (error) {
-        if (!isAppError(error) || tries >= TRIES || !(isRetryableQueryError(error) || error.code === 'FILE_CORRUPT')) throw error;
+        if (!isAppError(error) || tries >= TRIES || !(isRetryableQueryError(error) || error.code === 'FILE_CORRUPT'))
+          throw error;
         await systemClock.sleep(PAUSE_MS * tries, session.signal);
       }
     }
@@ -117,7 +134,10 @@ const fetchRest = async (session: Session, { client, file, part }: Fetching): Pr
 };
 
 /** Takes its place only when it is right. What was pieced together may hold a wrong piece: then once more, from its beginning. */
-const save = async (session: Session, { client, file, to }: Omit<Fetching, 'part'> & { readonly to: string }): Promise<void> => {
+const save = async (
+  session: Session,
+  { client, file, to }: Omit<Fetching, 'part'> & { readonly to: string },
+): Promise<void> => {
   const part = `${to}.${file.sha256.slice(0, 12)}.part`;
   for (let round = 0; round < 3; round += 1) {
     await fetchRest(session, { client, file, part });
@@ -128,9 +148,11 @@ const save = async (session: Session, { client, file, to }: Omit<Fetching, 'part
 };
 
 const getCommand: AddCommand = (run) =>
-  verb('get', 'Download a file and verify its SHA-256 checksum. Fails over between replicas. Run the command again to resume an interrupted download.', [
-    'quorate file get debian-13.iso --to /srv/images/debian.iso',
-  ])
+  verb(
+    'get',
+    'Download a file and verify its SHA-256 checksum. Fails over between replicas. Run the command again to resume an interrupted download.',
+    ['quorate file get debian-13.iso --to /srv/images/debian.iso'],
+  )
     .argument(...NAME)
     .option('--to <file>', 'output file, created with mode 0600 (default: the file name in the current directory)')
     .option('--force', 'overwrite the output file if it exists')
@@ -147,7 +169,9 @@ const getCommand: AddCommand = (run) =>
         const client = await session.connect();
         const { file } = await ask(client, name);
         await save(session, { client, file, to }).catch((cause: unknown) => {
-          throw isAppError(cause) || session.signal.aborted ? cause : new AppError('INVALID_INPUT', { message: `cannot write ${to}`, cause });
+          throw isAppError(cause) || session.signal.aborted
+            ? cause
+            : new AppError('INVALID_INPUT', { message: `cannot write ${to}`, cause });
         });
         const { sizeBytes, sha256 } = file;
         show(session, { file: to, sizeBytes, sha256 }, () => `Wrote ${to} (${bytes(sizeBytes)}, SHA-256 ${sha256})\n`);
@@ -176,30 +200,43 @@ const listCommand: AddCommand = (run) =>
     "quorate file list --json | jq -r '.files[] | select(.isSafe | not).name'",
   ]).action(
     run(async (session) => {
-      const list = await (await session.connect()).ask(ListFilesOutputSchema, (api, at) => api.files.list.query(undefined, at));
+      const list = await (await session.connect()).ask(ListFilesOutputSchema, (api, at) =>
+        api.files.list.query(undefined, at),
+      );
       show(session, list, () => listView(list, session));
     }),
   );
 
 const deleteCommand: AddCommand = (run) =>
-  verb('delete', 'Delete a file from all replicas, or cancel its upload. Files cannot be restored from a cluster backup.', [
-    'quorate file delete debian-13.iso --yes',
-  ])
+  verb(
+    'delete',
+    'Delete a file from all replicas, or cancel its upload. Files cannot be restored from a cluster backup.',
+    ['quorate file delete debian-13.iso --yes'],
+  )
     .argument(...NAME)
     .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
         checkInput(NamedFileSchema, { name }, 'file delete');
         const client = await session.connect();
-        if (!yes) await confirm(session, { word: name, doing: `deleting ${name}`, act: 'delete this file from all replicas', done: 'deleted' });
-        show(session, await client.ask(NamedFileSchema, (api, at) => api.files.delete.mutate({ name }, at)), () => `deleted ${name}\n`);
+        if (!yes)
+          await confirm(session, {
+            word: name,
+            doing: `deleting ${name}`,
+            act: 'delete this file from all replicas',
+            done: 'deleted',
+          });
+        show(
+          session,
+          await client.ask(NamedFileSchema, (api, at) => api.files.delete.mutate({ name }, at)),
+          () => `deleted ${name}\n`,
+        );
       }),
     );
 
 /** `quorate file …`. */
-export const fileCommand = noun('file', 'Manage files that are replicated to all replicas, such as disk images and archives.', [
-  putCommand,
-  listCommand,
-  getCommand,
-  deleteCommand,
-]);
+export const fileCommand = noun(
+  'file',
+  'Manage files that are replicated to all replicas, such as disk images and archives.',
+  [putCommand, listCommand, getCommand, deleteCommand],
+);

@@ -20,13 +20,16 @@ import { type AddCommand, checkInput, confirm, noun, show, verb } from './comman
 import { sendFile } from './file';
 import { followTask, NO_WAIT, type TaskOptions, YES } from './vm-task';
 
-type AddOptions = TaskOptions & Partial<Record<'file' | 'clusterFile' | 'url' | 'sha256', string>> & { readonly format?: ImageFormat };
+type AddOptions = TaskOptions &
+  Partial<Record<'file' | 'clusterFile' | 'url' | 'sha256', string>> & { readonly format?: ImageFormat };
 
 const NAME = ['<image>', 'name of the image'] as const;
 
 const sizeOf = (amount: number | null): string => (amount === null ? '-' : bytes(amount));
-const listOf = (client: QuorateClient) => client.ask(ListImagesOutputSchema, (api, at) => api.images.list.query(undefined, at));
-const imageOf = (client: QuorateClient, name: string) => client.ask(ImageSchema, (api, at) => api.images.get.query({ name }, at));
+const listOf = (client: QuorateClient) =>
+  client.ask(ListImagesOutputSchema, (api, at) => api.images.list.query(undefined, at));
+const imageOf = (client: QuorateClient, name: string) =>
+  client.ask(ImageSchema, (api, at) => api.images.get.query({ name }, at));
 
 const imageView = (image: Image): string =>
   pairs([
@@ -77,8 +80,15 @@ const showCommand: AddCommand = (run) =>
       }),
     );
 
-const add = async (session: Session, { wait, file: local, clusterFile, ...rest }: AddOptions, name: string): Promise<void> => {
-  if ([local, clusterFile, rest.url].filter((one) => one !== undefined).length !== 1 || (rest.url !== undefined && rest.sha256 === undefined))
+const add = async (
+  session: Session,
+  { wait, file: local, clusterFile, ...rest }: AddOptions,
+  name: string,
+): Promise<void> => {
+  if (
+    [local, clusterFile, rest.url].filter((one) => one !== undefined).length !== 1 ||
+    (rest.url !== undefined && rest.sha256 === undefined)
+  )
     throw new AppError('INVALID_INPUT', {
       message: 'an image requires exactly one source',
       hint: 'Use --file, --cluster-file, or --url together with --sha256.',
@@ -86,12 +96,19 @@ const add = async (session: Session, { wait, file: local, clusterFile, ...rest }
   const own = ownFileOf(name);
   const { url, sha256, format } = rest;
   checkInput(NamedImageSchema, { name }, 'image create');
-  const input = checkInput(AddImageInputSchema, { name, file: local === undefined ? clusterFile : own, url, sha256, format }, 'image create');
+  const input = checkInput(
+    AddImageInputSchema,
+    { name, file: local === undefined ? clusterFile : own, url, sha256, format },
+    'image create',
+  );
   const client = await session.connect();
   if (local !== undefined) {
     // Not after gigabytes.
     if ((await listOf(client)).images.some((one) => one.name === name && one.phase === 'ready'))
-      throw new AppError('CONFLICT', { message: `image ${name} already exists`, hint: 'Choose a different name, or delete the existing image and retry.' });
+      throw new AppError('CONFLICT', {
+        message: `image ${name} already exists`,
+        hint: 'Choose a different name, or delete the existing image and retry.',
+      });
     await sendFile(session, client, { file: local, name: own });
   }
   const task = await client
@@ -100,7 +117,10 @@ const add = async (session: Session, { wait, file: local, clusterFile, ...rest }
       // The request may still be applied, and the import would then need the uploaded file.
       if (isAppError(error, 'OUTCOME_UNKNOWN')) throw error;
       // Refused where an image has it after all.
-      if (local !== undefined) await client.ask(NamedFileSchema, (api, at) => api.files.delete.mutate({ name: own }, at)).catch(() => undefined);
+      if (local !== undefined)
+        await client
+          .ask(NamedFileSchema, (api, at) => api.files.delete.mutate({ name: own }, at))
+          .catch(() => undefined);
       throw error;
     });
   if (!wait) return show(session, task, () => `${task.jobId}\n`);
@@ -120,17 +140,25 @@ const addCommand: AddCommand = (run) =>
   )
     .argument('<name>', 'name of the new image')
     .option('--file <path>', 'local file to upload')
-    .option('--cluster-file <name>', 'use a file that is already in the cluster (see "quorate file list"); deleting the image does not delete the file')
+    .option(
+      '--cluster-file <name>',
+      'use a file that is already in the cluster (see "quorate file list"); deleting the image does not delete the file',
+    )
     .option('--url <url>', 'URL from which the cluster downloads the image')
     .option('--sha256 <hex>', 'expected SHA-256 checksum of the image; required with --url')
     .addOption(
-      new Option('--format <format>', 'expected format of the image; required for a raw image that is not bootable').choices(ImageFormatSchema.options),
+      new Option(
+        '--format <format>',
+        'expected format of the image; required for a raw image that is not bootable',
+      ).choices(ImageFormatSchema.options),
     )
     .option(...NO_WAIT)
     .action(run((session, options: AddOptions, [name = '']) => add(session, options, name)));
 
 const deleteCommand: AddCommand = (run) =>
-  verb('delete', 'Delete an image and its copies in all storage pools. An image that a VM uses cannot be deleted.', ['quorate image delete debian-13 --yes'])
+  verb('delete', 'Delete an image and its copies in all storage pools. An image that a VM uses cannot be deleted.', [
+    'quorate image delete debian-13 --yes',
+  ])
     .argument(...NAME)
     .option(...YES)
     .option(...NO_WAIT)
@@ -138,12 +166,25 @@ const deleteCommand: AddCommand = (run) =>
       run(async (session, { wait, yes }: TaskOptions & { readonly yes?: boolean }, [name = '']) => {
         checkInput(NamedImageSchema, { name }, 'image delete');
         const client = await session.connect();
-        if (!yes) await confirm(session, { word: name, doing: `deleting image ${name}`, act: 'delete this image from all storage pools', done: 'deleted' });
-        const task = await client.ask(ImageTaskSchema, (api, at) => api.images.delete.mutate({ name, confirm: name }, at));
+        if (!yes)
+          await confirm(session, {
+            word: name,
+            doing: `deleting image ${name}`,
+            act: 'delete this image from all storage pools',
+            done: 'deleted',
+          });
+        const task = await client.ask(ImageTaskSchema, (api, at) =>
+          api.images.delete.mutate({ name, confirm: name }, at),
+        );
         if (wait) await followTask(session, client, task.jobId);
         show(session, task, () => (wait ? `Deleted image ${name}.\n` : `${task.jobId}\n`));
       }),
     );
 
 /** `quorate image …`. */
-export const imageCommand = noun('image', 'Manage disk images and ISO images for VMs.', [listCommand, showCommand, addCommand, deleteCommand]);
+export const imageCommand = noun('image', 'Manage disk images and ISO images for VMs.', [
+  listCommand,
+  showCommand,
+  addCommand,
+  deleteCommand,
+]);

@@ -17,7 +17,10 @@ type Followed = {
 /** A job as it is now, then each time it has changed, until it is at rest; over lost replicas, too. Throws NOT_FOUND, and TIMEOUT at the deadline. */
 export async function* followJob(session: Session, { client, id, deadline }: Followed): AsyncGenerator<Job> {
   const until = deadline === null ? {} : { until: deadline };
-  const states = client.follow(JobSchema, (api, observer) => api.jobs.watch.subscribe({ id }, observer), { onLost: tellLost(session), ...until });
+  const states = client.follow(JobSchema, (api, observer) => api.jobs.watch.subscribe({ id }, observer), {
+    onLost: tellLost(session),
+    ...until,
+  });
   let shown = '';
   for await (const job of states) {
     const text = JSON.stringify(job);
@@ -54,7 +57,8 @@ export const awaitJobs = async (session: Session, { client, ids, timeoutMs }: Aw
       return last;
     }),
   );
-  for (const job of ended) if (job !== null) terminal.out(isJson ? session.serialize(job) : jobLine(job, terminal.now()));
+  for (const job of ended)
+    if (job !== null) terminal.out(isJson ? session.serialize(job) : jobLine(job, terminal.now()));
   const bad = ended.find((job) => job !== null && job.phase !== 'succeeded') ?? null;
   if (bad !== null) throw outcomeError(bad);
 };

@@ -46,25 +46,34 @@ const eachJob = async (session: Session, ids: readonly string[], { ask, text }: 
 };
 
 const jobCancelCommand: AddCommand = (run) =>
-  verb('cancel', 'Cancel jobs. Waiting jobs are canceled immediately, and running jobs may take a moment to stop. Requires the operator role.', [
-    'quorate job cancel 1k2j3h4g5f0a5m9x8c7v6b0001a2b3',
-    `quorate job list --queue mail --phase queued --all --json | jq -r '.jobs[].id' | xargs quorate job cancel`,
-  ])
+  verb(
+    'cancel',
+    'Cancel jobs. Waiting jobs are canceled immediately, and running jobs may take a moment to stop. Requires the operator role.',
+    [
+      'quorate job cancel 1k2j3h4g5f0a5m9x8c7v6b0001a2b3',
+      `quorate job list --queue mail --phase queued --all --json | jq -r '.jobs[].id' | xargs quorate job cancel`,
+    ],
+  )
     .argument('<job...>', 'job IDs, as shown by "quorate job list"')
     .action(
       run((session, _options, ids) =>
         eachJob(session, ids, {
           ask: (api, id, at) => api.jobs.cancel.mutate({ id }, at),
-          text: (job) => (job.phase === 'running' ? `requested cancellation of ${job.id}` : `${job.id} is ${job.phase}`),
+          text: (job) =>
+            job.phase === 'running' ? `requested cancellation of ${job.id}` : `${job.id} is ${job.phase}`,
         }),
       ),
     );
 
 const jobDeleteCommand: AddCommand = (run) =>
-  verb('delete', 'Delete finished or quarantined jobs before their retention period ends. Requires the operator role.', [
-    'quorate job delete 1k2j3h4g5f0a5m9x8c7v6b0001a2b3',
-    `quorate job list --phase quarantined --all --json | jq -r '.jobs[].id' | xargs quorate job delete --yes`,
-  ])
+  verb(
+    'delete',
+    'Delete finished or quarantined jobs before their retention period ends. Requires the operator role.',
+    [
+      'quorate job delete 1k2j3h4g5f0a5m9x8c7v6b0001a2b3',
+      `quorate job list --phase quarantined --all --json | jq -r '.jobs[].id' | xargs quorate job delete --yes`,
+    ],
+  )
     .argument('<job...>', 'job IDs, as shown by "quorate job list"')
     .option('--yes', 'skip the confirmation prompt')
     .action(
@@ -77,7 +86,10 @@ const jobDeleteCommand: AddCommand = (run) =>
             act: `permanently delete ${what}, including history, logs and results`,
             done: 'deleted',
           });
-        await eachJob(session, ids, { ask: (api, id, at) => api.jobs.remove.mutate({ id }, at), text: ({ id, phase }) => `deleted ${id} (${phase})` });
+        await eachJob(session, ids, {
+          ask: (api, id, at) => api.jobs.remove.mutate({ id }, at),
+          text: ({ id, phase }) => `deleted ${id} (${phase})`,
+        });
       }),
     );
 
@@ -87,7 +99,10 @@ type Page = Pick<z.input<typeof ListJobsInputSchema>, 'limit' | 'cursor'>;
 const jobListCommand: AddCommand = (run) =>
   withSearch(
     'ID, kind, queue, payload, creator or error',
-    verb('list', 'List jobs. Running jobs are listed first, followed by waiting and finished jobs, newest first in each phase.'),
+    verb(
+      'list',
+      'List jobs. Running jobs are listed first, followed by waiting and finished jobs, newest first in each phase.',
+    ),
   )
     .addOption(new Option('--phase <phase>', 'filter by job phase').choices([...JOB_PHASES]))
     .option('--queue <queue>', 'filter by queue')
@@ -103,37 +118,48 @@ Examples:
     .option('--stranded', 'show only jobs that are ready to run but have no matching worker')
     .option(...LOCAL)
     .action(
-      run(async (session, { phase, queue, kind, stranded, ...options }: JobListOptions & { readonly stranded?: true } & LocalOption) => {
-        const client = await session.connect();
-        const filter = Object.entries({ phase, queue, kind }).flatMap(([name, value]) => (value === undefined ? [] : [`--${name} ${value}`]));
-        return showPages(session, options, {
-          read: async (page: Page) => {
-            const ask = (cursor: string | undefined) =>
-              client.ask(ListJobsOutputSchema, (api, at) =>
-                api.jobs.list.query({ ...page, cursor, phase, queue, kind, stranded, ...consistencyOf(options) }, at),
-              );
-            let found = await ask(page.cursor);
-            // A replica looks through so many jobs a call: that none of these fits does not say that none does.
-            while (found.jobs.length === 0 && found.nextCursor !== null) found = await ask(found.nextCursor);
-            return found;
-          },
-          join: (before, next) => ({ ...next, jobs: [...before.jobs, ...next.jobs] }),
-          view: ({ jobs, nextCursor }) =>
-            jobsView(jobs, session.terminal.now(), session.terminal) +
-            olderLine(['job list', ...filter, ...(stranded ? ['--stranded'] : [])].join(' '), nextCursor),
-        });
-      }),
+      run(
+        async (
+          session,
+          { phase, queue, kind, stranded, ...options }: JobListOptions & { readonly stranded?: true } & LocalOption,
+        ) => {
+          const client = await session.connect();
+          const filter = Object.entries({ phase, queue, kind }).flatMap(([name, value]) =>
+            value === undefined ? [] : [`--${name} ${value}`],
+          );
+          return showPages(session, options, {
+            read: async (page: Page) => {
+              const ask = (cursor: string | undefined) =>
+                client.ask(ListJobsOutputSchema, (api, at) =>
+                  api.jobs.list.query({ ...page, cursor, phase, queue, kind, stranded, ...consistencyOf(options) }, at),
+                );
+              let found = await ask(page.cursor);
+              // A replica looks through so many jobs a call: that none of these fits does not say that none does.
+              while (found.jobs.length === 0 && found.nextCursor !== null) found = await ask(found.nextCursor);
+              return found;
+            },
+            join: (before, next) => ({ ...next, jobs: [...before.jobs, ...next.jobs] }),
+            view: ({ jobs, nextCursor }) =>
+              jobsView(jobs, session.terminal.now(), session.terminal) +
+              olderLine(['job list', ...filter, ...(stranded ? ['--stranded'] : [])].join(' '), nextCursor),
+          });
+        },
+      ),
     );
 
 type LogOptions = { readonly follow?: boolean; readonly after: string; readonly timestamps?: boolean };
 type Read = { readonly client: QuorateClient; readonly id: string; readonly after: number };
 
 const jobLogCommand: AddCommand = (run) =>
-  verb('logs', 'Print the logs of all attempts of a job. Only the last 256 KiB of the log is kept. With --json, prints one JSON object per log line.', [
-    'quorate job logs 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --timestamps',
-    'quorate job logs 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --follow',
-    `quorate job logs 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --json | jq -r 'select(.stream == "err").text'`,
-  ])
+  verb(
+    'logs',
+    'Print the logs of all attempts of a job. Only the last 256 KiB of the log is kept. With --json, prints one JSON object per log line.',
+    [
+      'quorate job logs 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --timestamps',
+      'quorate job logs 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --follow',
+      `quorate job logs 1k2j3h4g5f0a5m9x8c7v6b0001a2b3 --json | jq -r 'select(.stream == "err").text'`,
+    ],
+  )
     .argument('<job>', 'job ID, as shown by "quorate job list"')
     .option('--follow', 'stream new log lines until the job finishes')
     .option('--after <n>', 'show only log lines after this line number', '0')
@@ -142,7 +168,8 @@ const jobLogCommand: AddCommand = (run) =>
       run(async (session, { follow, after, timestamps }: LogOptions, [id = '']) => {
         const wish = { client: await session.connect(), id, after: wholeNumber('--after', after) };
         const print = printer(session, timestamps === true);
-        for await (const { lines, dropped } of follow === true ? following(session, wish) : pages(wish)) print(lines, dropped);
+        for await (const { lines, dropped } of follow === true ? following(session, wish) : pages(wish))
+          print(lines, dropped);
       }),
     );
 
@@ -155,10 +182,14 @@ async function* pages({ client, id, after }: Read): AsyncGenerator<Pick<JobLog, 
   }
 }
 
-async function* following(session: Session, { client, id, after }: Read): AsyncGenerator<Pick<JobLog, 'lines' | 'dropped'>> {
+async function* following(
+  session: Session,
+  { client, id, after }: Read,
+): AsyncGenerator<Pick<JobLog, 'lines' | 'dropped'>> {
   const messages = client.follow(
     JobLogMessageSchema,
-    (api, observer) => api.jobs.watchLog.subscribe({ id, ...(after === 0 ? {} : { lastEventId: String(after) }) }, observer),
+    (api, observer) =>
+      api.jobs.watchLog.subscribe({ id, ...(after === 0 ? {} : { lastEventId: String(after) }) }, observer),
     { onLost: tellLost(session) },
   );
   for await (const message of messages) {
@@ -183,10 +214,14 @@ const printer = ({ terminal, isJson, serialize }: Session, hasTimes: boolean) =>
 };
 
 const jobRetryCommand: AddCommand = (run) =>
-  verb('retry', 'Retry failed, canceled or quarantined jobs, or skip the backoff delay of jobs waiting to retry. Requires the operator role.', [
-    'quorate job retry 1k2j3h4g5f0a5m9x8c7v6b0001a2b3',
-    `quorate job list --phase failed --all --json | jq -r '.jobs[].id' | xargs quorate job retry`,
-  ])
+  verb(
+    'retry',
+    'Retry failed, canceled or quarantined jobs, or skip the backoff delay of jobs waiting to retry. Requires the operator role.',
+    [
+      'quorate job retry 1k2j3h4g5f0a5m9x8c7v6b0001a2b3',
+      `quorate job list --phase failed --all --json | jq -r '.jobs[].id' | xargs quorate job retry`,
+    ],
+  )
     .argument('<job...>', 'job IDs, as shown by "quorate job list"')
     .action(
       run((session, _options, ids) =>

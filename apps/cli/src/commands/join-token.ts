@@ -1,4 +1,8 @@
-import { CreateJoinTokenOutputSchema, ListJoinTokensOutputSchema, RevokeJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
+import {
+  CreateJoinTokenOutputSchema,
+  ListJoinTokensOutputSchema,
+  RevokeJoinTokenOutputSchema,
+} from '@quorate/core/api/join-tokens';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
 import { olderLine } from '../view/table';
@@ -7,14 +11,23 @@ import { type AddCommand, noun, show, verb } from './command';
 import { type ListOptions, showPages, withSearch } from './paging';
 import { revokeUndelivered, showSecret } from './show-secret';
 
-type CreateOptions = { readonly ttl?: string; readonly maxUses?: string; readonly name?: string; readonly standby?: boolean };
+type CreateOptions = {
+  readonly ttl?: string;
+  readonly maxUses?: string;
+  readonly name?: string;
+  readonly standby?: boolean;
+};
 
 const joinTokenCreateCommand: AddCommand = (run) =>
-  verb('create', 'Create a join token for a new replica, and print the command to run on the new host. The token is shown only once.', [
-    'quorate cluster join-token create',
-    'quorate cluster join-token create --ttl 15m --max-uses 2 --name "two replicas in rack 4"',
-    'quorate cluster join-token create --output json | jq -r .invitation',
-  ])
+  verb(
+    'create',
+    'Create a join token for a new replica, and print the command to run on the new host. The token is shown only once.',
+    [
+      'quorate cluster join-token create',
+      'quorate cluster join-token create --ttl 15m --max-uses 2 --name "two replicas in rack 4"',
+      'quorate cluster join-token create --output json | jq -r .invitation',
+    ],
+  )
     .option('--ttl <duration>', 'lifetime of the token, from 1m to 24h (default: 1h)')
     .option('--max-uses <n>', 'number of hosts that can join with the token (default: 1)')
     .option('--name <name>', 'description of the token')
@@ -27,12 +40,16 @@ const joinTokenCreateCommand: AddCommand = (run) =>
       }),
     );
 
-type TokenRequest = Omit<CreateOptions, 'maxUses'> & { readonly kind: 'cluster' | 'node'; readonly maxUses: number | undefined };
+type TokenRequest = Omit<CreateOptions, 'maxUses'> & {
+  readonly kind: 'cluster' | 'node';
+  readonly maxUses: number | undefined;
+};
 
 /** Creates a join token and prints it. A token that cannot be printed is revoked. */
 export const createJoinToken = async (session: Session, request: TokenRequest): Promise<void> => {
   const client = await session.connect();
-  const revoke = (id: string) => client.ask(RevokeJoinTokenOutputSchema, (api, at) => api.joinTokens.revoke.mutate({ id }, at));
+  const revoke = (id: string) =>
+    client.ask(RevokeJoinTokenOutputSchema, (api, at) => api.joinTokens.revoke.mutate({ id }, at));
   await showSecret(session, {
     create: () => client.ask(CreateJoinTokenOutputSchema, (api, at) => api.joinTokens.create.mutate(request, at)),
     view: (created) => createdTokenView(created, session.terminal.now()),
@@ -42,11 +59,16 @@ export const createJoinToken = async (session: Session, request: TokenRequest): 
 
 const parseCount = (text: string): number => {
   if (/^[1-9]\d{0,5}$/.test(text)) return Number(text);
-  throw new AppError('INVALID_INPUT', { message: `invalid --max-uses ${JSON.stringify(text)}: must be a positive integer` });
+  throw new AppError('INVALID_INPUT', {
+    message: `invalid --max-uses ${JSON.stringify(text)}: must be a positive integer`,
+  });
 };
 
 const joinTokenListCommand: AddCommand = (run) =>
-  withSearch('description, ID, state, creator or joined hosts', verb('list', 'List join tokens, newest first, with their state and the hosts that used them.'))
+  withSearch(
+    'description, ID, state, creator or joined hosts',
+    verb('list', 'List join tokens, newest first, with their state and the hosts that used them.'),
+  )
     .addHelpText(
       'after',
       `
@@ -61,24 +83,29 @@ Examples:
         return showPages(session, options, {
           read: (page) => client.ask(ListJoinTokensOutputSchema, (api, at) => api.joinTokens.list.query(page, at)),
           join: (before, next) => ({ ...next, tokens: [...before.tokens, ...next.tokens] }),
-          view: (page) => tokensView(page.tokens, session.terminal.now()) + olderLine('cluster join-token list', page.nextCursor),
+          view: (page) =>
+            tokensView(page.tokens, session.terminal.now()) + olderLine('cluster join-token list', page.nextCursor),
         });
       }),
     );
 
 const joinTokenRevokeCommand: AddCommand = (run) =>
-  verb('revoke', 'Revoke a join token. Hosts that have already joined are not affected.', ['quorate cluster join-token revoke k3v9x2m4qd'])
+  verb('revoke', 'Revoke a join token. Hosts that have already joined are not affected.', [
+    'quorate cluster join-token revoke k3v9x2m4qd',
+  ])
     .argument('<id>', 'join token ID, as shown by "quorate cluster join-token list"')
     .action(
       run(async (session, _options, [id = '']) => {
-        const { token } = await (await session.connect()).ask(RevokeJoinTokenOutputSchema, (api, at) => api.joinTokens.revoke.mutate({ id }, at));
+        const { token } = await (await session.connect()).ask(RevokeJoinTokenOutputSchema, (api, at) =>
+          api.joinTokens.revoke.mutate({ id }, at),
+        );
         show(session, { token }, () => `revoked join token ${token.id}\n`);
       }),
     );
 
 /** `quorate cluster join-token …`. */
-export const joinTokenCommand = noun('join-token', 'Manage join tokens, which authorize new hosts to join the cluster.', [
-  joinTokenCreateCommand,
-  joinTokenListCommand,
-  joinTokenRevokeCommand,
-]);
+export const joinTokenCommand = noun(
+  'join-token',
+  'Manage join tokens, which authorize new hosts to join the cluster.',
+  [joinTokenCreateCommand, joinTokenListCommand, joinTokenRevokeCommand],
+);

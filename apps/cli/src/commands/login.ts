@@ -18,7 +18,12 @@ type LoginOptions = PersonOptions & { readonly ttl: string };
 type Login = { readonly credential: Credential; readonly client: QuorateClient };
 
 export const loginCommand: AddCommand = (run) =>
-  withPerson(verb('login', 'Sign in to a cluster, and save its endpoints, CA and your credentials as a context for later commands.'))
+  withPerson(
+    verb(
+      'login',
+      'Sign in to a cluster, and save its endpoints, CA and your credentials as a context for later commands.',
+    ),
+  )
     .option('--ttl <duration>', 'how long you stay signed in, from 5m to 366d', '12h')
     .addHelpText(
       'after',
@@ -43,7 +48,11 @@ const login = async (session: Session, options: LoginOptions): Promise<void> => 
   const isNew = !Object.hasOwn(before.contexts, name);
   // A context that this very command makes cannot be looked up yet.
   const where = await chooseWhere(
-    { ...session, env: { ...session.env, QUORATE_CONTEXT: undefined }, contexts: isNew ? { ...before, current: null } : before },
+    {
+      ...session,
+      env: { ...session.env, QUORATE_CONTEXT: undefined },
+      contexts: isNew ? { ...before, current: null } : before,
+    },
     { ...session.options, context: isNew ? undefined : name },
   );
   const endpoints = where.targets.flatMap((target) => (target.kind === 'endpoint' ? [endpointOf(target)] : []));
@@ -61,16 +70,30 @@ const login = async (session: Session, options: LoginOptions): Promise<void> => 
     return credential;
   };
   await session.contexts.checkWritable();
-  const credential = token === undefined ? await loginWithPassword(session, { where, save }, options) : await save(await loginWithToken(session, where, token));
-  const answer = { context: name, endpoints, name: credential.name, role: credential.role, expiresAt: credential.expiresAt };
-  const expiry = credential.expiresAt === null ? '' : `; the token expires ${until(credential.expiresAt, session.terminal.now())}`;
+  const credential =
+    token === undefined
+      ? await loginWithPassword(session, { where, save }, options)
+      : await save(await loginWithToken(session, where, token));
+  const answer = {
+    context: name,
+    endpoints,
+    name: credential.name,
+    role: credential.role,
+    expiresAt: credential.expiresAt,
+  };
+  const expiry =
+    credential.expiresAt === null ? '' : `; the token expires ${until(credential.expiresAt, session.terminal.now())}`;
   show(session, answer, () => `signed in as ${credential.name} (${credential.role}), context ${name}${expiry}\n`);
 };
 
 type Destination = { readonly where: Where; readonly save: (login: Login) => Promise<Credential> };
 
 /** The previous token of the context is revoked only after the new token is saved. */
-const loginWithPassword = async (session: Session, { where, save }: Destination, options: LoginOptions): Promise<Credential> => {
+const loginWithPassword = async (
+  session: Session,
+  { where, save }: Destination,
+  options: LoginOptions,
+): Promise<Credential> => {
   const { person } = await readPerson(session, options);
   return withSignIn(session, { where, person }, async ({ client, answer: { user } }) => {
     if (user.mustChangePassword) {
@@ -80,14 +103,29 @@ const loginWithPassword = async (session: Session, { where, save }: Destination,
       });
     }
     const input = { name: `quorate login on ${hostname()}`.slice(0, 80), role: user.role, ttl: options.ttl };
-    const { token, plaintext } = await client.ask(CreateApiTokenOutputSchema, (api, at) => api.access.tokens.create.mutate(input, at));
-    const credential = { token: plaintext, tokenId: token.id, name: user.userName, role: token.role, expiresAt: token.expiresAt };
+    const { token, plaintext } = await client.ask(CreateApiTokenOutputSchema, (api, at) =>
+      api.access.tokens.create.mutate(input, at),
+    );
+    const credential = {
+      token: plaintext,
+      tokenId: token.id,
+      name: user.userName,
+      role: token.role,
+      expiresAt: token.expiresAt,
+    };
     await save({ client, credential }).catch(async (cause: unknown) => {
-      throw new AppError('SECRET_NOT_DELIVERED', { message: 'cannot save the new token', hint: await revokeApiToken(client, token.id), cause });
+      throw new AppError('SECRET_NOT_DELIVERED', {
+        message: 'cannot save the new token',
+        hint: await revokeApiToken(client, token.id),
+        cause,
+      });
     });
     const former = where.context?.credential?.tokenId ?? null;
     // What it replaces would expire by itself.
-    if (former !== null) await client.ask(RevokeApiTokenOutputSchema, (api, at) => api.access.tokens.revoke.mutate({ id: former }, at)).catch(() => undefined);
+    if (former !== null)
+      await client
+        .ask(RevokeApiTokenOutputSchema, (api, at) => api.access.tokens.revoke.mutate({ id: former }, at))
+        .catch(() => undefined);
     return credential;
   });
 };
@@ -101,7 +139,9 @@ const loginWithToken = async (session: Session, where: Where, token: string): Pr
 /** The one that is named, the current one where it is about the same endpoints, else the host that is named first. Throws INVALID_INPUT. */
 const contextName = ({ options, env }: Session, { current, contexts }: Contexts): string => {
   const named = splitEndpoints(options.endpoint ?? env.QUORATE_ENDPOINTS ?? env.QUORATE_ENDPOINT ?? '');
-  const isSame = current !== null && (named.length === 0 || named.some((url) => contexts[current]?.endpoints.includes(url.replace(/\/$/, ''))));
+  const isSame =
+    current !== null &&
+    (named.length === 0 || named.some((url) => contexts[current]?.endpoints.includes(url.replace(/\/$/, ''))));
   const name = options.context || env.QUORATE_CONTEXT || (isSame ? current : hostIn(named[0]));
   if (ContextNameSchema.safeParse(name).success) return name;
   throw new AppError('INVALID_INPUT', {

@@ -24,13 +24,20 @@ const logout = async (session: Session, isLocal: boolean): Promise<void> => {
   const all = await session.contexts.read();
   const name = session.options.context ?? (session.env.QUORATE_CONTEXT || all.current);
   if (!name)
-    throw new AppError('NOT_FOUND', { message: 'no current context is set', hint: 'Use --context NAME. Run "quorate config list" to list the contexts.' });
+    throw new AppError('NOT_FOUND', {
+      message: 'no current context is set',
+      hint: 'Use --context NAME. Run "quorate config list" to list the contexts.',
+    });
   const { credential } = contextNamed(all, name);
   const tokenId = isLocal ? null : (credential?.tokenId ?? null);
   const isRevoked = tokenId !== null && (await revoke(session, name, tokenId));
   const now = await session.contexts.read();
   await session.contexts.write(withContext(now, name, { ...contextNamed(now, name), credential: null }));
-  show(session, { context: name, revoked: isRevoked }, () => `signed out of ${name}${isRevoked ? ' and revoked the token' : ''}\n`);
+  show(
+    session,
+    { context: name, revoked: isRevoked },
+    () => `signed out of ${name}${isRevoked ? ' and revoked the token' : ''}\n`,
+  );
 };
 
 /** True when it was revoked now; false when it was not valid any more. Throws what keeps it from being revoked. */
@@ -40,7 +47,8 @@ const revoke = async (session: Session, name: string, id: string): Promise<boole
     await client.ask(RevokeApiTokenOutputSchema, (api, at) => api.access.tokens.revoke.mutate({ id }, at));
     return true;
   } catch (error) {
-    if (isAppError(error, 'UNAUTHENTICATED') || isAppError(error, 'SESSION_EXPIRED') || isAppError(error, 'NOT_FOUND')) return false;
+    if (isAppError(error, 'UNAUTHENTICATED') || isAppError(error, 'SESSION_EXPIRED') || isAppError(error, 'NOT_FOUND'))
+      return false;
     throw error;
   }
 };

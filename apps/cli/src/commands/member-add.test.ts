@@ -4,14 +4,28 @@ import path from 'node:path';
 import type { PullInState } from '@quorate/core/api/push-join';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { JoinCheck } from '@quorate/core/join/saga';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type CommandOptions, runCommand } from '../testing/run-command';
 
-const PASSED: JoinCheck = { id: 'name', side: 'cluster', verdict: 'pass', detail: 'the name n4 is available', fix: null, code: null };
-const FAILED: JoinCheck = { id: 'clock', side: 'joiner', verdict: 'fail', detail: 'two hours off', fix: 'Set the clock.', code: 'JOIN_CLOCK_SKEW' };
+const PASSED: JoinCheck = {
+  id: 'name',
+  side: 'cluster',
+  verdict: 'pass',
+  detail: 'the name n4 is available',
+  fix: null,
+  code: null,
+};
+const FAILED: JoinCheck = {
+  id: 'clock',
+  side: 'joiner',
+  verdict: 'fail',
+  detail: 'two hours off',
+  fix: 'Set the clock.',
+  code: 'JOIN_CLOCK_SKEW',
+};
 const STATE: PullInState = {
   tokenId: 'aaaabbbbcc',
   phase: 'accepted',
@@ -37,9 +51,18 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-type Asked = { readonly url: string; readonly credential: string; readonly checkOnly: boolean; readonly name?: string | undefined };
+type Asked = {
+  readonly url: string;
+  readonly credential: string;
+  readonly checkOnly: boolean;
+  readonly name?: string | undefined;
+};
 /** Serves a cluster whose pushes go as told; `asked` remembers the requests. */
-const serve = async (part: { checked?: Partial<PullInState>; states?: readonly Partial<PullInState>[]; refusal?: AppError }): Promise<Asked[]> => {
+const serve = async (part: {
+  checked?: Partial<PullInState>;
+  states?: readonly Partial<PullInState>[];
+  refusal?: AppError;
+}): Promise<Asked[]> => {
   const asked: Asked[] = [];
   const states = [...(part.states ?? [{ phase: 'promoted' as const }])];
   const services: FakeServices = fakeServices({
@@ -93,7 +116,10 @@ n4 joined the cluster as a voter
 
   it('pushes nothing without the word, and without anybody to ask', async () => {
     const asked = await serve({});
-    expect(await add([], { answer: 'no' })).toMatchObject({ status: 64, err: expect.stringContaining('CONFIRMATION_REQUIRED') });
+    expect(await add([], { answer: 'no' })).toMatchObject({
+      status: 64,
+      err: expect.stringContaining('CONFIRMATION_REQUIRED'),
+    });
     expect(await add([])).toMatchObject({ status: 64, err: expect.stringContaining('CONFIRMATION_REQUIRED') });
     expect(asked.every(({ checkOnly }) => checkOnly)).toBe(true);
   });
@@ -106,7 +132,12 @@ n4 joined the cluster as a voter
   });
 
   it('ends with what the failed check stands for, its fix printed', async () => {
-    await serve({ checked: { checks: [PASSED, FAILED], error: { code: 'JOIN_CLOCK_SKEW', message: 'two hours off', hint: 'Set the clock.' } } });
+    await serve({
+      checked: {
+        checks: [PASSED, FAILED],
+        error: { code: 'JOIN_CLOCK_SKEW', message: 'two hours off', hint: 'Set the clock.' },
+      },
+    });
     const { status, out, err } = await add(['--check-only']);
     expect(status).toBe(75);
     expect(out).toContain('      fix: Set the clock.\n');
@@ -115,7 +146,10 @@ n4 joined the cluster as a voter
 
   it('tells a refusal in the words of the host', async () => {
     await serve({
-      refusal: new AppError('HOST_REFUSED', { message: 'https://n4.example:8080 says JOIN_LOCAL_DATA: it is n1 of another', hint: 'Use --force.' }),
+      refusal: new AppError('HOST_REFUSED', {
+        message: 'https://n4.example:8080 says JOIN_LOCAL_DATA: it is n1 of another',
+        hint: 'Use --force.',
+      }),
     });
     const { status, err } = await add(['--yes']);
     expect(status).toBe(75);
@@ -125,8 +159,13 @@ n4 joined the cluster as a voter
   });
 
   it('ends with the reason of a join that failed after the host had accepted', async () => {
-    await serve({ states: [{ phase: 'failed', error: { code: 'JOIN_ROLLED_BACK', message: 'no progress', hint: 'Look there.' } }] });
-    expect(await add(['--yes'])).toMatchObject({ status: 75, err: expect.stringContaining('error JOIN_ROLLED_BACK: no progress') });
+    await serve({
+      states: [{ phase: 'failed', error: { code: 'JOIN_ROLLED_BACK', message: 'no progress', hint: 'Look there.' } }],
+    });
+    expect(await add(['--yes'])).toMatchObject({
+      status: 75,
+      err: expect.stringContaining('error JOIN_ROLLED_BACK: no progress'),
+    });
   });
 
   it('gives the last state as JSON, and nothing else', async () => {
@@ -140,6 +179,9 @@ n4 joined the cluster as a voter
     await writeFile(credentialFile, '\n');
     expect(await add(['--yes'])).toMatchObject({ status: 64, err: expect.stringContaining('is empty') });
     await rm(credentialFile);
-    expect(await add(['--yes'])).toMatchObject({ status: 64, err: expect.stringContaining('cannot read the credential file') });
+    expect(await add(['--yes'])).toMatchObject({
+      status: 64,
+      err: expect.stringContaining('cannot read the credential file'),
+    });
   });
 });

@@ -24,7 +24,13 @@ import { promotionView, removalView } from '../view/quorum-change';
 import { oneLine } from '../view/table';
 import { count } from '../view/words';
 import { type AddCommand, confirm, findMember, isRetryableQueryError, noun, show, verb } from './command';
-import { memberDemoteCommand, memberDrainCommand, memberRestartCommand, memberResumeCommand, memberSetCommand } from './member-duties';
+import {
+  memberDemoteCommand,
+  memberDrainCommand,
+  memberRestartCommand,
+  memberResumeCommand,
+  memberSetCommand,
+} from './member-duties';
 import { watchStatus } from './watch';
 
 const memberActionsCommand: AddCommand = (run) =>
@@ -61,14 +67,25 @@ const SILENCE_MS = 60_000;
 
 const memberAddCommand: AddCommand = (run) =>
   new Command('add')
-    .description('Add a newly installed host to this cluster, and wait until the host becomes a voter. The host must be running quorated.')
+    .description(
+      'Add a newly installed host to this cluster, and wait until the host becomes a voter. The host must be running quorated.',
+    )
     .requiredOption('--url <url>', 'API URL of the new host, such as https://host:8080')
-    .requiredOption('--credential-file <file>', "file that contains an administrator's bearer token for the new host (not for this cluster)")
-    .option('--host-ca-fingerprint <sha256:…>', 'CA fingerprint of the new host, printed by "quorated ca fingerprint" on that host (required for HTTPS)')
+    .requiredOption(
+      '--credential-file <file>',
+      "file that contains an administrator's bearer token for the new host (not for this cluster)",
+    )
+    .option(
+      '--host-ca-fingerprint <sha256:…>',
+      'CA fingerprint of the new host, printed by "quorated ca fingerprint" on that host (required for HTTPS)',
+    )
     .option('--name <name>', 'name of the new replica (default: its current name)')
     .option('--standby', 'add the host as a standby, which replicates all data but does not vote')
     .option('--check-only', 'run the preflight checks on the new host and on the cluster without changing anything')
-    .option('--force', 'add the host even if it belongs to another multi-replica cluster (its data is moved to the set-aside directory)')
+    .option(
+      '--force',
+      'add the host even if it belongs to another multi-replica cluster (its data is moved to the set-aside directory)',
+    )
     .option('--yes', 'skip the confirmation prompt')
     .addHelpText(
       'after',
@@ -96,10 +113,13 @@ const addMember = async (session: Session, options: AddOptions): Promise<void> =
     ...(name === undefined ? {} : { name }),
   };
   if (options.checkOnly || !options.yes) {
-    const checked = await client.ask(PullInStateSchema, (api, at) => api.cluster.addReplica.mutate({ ...ask, checkOnly: true }, at));
+    const checked = await client.ask(PullInStateSchema, (api, at) =>
+      api.cluster.addReplica.mutate({ ...ask, checkOnly: true }, at),
+    );
     say(checksView(checked.checks));
     if (checked.error !== null) throw toError(checked.error);
-    if (options.checkOnly) return isJson ? terminal.out(session.serialize(checked)) : say(`all checks passed; ${pullInLine(checked)}\n`);
+    if (options.checkOnly)
+      return isJson ? terminal.out(session.serialize(checked)) : say(`all checks passed; ${pullInLine(checked)}\n`);
     const word = checked.name ?? url;
     await confirm(session, {
       word,
@@ -108,7 +128,9 @@ const addMember = async (session: Session, options: AddOptions): Promise<void> =
       done: 'added',
     });
   }
-  const asked = await client.ask(PullInStateSchema, (api, at) => api.cluster.addReplica.mutate({ ...ask, checkOnly: false }, at));
+  const asked = await client.ask(PullInStateSchema, (api, at) =>
+    api.cluster.addReplica.mutate({ ...ask, checkOnly: false }, at),
+  );
   const end = await follow(session, { client, asked, role: options.standby ? 'standby' : 'voter' });
   if (isJson) terminal.out(session.serialize(end));
 };
@@ -135,7 +157,9 @@ const follow = async (
       });
     await sleep(LOOK_EVERY_MS, undefined, { signal });
     try {
-      state = await client.ask(PullInStateSchema, (api, at) => api.cluster.addReplicaStatus.query({ tokenId: asked.tokenId }, at));
+      state = await client.ask(PullInStateSchema, (api, at) =>
+        api.cluster.addReplicaStatus.query({ tokenId: asked.tokenId }, at),
+      );
       heardAt = performance.now();
     } catch (thrown) {
       const error = toAppError(thrown);
@@ -146,7 +170,9 @@ const follow = async (
 };
 
 const toError = ({ code, message, hint }: Failure): AppError =>
-  isErrorCode(code) ? new AppError(code, { message, hint }) : new AppError('HOST_REFUSED', { message: `${code}: ${message}`, hint });
+  isErrorCode(code)
+    ? new AppError(code, { message, hint })
+    : new AppError('HOST_REFUSED', { message: `${code}: ${message}`, hint });
 
 const readCredential = async (file: string): Promise<string> => {
   const text = await readFile(file, 'utf8').catch((cause: unknown) => {
@@ -157,16 +183,23 @@ const readCredential = async (file: string): Promise<string> => {
 };
 
 const memberListCommand: AddCommand = (run) =>
-  verb('list', 'List the etcd members with their role, state, replication lag, database size, versions and join progress.', [
-    'quorate cluster member list',
-    'quorate cluster member list --watch',
-    `quorate cluster member list --json | jq -r '.members[] | select(.isLeader).name'`,
-  ])
+  verb(
+    'list',
+    'List the etcd members with their role, state, replication lag, database size, versions and join progress.',
+    [
+      'quorate cluster member list',
+      'quorate cluster member list --watch',
+      `quorate cluster member list --json | jq -r '.members[] | select(.isLeader).name'`,
+    ],
+  )
     .option('--watch', 'keep refreshing the output until interrupted')
     .action(
       run(async (session, options: { watch?: boolean }) => {
         if (options.watch)
-          return watchStatus(session, { json: listOf, text: (status) => membersView(listOf(status), Date.parse(status.observedAt), session.terminal) });
+          return watchStatus(session, {
+            json: listOf,
+            text: (status) => membersView(listOf(status), Date.parse(status.observedAt), session.terminal),
+          });
         const list = await (await session.connect()).members();
         return show(session, list, () => membersView(list, session.terminal.now(), session.terminal));
       }),
@@ -175,10 +208,11 @@ const memberListCommand: AddCommand = (run) =>
 const listOf = ({ members, quorum }: ClusterStatus) => ({ members, quorum });
 
 const memberPromoteCommand: AddCommand = (run) =>
-  verb('promote', 'Promote a standby to a voter, or promote a caught-up learner without waiting for automatic promotion.', [
-    'quorate cluster member promote quorate-2',
-    'quorate cluster member promote 8e9e05c52164694d --yes --json',
-  ])
+  verb(
+    'promote',
+    'Promote a standby to a voter, or promote a caught-up learner without waiting for automatic promotion.',
+    ['quorate cluster member promote quorate-2', 'quorate cluster member promote 8e9e05c52164694d --yes --json'],
+  )
     .argument('<member>', 'member ID or name, as shown by "quorate cluster member list"')
     .option('--yes', 'skip the confirmation prompt')
     .action(
@@ -189,15 +223,24 @@ const memberPromoteCommand: AddCommand = (run) =>
         const permission = memberActions(members, member).promote;
         // A voter is no mistake: the replica answers that it has its vote.
         if (!permission.allowed && member.role !== 'voter')
-          throw new AppError('MEMBER_NOT_READY', { message: `cannot promote ${member.name || member.id} yet: ${permission.reason}` });
+          throw new AppError('MEMBER_NOT_READY', {
+            message: `cannot promote ${member.name || member.id} yet: ${permission.reason}`,
+          });
         const view = promotionView(member, previewPromotion(members.map(toQuorumMember), member.id));
         if (session.isJson) session.terminal.err(options.yes ? '' : view);
         else session.terminal.out(view);
         const word = member.name || member.id;
-        if (!options.yes) await confirm(session, { word, doing: `promoting ${word}`, act: 'promote this member', done: 'promoted' });
-        const promoted = await client.ask(PromoteMemberOutputSchema, (api, at) => api.cluster.promoteMember.mutate({ id: member.id }, at));
+        if (!options.yes)
+          await confirm(session, { word, doing: `promoting ${word}`, act: 'promote this member', done: 'promoted' });
+        const promoted = await client.ask(PromoteMemberOutputSchema, (api, at) =>
+          api.cluster.promoteMember.mutate({ id: member.id }, at),
+        );
         const what = promoted.wasVoter ? 'is already a voter' : 'is now a voter';
-        show(session, promoted, () => `\n${promoted.name} (${promoted.promotedId}) ${what}: ${promoted.after.summary}\n`);
+        show(
+          session,
+          promoted,
+          () => `\n${promoted.name} (${promoted.promotedId}) ${what}: ${promoted.after.summary}\n`,
+        );
       }),
     );
 
@@ -222,9 +265,22 @@ Before you rebuild a member, check its host's disk and memory for hardware error
         const client = await session.connect();
         const member = findMember((await client.members()).members, wanted);
         const word = member.name || member.id;
-        if (!options.yes) await confirm(session, { word, doing: `rebuilding ${word}`, act: 'remove this member and rejoin it', done: 'changed' });
-        const rebuilt = await client.ask(RebuildMemberOutputSchema, (api, at) => api.cluster.rebuildMember.mutate({ id: member.id }, at));
-        show(session, rebuilt, () => `${oneLine(rebuilt.name)} was removed and is rejoining; follow its progress with "quorate cluster status --watch"\n`);
+        if (!options.yes)
+          await confirm(session, {
+            word,
+            doing: `rebuilding ${word}`,
+            act: 'remove this member and rejoin it',
+            done: 'changed',
+          });
+        const rebuilt = await client.ask(RebuildMemberOutputSchema, (api, at) =>
+          api.cluster.rebuildMember.mutate({ id: member.id }, at),
+        );
+        show(
+          session,
+          rebuilt,
+          () =>
+            `${oneLine(rebuilt.name)} was removed and is rejoining; follow its progress with "quorate cluster status --watch"\n`,
+        );
       }),
     );
 
@@ -243,17 +299,27 @@ const memberRemoveCommand: AddCommand = (run) =>
       run(async (session, options: RemoveOptions, [wanted = '']) => {
         const client = await session.connect();
         const { id } = findMember((await client.members()).members, wanted);
-        const preview = await client.ask(RemovalPreviewSchema, (api, at) => api.cluster.previewRemoval.query({ id }, at));
+        const preview = await client.ask(RemovalPreviewSchema, (api, at) =>
+          api.cluster.previewRemoval.query({ id }, at),
+        );
         const view = removalView(preview);
         if (session.isJson) session.terminal.err(options.yes ? '' : view);
         else session.terminal.out(view);
         assertAllowed(preview, options);
         const word = preview.member.name || preview.member.id;
-        if (!options.yes) await confirm(session, { word, doing: `removing ${word}`, act: 'remove this member', done: 'removed' });
+        if (!options.yes)
+          await confirm(session, { word, doing: `removing ${word}`, act: 'remove this member', done: 'removed' });
         const input = { id, force: options.force === true };
-        const removed = await client.ask(RemoveMemberOutputSchema, (api, at) => api.cluster.removeMember.mutate(input, at));
+        const removed = await client.ask(RemoveMemberOutputSchema, (api, at) =>
+          api.cluster.removeMember.mutate(input, at),
+        );
         const name = preview.member.name || 'unnamed member';
-        show(session, removed, () => `\nremoved ${name} (${removed.removedId}): ${removed.after.summary}\n${endedWords(removed.revokedCertificates)}\n`);
+        show(
+          session,
+          removed,
+          () =>
+            `\nremoved ${name} (${removed.removedId}): ${removed.after.summary}\n${endedWords(removed.revokedCertificates)}\n`,
+        );
       }),
     );
 
@@ -268,9 +334,16 @@ const endedWords = (certificates: number | null): string => {
 /** Says no before asking, when the replica would say no afterwards. */
 const assertAllowed = ({ verdict, consequences, member }: RemovalPreview, { force }: RemoveOptions): void => {
   const why = consequences[0] ?? '';
-  if (verdict === 'refused') throw new AppError('MEMBER_REMOVE_REFUSED', { message: `${member.name} cannot be removed: ${why}`, data: { id: member.id } });
+  if (verdict === 'refused')
+    throw new AppError('MEMBER_REMOVE_REFUSED', {
+      message: `${member.name} cannot be removed: ${why}`,
+      data: { id: member.id },
+    });
   if (verdict === 'unsafe' && force !== true)
-    throw new AppError('MEMBER_REMOVE_UNSAFE', { message: `removing ${member.name} is not safe: ${why}`, data: { id: member.id } });
+    throw new AppError('MEMBER_REMOVE_UNSAFE', {
+      message: `removing ${member.name} is not safe: ${why}`,
+      data: { id: member.id },
+    });
 };
 
 /** `quorate cluster member …`. */

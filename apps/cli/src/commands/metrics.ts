@@ -8,14 +8,22 @@ import { type AddCommand, checkInput, show } from './command';
 import { parseLimit } from './paging';
 import { watchPoll } from './watch';
 
-type MetricsOptions = { readonly span: string; readonly all?: boolean; readonly until?: string; readonly last: string; readonly watch?: boolean };
+type MetricsOptions = {
+  readonly span: string;
+  readonly all?: boolean;
+  readonly until?: string;
+  readonly last: string;
+  readonly watch?: boolean;
+};
 
 /** Fewer steps than this are not given. */
 const LEAST_STEPS = 10;
 
 export const metricsCommand: AddCommand = (run) =>
   new Command('metrics')
-    .description('Show recent performance metrics of the connected replica, or longer-term metrics of all replicas and their hosts.')
+    .description(
+      'Show recent performance metrics of the connected replica, or longer-term metrics of all replicas and their hosts.',
+    )
     .option(
       '--span <span>',
       `time range to show: 30m (5-second resolution) or 24h (1-minute resolution); any other range, up to ${TREND_DAYS}d, implies --all`,
@@ -23,7 +31,11 @@ export const metricsCommand: AddCommand = (run) =>
     )
     .option('--all', 'show all replicas, including the CPU, memory and free disk space of their hosts')
     .option('--until <time>', 'end of the time range, such as 2026-11-21T14:00Z (implies --all)')
-    .option('--last <n>', 'number of recent data points to plot, from 1 to 200; with --all, the time range is divided into this many points', '60')
+    .option(
+      '--last <n>',
+      'number of recent data points to plot, from 1 to 200; with --all, the time range is divided into this many points',
+      '60',
+    )
     .option('--watch', 'keep refreshing the output until interrupted')
     .addHelpText(
       'after',
@@ -46,7 +58,11 @@ Examples:
           return tell(session, read, (metrics) => metricsView(metrics, points));
         }
         const input = checkInput(TrendsInputSchema, { span, until, points: Math.max(LEAST_STEPS, points) });
-        return tell(session, () => client.ask(TrendsOutputSchema, (api, at) => api.diagnostics.trends.query(input, at)), trendsView);
+        return tell(
+          session,
+          () => client.ask(TrendsOutputSchema, (api, at) => api.diagnostics.trends.query(input, at)),
+          trendsView,
+        );
       }),
     );
 

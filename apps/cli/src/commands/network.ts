@@ -15,7 +15,8 @@ import { YES } from './vm-task';
 const NAME = ['<network>', 'name of the network'] as const;
 
 const kindOf = ({ bridge }: Network): string => (bridge === null ? 'nat' : `bridge ${bridge}`);
-const lacking = ({ nodes }: Network): string[] => (nodes ?? []).filter(({ hasBridge }) => !hasBridge).map(({ node }) => node);
+const lacking = ({ nodes }: Network): string[] =>
+  (nodes ?? []).filter(({ hasBridge }) => !hasBridge).map(({ node }) => node);
 
 const COLUMNS: readonly Column<Network>[] = [
   { title: 'NAME', cell: ({ name }) => name },
@@ -31,12 +32,19 @@ const CARD_COLUMNS: readonly Column<Network['vms'][number]>[] = [
   { title: 'NODE', cell: ({ node }) => node },
   { title: 'ADDRESS', cell: ({ address }) => address ?? '' },
   { title: 'MAC', cell: ({ mac }) => mac },
-  { title: 'FORWARDED PORTS', cell: ({ forwards }) => forwards.map(({ hostPort, guestPort, protocol }) => `${hostPort}:${guestPort}/${protocol}`).join(' ') },
+  {
+    title: 'FORWARDED PORTS',
+    cell: ({ forwards }) =>
+      forwards.map(({ hostPort, guestPort, protocol }) => `${hostPort}:${guestPort}/${protocol}`).join(' '),
+  },
 ];
 
 const rulesView = ({ type, rules }: Network): string => {
-  if (type === 'bridge') return 'Traffic on a bridge network is not filtered, so guests can reach the management ports.\n';
-  const lists = Object.entries(rules).flatMap(([list, destinations]) => (destinations.length === 0 ? [] : [`${list}: ${destinations.join(', ')}\n`]));
+  if (type === 'bridge')
+    return 'Traffic on a bridge network is not filtered, so guests can reach the management ports.\n';
+  const lists = Object.entries(rules).flatMap(([list, destinations]) =>
+    destinations.length === 0 ? [] : [`${list}: ${destinations.join(', ')}\n`],
+  );
   return `Management ports and the object store are blocked unless a rule allows access.\n${lists.join('')}`;
 };
 
@@ -58,7 +66,9 @@ const networkView = (network: Network, { terminal }: Session): string => {
 const listCommand: AddCommand = (run) =>
   verb('list', 'List networks and the number of VMs on each network.', ['quorate network list']).action(
     run(async (session) => {
-      const list = await (await session.connect()).ask(ListNetworksOutputSchema, (api, at) => api.networks.list.query(undefined, at));
+      const list = await (await session.connect()).ask(ListNetworksOutputSchema, (api, at) =>
+        api.networks.list.query(undefined, at),
+      );
       show(session, list, () => table(COLUMNS, list.networks, session.terminal));
     }),
   );
@@ -69,7 +79,9 @@ const showCommand: AddCommand = (run) =>
     .action(
       run(async (session, _options, [name = '']) => {
         checkInput(NamedNetworkSchema, { name }, 'network show');
-        const network = await (await session.connect()).ask(NetworkSchema, (api, at) => api.networks.get.query({ name }, at));
+        const network = await (await session.connect()).ask(NetworkSchema, (api, at) =>
+          api.networks.get.query({ name }, at),
+        );
         show(session, network, () => networkView(network, session));
       }),
     );
@@ -77,30 +89,53 @@ const showCommand: AddCommand = (run) =>
 type Wish = Partial<Readonly<Record<'bridge' | 'cidr' | 'gateway' | 'dns' | 'range', string>>>;
 
 const createCommand: AddCommand = (run) =>
-  verb('create', 'Create a NAT network or a bridge network. A bridge network uses an existing Linux bridge on the nodes.', [
-    'quorate network create backstage',
-    'quorate network create office --bridge br0',
-    'quorate network create servers --bridge br1 --cidr 192.168.7.0/24 --range 192.168.7.100-192.168.7.199 --gateway 192.168.7.1 --dns 192.168.7.1',
-  ])
+  verb(
+    'create',
+    'Create a NAT network or a bridge network. A bridge network uses an existing Linux bridge on the nodes.',
+    [
+      'quorate network create backstage',
+      'quorate network create office --bridge br0',
+      'quorate network create servers --bridge br1 --cidr 192.168.7.0/24 --range 192.168.7.100-192.168.7.199 --gateway 192.168.7.1 --dns 192.168.7.1',
+    ],
+  )
     .argument('<name>', 'name of the new network (lowercase letters, digits and hyphens)')
     .option('--bridge <name>', 'create a bridge network on this Linux bridge, which must already exist on the nodes')
-    .option('--cidr <subnet>', 'subnet in CIDR notation (default: a free subnet for a NAT network, external DHCP for a bridge network)')
+    .option(
+      '--cidr <subnet>',
+      'subnet in CIDR notation (default: a free subnet for a NAT network, external DHCP for a bridge network)',
+    )
     .option('--range <first-last>', 'range of IP addresses to assign to VMs; required for a bridge network with --cidr')
     .option('--gateway <address>', 'default gateway, for a bridge network with --cidr')
     .option('--dns <addresses>', 'comma-separated DNS servers, for a bridge network with --cidr')
     .action(
       run(async (session, { bridge, cidr, gateway, dns, range }: Wish, [name = '']) => {
         const [first = '', ...last] = range?.split('-') ?? [];
-        const wish = { name, bridge, cidr, gateway, dns: dns?.split(','), range: range === undefined ? undefined : { first, last: last.join('-') } };
-        const input = checkInput(CreateNetworkInputSchema, { ...wish, type: bridge === undefined ? 'nat' : 'bridge' }, 'network create');
-        const network = await (await session.connect()).ask(NetworkSchema, (api, at) => api.networks.create.mutate(input, at));
+        const wish = {
+          name,
+          bridge,
+          cidr,
+          gateway,
+          dns: dns?.split(','),
+          range: range === undefined ? undefined : { first, last: last.join('-') },
+        };
+        const input = checkInput(
+          CreateNetworkInputSchema,
+          { ...wish, type: bridge === undefined ? 'nat' : 'bridge' },
+          'network create',
+        );
+        const network = await (await session.connect()).ask(NetworkSchema, (api, at) =>
+          api.networks.create.mutate(input, at),
+        );
         show(session, network, () => `Created network ${name}.\n${networkView(network, session)}`);
       }),
     );
 
 type RulesOptions = { readonly allow?: string[]; readonly deny?: string[]; readonly clear?: boolean };
 
-const addDestinations = (text: string, earlier: readonly string[] = []): string[] => [...earlier, ...text.split(',').map((one) => one.trim())];
+const addDestinations = (text: string, earlier: readonly string[] = []): string[] => [
+  ...earlier,
+  ...text.split(',').map((one) => one.trim()),
+];
 
 const setRulesCommand: AddCommand = (run) =>
   verb('set-rules', 'Replace all allow and deny rules of a NAT network. The new rules also apply to running VMs.', [
@@ -109,33 +144,60 @@ const setRulesCommand: AddCommand = (run) =>
     'quorate network set-rules default --clear',
   ])
     .argument(...NAME)
-    .option('--allow <destination>', 'allow traffic to "api", "object-store" or ADDRESS[/PREFIX][:PORT[-PORT]]; can be repeated', addDestinations)
+    .option(
+      '--allow <destination>',
+      'allow traffic to "api", "object-store" or ADDRESS[/PREFIX][:PORT[-PORT]]; can be repeated',
+      addDestinations,
+    )
     .option('--deny <destination>', 'block traffic to ADDRESS[/PREFIX][:PORT[-PORT]]; can be repeated', addDestinations)
     .option('--clear', 'remove all rules; management ports and the object store stay blocked')
     .action(
       run(async (session, { allow = [], deny = [], clear = false }: RulesOptions, [name = '']) => {
         const hasRules = allow.length + deny.length > 0;
-        if (clear === hasRules) throw new AppError('INVALID_INPUT', { message: 'network set-rules requires either rules (--allow, --deny) or --clear' });
+        if (clear === hasRules)
+          throw new AppError('INVALID_INPUT', {
+            message: 'network set-rules requires either rules (--allow, --deny) or --clear',
+          });
         const input = checkInput(SetNetworkRulesInputSchema, { name, allow, deny }, 'network set-rules');
-        const network = await (await session.connect()).ask(NetworkSchema, (api, at) => api.networks.setRules.mutate(input, at));
+        const network = await (await session.connect()).ask(NetworkSchema, (api, at) =>
+          api.networks.setRules.mutate(input, at),
+        );
         show(session, network, () => networkView(network, session));
       }),
     );
 
 const deleteCommand: AddCommand = (run) =>
-  verb('delete', 'Delete a network that no VM uses. The Linux bridge of a bridge network is not removed from the nodes.', [
-    'quorate network delete backstage --yes',
-  ])
+  verb(
+    'delete',
+    'Delete a network that no VM uses. The Linux bridge of a bridge network is not removed from the nodes.',
+    ['quorate network delete backstage --yes'],
+  )
     .argument(...NAME)
     .option(...YES)
     .action(
       run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
         checkInput(NamedNetworkSchema, { name }, 'network delete');
         const client = await session.connect();
-        if (!yes) await confirm(session, { word: name, doing: `deleting network ${name}`, act: 'delete this network', done: 'deleted' });
-        show(session, await client.ask(NamedNetworkSchema, (api, at) => api.networks.delete.mutate({ name }, at)), () => `Deleted network ${name}.\n`);
+        if (!yes)
+          await confirm(session, {
+            word: name,
+            doing: `deleting network ${name}`,
+            act: 'delete this network',
+            done: 'deleted',
+          });
+        show(
+          session,
+          await client.ask(NamedNetworkSchema, (api, at) => api.networks.delete.mutate({ name }, at)),
+          () => `Deleted network ${name}.\n`,
+        );
       }),
     );
 
 /** `quorate network …`. */
-export const networkCommand = noun('network', 'Manage VM networks.', [listCommand, showCommand, createCommand, setRulesCommand, deleteCommand]);
+export const networkCommand = noun('network', 'Manage VM networks.', [
+  listCommand,
+  showCommand,
+  createCommand,
+  setRulesCommand,
+  deleteCommand,
+]);

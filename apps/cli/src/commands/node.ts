@@ -20,7 +20,8 @@ const stateOf = ({ state, isAlive, isCordoned }: Node): string => {
   if (state === 'not-ready') return isCordoned ? 'not ready, cordoned' : 'not ready';
   return state === 'maintenance' && !isAlive ? 'maintenance, offline' : state;
 };
-const qemuOf = ({ accel, qemuVersion }: Node): string => (qemuVersion === null ? 'not installed' : `${qemuVersion}, ${accel === 'kvm' ? 'KVM' : 'emulated'}`);
+const qemuOf = ({ accel, qemuVersion }: Node): string =>
+  qemuVersion === null ? 'not installed' : `${qemuVersion}, ${accel === 'kvm' ? 'KVM' : 'emulated'}`;
 const freeOf = (free: number | null): string => (free === null ? 'unknown' : bytes(free));
 
 const listView = (nodes: readonly Node[], { terminal }: Session): string => {
@@ -32,7 +33,11 @@ const listView = (nodes: readonly Node[], { terminal }: Session): string => {
       { title: 'STATE', cell: stateOf },
       { title: 'VMS', cell: ({ used }) => String(used.vms), align: 'right' },
       { title: 'CPUS', cell: ({ used, cpus }) => `${used.cpus} of ${cpus}`, align: 'right' },
-      { title: 'MEMORY', cell: ({ used, memoryBytes }) => `${bytes(used.memoryBytes)} of ${bytes(memoryBytes)}`, align: 'right' },
+      {
+        title: 'MEMORY',
+        cell: ({ used, memoryBytes }) => `${bytes(used.memoryBytes)} of ${bytes(memoryBytes)}`,
+        align: 'right',
+      },
       { title: 'FREE DISK', cell: ({ freeDiskBytes }) => freeOf(freeDiskBytes), align: 'right', extra: 1 },
       { title: 'QEMU', cell: qemuOf },
       { title: 'VERSION', cell: ({ quorateVersion }) => quorateVersion, extra: 2 },
@@ -51,7 +56,10 @@ const nodeView = (node: Node, nowMs: number): string =>
     ['Name', `${node.name}${node.isReplica ? ' (also a replica)' : ''}`],
     ['State', stateOf(node)],
     [node.isAlive ? 'Online since' : 'Offline since', moment(node.since, nowMs)],
-    ['VMs', `${node.used.vms} (${count(node.used.cpus, 'vCPU')} and ${bytes(node.used.memoryBytes)} of memory allocated)`],
+    [
+      'VMs',
+      `${node.used.vms} (${count(node.used.cpus, 'vCPU')} and ${bytes(node.used.memoryBytes)} of memory allocated)`,
+    ],
     ['CPUs', `${node.cpus} (${node.arch})`],
     ['Memory', bytes(node.memoryBytes)],
     ['Free memory', freeOf(node.freeMemoryBytes)],
@@ -75,10 +83,15 @@ const listCommand: AddCommand = (run) =>
     'quorate node list -o wide',
     "quorate node list --json | jq -r '.nodes[] | select(.isAlive | not).name'",
   ])
-    .option('--search <text>', 'show only nodes that contain every word of the text (searches name, state, storage pools and networks)')
+    .option(
+      '--search <text>',
+      'show only nodes that contain every word of the text (searches name, state, storage pools and networks)',
+    )
     .action(
       run(async (session, { search }: { readonly search?: string }) => {
-        const list = await (await session.connect()).ask(ListNodesOutputSchema, (api, at) => api.nodes.list.query({ search }, at));
+        const list = await (await session.connect()).ask(ListNodesOutputSchema, (api, at) =>
+          api.nodes.list.query({ search }, at),
+        );
         show(session, list, () => listView(list.nodes, session));
       }),
     );
@@ -108,7 +121,8 @@ const drainCommand: AddCommand = (run) =>
         const client = await session.connect();
         const { used } = await client.ask(NodeSchema, (api, at) => api.nodes.get.query(named, at));
         const act = `migrate or shut down ${count(used.vms, 'VM')} on this node`;
-        if (!yes && used.vms > 0) await confirm(session, { word: name, doing: `draining node ${name}`, act, done: 'changed' });
+        if (!yes && used.vms > 0)
+          await confirm(session, { word: name, doing: `draining node ${name}`, act, done: 'changed' });
         const drained = await client.ask(DrainNodeOutputSchema, (api, at) => api.nodes.drain.mutate(named, at));
         show(session, drained, () => drainView(drained));
       }),
@@ -125,15 +139,22 @@ const cordonCommand: AddCommand = (run) =>
       run(async (session, _options, [name = '']) => {
         const named = checkInput(NamedNodeSchema, { name }, 'node cordon');
         const node = await (await session.connect()).ask(NodeSchema, (api, at) => api.nodes.cordon.mutate(named, at));
-        const result = node.state === 'maintenance' ? 'is already unschedulable because it is in maintenance mode' : 'is cordoned';
-        show(session, node, () => `Node ${name} ${result}. To allow new VMs again, run "quorate node uncordon ${name}".\n`);
+        const result =
+          node.state === 'maintenance' ? 'is already unschedulable because it is in maintenance mode' : 'is cordoned';
+        show(
+          session,
+          node,
+          () => `Node ${name} ${result}. To allow new VMs again, run "quorate node uncordon ${name}".\n`,
+        );
       }),
     );
 
 const uncordonCommand: AddCommand = (run) =>
-  verb('uncordon', 'Mark a cordoned or drained node as schedulable. VMs that were migrated to other nodes stay on those nodes.', [
-    'quorate node uncordon rack-4',
-  ])
+  verb(
+    'uncordon',
+    'Mark a cordoned or drained node as schedulable. VMs that were migrated to other nodes stay on those nodes.',
+    ['quorate node uncordon rack-4'],
+  )
     .argument(...NAME)
     .action(
       run(async (session, _options, [name = '']) => {
@@ -144,28 +165,40 @@ const uncordonCommand: AddCommand = (run) =>
     );
 
 const removeCommand: AddCommand = (run) =>
-  verb('delete', "Delete a node from the cluster. The node's certificate is revoked. No files are deleted from the host.", ['quorate node delete rack-4 --yes'])
+  verb(
+    'delete',
+    "Delete a node from the cluster. The node's certificate is revoked. No files are deleted from the host.",
+    ['quorate node delete rack-4 --yes'],
+  )
     .argument(...NAME)
-    .option('--force', 'delete the node even if it has VMs or VM backups; the VMs are removed from the cluster and the backups become inaccessible')
+    .option(
+      '--force',
+      'delete the node even if it has VMs or VM backups; the VMs are removed from the cluster and the backups become inaccessible',
+    )
     .option(...YES)
     .action(
-      run(async (session, { yes, force = false }: { readonly yes?: boolean; readonly force?: boolean }, [name = '']) => {
-        checkInput(NamedNodeSchema, { name }, 'node delete');
-        const client = await session.connect();
-        if (!yes)
-          await confirm(session, {
-            word: name,
-            doing: `deleting node ${name}`,
-            act: `delete this node${force ? ' and remove its VMs from the cluster' : ''}`,
-            done: 'deleted',
-          });
-        const removed = await client.ask(RemoveNodeOutputSchema, (api, at) => api.nodes.remove.mutate({ name, force, confirm: name }, at));
-        show(
-          session,
-          removed,
-          () => `Deleted node ${name}.${removed.forgotten.length === 0 ? '' : ` VMs removed from the cluster: ${removed.forgotten.join(', ')}.`}\n`,
-        );
-      }),
+      run(
+        async (session, { yes, force = false }: { readonly yes?: boolean; readonly force?: boolean }, [name = '']) => {
+          checkInput(NamedNodeSchema, { name }, 'node delete');
+          const client = await session.connect();
+          if (!yes)
+            await confirm(session, {
+              word: name,
+              doing: `deleting node ${name}`,
+              act: `delete this node${force ? ' and remove its VMs from the cluster' : ''}`,
+              done: 'deleted',
+            });
+          const removed = await client.ask(RemoveNodeOutputSchema, (api, at) =>
+            api.nodes.remove.mutate({ name, force, confirm: name }, at),
+          );
+          show(
+            session,
+            removed,
+            () =>
+              `Deleted node ${name}.${removed.forgotten.length === 0 ? '' : ` VMs removed from the cluster: ${removed.forgotten.join(', ')}.`}\n`,
+          );
+        },
+      ),
     );
 
 type TokenOptions = { readonly ttl?: string; readonly maxUses?: string; readonly name?: string };
@@ -190,7 +223,9 @@ const tokenCreateCommand: AddCommand = (run) =>
 export const nodeCommand = noun('node', 'Manage nodes, the hosts that run VMs.', [
   listCommand,
   showCommand,
-  noun('token', 'Create join tokens for new nodes. To list or revoke tokens, use "quorate cluster join-token".', [tokenCreateCommand]),
+  noun('token', 'Create join tokens for new nodes. To list or revoke tokens, use "quorate cluster join-token".', [
+    tokenCreateCommand,
+  ]),
   cordonCommand,
   uncordonCommand,
   drainCommand,

@@ -7,9 +7,20 @@ import { tellAge } from './local';
 import { watchPoll } from './watch';
 
 /** The options of every list that comes in pages. */
-export type ListOptions = { readonly limit: string; readonly cursor?: string; readonly all?: boolean; readonly watch?: boolean; readonly search?: string };
+export type ListOptions = {
+  readonly limit: string;
+  readonly cursor?: string;
+  readonly all?: boolean;
+  readonly watch?: boolean;
+  readonly search?: string;
+};
 type PageInput = { readonly limit: number; readonly cursor?: string; readonly search?: string };
-type Page = { readonly nextCursor: string | null; readonly total?: number | undefined; readonly count?: number; readonly maxAgeMs?: number | null | undefined };
+type Page = {
+  readonly nextCursor: string | null;
+  readonly total?: number | undefined;
+  readonly count?: number;
+  readonly maxAgeMs?: number | null | undefined;
+};
 
 /** The largest page that the API gives. */
 export const MAX_PAGE = 200;
@@ -37,7 +48,11 @@ export const foundView = (text: string, total: number, search: string | undefine
 export const showPages = async <P extends Page>(
   session: Session,
   options: ListOptions,
-  list: { readonly read: (input: PageInput) => Promise<P>; readonly join: (before: P, next: P) => P; readonly view: (page: P) => string },
+  list: {
+    readonly read: (input: PageInput) => Promise<P>;
+    readonly join: (before: P, next: P) => P;
+    readonly view: (page: P) => string;
+  },
 ): Promise<void> => {
   const { cursor, search } = options;
   const input: PageInput = {
@@ -47,7 +62,8 @@ export const showPages = async <P extends Page>(
   };
   const read = async (): Promise<P> => {
     let page = await list.read(input);
-    while (options.all === true && page.nextCursor !== null) page = list.join(page, await list.read({ ...input, cursor: page.nextCursor }));
+    while (options.all === true && page.nextCursor !== null)
+      page = list.join(page, await list.read({ ...input, cursor: page.nextCursor }));
     return page;
   };
   const view = (page: P): string => (search ? searchView(list.view(page), page, search) : list.view(page));
@@ -62,12 +78,17 @@ const CURSOR_OPTION_IN_LAST_LINE = / --cursor (?=.*\n$)/;
 /** An empty list would say that there are none at all, and the command that goes on would lose the search. */
 const searchView = (text: string, { count, total = count, nextCursor }: Page, search: string): string => {
   if (total === 0) return `No results match ${shellWord(search)}.\n`;
-  const list = nextCursor === null ? text : text.replace(CURSOR_OPTION_IN_LAST_LINE, () => ` --search ${shellWord(search)} --cursor `);
+  const list =
+    nextCursor === null
+      ? text
+      : text.replace(CURSOR_OPTION_IN_LAST_LINE, () => ` --search ${shellWord(search)} --cursor `);
   return total === undefined ? list : `${list}${total} ${total === 1 ? 'result' : 'results'} found.\n`;
 };
 
 /** A number of entries. Throws INVALID_INPUT. */
 export const parseLimit = (text: string, option = '--limit'): number => {
   if (/^[1-9]\d{0,2}$/.test(text) && Number(text) <= MAX_PAGE) return Number(text);
-  throw new AppError('INVALID_INPUT', { message: `${option} must be a whole number from 1 to ${MAX_PAGE}, but is ${JSON.stringify(text)}` });
+  throw new AppError('INVALID_INPUT', {
+    message: `${option} must be a whole number from 1 to ${MAX_PAGE}, but is ${JSON.stringify(text)}`,
+  });
 };

@@ -27,10 +27,11 @@ const NAME = ['<pool>', 'name of the storage pool'] as const;
 const OWNER_KINDS = { vm: 'VM', image: 'image', backup: 'backup' } as const;
 
 const withNodes = (command: Command): Command =>
-  command.requiredOption('--node <node>', "node that has the pool's directory; repeat the option for each node", (node, before: string[] | undefined) => [
-    ...(before ?? []),
-    node,
-  ]);
+  command.requiredOption(
+    '--node <node>',
+    "node that has the pool's directory; repeat the option for each node",
+    (node, before: string[] | undefined) => [...(before ?? []), node],
+  );
 
 const sizeOf = (amount: number | null): string => (amount === null ? '-' : bytes(amount));
 
@@ -45,12 +46,16 @@ const sharingOf = ({ isShared, supportsLocks }: Pool): string => {
 const stateOf = ({ problem, state }: OnNode): string => oneLine(problem ?? state);
 
 const scanOf = ({ lastScan }: Pool, { terminal }: Session): string =>
-  lastScan === null ? 'never' : `${ago(lastScan.at, terminal.now())} (${count(lastScan.appeared, 'new volume')}, ${lastScan.missing} missing)`;
+  lastScan === null
+    ? 'never'
+    : `${ago(lastScan.at, terminal.now())} (${count(lastScan.appeared, 'new volume')}, ${lastScan.missing} missing)`;
 
 const listView = (pools: readonly Pool[], session: Session): string => {
   const rows = pools.flatMap((pool) => pool.nodes.map((on) => ({ pool, on })));
-  if (rows.length === 0) return 'No storage pools found, because the cluster has no nodes. To add a node, run "quorate node token create".\n';
-  const sharing = ({ isShared, supportsLocks }: Pool): string => (isShared ? `yes${supportsLocks === false ? ', no file locking' : ''}` : 'no');
+  if (rows.length === 0)
+    return 'No storage pools found, because the cluster has no nodes. To add a node, run "quorate node token create".\n';
+  const sharing = ({ isShared, supportsLocks }: Pool): string =>
+    isShared ? `yes${supportsLocks === false ? ', no file locking' : ''}` : 'no';
   return table<(typeof rows)[number]>(
     [
       { title: 'NAME', cell: ({ pool }) => pool.name },
@@ -74,7 +79,13 @@ const poolView = (pool: Pool, session: Session): string =>
     ['Name', pool.name],
     ['Directory', pool.path ?? "inside each node's data directory"],
     ['Shared', sharingOf(pool)],
-    ...pool.nodes.map((on) => [`Node ${on.node}`, on.state === 'ready' ? `${sizeOf(on.freeBytes)} of ${sizeOf(on.totalBytes)} free` : stateOf(on)] as const),
+    ...pool.nodes.map(
+      (on) =>
+        [
+          `Node ${on.node}`,
+          on.state === 'ready' ? `${sizeOf(on.freeBytes)} of ${sizeOf(on.totalBytes)} free` : stateOf(on),
+        ] as const,
+    ),
     ['Last scan', scanOf(pool, session)],
   ]);
 
@@ -95,9 +106,13 @@ const volumesView = ({ volumes, isComplete }: GetPoolOutput, { terminal }: Sessi
 };
 
 const listCommand: AddCommand = (run) =>
-  verb('list', 'List storage pools with their free space and number of volumes on each node.', ['quorate pool list']).action(
+  verb('list', 'List storage pools with their free space and number of volumes on each node.', [
+    'quorate pool list',
+  ]).action(
     run(async (session) => {
-      const list = await (await session.connect()).ask(ListPoolsOutputSchema, (api, at) => api.pools.list.query(undefined, at));
+      const list = await (await session.connect()).ask(ListPoolsOutputSchema, (api, at) =>
+        api.pools.list.query(undefined, at),
+      );
       show(session, list, () => listView(list.pools, session));
     }),
   );
@@ -108,7 +123,9 @@ const showCommand: AddCommand = (run) =>
     .action(
       run(async (session, _options, [name = '']) => {
         checkInput(NamedPoolSchema, { name }, 'pool show');
-        const found = await (await session.connect()).ask(GetPoolOutputSchema, (api, at) => api.pools.get.query({ name }, at));
+        const found = await (await session.connect()).ask(GetPoolOutputSchema, (api, at) =>
+          api.pools.get.query({ name }, at),
+        );
         show(session, found, () => poolView(found.pool, session) + volumesView(found, session));
       }),
     );
@@ -118,25 +135,43 @@ const createCommand: AddCommand = (run) =>
     verb(
       'create',
       'Create a storage pool from an existing directory. If the pool has several nodes, Quorate tests whether they share the directory and whether file locking works. Requires the admin role.',
-      ['quorate pool create fast --node n1 --path /srv/fast', 'quorate pool create nas --node n1 --node n2 --path /mnt/nas --shared'],
+      [
+        'quorate pool create fast --node n1 --path /srv/fast',
+        'quorate pool create nas --node n1 --node n2 --path /mnt/nas --shared',
+      ],
     ),
   )
     .argument('<name>', 'name of the new storage pool')
     .requiredOption('--path <directory>', 'absolute path of the directory, which must already exist on each node')
-    .option('--shared', 'mark the pool as shared; its directory must be on storage that all of its nodes mount, such as NFS')
+    .option(
+      '--shared',
+      'mark the pool as shared; its directory must be on storage that all of its nodes mount, such as NFS',
+    )
     .action(
-      run(async (session, { node: nodes, path, shared = false }: Nodes & { readonly path: string; readonly shared?: boolean }, [name = '']) => {
-        const input = checkInput(CreatePoolInputSchema, { name, nodes, path: withoutTrailingSlashes(path), shared }, 'pool create');
-        const pool = await (await session.connect()).ask(PoolSchema, (api, at) => api.pools.create.mutate(input, at));
-        show(session, pool, () => poolView(pool, session));
-      }),
+      run(
+        async (
+          session,
+          { node: nodes, path, shared = false }: Nodes & { readonly path: string; readonly shared?: boolean },
+          [name = ''],
+        ) => {
+          const input = checkInput(
+            CreatePoolInputSchema,
+            { name, nodes, path: withoutTrailingSlashes(path), shared },
+            'pool create',
+          );
+          const pool = await (await session.connect()).ask(PoolSchema, (api, at) => api.pools.create.mutate(input, at));
+          show(session, pool, () => poolView(pool, session));
+        },
+      ),
     );
 
 const editCommand: AddCommand = (run) =>
   withNodes(
-    verb('set', 'Replace the list of nodes in a storage pool. Quorate tests the directory and file locking again. Requires the admin role.', [
-      'quorate pool set nas --node n1 --node n2 --node n3',
-    ]),
+    verb(
+      'set',
+      'Replace the list of nodes in a storage pool. Quorate tests the directory and file locking again. Requires the admin role.',
+      ['quorate pool set nas --node n1 --node n2 --node n3'],
+    ),
   )
     .argument(...NAME)
     .action(
@@ -169,9 +204,11 @@ const scanCommand: AddCommand = (run) =>
     );
 
 const deleteCommand: AddCommand = (run) =>
-  verb('delete', 'Delete an unused storage pool from the cluster. The directory and its files are not deleted. Requires the admin role.', [
-    'quorate pool delete fast --yes',
-  ])
+  verb(
+    'delete',
+    'Delete an unused storage pool from the cluster. The directory and its files are not deleted. Requires the admin role.',
+    ['quorate pool delete fast --yes'],
+  )
     .argument(...NAME)
     .option(...YES)
     .action(
@@ -179,7 +216,12 @@ const deleteCommand: AddCommand = (run) =>
         checkInput(NamedPoolSchema, { name }, 'pool delete');
         const client = await session.connect();
         if (!yes)
-          await confirm(session, { word: name, doing: `deleting storage pool ${name}`, act: 'delete this storage pool from the cluster', done: 'deleted' });
+          await confirm(session, {
+            word: name,
+            doing: `deleting storage pool ${name}`,
+            act: 'delete this storage pool from the cluster',
+            done: 'deleted',
+          });
         show(
           session,
           await client.ask(NamedPoolSchema, (api, at) => api.pools.delete.mutate({ name, confirm: name }, at)),

@@ -26,22 +26,33 @@ const findQueue = async (client: QuorateClient, wanted: string): Promise<Queue> 
 const CALL_MS = 5_000;
 
 const queueDrainCommand: AddCommand = (run) =>
-  verb('drain', 'Pause a queue and wait for its running jobs to finish. The queue stays paused. Requires the operator role.', [
-    'quorate queue drain mail',
-    'quorate queue drain mail --timeout 1m && echo drained',
-  ])
+  verb(
+    'drain',
+    'Pause a queue and wait for its running jobs to finish. The queue stays paused. Requires the operator role.',
+    ['quorate queue drain mail', 'quorate queue drain mail --timeout 1m && echo drained'],
+  )
     .argument('<queue>', 'queue name, as shown by "quorate queue list"')
-    .option('--timeout <duration>', 'maximum time to wait, such as 30s or 10m (the queue stays paused on timeout)', '10m')
+    .option(
+      '--timeout <duration>',
+      'maximum time to wait, such as 30s or 10m (the queue stays paused on timeout)',
+      '10m',
+    )
     .action(
       run(async (session, { timeout }: { readonly timeout: string }, [name = '']) => {
         const timeoutMs = parseDurationMs(timeout);
-        if (timeoutMs === null) throw new AppError('INVALID_INPUT', { message: `--timeout ${JSON.stringify(timeout)} is not a valid duration` });
+        if (timeoutMs === null)
+          throw new AppError('INVALID_INPUT', {
+            message: `--timeout ${JSON.stringify(timeout)} is not a valid duration`,
+          });
         const client = await session.connect();
         const deadline = performance.now() + timeoutMs;
         for (;;) {
           const wait = `${Math.round(Math.max(0, Math.min(CALL_MS, deadline - performance.now())))}ms`;
-          const drained: DrainQueueOutput = await client.ask(DrainQueueOutputSchema, (api, at) => api.queues.drain.mutate({ name, wait }, at));
-          if (drained.isDrained) return show(session, drained, () => `queue ${oneLine(name)} is paused and has no running jobs\n`);
+          const drained: DrainQueueOutput = await client.ask(DrainQueueOutputSchema, (api, at) =>
+            api.queues.drain.mutate({ name, wait }, at),
+          );
+          if (drained.isDrained)
+            return show(session, drained, () => `queue ${oneLine(name)} is paused and has no running jobs\n`);
           const running = `${count(drained.running, 'job')} ${drained.running === 1 ? 'is' : 'are'} still running`;
           if (performance.now() >= deadline)
             throw new AppError('TIMEOUT', {
@@ -65,8 +76,10 @@ const queueListCommand: AddCommand = (run) =>
     .action(
       run(async (session, { watch, search }: Pick<ListOptions, 'search' | 'watch'>) => {
         const client = await session.connect();
-        const read = () => client.ask(ListQueuesOutputSchema, (api, at) => api.jobs.queues.query(search ? { search } : undefined, at));
-        const view = (list: { readonly queues: readonly Queue[] }): string => foundView(queuesView(list), list.queues.length, search);
+        const read = () =>
+          client.ask(ListQueuesOutputSchema, (api, at) => api.jobs.queues.query(search ? { search } : undefined, at));
+        const view = (list: { readonly queues: readonly Queue[] }): string =>
+          foundView(queuesView(list), list.queues.length, search);
         if (watch === true) return watchPoll(session, read, view);
         const list = await read();
         return show(session, list, () => view(list));
@@ -74,13 +87,19 @@ const queueListCommand: AddCommand = (run) =>
     );
 
 const queuePauseCommand: AddCommand = (run) =>
-  verb('pause', 'Pause a queue. Running jobs continue, but no new jobs start. Requires the operator role.', ['quorate queue pause mail'])
+  verb('pause', 'Pause a queue. Running jobs continue, but no new jobs start. Requires the operator role.', [
+    'quorate queue pause mail',
+  ])
     .argument('<queue>', 'queue name, as shown by "quorate queue list"')
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
         const queue = await client.ask(QueueSchema, (api, at) => api.queues.pause.mutate({ name }, at));
-        show(session, queue, () => `paused queue ${oneLine(queue.name)} (${count(queue.counts.running ?? 0, 'job')} still running)\n`);
+        show(
+          session,
+          queue,
+          () => `paused queue ${oneLine(queue.name)} (${count(queue.counts.running ?? 0, 'job')} still running)\n`,
+        );
       }),
     );
 
@@ -91,24 +110,32 @@ const queueResumeCommand: AddCommand = (run) =>
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
         const queue = await client.ask(QueueSchema, (api, at) => api.queues.resume.mutate({ name }, at));
-        show(session, queue, () => `resumed queue ${oneLine(queue.name)} (${count(queue.counts.queued ?? 0, 'job')} queued)\n`);
+        show(
+          session,
+          queue,
+          () => `resumed queue ${oneLine(queue.name)} (${count(queue.counts.queued ?? 0, 'job')} queued)\n`,
+        );
       }),
     );
 
 type SetOptions = { readonly clusterLimit?: string; readonly replicaLimit?: string };
 
 const queueSetCommand: AddCommand = (run) =>
-  verb('set', "Set a queue's concurrency limits, and create the queue if it does not exist. Requires the operator role.", [
-    'quorate queue set mail --cluster-limit 10',
-    'quorate queue set reports --cluster-limit none --replica-limit 1',
-  ])
+  verb(
+    'set',
+    "Set a queue's concurrency limits, and create the queue if it does not exist. Requires the operator role.",
+    ['quorate queue set mail --cluster-limit 10', 'quorate queue set reports --cluster-limit none --replica-limit 1'],
+  )
     .argument('<queue>', 'queue name, as shown by "quorate queue list"')
     .option('--cluster-limit <n>', 'maximum number of concurrent jobs in the whole cluster, or "none"')
     .option('--replica-limit <n>', 'maximum number of concurrent jobs on each replica, or "none"')
     .action(
       run(async (session, { clusterLimit, replicaLimit }: SetOptions, [name = '']) => {
         if (clusterLimit === undefined && replicaLimit === undefined)
-          throw new AppError('INVALID_INPUT', { message: 'no changes were specified', hint: 'Specify --cluster-limit or --replica-limit.' });
+          throw new AppError('INVALID_INPUT', {
+            message: 'no changes were specified',
+            hint: 'Specify --cluster-limit or --replica-limit.',
+          });
         const input = checkInput(ChangeQueueInputSchema, {
           name,
           ...(clusterLimit === undefined ? {} : { cluster: limitOf('--cluster-limit', clusterLimit) }),
@@ -123,7 +150,10 @@ const queueSetCommand: AddCommand = (run) =>
 const limitOf = (option: string, text: string): number | null => (text === 'none' ? null : wholeNumber(option, text));
 
 const queueShowCommand: AddCommand = (run) =>
-  verb('show', "Show a queue's state, job counts and concurrency limits.", ['quorate queue show default', 'quorate queue show mail --watch'])
+  verb('show', "Show a queue's state, job counts and concurrency limits.", [
+    'quorate queue show default',
+    'quorate queue show mail --watch',
+  ])
     .argument('<queue>', 'queue name, as shown by "quorate queue list"')
     .option('--watch', 'keep refreshing the output until interrupted')
     .action(

@@ -1,5 +1,10 @@
 import { readFile } from 'node:fs/promises';
-import { type CreateRecoveryKitOutput, CreateRecoveryKitOutputSchema, type RecoveryKitState, RecoveryKitStateSchema } from '@quorate/core/api/recovery-kit';
+import {
+  type CreateRecoveryKitOutput,
+  CreateRecoveryKitOutputSchema,
+  type RecoveryKitState,
+  RecoveryKitStateSchema,
+} from '@quorate/core/api/recovery-kit';
 import { AppError } from '@quorate/core/errors/app-error';
 import { assertNever } from '@quorate/core/errors/assert-never';
 import type { KitProblem } from '@quorate/core/recovery/kit';
@@ -12,15 +17,28 @@ import { signInTo } from '../context/sign-in';
 import type { Session } from '../session';
 import { type AddCommand, askSecret, readSecretLines, show, verb } from './command';
 
-type CreateOptions = PersonOptions & { readonly to: string; readonly passphraseFile?: string; readonly passphraseStdin?: boolean };
+type CreateOptions = PersonOptions & {
+  readonly to: string;
+  readonly passphraseFile?: string;
+  readonly passphraseStdin?: boolean;
+};
 type Proof = { readonly passphrase: string; readonly password?: string };
 
 const recoveryKitCreateCommand: AddCommand = (run) =>
   withPerson(
-    verb('create', 'Create a recovery kit and write it to a new file. Requires the admin role and your password, unless you run it as root on a replica.')
+    verb(
+      'create',
+      'Create a recovery kit and write it to a new file. Requires the admin role and your password, unless you run it as root on a replica.',
+    )
       .requiredOption('--to <file>', 'output file, created with mode 0600 (must not exist)')
-      .option('--passphrase-file <file>', 'read the recovery kit passphrase from the first line of this file (default: prompt for it)')
-      .option('--passphrase-stdin', 'read the passphrase from standard input (from the second line if --password-stdin is also used)'),
+      .option(
+        '--passphrase-file <file>',
+        'read the recovery kit passphrase from the first line of this file (default: prompt for it)',
+      )
+      .option(
+        '--passphrase-stdin',
+        'read the passphrase from standard input (from the second line if --password-stdin is also used)',
+      ),
   )
     .addHelpText(
       'after',
@@ -39,28 +57,48 @@ Examples:
         const { kit } = await deliverSecret(secretFile(out, 'reject'), {
           create: () => create(session, options),
           format: (created) => `${JSON.stringify(created.kit, null, 2)}\n`,
-          recover: () => 'The cluster recorded a new recovery kit, but the kit was not saved. Run the command again with a different path for --to.',
+          recover: () =>
+            'The cluster recorded a new recovery kit, but the kit was not saved. Run the command again with a different path for --to.',
         });
-        const facts = { file: out, clusterId: kit.clusterId, caFingerprint: kit.caFingerprint, createdAt: kit.createdAt };
-        show(session, facts, () => `Wrote ${out}.\nTo test the kit, run this on a host with quorated: quorated recovery-kit open ${out}\n`);
+        const facts = {
+          file: out,
+          clusterId: kit.clusterId,
+          caFingerprint: kit.caFingerprint,
+          createdAt: kit.createdAt,
+        };
+        show(
+          session,
+          facts,
+          () => `Wrote ${out}.\nTo test the kit, run this on a host with quorated: quorated recovery-kit open ${out}\n`,
+        );
       }),
     );
 
 /** As root through a socket, or as somebody who signs in for this alone: API tokens are not given a kit. */
 const create = async (session: Session, options: CreateOptions): Promise<CreateRecoveryKitOutput> => {
-  const ask = (client: QuorateClient, proof: Proof) => client.ask(CreateRecoveryKitOutputSchema, (api, at) => api.recoveryKit.create.mutate(proof, at));
+  const ask = (client: QuorateClient, proof: Proof) =>
+    client.ask(CreateRecoveryKitOutputSchema, (api, at) => api.recoveryKit.create.mutate(proof, at));
   const { targets } = await chooseWhere({ ...session, contexts: await session.contexts.read() }, session.options);
   if (targets.some(({ kind }) => kind === 'socket')) {
     const [line] = options.passphraseStdin ? await readSecretLines(session, ['passphrase']) : [];
     return ask(await session.connect(), { passphrase: await passphraseOf(session, options, line) });
   }
-  const { person, lines } = await readPerson(session, options, options.passwordStdin && options.passphraseStdin ? ['passphrase'] : []);
-  const [line] = options.passphraseStdin && !options.passwordStdin ? await readSecretLines(session, ['passphrase']) : lines;
+  const { person, lines } = await readPerson(
+    session,
+    options,
+    options.passwordStdin && options.passphraseStdin ? ['passphrase'] : [],
+  );
+  const [line] =
+    options.passphraseStdin && !options.passwordStdin ? await readSecretLines(session, ['passphrase']) : lines;
   const passphrase = await passphraseOf(session, options, line);
   return signInTo(session, person, ({ client }) => ask(client, { passphrase, password: person.password }));
 };
 
-const passphraseOf = async (session: Session, { passphraseFile }: CreateOptions, line: string | undefined): Promise<string> => {
+const passphraseOf = async (
+  session: Session,
+  { passphraseFile }: CreateOptions,
+  line: string | undefined,
+): Promise<string> => {
   if (line !== undefined) return line;
   if (passphraseFile !== undefined) {
     const text = await readFile(passphraseFile, 'utf8').catch((cause: unknown) => {
@@ -75,10 +113,11 @@ const passphraseOf = async (session: Session, { passphraseFile }: CreateOptions,
 };
 
 const recoveryKitShowCommand: AddCommand = (run) =>
-  verb('show', 'Show when the latest recovery kit was created, and whether it matches the current CA and cluster key.', [
-    'quorate recovery-kit show',
-    `quorate recovery-kit show --json | jq -e '.problem == null'`,
-  ]).action(
+  verb(
+    'show',
+    'Show when the latest recovery kit was created, and whether it matches the current CA and cluster key.',
+    ['quorate recovery-kit show', `quorate recovery-kit show --json | jq -e '.problem == null'`],
+  ).action(
     run(async (session) => {
       const client = await session.connect();
       const state = await client.ask(RecoveryKitStateSchema, (api, at) => api.recoveryKit.state.query(undefined, at));

@@ -9,7 +9,10 @@ const ASKS_WITHIN_MS = 90_000;
 
 /** `quorate cluster rejoin …`. */
 export const rejoinCommand: AddCommand = (run) =>
-  verb('rejoin', 'Approve or deny rejoin requests from replicas that were removed, missed a recovery or have corrupt data.')
+  verb(
+    'rejoin',
+    'Approve or deny rejoin requests from replicas that were removed, missed a recovery or have corrupt data.',
+  )
     .addCommand(listCommand(run))
     .addCommand(approveCommand(run))
     .addCommand(refuseCommand(run));
@@ -22,14 +25,18 @@ const listCommand: AddCommand = (run) =>
     run(async (session) => {
       const client = await session.connect();
       const list = await client.ask(ListRejoinsOutputSchema, (api, at) => api.cluster.rejoins.query(undefined, at));
-      show(session, list, () => (list.rejoins.length === 0 ? 'No rejoin requests found.\n' : table<Rejoin>(columns, list.rejoins)));
+      show(session, list, () =>
+        list.rejoins.length === 0 ? 'No rejoin requests found.\n' : table<Rejoin>(columns, list.rejoins),
+      );
     }),
   );
 
 const approveCommand: AddCommand = (run) =>
-  verb('approve', 'Approve a rejoin request. The replica moves its old data to the set-aside directory and joins as a learner.', [
-    'quorate cluster rejoin approve quorate-2',
-  ])
+  verb(
+    'approve',
+    'Approve a rejoin request. The replica moves its old data to the set-aside directory and joins as a learner.',
+    ['quorate cluster rejoin approve quorate-2'],
+  )
     .argument('<name>', 'replica name, as shown by "quorate cluster rejoin list"')
     .action(
       run(async (session, _options, [name = '']) => {
@@ -44,9 +51,11 @@ const approveCommand: AddCommand = (run) =>
     );
 
 const refuseCommand: AddCommand = (run) =>
-  verb('deny', 'Deny a rejoin request, regardless of membership.rejoin. The replica stops. You can still approve the request later.', [
-    'quorate cluster rejoin deny quorate-2',
-  ])
+  verb(
+    'deny',
+    'Deny a rejoin request, regardless of membership.rejoin. The replica stops. You can still approve the request later.',
+    ['quorate cluster rejoin deny quorate-2'],
+  )
     .argument('<name>', 'replica name, as shown by "quorate cluster rejoin list"')
     .action(
       run(async (session, _options, [name = '']) => {
@@ -62,6 +71,9 @@ const columns = [
   { title: 'NAME', cell: ({ name }: Rejoin) => name },
   { title: 'REASON', cell: ({ reason }: Rejoin) => WHY[reason] },
   { title: 'GENERATION', cell: ({ generation }: Rejoin) => String(generation) },
-  { title: 'STATE', cell: ({ state, by }: Rejoin) => `${state === 'refused' ? 'denied' : state}${by === null ? '' : ` by ${by}`}` },
+  {
+    title: 'STATE',
+    cell: ({ state, by }: Rejoin) => `${state === 'refused' ? 'denied' : state}${by === null ? '' : ` by ${by}`}`,
+  },
   { title: 'LAST REQUEST', cell: ({ askedAt }: Rejoin) => formatTime(askedAt) },
 ];

@@ -1,5 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RestorePlanSchema, RestoreStartedOutputSchema, type RestoreStatus, RestoreStatusOutputSchema } from '@quorate/core/api/restore';
+import {
+  RestorePlanSchema,
+  RestoreStartedOutputSchema,
+  type RestoreStatus,
+  RestoreStatusOutputSchema,
+} from '@quorate/core/api/restore';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
@@ -25,7 +30,9 @@ const followRestore = async (session: Session, client: QuorateClient, id: string
 
 /** Null: the replica that answers knows of another one. Throws RESTORE_REFUSED when nothing came of it. */
 const ask = async (client: QuorateClient, id: string): Promise<RestoreStatus | null> => {
-  const { restore, refused } = await client.ask(RestoreStatusOutputSchema, (api, at) => api.restore.status.query(undefined, at));
+  const { restore, refused } = await client.ask(RestoreStatusOutputSchema, (api, at) =>
+    api.restore.status.query(undefined, at),
+  );
   if (refused?.id === id) throw new AppError('RESTORE_REFUSED', { message: refused.reason, data: { id } });
   return restore?.id === id ? restore : null;
 };
@@ -43,18 +50,24 @@ const passing = ({ signal }: Session, id: string, thrown: unknown): null => {
   return null;
 };
 
-const isOver = ({ phase, replicas }: RestoreStatus): boolean => phase === 'aborted' || (phase === 'done' && replicas.every((one) => one.phase === 'done'));
+const isOver = ({ phase, replicas }: RestoreStatus): boolean =>
+  phase === 'aborted' || (phase === 'done' && replicas.every((one) => one.phase === 'done'));
 
 const finish = (session: Session, status: RestoreStatus): void => {
   if (status.phase === 'aborted')
-    throw new AppError('RESTORE_REFUSED', { message: `the restore was aborted: ${status.reason ?? 'nothing was changed'}`, data: { id: status.id } });
+    throw new AppError('RESTORE_REFUSED', {
+      message: `the restore was aborted: ${status.reason ?? 'nothing was changed'}`,
+      data: { id: status.id },
+    });
   show(session, { restore: status }, () => `\n${restoreStatusView(status)}`);
 };
 
 const restoreAbortCommand: AddCommand = (run) =>
-  verb('abort', 'Abort a prepared restore on the connected replica when the coordinating replica is permanently down. A committed restore cannot be aborted.', [
-    'quorate restore abort 5f0c1d2e3a4b5c6d         # run on each prepared replica',
-  ])
+  verb(
+    'abort',
+    'Abort a prepared restore on the connected replica when the coordinating replica is permanently down. A committed restore cannot be aborted.',
+    ['quorate restore abort 5f0c1d2e3a4b5c6d         # run on each prepared replica'],
+  )
     .argument('<id>', 'restore ID, as shown by "quorate restore status"')
     .action(
       run(async (session, _options, [id = '']) => {
@@ -65,10 +78,14 @@ const restoreAbortCommand: AddCommand = (run) =>
     );
 
 const restoreApplyCommand: AddCommand = (run) =>
-  verb('apply', 'Replace all cluster data with a cluster backup. Shows the plan, prompts for confirmation and waits for the restore to finish.', [
-    'quorate restore apply quorate-20260606T031500Z.db',
-    'quorate restore apply quorate-20260606T031500Z.db --yes --json',
-  ])
+  verb(
+    'apply',
+    'Replace all cluster data with a cluster backup. Shows the plan, prompts for confirmation and waits for the restore to finish.',
+    [
+      'quorate restore apply quorate-20260606T031500Z.db',
+      'quorate restore apply quorate-20260606T031500Z.db --yes --json',
+    ],
+  )
     .argument('<backup>', 'backup name, as shown by "quorate backup list"')
     .option('--yes', 'skip the confirmation prompt')
     .action(
@@ -78,18 +95,28 @@ const restoreApplyCommand: AddCommand = (run) =>
         if (session.isJson) session.terminal.err(options.yes ? '' : restorePlanView(plan));
         else session.terminal.out(restorePlanView(plan));
         const wrong = plan.checks.find(({ outcome }) => outcome === 'failed');
-        if (wrong !== undefined) throw new AppError('RESTORE_REFUSED', { message: `${wrong.replica ?? wrong.check}: ${wrong.detail}` });
-        if (!options.yes) await confirm(session, { word: name, doing: `restoring ${name}`, act: 'replace all cluster data with this backup', done: 'changed' });
-        const { id } = await client.ask(RestoreStartedOutputSchema, (api, at) => api.restore.start.mutate({ name, confirm: name }, at));
+        if (wrong !== undefined)
+          throw new AppError('RESTORE_REFUSED', { message: `${wrong.replica ?? wrong.check}: ${wrong.detail}` });
+        if (!options.yes)
+          await confirm(session, {
+            word: name,
+            doing: `restoring ${name}`,
+            act: 'replace all cluster data with this backup',
+            done: 'changed',
+          });
+        const { id } = await client.ask(RestoreStartedOutputSchema, (api, at) =>
+          api.restore.start.mutate({ name, confirm: name }, at),
+        );
         await followRestore(session, client, id);
       }),
     );
 
 const restorePlanCommand: AddCommand = (run) =>
-  verb('plan', 'Preview the restore of a cluster backup, and check that every replica is ready for it. Makes no changes.', [
-    'quorate restore plan quorate-20260606T031500Z.db',
-    'quorate restore plan quorate-20260606T031500Z.db --json',
-  ])
+  verb(
+    'plan',
+    'Preview the restore of a cluster backup, and check that every replica is ready for it. Makes no changes.',
+    ['quorate restore plan quorate-20260606T031500Z.db', 'quorate restore plan quorate-20260606T031500Z.db --json'],
+  )
     .argument('<backup>', 'backup name, as shown by "quorate backup list"')
     .action(
       run(async (session, _options, [name = '']) => {
@@ -100,7 +127,10 @@ const restorePlanCommand: AddCommand = (run) =>
     );
 
 const restoreStatusCommand: AddCommand = (run) =>
-  verb('status', 'Show the progress of the latest restore on each replica.', ['quorate restore status', 'quorate restore status --json']).action(
+  verb('status', 'Show the progress of the latest restore on each replica.', [
+    'quorate restore status',
+    'quorate restore status --json',
+  ]).action(
     run(async (session) => {
       const client = await session.connect();
       const answer = await client.ask(RestoreStatusOutputSchema, (api, at) => api.restore.status.query(undefined, at));
@@ -109,16 +139,26 @@ const restoreStatusCommand: AddCommand = (run) =>
   );
 
 const restoreUndoCommand: AddCommand = (run) =>
-  verb('undo', 'Undo the latest restore on all replicas. Data written since the restore is moved to the set-aside directory.', [
-    'quorate restore undo 5f0c1d2e3a4b5c6d',
-  ])
+  verb(
+    'undo',
+    'Undo the latest restore on all replicas. Data written since the restore is moved to the set-aside directory.',
+    ['quorate restore undo 5f0c1d2e3a4b5c6d'],
+  )
     .argument('<id>', 'restore ID, as shown by "quorate restore status"')
     .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, options: { yes?: boolean }, [id = '']) => {
         const client = await session.connect();
-        if (!options.yes) await confirm(session, { word: id, doing: `undoing restore ${id}`, act: 'undo this restore', done: 'changed' });
-        const started = await client.ask(RestoreStartedOutputSchema, (api, at) => api.restore.undo.mutate({ id, confirm: id }, at));
+        if (!options.yes)
+          await confirm(session, {
+            word: id,
+            doing: `undoing restore ${id}`,
+            act: 'undo this restore',
+            done: 'changed',
+          });
+        const started = await client.ask(RestoreStartedOutputSchema, (api, at) =>
+          api.restore.undo.mutate({ id, confirm: id }, at),
+        );
         await followRestore(session, client, started.id);
       }),
     );

@@ -1,5 +1,11 @@
 import { EnqueuedSchema } from '@quorate/core/api/jobs';
-import { ListSchedulesOutputSchema, PutScheduleInputSchema, type Schedule, ScheduleInputSchema, ScheduleOutputSchema } from '@quorate/core/api/schedules';
+import {
+  ListSchedulesOutputSchema,
+  PutScheduleInputSchema,
+  type Schedule,
+  ScheduleInputSchema,
+  ScheduleOutputSchema,
+} from '@quorate/core/api/schedules';
 import { formatDuration } from '@quorate/core/config/duration';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { Option } from 'commander';
@@ -16,7 +22,10 @@ import { type ListOptions, showPages, withSearch } from './paging';
 import { watchPoll } from './watch';
 
 const scheduleListCommand: AddCommand = (run) =>
-  withSearch('name, kind, queue or payload', verb('list', 'List schedules with their next run time and most recent job.'))
+  withSearch(
+    'name, kind, queue or payload',
+    verb('list', 'List schedules with their next run time and most recent job.'),
+  )
     .addHelpText(
       'after',
       `
@@ -29,14 +38,20 @@ Examples:
         const client = await session.connect();
         return showPages(session, options, {
           read: (page) => client.ask(ListSchedulesOutputSchema, (api, at) => api.schedules.list.query(page, at)),
-          join: (before, next) => ({ ...next, schedules: [...before.schedules, ...next.schedules], unreadable: [...before.unreadable, ...next.unreadable] }),
+          join: (before, next) => ({
+            ...next,
+            schedules: [...before.schedules, ...next.schedules],
+            unreadable: [...before.unreadable, ...next.unreadable],
+          }),
           view: (page) => schedulesView(page, session.terminal.now()) + olderLine('schedule list', page.nextCursor),
         });
       }),
     );
 
 const schedulePauseCommand: AddCommand = (run) =>
-  verb('pause', 'Pause a schedule so that it creates no more jobs. Requires the operator role.', ['quorate schedule pause nightly'])
+  verb('pause', 'Pause a schedule so that it creates no more jobs. Requires the operator role.', [
+    'quorate schedule pause nightly',
+  ])
     .argument('<schedule>', 'schedule name, as shown by "quorate schedule list"')
     .action(
       run(async (session, _options, [name = '']) => {
@@ -58,17 +73,28 @@ const scheduleRemoveCommand: AddCommand = (run) =>
         const client = await session.connect();
         let ifMatch = {};
         if (yes !== true) {
-          const { schedule } = await client.ask(ScheduleOutputSchema, (api, at) => api.schedules.get.query({ name }, at));
+          const { schedule } = await client.ask(ScheduleOutputSchema, (api, at) =>
+            api.schedules.get.query({ name }, at),
+          );
           ifMatch = { ifMatch: schedule.etag };
-          await confirm(session, { word: name, doing: `deleting schedule ${name}`, act: 'delete this schedule (its jobs are kept)', done: 'deleted' });
+          await confirm(session, {
+            word: name,
+            doing: `deleting schedule ${name}`,
+            act: 'delete this schedule (its jobs are kept)',
+            done: 'deleted',
+          });
         }
-        const removed = await client.ask(ScheduleInputSchema, (api, at) => api.schedules.remove.mutate({ name, ...ifMatch }, at));
+        const removed = await client.ask(ScheduleInputSchema, (api, at) =>
+          api.schedules.remove.mutate({ name, ...ifMatch }, at),
+        );
         show(session, removed, () => `deleted schedule ${removed.name}\n`);
       }),
     );
 
 const scheduleResumeCommand: AddCommand = (run) =>
-  verb('resume', 'Resume a paused schedule, starting with its next scheduled run. Requires the operator role.', ['quorate schedule resume nightly'])
+  verb('resume', 'Resume a paused schedule, starting with its next scheduled run. Requires the operator role.', [
+    'quorate schedule resume nightly',
+  ])
     .argument('<schedule>', 'schedule name, as shown by "quorate schedule list"')
     .action(
       run(async (session, _options, [name = '']) => {
@@ -79,10 +105,11 @@ const scheduleResumeCommand: AddCommand = (run) =>
     );
 
 const scheduleRunCommand: AddCommand = (run) =>
-  verb('run', "Enqueue a schedule's job now, even if the schedule is paused. The schedule itself is not affected. Requires the operator role.", [
-    'quorate schedule run nightly',
-    'quorate schedule run nightly --wait && echo done',
-  ])
+  verb(
+    'run',
+    "Enqueue a schedule's job now, even if the schedule is paused. The schedule itself is not affected. Requires the operator role.",
+    ['quorate schedule run nightly', 'quorate schedule run nightly --wait && echo done'],
+  )
     .argument('<schedule>', 'schedule name, as shown by "quorate schedule list"')
     .option('--wait', 'wait for the job to finish, and exit with the same status as "quorate job wait"')
     .action(
@@ -108,25 +135,38 @@ type SetOptions = JobOptions & {
 
 const scheduleSetCommand: AddCommand = (run) =>
   withJobOptions(
-    verb('set', 'Create or update a schedule. When updating, omitted options keep their values. Requires the operator role.')
+    verb(
+      'set',
+      'Create or update a schedule. When updating, omitted options keep their values. Requires the operator role.',
+    )
       .argument('<schedule>', 'schedule name (lowercase letters, digits, ".", "_" and "-")')
       .addOption(
-        new Option('--cron <expression>', 'cron expression with five fields (minute hour day month weekday), or six fields starting with seconds').conflicts(
-          'every',
-        ),
+        new Option(
+          '--cron <expression>',
+          'cron expression with five fields (minute hour day month weekday), or six fields starting with seconds',
+        ).conflicts('every'),
       )
       .option('--zone <zone>', 'time zone for --cron, such as Europe/Berlin (default: UTC)')
-      .addOption(new Option('--every <duration>', 'run at a fixed interval instead of using --cron, such as 30s, 15m or 1d').conflicts('zone'))
+      .addOption(
+        new Option(
+          '--every <duration>',
+          'run at a fixed interval instead of using --cron, such as 30s, 15m or 1d',
+        ).conflicts('zone'),
+      )
       .option('--kind <kind>', 'kind of job that the schedule creates'),
   )
     .addOption(
-      new Option('--missed <policy>', 'how to handle runs missed during downtime: skip them, run once, or run all of them (default: once)').choices([
-        'skip',
-        'once',
-        'all',
-      ]),
+      new Option(
+        '--missed <policy>',
+        'how to handle runs missed during downtime: skip them, run once, or run all of them (default: once)',
+      ).choices(['skip', 'once', 'all']),
     )
-    .addOption(new Option('--overlap <policy>', 'whether to create a new job while the previous job is unfinished (default: allow)').choices(['allow', 'skip']))
+    .addOption(
+      new Option(
+        '--overlap <policy>',
+        'whether to create a new job while the previous job is unfinished (default: allow)',
+      ).choices(['allow', 'skip']),
+    )
     .option('--paused', 'pause the schedule')
     .option('--replace', 'replace the schedule entirely instead of keeping the values of omitted options')
     .addHelpText(
@@ -157,11 +197,16 @@ const find = async (client: QuorateClient, name: string): Promise<Schedule | nul
 };
 
 /** What the options say, and of the rest what was there. Throws INVALID_INPUT. */
-const putOf = async (session: Session, { name, options, before }: { name: string; options: SetOptions; before: Schedule | null }): Promise<Put> => {
+const putOf = async (
+  session: Session,
+  { name, options, before }: { name: string; options: SetOptions; before: Schedule | null },
+): Promise<Put> => {
   const timing = timingOf(options, before);
   const kind = options.kind ?? before?.job.kind;
   if (timing === null || kind === undefined)
-    throw new AppError('INVALID_INPUT', { message: `schedule ${name} does not exist; creating it requires --kind and either --cron or --every` });
+    throw new AppError('INVALID_INPUT', {
+      message: `schedule ${name} does not exist; creating it requires --kind and either --cron or --every`,
+    });
   return {
     name,
     timing,
@@ -178,7 +223,9 @@ const timingOf = ({ cron, zone, every }: SetOptions, before: Schedule | null): P
   const old = before?.timing;
   if (old !== undefined && 'everyMs' in old && cron === undefined) {
     if (zone === undefined) return { every: formatDuration(old.everyMs) };
-    throw new AppError('INVALID_INPUT', { message: '--zone applies only to cron schedules, and this schedule uses a fixed interval' });
+    throw new AppError('INVALID_INPUT', {
+      message: '--zone applies only to cron schedules, and this schedule uses a fixed interval',
+    });
   }
   const expression = cron ?? (old !== undefined && 'cron' in old ? old.cron : undefined);
   if (expression === undefined) return null;
@@ -189,7 +236,9 @@ const keptOf = ({ retry, timeoutMs, replica, ...job }: Schedule['job']): Put['jo
   ...job,
   ...(replica === null ? {} : { replica }),
   ...(timeoutMs === null ? {} : { timeout: formatDuration(timeoutMs) }),
-  ...(retry === null ? {} : { retry: { ...retry, first: formatDuration(retry.first), cap: formatDuration(retry.cap) } }),
+  ...(retry === null
+    ? {}
+    : { retry: { ...retry, first: formatDuration(retry.first), cap: formatDuration(retry.cap) } }),
 });
 
 const scheduleShowCommand: AddCommand = (run) =>
@@ -210,12 +259,16 @@ const scheduleShowCommand: AddCommand = (run) =>
       }),
     );
 /** `quorate schedule …`. */
-export const scheduleCommand = noun('schedule', 'Manage recurring jobs that run on a cron schedule or at a fixed interval.', [
-  scheduleListCommand,
-  scheduleShowCommand,
-  scheduleSetCommand,
-  schedulePauseCommand,
-  scheduleResumeCommand,
-  scheduleRunCommand,
-  scheduleRemoveCommand,
-]);
+export const scheduleCommand = noun(
+  'schedule',
+  'Manage recurring jobs that run on a cron schedule or at a fixed interval.',
+  [
+    scheduleListCommand,
+    scheduleShowCommand,
+    scheduleSetCommand,
+    schedulePauseCommand,
+    scheduleResumeCommand,
+    scheduleRunCommand,
+    scheduleRemoveCommand,
+  ],
+);

@@ -19,10 +19,13 @@ Examples:
     )
     .action(
       run(async (session, options: { all?: boolean }) => {
-        const settings = await (await session.connect()).ask(SettingsOutputSchema, (api, at) => api.settings.show.query(undefined, at));
+        const settings = await (await session.connect()).ask(SettingsOutputSchema, (api, at) =>
+          api.settings.show.query(undefined, at),
+        );
         show(session, settings, () => settingsView(settings, options.all === true));
       }),
     );
 
 /** `quorate settings …`. */
-export const settingsCommand: AddCommand = (run) => verb('settings', 'Show the effective configuration of a replica.').addCommand(settingsShowCommand(run));
+export const settingsCommand: AddCommand = (run) =>
+  verb('settings', 'Show the effective configuration of a replica.').addCommand(settingsShowCommand(run));

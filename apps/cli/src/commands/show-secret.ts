@@ -19,5 +19,6 @@ export const showSecret = async <T>(session: Session, { view, ...delivery }: Sho
 export const revokeUndelivered = (id: string, revoke: () => Promise<unknown>, command: string): Promise<string> =>
   revoke().then(
     () => `The token ${id} was revoked. Run the command again to create a new one.`,
-    () => `The token ${id} was created but cannot be shown again. Revoke it with "${command} ${id}", then run the command again.`,
+    () =>
+      `The token ${id} was created but cannot be shown again. Revoke it with "${command} ${id}", then run the command again.`,
   );

@@ -10,14 +10,18 @@ import { MAX_PAGE } from './paging';
 import { watchPoll } from './watch';
 
 /** The number of resources in each state, or the reason why they cannot be listed. */
-type Summary = { readonly total: number; readonly states: Readonly<Record<string, number>> } | { readonly unavailable: string };
+type Summary =
+  | { readonly total: number; readonly states: Readonly<Record<string, number>> }
+  | { readonly unavailable: string };
 type Stateful = { readonly state: string };
 
 const listNodes = async (client: QuorateClient): Promise<readonly Stateful[]> =>
   (await client.ask(ListNodesOutputSchema, (api, at) => api.nodes.list.query({}, at))).nodes;
 
 const listVms = async (client: QuorateClient, cursor?: string): Promise<readonly Stateful[]> => {
-  const { vms, nextCursor } = await client.ask(ListVmsOutputSchema, (api, at) => api.vms.list.query({ limit: MAX_PAGE, cursor }, at));
+  const { vms, nextCursor } = await client.ask(ListVmsOutputSchema, (api, at) =>
+    api.vms.list.query({ limit: MAX_PAGE, cursor }, at),
+  );
   return nextCursor === null ? vms : [...vms, ...(await listVms(client, nextCursor))];
 };
 
@@ -50,11 +54,11 @@ const summaryText = (summary: Summary): string => {
 
 /** `quorate status`. */
 export const statusCommand: AddCommand = (run) =>
-  verb('status', 'Show the health of the cluster and a summary of its nodes and VMs. This command also works without a quorum.', [
-    'quorate status',
-    'quorate status --watch',
-    'quorate status -o json | jq .vms.states',
-  ])
+  verb(
+    'status',
+    'Show the health of the cluster and a summary of its nodes and VMs. This command also works without a quorum.',
+    ['quorate status', 'quorate status --watch', 'quorate status -o json | jq .vms.states'],
+  )
     .option('--watch', 'keep the output up to date until you press Ctrl-C')
     .action(
       run(async (session, { watch }: { readonly watch?: boolean }) => {

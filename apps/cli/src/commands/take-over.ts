@@ -22,7 +22,9 @@ Examples:
     .action(
       run(async (session, options: { readonly yes?: boolean }) => {
         const client = await session.connect();
-        const { healthChecks } = await client.ask(ClusterStatusSchema, (api, at) => api.cluster.status.query(undefined, at));
+        const { healthChecks } = await client.ask(ClusterStatusSchema, (api, at) =>
+          api.cluster.status.query(undefined, at),
+        );
         const held = healthChecks.find(({ code }) => code === 'CLONE_SUSPENDED' || code === 'BACKUP_LOCATION_CONFLICT');
         if (held !== undefined && options.yes !== true) {
           session.terminal.out(`${held.title}\n${held.why}\nDetails: ${held.evidence}\n`);

@@ -1,9 +1,13 @@
 import { ROLES, type Role, SCOPES, type Scope, ScopeSchema, scopesLikeAll } from '@quorate/core/access/role';
-import { CreateApiTokenOutputSchema, ListApiTokensOutputSchema, RevokeApiTokenOutputSchema } from '@quorate/core/api/access';
+import {
+  CreateApiTokenOutputSchema,
+  ListApiTokensOutputSchema,
+  RevokeApiTokenOutputSchema,
+} from '@quorate/core/api/access';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { deliverSecret, secretFile } from '@quorate/kit/terminal/secret-output';
 import { Command, Option } from 'commander';
 import type { z } from 'zod';
-import { deliverSecret, secretFile } from '@quorate/kit/terminal/secret-output';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { apiTokensView, createdApiTokenView } from '../view/access';
@@ -26,11 +30,18 @@ const tokenCreateCommand: AddCommand = (run) =>
     .description('Create an API token. The token is shown only once.')
     .argument('[name]', 'name that describes the purpose of the token')
     .option('--name <name>', 'token name, as an alternative to the [name] argument')
-    .addOption(new Option('--role <role>', 'role of the token, which cannot exceed your own role').choices([...ROLES]).makeOptionMandatory())
+    .addOption(
+      new Option('--role <role>', 'role of the token, which cannot exceed your own role')
+        .choices([...ROLES])
+        .makeOptionMandatory(),
+    )
     .option('--scope <scopes>', `restrict the token to these comma-separated scopes: ${SCOPES.join(', ')}`)
     .option('--ttl <duration>', 'lifetime of the token, from 5m to 366d (default: 90d)')
     .option('--no-expiry', 'create a token that never expires (signed-in users must enter their password)')
-    .option('--to <file>', 'write the token to this file (mode 0600) instead of printing it; an existing file is overwritten')
+    .option(
+      '--to <file>',
+      'write the token to this file (mode 0600) instead of printing it; an existing file is overwritten',
+    )
     .addHelpText(
       'after',
       `
@@ -55,11 +66,22 @@ Examples:
           });
         const input = { name, role, scopes: parseScopes(options.scope), ttl: options.expiry ? ttl : null };
         const client = await session.connect();
-        const delivery = { create: () => create(session, client, input), recover: ({ token }: Created) => revokeApiToken(client, token.id) };
+        const delivery = {
+          create: () => create(session, client, input),
+          recover: ({ token }: Created) => revokeApiToken(client, token.id),
+        };
         if (to === undefined)
-          return showSecret(session, { ...delivery, view: ({ token, plaintext }) => createdApiTokenView(token, plaintext, session.terminal.now()) });
-        const created = await deliverSecret(secretFile(to, 'replace'), { ...delivery, format: ({ plaintext }) => `${plaintext}\n` });
-        return show(session, { token: created.token, file: to }, () => createdApiTokenView(created.token, `written to ${to}`, session.terminal.now()));
+          return showSecret(session, {
+            ...delivery,
+            view: ({ token, plaintext }) => createdApiTokenView(token, plaintext, session.terminal.now()),
+          });
+        const created = await deliverSecret(secretFile(to, 'replace'), {
+          ...delivery,
+          format: ({ plaintext }) => `${plaintext}\n`,
+        });
+        return show(session, { token: created.token, file: to }, () =>
+          createdApiTokenView(created.token, `written to ${to}`, session.terminal.now()),
+        );
       }),
     );
 
@@ -67,9 +89,18 @@ type Created = z.output<typeof CreateApiTokenOutputSchema>;
 
 /** Revokes an API token that could not be delivered, and returns the advice for the user. */
 export const revokeApiToken = (client: QuorateClient, id: string): Promise<string> =>
-  revokeUndelivered(id, () => client.ask(RevokeApiTokenOutputSchema, (api, at) => api.access.tokens.revoke.mutate({ id }, at)), 'quorate token revoke');
+  revokeUndelivered(
+    id,
+    () => client.ask(RevokeApiTokenOutputSchema, (api, at) => api.access.tokens.revoke.mutate({ id }, at)),
+    'quorate token revoke',
+  );
 
-type Input = { readonly name: string; readonly role: Role; readonly scopes?: Scope[] | undefined; readonly ttl?: string | null | undefined };
+type Input = {
+  readonly name: string;
+  readonly role: Role;
+  readonly scopes?: Scope[] | undefined;
+  readonly ttl?: string | null | undefined;
+};
 
 /** Who is signed in proves that it is the very person, where the token outlives the session. */
 const create = async (session: Session, client: QuorateClient, input: Input): Promise<Created> => {
@@ -81,7 +112,11 @@ const create = async (session: Session, client: QuorateClient, input: Input): Pr
     if (!isAppError(error, 'INVALID_INPUT') || error.data.field !== 'password') throw error;
     return ask({
       ...input,
-      password: await askSecret(session, 'Your password: ', 'Use --ttl instead of --no-expiry, or run the command as root on a replica.'),
+      password: await askSecret(
+        session,
+        'Your password: ',
+        'Use --ttl instead of --no-expiry, or run the command as root on a replica.',
+      ),
     });
   }
 };
@@ -91,11 +126,16 @@ const parseScopes = (text: string | undefined) =>
   text?.split(',').map((part) => {
     const scope = ScopeSchema.safeParse(part.trim());
     if (scope.success) return scope.data;
-    throw new AppError('INVALID_INPUT', { message: `--scope: unknown scope ${JSON.stringify(part.trim())}; valid scopes are ${SCOPES.join(', ')}` });
+    throw new AppError('INVALID_INPUT', {
+      message: `--scope: unknown scope ${JSON.stringify(part.trim())}; valid scopes are ${SCOPES.join(', ')}`,
+    });
   });
 
 const tokenListCommand: AddCommand = (run) =>
-  withSearch('name, ID, creator, role or state', verb('list', 'List API tokens, newest first. Administrators see all tokens, and other users see their own.'))
+  withSearch(
+    'name, ID, creator, role or state',
+    verb('list', 'List API tokens, newest first. Administrators see all tokens, and other users see their own.'),
+  )
     .addHelpText(
       'after',
       `
@@ -109,7 +149,8 @@ Examples:
         return showPages(session, options, {
           read: (page) => client.ask(ListApiTokensOutputSchema, (api, at) => api.access.tokens.list.query(page, at)),
           join: (before, next) => ({ ...next, tokens: [...before.tokens, ...next.tokens] }),
-          view: ({ tokens, nextCursor }) => apiTokensView(tokens, session.terminal.now()) + olderLine('token list', nextCursor),
+          view: ({ tokens, nextCursor }) =>
+            apiTokensView(tokens, session.terminal.now()) + olderLine('token list', nextCursor),
         });
       }),
     );
@@ -122,11 +163,22 @@ const tokenRevokeCommand: AddCommand = (run) =>
       run(async (session, options: { yes?: boolean }, [id = '']) => {
         const client = await session.connect();
         if (!options.yes)
-          await confirm(session, { word: id, doing: `revoking ${id}`, act: 'revoke this token (clients that use it lose access)', done: 'revoked' });
-        const revoked = await client.ask(RevokeApiTokenOutputSchema, (api, at) => api.access.tokens.revoke.mutate({ id }, at));
+          await confirm(session, {
+            word: id,
+            doing: `revoking ${id}`,
+            act: 'revoke this token (clients that use it lose access)',
+            done: 'revoked',
+          });
+        const revoked = await client.ask(RevokeApiTokenOutputSchema, (api, at) =>
+          api.access.tokens.revoke.mutate({ id }, at),
+        );
         show(session, revoked, () => `revoked ${revoked.token.id} (${revoked.token.name})\n`);
       }),
     );
 
 /** `quorate token …`. */
-export const tokenCommand = noun('token', 'Manage API tokens for scripts and other API clients.', [tokenListCommand, tokenCreateCommand, tokenRevokeCommand]);
+export const tokenCommand = noun('token', 'Manage API tokens for scripts and other API clients.', [
+  tokenListCommand,
+  tokenCreateCommand,
+  tokenRevokeCommand,
+]);

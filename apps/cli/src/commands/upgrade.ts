@@ -1,7 +1,12 @@
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { GiveProgramOutputSchema, UpgradeOutputSchema, UpgradePlanSchema, type UpgradeStatus } from '@quorate/core/api/upgrade';
+import {
+  GiveProgramOutputSchema,
+  UpgradeOutputSchema,
+  UpgradePlanSchema,
+  type UpgradeStatus,
+} from '@quorate/core/api/upgrade';
 import { PROGRAM_MAX_BYTES } from '@quorate/core/cluster/programs';
 import { wordsOf } from '@quorate/core/cluster/upgrade';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
@@ -16,11 +21,18 @@ type WishOptions = { readonly etcd?: readonly string[]; readonly downgrade?: boo
 /** The same for the plan and for what follows from it. */
 const withWish = (command: Command): Command =>
   command
-    .option('--etcd <file...>', 'absolute paths of additional etcd binaries to use for the upgrade (must be the same on every host)')
+    .option(
+      '--etcd <file...>',
+      'absolute paths of additional etcd binaries to use for the upgrade (must be the same on every host)',
+    )
     .option('--downgrade', 'allow a downgrade to an older version')
     .option('--no-snapshot', 'skip the cluster backup before the first restart');
 
-const toWish = ({ etcd = [], downgrade = false, snapshot = true }: WishOptions) => ({ etcd: [...etcd], downgrade, snapshot });
+const toWish = ({ etcd = [], downgrade = false, snapshot = true }: WishOptions) => ({
+  etcd: [...etcd],
+  downgrade,
+  snapshot,
+});
 
 const LOOK_EVERY_MS = 500;
 
@@ -56,7 +68,9 @@ const lineOf = ({ rounds, now, state }: UpgradeStatus): string => {
 
 const upgradePlanCommand: AddCommand = (run) =>
   withWish(new Command('plan'))
-    .description('Show the running and installed versions on each replica, the planned upgrade steps and any failed checks. Makes no changes.')
+    .description(
+      'Show the running and installed versions on each replica, the planned upgrade steps and any failed checks. Makes no changes.',
+    )
     .addHelpText(
       'after',
       `
@@ -74,10 +88,11 @@ Examples:
     );
 
 const giveCommand: AddCommand = (run) =>
-  verb('upload', 'Upload a Quorate release to the cluster. The package is verified and stored on every replica until you run "quorate upgrade start".', [
-    'quorate upgrade upload quorate_0.5.0_linux_amd64.tar.gz',
-    'quorate upgrade upload quorate_0.5.0_all.deb --json',
-  ])
+  verb(
+    'upload',
+    'Upload a Quorate release to the cluster. The package is verified and stored on every replica until you run "quorate upgrade start".',
+    ['quorate upgrade upload quorate_0.5.0_linux_amd64.tar.gz', 'quorate upgrade upload quorate_0.5.0_all.deb --json'],
+  )
     .argument('<file>', 'release archive (.tar.gz) or Debian package (.deb)')
     .action(
       run(async (session, _options: object, [file = '']) => {
@@ -89,9 +104,18 @@ const giveCommand: AddCommand = (run) =>
             message: `${file} is too large to be a Quorate release`,
             hint: 'Upload a release archive or the quorate package, as built by "npm run package".',
           });
-        const input = { archive: content.toString('base64'), sha256: createHash('sha256').update(content).digest('hex') };
-        const answer = await (await session.connect()).ask(GiveProgramOutputSchema, (api, at) => api.upgrade.uploadPackage.mutate(input, at));
-        show(session, answer, () => `uploaded Quorate ${answer.program.version}; run "quorate upgrade start" to install it\n`);
+        const input = {
+          archive: content.toString('base64'),
+          sha256: createHash('sha256').update(content).digest('hex'),
+        };
+        const answer = await (await session.connect()).ask(GiveProgramOutputSchema, (api, at) =>
+          api.upgrade.uploadPackage.mutate(input, at),
+        );
+        show(
+          session,
+          answer,
+          () => `uploaded Quorate ${answer.program.version}; run "quorate upgrade start" to install it\n`,
+        );
       }),
     );
 
@@ -121,25 +145,48 @@ const start = async (session: Session, options: StartOptions): Promise<void> => 
   const plan = await client.ask(UpgradePlanSchema, (api, at) => api.upgrade.plan.query(wish, at));
   if (!session.isJson) session.terminal.out(upgradePlanView(plan));
   if (options.yes !== true && plan.confirm !== null)
-    await confirm(session, { word: 'upgrade', doing: 'starting the upgrade', act: `switch all replicas to ${plan.confirm}`, done: 'changed' });
-  const { upgrade } = await client.ask(UpgradeOutputSchema, (api, at) => api.upgrade.start.mutate({ ...wish, confirm: plan.confirm ?? '' }, at));
+    await confirm(session, {
+      word: 'upgrade',
+      doing: 'starting the upgrade',
+      act: `switch all replicas to ${plan.confirm}`,
+      done: 'changed',
+    });
+  const { upgrade } = await client.ask(UpgradeOutputSchema, (api, at) =>
+    api.upgrade.start.mutate({ ...wish, confirm: plan.confirm ?? '' }, at),
+  );
   if (upgrade === null) throw new AppError('CONFLICT', { message: 'the upgrade did not start' });
-  if (options.wait === false) return show(session, { upgrade }, () => `started upgrade ${upgrade.id}; check its progress with "quorate upgrade status"\n`);
+  if (options.wait === false)
+    return show(
+      session,
+      { upgrade },
+      () => `started upgrade ${upgrade.id}; check its progress with "quorate upgrade status"\n`,
+    );
   await followUpgrade(session, client, upgrade);
 };
 
 const statusCommand: AddCommand = (run) =>
-  verb('status', 'Show the progress of the latest upgrade on each replica.', ['quorate upgrade status', 'quorate upgrade status --json']).action(
+  verb('status', 'Show the progress of the latest upgrade on each replica.', [
+    'quorate upgrade status',
+    'quorate upgrade status --json',
+  ]).action(
     run(async (session) => {
-      const answer = await (await session.connect()).ask(UpgradeOutputSchema, (api, at) => api.upgrade.status.query(undefined, at));
+      const answer = await (await session.connect()).ask(UpgradeOutputSchema, (api, at) =>
+        api.upgrade.status.query(undefined, at),
+      );
       show(session, answer, () => upgradeView(answer.upgrade));
     }),
   );
 
 const pauseCommand: AddCommand = (run) =>
-  verb('pause', 'Pause an upgrade after the current replica has restarted. The cluster keeps running with mixed versions.', ['quorate upgrade pause']).action(
+  verb(
+    'pause',
+    'Pause an upgrade after the current replica has restarted. The cluster keeps running with mixed versions.',
+    ['quorate upgrade pause'],
+  ).action(
     run(async (session) => {
-      const answer = await (await session.connect()).ask(UpgradeOutputSchema, (api, at) => api.upgrade.pause.mutate(undefined, at));
+      const answer = await (await session.connect()).ask(UpgradeOutputSchema, (api, at) =>
+        api.upgrade.pause.mutate(undefined, at),
+      );
       show(session, answer, () => upgradeView(answer.upgrade));
     }),
   );
@@ -147,7 +194,9 @@ const pauseCommand: AddCommand = (run) =>
 const resumeCommand: AddCommand = (run) =>
   verb('resume', 'Resume a paused or stopped upgrade. Failed steps are retried.', ['quorate upgrade resume']).action(
     run(async (session) => {
-      const answer = await (await session.connect()).ask(UpgradeOutputSchema, (api, at) => api.upgrade.resume.mutate(undefined, at));
+      const answer = await (await session.connect()).ask(UpgradeOutputSchema, (api, at) =>
+        api.upgrade.resume.mutate(undefined, at),
+      );
       show(session, answer, () => upgradeView(answer.upgrade));
     }),
   );

@@ -33,10 +33,14 @@ const findUser = async (client: QuorateClient, wanted: string): Promise<User> =>
 type CreateOptions = { readonly role: Role; readonly displayName?: string; readonly passwordStdin?: boolean };
 
 const userCreateCommand: AddCommand = (run) =>
-  verb('create', 'Create a user with a temporary password, which must be changed at first sign-in. By default, a password is generated and shown once.', [
-    'quorate user create grace --role operator',
-    'quorate user create grace --role viewer --display-name "Grace Hopper" --json | jq -r .password',
-  ])
+  verb(
+    'create',
+    'Create a user with a temporary password, which must be changed at first sign-in. By default, a password is generated and shown once.',
+    [
+      'quorate user create grace --role operator',
+      'quorate user create grace --role viewer --display-name "Grace Hopper" --json | jq -r .password',
+    ],
+  )
     .argument('<user>', 'username (lowercase letters, digits, ".", "_", "-" and "@")')
     .addOption(new Option('--role <role>', 'role of the user').choices([...ROLES]).makeOptionMandatory())
     .option('--display-name <name>', 'display name of the user')
@@ -48,14 +52,18 @@ const userCreateCommand: AddCommand = (run) =>
         const client = await session.connect();
         await showSecret(session, {
           create: () => client.ask(CreateUserOutputSchema, (api, at) => api.access.users.create.mutate(input, at)),
-          view: (created) => givenPasswordView(`created ${created.user.userName} (${created.user.role})`, created.password),
+          view: (created) =>
+            givenPasswordView(`created ${created.user.userName} (${created.user.role})`, created.password),
           recover: () => `The user was created. To get a new password, run "quorate user reset-password ${userName}".`,
         });
       }),
     );
 
 const userListCommand: AddCommand = (run) =>
-  withSearch('name, role or ID', verb('list', 'List users with their role, state, 2FA status and last sign-in. Requires the admin role.'))
+  withSearch(
+    'name, role or ID',
+    verb('list', 'List users with their role, state, 2FA status and last sign-in. Requires the admin role.'),
+  )
     .addHelpText(
       'after',
       `
@@ -69,13 +77,17 @@ Examples:
         return showPages(session, options, {
           read: (page) => client.ask(ListUsersOutputSchema, (api, at) => api.access.users.list.query(page, at)),
           join: (before, next) => ({ ...next, users: [...before.users, ...next.users] }),
-          view: ({ users, nextCursor }) => usersView(users, session.terminal.now()) + olderLine('user list', nextCursor),
+          view: ({ users, nextCursor }) =>
+            usersView(users, session.terminal.now()) + olderLine('user list', nextCursor),
         });
       }),
     );
 
 const userRemoveCommand: AddCommand = (run) =>
-  verb('delete', 'Delete a user and revoke all of their sessions and API tokens.', ['quorate user delete grace', 'quorate user delete grace --yes --json'])
+  verb('delete', 'Delete a user and revoke all of their sessions and API tokens.', [
+    'quorate user delete grace',
+    'quorate user delete grace --yes --json',
+  ])
     .argument('<user>', 'username or ID, as shown by "quorate user list"')
     .option('--yes', 'skip the confirmation prompt')
     .action(
@@ -83,8 +95,11 @@ const userRemoveCommand: AddCommand = (run) =>
         const client = await session.connect();
         const { id, etag, userName } = await findUser(client, wanted);
         const act = 'delete this user and revoke their sessions and API tokens';
-        if (!options.yes) await confirm(session, { word: userName, doing: `deleting user ${userName}`, act, done: 'deleted' });
-        const removed = await client.ask(UserOutputSchema, (api, at) => api.access.users.remove.mutate({ id, ifMatch: etag }, at));
+        if (!options.yes)
+          await confirm(session, { word: userName, doing: `deleting user ${userName}`, act, done: 'deleted' });
+        const removed = await client.ask(UserOutputSchema, (api, at) =>
+          api.access.users.remove.mutate({ id, ifMatch: etag }, at),
+        );
         show(session, removed, () => `deleted user ${removed.user.userName}\n`);
       }),
     );
@@ -95,28 +110,45 @@ const userResetPasswordCommand: AddCommand = (run) =>
   verb(
     'reset-password',
     "Reset a user's password and print the new one. Also unlocks the account, revokes its sessions, and removes its passkeys and single sign-on (SSO) link.",
-    ['quorate user reset-password grace', 'quorate user reset-password grace --disable-2fa --yes --json | jq -r .password'],
+    [
+      'quorate user reset-password grace',
+      'quorate user reset-password grace --disable-2fa --yes --json | jq -r .password',
+    ],
   )
     .argument('<user>', 'username or ID, as shown by "quorate user list"')
-    .option('--disable-2fa', 'also disable two-factor authentication (2FA), for a user who has lost the authenticator app and recovery codes')
+    .option(
+      '--disable-2fa',
+      'also disable two-factor authentication (2FA), for a user who has lost the authenticator app and recovery codes',
+    )
     .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, options: ResetOptions, [wanted = '']) => {
         const client = await session.connect();
         const { id, userName } = await findUser(client, wanted);
         const act = "reset the password and revoke the user's sessions";
-        if (!options.yes) await confirm(session, { word: userName, doing: `resetting the password of ${userName}`, act, done: 'reset' });
+        if (!options.yes)
+          await confirm(session, {
+            word: userName,
+            doing: `resetting the password of ${userName}`,
+            act,
+            done: 'reset',
+          });
         const input = { id, disableTwoFactor: options.disable2fa === true };
         await showSecret(session, {
-          create: () => client.ask(CreateUserOutputSchema, (api, at) => api.access.users.resetPassword.mutate(input, at)),
+          create: () =>
+            client.ask(CreateUserOutputSchema, (api, at) => api.access.users.resetPassword.mutate(input, at)),
           view: (reset) => givenPasswordView(`reset the password of ${reset.user.userName}`, reset.password),
-          recover: () => `The old password no longer works. To get a new password, run "quorate user reset-password ${userName}" again.`,
+          recover: () =>
+            `The old password no longer works. To get a new password, run "quorate user reset-password ${userName}" again.`,
         });
       }),
     );
 
 const userShowCommand: AddCommand = (run) =>
-  verb('show', 'Show the details of a user.', ['quorate user show ada', 'quorate user show ada --json | jq -r .user.etag'])
+  verb('show', 'Show the details of a user.', [
+    'quorate user show ada',
+    'quorate user show ada --json | jq -r .user.etag',
+  ])
     .argument('<user>', 'username or ID, as shown by "quorate user list"')
     .action(
       run(async (session, _options, [wanted = '']) => {
@@ -126,7 +158,9 @@ const userShowCommand: AddCommand = (run) =>
     );
 
 const userUnlockCommand: AddCommand = (run) =>
-  verb('unlock', 'Unlock an account that was locked after too many failed sign-in attempts.', ['quorate user unlock grace'])
+  verb('unlock', 'Unlock an account that was locked after too many failed sign-in attempts.', [
+    'quorate user unlock grace',
+  ])
     .argument('<user>', 'username or ID, as shown by "quorate user list"')
     .action(
       run(async (session, _options, [wanted = '']) => {
@@ -146,21 +180,28 @@ type UpdateOptions = {
 };
 
 const userUpdateCommand: AddCommand = (run) =>
-  verb('set', "Change a user's role or display name, or disable or enable the account. Fails if someone else changes the user at the same time.", [
-    'quorate user set grace --role admin',
-    'quorate user set grace --disable',
-  ])
+  verb(
+    'set',
+    "Change a user's role or display name, or disable or enable the account. Fails if someone else changes the user at the same time.",
+    ['quorate user set grace --role admin', 'quorate user set grace --disable'],
+  )
     .argument('<user>', 'username or ID, as shown by "quorate user list"')
     .addOption(new Option('--role <role>', 'role of the user').choices([...ROLES]))
     .option('--display-name <name>', 'display name of the user')
     .addOption(new Option('--disable', "disable the account and revoke the user's sessions").conflicts('enable'))
     .option('--enable', 'enable a disabled account')
-    .option('--if-match <etag>', 'update only if the ETag of the user matches this value from "quorate user show --json"')
+    .option(
+      '--if-match <etag>',
+      'update only if the ETag of the user matches this value from "quorate user show --json"',
+    )
     .action(
       run(async (session, options: UpdateOptions, [wanted = '']) => {
         const { role, displayName, disable, enable } = options;
         if (role === undefined && displayName === undefined && disable === undefined && enable === undefined)
-          throw new AppError('INVALID_INPUT', { message: 'no changes were specified', hint: 'Specify --role, --display-name, --disable or --enable.' });
+          throw new AppError('INVALID_INPUT', {
+            message: 'no changes were specified',
+            hint: 'Specify --role, --display-name, --disable or --enable.',
+          });
         const client = await session.connect();
         const { id, etag } = await findUser(client, wanted);
         const isDisabled = disable === true ? true : enable === true ? false : undefined;

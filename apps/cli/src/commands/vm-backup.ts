@@ -22,14 +22,22 @@ import { followTask, NO_WAIT, runTask, type TaskOptions, VM, YES } from './vm-ta
 type Placed = TaskOptions & { readonly node?: string; readonly pool?: string };
 
 const ID = ['<id>', 'ID of the VM backup (see "quorate vm backup list")'] as const;
-const ScannedSchema = z.object({ found: z.number(), unauthenticated: z.number().default(0), gone: z.number(), unanswered: z.array(z.string()) });
+const ScannedSchema = z.object({
+  found: z.number(),
+  unauthenticated: z.number().default(0),
+  gone: z.number(),
+  unanswered: z.array(z.string()),
+});
 const UNAUTHENTICATED_HEADING =
   'Unauthenticated backups (these have no valid signature, are ignored by retention, and can be restored only by an administrator):';
 
 const waiting = (command: Command): Command => command.option(...NO_WAIT);
 const placeOf = ({ place }: VmBackup): string =>
-  place.kind === 'node' ? `node ${place.node}, pool ${place.pool}` : `object store${place.isEncrypted ? ', encrypted' : ''}`;
-const backupOf = (client: QuorateClient, id: string) => client.ask(VmBackupSchema, (api, at) => api.vmBackups.get.query({ id }, at));
+  place.kind === 'node'
+    ? `node ${place.node}, pool ${place.pool}`
+    : `object store${place.isEncrypted ? ', encrypted' : ''}`;
+const backupOf = (client: QuorateClient, id: string) =>
+  client.ask(VmBackupSchema, (api, at) => api.vmBackups.get.query({ id }, at));
 
 const backupView = (backup: VmBackup, { terminal }: Session): string => {
   const { id, vm, takenAt, takenBy, wasRunning, sizeBytes, verification } = backup;
@@ -50,7 +58,11 @@ const backupView = (backup: VmBackup, { terminal }: Session): string => {
 };
 
 /** Asks, follows the job, and shows the backup. */
-const runOn = async (session: Session, wait: boolean, ask: (api: Api, at: { readonly signal: AbortSignal }) => Promise<unknown>): Promise<void> => {
+const runOn = async (
+  session: Session,
+  wait: boolean,
+  ask: (api: Api, at: { readonly signal: AbortSignal }) => Promise<unknown>,
+): Promise<void> => {
   const client = await session.connect();
   const task = await client.ask(VmBackupTaskSchema, ask);
   if (!wait) return show(session, task, () => `${task.jobId}\n`);
@@ -77,19 +89,29 @@ const takeCommand: AddCommand = (run) =>
     .option('--pool <pool>', 'storage pool to store the backup in (default: "local")')
     .option('--no-verify', 'skip the boot test')
     .action(
-      run(async (session, { wait, to, node, pool, verify }: Placed & Pick<TakeVmBackupInput, 'to'> & { readonly verify: boolean }, [vm = '']) => {
-        const input = checkInput(TakeVmBackupInputSchema, { vm, to, node, pool, verify }, 'vm backup create');
-        await runOn(session, wait, (api, at) => api.vmBackups.create.mutate(input, at));
-      }),
+      run(
+        async (
+          session,
+          { wait, to, node, pool, verify }: Placed & Pick<TakeVmBackupInput, 'to'> & { readonly verify: boolean },
+          [vm = ''],
+        ) => {
+          const input = checkInput(TakeVmBackupInputSchema, { vm, to, node, pool, verify }, 'vm backup create');
+          await runOn(session, wait, (api, at) => api.vmBackups.create.mutate(input, at));
+        },
+      ),
     );
 
 const listCommand: AddCommand = (run) =>
-  verb('list', 'List VM backups, newest first. The list includes backups of deleted VMs.', ['quorate vm backup list web1'])
+  verb('list', 'List VM backups, newest first. The list includes backups of deleted VMs.', [
+    'quorate vm backup list web1',
+  ])
     .argument('[vm]', 'show only the backups of this VM')
     .action(
       run(async (session, _options, [vm]) => {
         const input = checkInput(ListVmBackupsInputSchema, { vm }, 'vm backup list');
-        const list = await (await session.connect()).ask(ListVmBackupsOutputSchema, (api, at) => api.vmBackups.list.query(input, at));
+        const list = await (await session.connect()).ask(ListVmBackupsOutputSchema, (api, at) =>
+          api.vmBackups.list.query(input, at),
+        );
         const rows = (backups: readonly VmBackup[]) =>
           table<VmBackup>(
             [
@@ -98,7 +120,11 @@ const listCommand: AddCommand = (run) =>
               { title: 'CREATED', cell: ({ takenAt }) => ago(takenAt, session.terminal.now()) },
               { title: 'SIZE', cell: ({ sizeBytes }) => bytes(sizeBytes), align: 'right', extra: 1 },
               { title: 'LOCATION', cell: placeOf },
-              { title: 'VERIFICATION', cell: ({ verification }) => (verification === null ? 'not verified' : verification.passed ? 'passed' : 'FAILED') },
+              {
+                title: 'VERIFICATION',
+                cell: ({ verification }) =>
+                  verification === null ? 'not verified' : verification.passed ? 'passed' : 'FAILED',
+              },
               { title: 'VM STATE', cell: ({ wasRunning }) => (wasRunning ? 'running' : 'stopped'), isWideOnly: true },
               { title: 'CREATED BY', cell: ({ takenBy }) => takenBy, isWideOnly: true },
             ],
@@ -106,8 +132,11 @@ const listCommand: AddCommand = (run) =>
             session.terminal,
           );
         const authenticated = () =>
-          list.backups.length === 0 ? 'No VM backups found. To create a backup, run "quorate vm backup create VM".\n' : rows(list.backups);
-        const unauthenticated = () => (list.unauthenticated.length === 0 ? '' : `\n${UNAUTHENTICATED_HEADING}\n${rows(list.unauthenticated)}`);
+          list.backups.length === 0
+            ? 'No VM backups found. To create a backup, run "quorate vm backup create VM".\n'
+            : rows(list.backups);
+        const unauthenticated = () =>
+          list.unauthenticated.length === 0 ? '' : `\n${UNAUTHENTICATED_HEADING}\n${rows(list.unauthenticated)}`;
         show(session, list, () => authenticated() + unauthenticated());
       }),
     );
@@ -120,15 +149,21 @@ const showCommand: AddCommand = (run) =>
         checkInput(OneVmBackupSchema, { id }, 'vm backup show');
         const backup = await backupOf(await session.connect(), id);
         const lines = (backup.verification?.consoleText ?? '').split('\n').filter((line) => line !== '');
-        show(session, backup, () => backupView(backup, session) + lines.map((line) => `  | ${oneLine(line)}\n`).join(''));
+        show(
+          session,
+          backup,
+          () => backupView(backup, session) + lines.map((line) => `  | ${oneLine(line)}\n`).join(''),
+        );
       }),
     );
 
 const proveCommand: AddCommand = (run) =>
   waiting(
-    verb('verify', 'Verify a VM backup. Quorate checks the stored data, then boots the backup in a temporary VM that has no network.', [
-      'quorate vm backup verify "$ID"',
-    ]),
+    verb(
+      'verify',
+      'Verify a VM backup. Quorate checks the stored data, then boots the backup in a temporary VM that has no network.',
+      ['quorate vm backup verify "$ID"'],
+    ),
   )
     .argument(...ID)
     .action(
@@ -138,7 +173,12 @@ const proveCommand: AddCommand = (run) =>
       }),
     );
 
-type RestoreOptions = Placed & { readonly name: string; readonly start?: boolean; readonly network: boolean; readonly allowUnauthenticated?: boolean };
+type RestoreOptions = Placed & {
+  readonly name: string;
+  readonly start?: boolean;
+  readonly network: boolean;
+  readonly allowUnauthenticated?: boolean;
+};
 
 const restoreCommand: AddCommand = (run) =>
   waiting(
@@ -148,21 +188,37 @@ const restoreCommand: AddCommand = (run) =>
   )
     .argument(...ID)
     .requiredOption('--name <name>', 'name of the new VM')
-    .option('--node <node>', 'node to create the VM on (default: the node with the smallest share of its memory allocated)')
+    .option(
+      '--node <node>',
+      'node to create the VM on (default: the node with the smallest share of its memory allocated)',
+    )
     .option('--pool <pool>', 'storage pool for the disks (default: "local")')
-    .option('--no-network', 'create the VM without NICs (by default, the VM joins its original networks with new addresses)')
+    .option(
+      '--no-network',
+      'create the VM without NICs (by default, the VM joins its original networks with new addresses)',
+    )
     .option('--start', 'start the VM after the restore')
-    .option('--allow-unauthenticated', 'restore the backup even if its manifest has no valid signature (requires the admin role)')
+    .option(
+      '--allow-unauthenticated',
+      'restore the backup even if its manifest has no valid signature (requires the admin role)',
+    )
     .action(
-      run(async (session, { wait, name: as, node, pool, network, start = false, allowUnauthenticated }: RestoreOptions, [id = '']) => {
-        const input = checkInput(
-          RestoreVmBackupInputSchema,
-          { id, as, node, pool, start, allowUnauthenticated, nics: network ? undefined : [] },
-          'vm backup restore',
-        );
-        const done = (task: { readonly node: string }) => `Restored the backup as VM ${as} on node ${task.node}. The VM is ${start ? 'running' : 'stopped'}.`;
-        await runTask(session, { wait, ask: (api, at) => api.vmBackups.restore.mutate(input, at), done });
-      }),
+      run(
+        async (
+          session,
+          { wait, name: as, node, pool, network, start = false, allowUnauthenticated }: RestoreOptions,
+          [id = ''],
+        ) => {
+          const input = checkInput(
+            RestoreVmBackupInputSchema,
+            { id, as, node, pool, start, allowUnauthenticated, nics: network ? undefined : [] },
+            'vm backup restore',
+          );
+          const done = (task: { readonly node: string }) =>
+            `Restored the backup as VM ${as} on node ${task.node}. The VM is ${start ? 'running' : 'stopped'}.`;
+          await runTask(session, { wait, ask: (api, at) => api.vmBackups.restore.mutate(input, at), done });
+        },
+      ),
     );
 
 const scanCommand: AddCommand = (run) =>
@@ -173,9 +229,14 @@ const scanCommand: AddCommand = (run) =>
   ).action(
     run(async (session) => {
       const client = await session.connect();
-      const { jobId } = await client.ask(ScanVmBackupsOutputSchema, (api, at) => api.vmBackups.scan.mutate(undefined, at));
+      const { jobId } = await client.ask(ScanVmBackupsOutputSchema, (api, at) =>
+        api.vmBackups.scan.mutate(undefined, at),
+      );
       const result = ScannedSchema.parse((await followTask(session, client, jobId)).result);
-      const warning = result.unauthenticated === 0 ? '' : `Backups without a valid signature: ${result.unauthenticated} (see "quorate vm backup list")\n`;
+      const warning =
+        result.unauthenticated === 0
+          ? ''
+          : `Backups without a valid signature: ${result.unauthenticated} (see "quorate vm backup list")\n`;
       show(
         session,
         result,
@@ -194,20 +255,24 @@ const deleteCommand: AddCommand = (run) =>
         checkInput(OneVmBackupSchema, { id }, 'vm backup delete');
         const client = await session.connect();
         const { vm } = await backupOf(client, id);
-        if (!yes) await confirm(session, { word: vm, doing: `deleting VM backup ${id}`, act: `delete backup ${id} of VM ${vm}`, done: 'deleted' });
-        const task = await client.ask(VmBackupTaskSchema, (api, at) => api.vmBackups.delete.mutate({ id, confirm: vm }, at));
+        if (!yes)
+          await confirm(session, {
+            word: vm,
+            doing: `deleting VM backup ${id}`,
+            act: `delete backup ${id} of VM ${vm}`,
+            done: 'deleted',
+          });
+        const task = await client.ask(VmBackupTaskSchema, (api, at) =>
+          api.vmBackups.delete.mutate({ id, confirm: vm }, at),
+        );
         if (wait) await followTask(session, client, task.jobId);
         show(session, task, () => (wait ? `Deleted VM backup ${id}.\n` : `${task.jobId}\n`));
       }),
     );
 
 /** `quorate vm backup …`. */
-export const vmBackupCommand = noun('backup', "Manage VM backups. A VM backup is a copy of a VM's disks on another node or in the object store.", [
-  takeCommand,
-  listCommand,
-  showCommand,
-  proveCommand,
-  restoreCommand,
-  scanCommand,
-  deleteCommand,
-]);
+export const vmBackupCommand = noun(
+  'backup',
+  "Manage VM backups. A VM backup is a copy of a VM's disks on another node or in the object store.",
+  [takeCommand, listCommand, showCommand, proveCommand, restoreCommand, scanCommand, deleteCommand],
+);

@@ -1,7 +1,7 @@
 import { StringDecoder } from 'node:string_decoder';
+import { REPLAY_MS, withoutAnswers } from '@quorate/client/console-socket';
 import { VmConsoleSchema } from '@quorate/core/api/vm-console';
 import { NamedVmSchema, VmConsoleLogSchema } from '@quorate/core/api/vms';
-import { REPLAY_MS, withoutAnswers } from '@quorate/client/console-socket';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
 import type { QuorateClient } from '../client';
@@ -68,7 +68,11 @@ type ConsoleHandlers = {
  * Keeps a serial console connected until `signal` aborts. Every connection starts with the end of the console log.
  * Throws if the first connection fails, or if a later one fails permanently.
  */
-const stayConnected = async (client: QuorateClient, name: string, { signal, onOpen, onBytes, onLost }: ConsoleHandlers): Promise<never> => {
+const stayConnected = async (
+  client: QuorateClient,
+  name: string,
+  { signal, onOpen, onBytes, onLost }: ConsoleHandlers,
+): Promise<never> => {
   const state = { isOpen: false, hasBeenOpen: false, pauseMs: FIRST_PAUSE_MS };
   const handlers: Omit<ConsoleHandlers, 'onLost'> = {
     signal,
@@ -88,7 +92,8 @@ const stayConnected = async (client: QuorateClient, name: string, { signal, onOp
       .then((ticket) => client.holdConsole(ticket, handlers))
       .then(() => null, toAppError);
     signal.throwIfAborted();
-    if (lost !== null && !(state.hasBeenOpen && (isRetryableQueryError(lost) || lost.code === 'NODE_UNREACHABLE'))) throw lost;
+    if (lost !== null && !(state.hasBeenOpen && (isRetryableQueryError(lost) || lost.code === 'NODE_UNREACHABLE')))
+      throw lost;
     if (state.isOpen) onLost(lost?.message ?? 'the node closed the console');
     state.isOpen = false;
     await systemClock.sleep(state.pauseMs, signal);
@@ -108,13 +113,18 @@ const followLog = (session: Session, client: QuorateClient, name: string): Promi
       show(session, { text }, () => text);
     },
     onLost: (reason) => {
-      if (!session.isJson) session.terminal.err(`\n[Reconnecting, so recent output may be repeated. Cause: ${reason}]\n`);
+      if (!session.isJson)
+        session.terminal.err(`\n[Reconnecting, so recent output may be repeated. Cause: ${reason}]\n`);
     },
   });
 };
 
 /** Until the escape key. What is typed while there is no console is dropped: nobody saw what it answers to. */
-const attend = async ({ terminal, signal: interrupted }: Session, client: QuorateClient, name: string): Promise<void> => {
+const attend = async (
+  { terminal, signal: interrupted }: Session,
+  client: QuorateClient,
+  name: string,
+): Promise<void> => {
   const left = new AbortController();
   const signal = AbortSignal.any([interrupted, left.signal]);
   const now: { send: ((bytes: Buffer) => void) | null; raw: RawTerminal | null } = { send: null, raw: null };
@@ -127,7 +137,8 @@ const attend = async ({ terminal, signal: interrupted }: Session, client: Quorat
   const onOpen = (send: (bytes: Uint8Array) => void): void => {
     tell(`Connected to the console of VM ${name}. Press Ctrl-] to disconnect.`);
     const untilMs = terminal.now() + REPLAY_MS;
-    now.send = (bytes) => send(terminal.now() < untilMs ? Buffer.from(withoutAnswers(bytes.toString('latin1')), 'latin1') : bytes);
+    now.send = (bytes) =>
+      send(terminal.now() < untilMs ? Buffer.from(withoutAnswers(bytes.toString('latin1')), 'latin1') : bytes);
     now.raw ??= terminal.raw?.(onKeys) ?? null;
   };
   const onBytes = async (bytes: Buffer): Promise<void> => {

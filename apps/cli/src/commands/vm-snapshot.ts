@@ -8,7 +8,8 @@ type Confirmable = TaskOptions & { readonly yes?: boolean };
 const SNAPSHOT = ['<snapshot>', 'name of the snapshot'] as const;
 
 /** For example "snap-20260102-030415", in UTC. */
-const defaultName = (nowMs: number): string => `snap-${new Date(nowMs).toISOString().slice(0, 19).replaceAll(/[-:]/g, '').replace('T', '-')}`;
+const defaultName = (nowMs: number): string =>
+  `snap-${new Date(nowMs).toISOString().slice(0, 19).replaceAll(/[-:]/g, '').replace('T', '-')}`;
 
 const createCommand: AddCommand = (run) =>
   taskVerb(
@@ -20,7 +21,11 @@ const createCommand: AddCommand = (run) =>
     .action(
       run((session, { wait }: TaskOptions, [name = '', snapshot = defaultName(session.terminal.now())]) => {
         const input = checkInput(VmSnapshotInputSchema, { name, snapshot }, 'vm snapshot create');
-        return runTask(session, { wait, ask: (api, at) => api.vms.snapshot.mutate(input, at), done: () => `Created snapshot ${snapshot} of VM ${name}.` });
+        return runTask(session, {
+          wait,
+          ask: (api, at) => api.vms.snapshot.mutate(input, at),
+          done: () => `Created snapshot ${snapshot} of VM ${name}.`,
+        });
       }),
     );
 
@@ -36,7 +41,9 @@ const listCommand: AddCommand = (run) =>
     );
 
 const revertCommand: AddCommand = (run) =>
-  taskVerb('revert', 'Revert a VM to a snapshot. All changes to the VM since the snapshot are lost.', ['quorate vm snapshot revert web1 before-upgrade'])
+  taskVerb('revert', 'Revert a VM to a snapshot. All changes to the VM since the snapshot are lost.', [
+    'quorate vm snapshot revert web1 before-upgrade',
+  ])
     .aliases(['restore', 'rollback'])
     .argument(...SNAPSHOT)
     .option(...YES)
@@ -45,7 +52,11 @@ const revertCommand: AddCommand = (run) =>
         const input = checkInput(VmSnapshotInputSchema, { name, snapshot }, 'vm snapshot revert');
         const act = `revert VM ${name} and discard all changes since this snapshot`;
         if (!yes) await confirm(session, { word: snapshot, doing: `reverting VM ${name}`, act, done: 'changed' });
-        await runTask(session, { wait, ask: (api, at) => api.vms.revert.mutate(input, at), done: () => `Reverted VM ${name} to snapshot ${snapshot}.` });
+        await runTask(session, {
+          wait,
+          ask: (api, at) => api.vms.revert.mutate(input, at),
+          done: () => `Reverted VM ${name} to snapshot ${snapshot}.`,
+        });
       }),
     );
 
@@ -57,11 +68,21 @@ const deleteCommand: AddCommand = (run) =>
       run(async (session, { wait, yes }: Confirmable, [name = '', snapshot = '']) => {
         const input = checkInput(VmSnapshotInputSchema, { name, snapshot }, 'vm snapshot delete');
         if (!yes)
-          await confirm(session, { word: snapshot, doing: `deleting snapshot ${snapshot}`, act: `delete this snapshot of VM ${name}`, done: 'deleted' });
+          await confirm(session, {
+            word: snapshot,
+            doing: `deleting snapshot ${snapshot}`,
+            act: `delete this snapshot of VM ${name}`,
+            done: 'deleted',
+          });
         const done = () => `Deleted snapshot ${snapshot} of VM ${name}.`;
         await runTask(session, { wait, ask: (api, at) => api.vms.deleteSnapshot.mutate(input, at), done });
       }),
     );
 
 /** `quorate vm snapshot …`. */
-export const vmSnapshotCommand = noun('snapshot', 'Manage VM snapshots.', [createCommand, listCommand, revertCommand, deleteCommand]);
+export const vmSnapshotCommand = noun('snapshot', 'Manage VM snapshots.', [
+  createCommand,
+  listCommand,
+  revertCommand,
+  deleteCommand,
+]);

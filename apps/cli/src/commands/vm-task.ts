@@ -60,7 +60,9 @@ export const followTask = async (session: Session, client: QuorateClient, jobId:
 const newsOf = ({ phase, progress, error, waitsFor }: Job): string => {
   if (phase === 'retrying') return `retrying after an error: ${error?.message}`;
   if (phase !== 'running') return waitsFor === null ? '' : `waiting for ${waitsFor}`;
-  return progress === null ? '' : `${progress.message}${progress.percent === null ? '' : ` (${Math.floor(progress.percent / 10) * 10}%)`}`;
+  return progress === null
+    ? ''
+    : `${progress.message}${progress.percent === null ? '' : ` (${Math.floor(progress.percent / 10) * 10}%)`}`;
 };
 
 /** Bytes of "256M", "1.5G", "2TiB": powers of 1024. Throws INVALID_INPUT. */

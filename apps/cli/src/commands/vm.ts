@@ -1,4 +1,12 @@
-import { CloneVmInputSchema, GrowVmInputSchema, ListVmsOutputSchema, MoveVmInputSchema, NamedVmSchema, type Vm, VmSchema } from '@quorate/core/api/vms';
+import {
+  CloneVmInputSchema,
+  GrowVmInputSchema,
+  ListVmsOutputSchema,
+  MoveVmInputSchema,
+  NamedVmSchema,
+  type Vm,
+  VmSchema,
+} from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import { Option } from 'commander';
 import type { Session } from '../session';
@@ -53,10 +61,11 @@ const showCommand: AddCommand = (run) =>
     );
 
 const resizeCommand: AddCommand = (run) =>
-  taskVerb('resize', 'Enlarge a disk of a running or stopped VM. Afterward, extend the partitions and file systems in the guest. Disks cannot be shrunk.', [
-    'quorate vm resize web1 40G',
-    'quorate vm resize web1 +10G',
-  ])
+  taskVerb(
+    'resize',
+    'Enlarge a disk of a running or stopped VM. Afterward, extend the partitions and file systems in the guest. Disks cannot be shrunk.',
+    ['quorate vm resize web1 40G', 'quorate vm resize web1 +10G'],
+  )
     .argument('<size>', 'new size of the disk, such as 40G, or the amount to add, such as +10G')
     .option('--disk <n>', 'number of the disk, as shown by "quorate vm show"', '0')
     .action(
@@ -64,7 +73,9 @@ const resizeCommand: AddCommand = (run) =>
         const disk = wholeNumber('--disk', options.disk);
         const amount = parseSize('disk size', size.replace(/^\+/, ''));
         // The API takes the final size, so a retried request cannot add the amount twice.
-        const currentBytes = size.startsWith('+') ? ((await getVm(session, name, 'vm resize')).disks[disk]?.sizeBytes ?? 0) : 0;
+        const currentBytes = size.startsWith('+')
+          ? ((await getVm(session, name, 'vm resize')).disks[disk]?.sizeBytes ?? 0)
+          : 0;
         const sizeBytes = Math.ceil(currentBytes / MIB) * MIB + amount;
         const input = checkInput(GrowVmInputSchema, { name, disk, sizeBytes }, 'vm resize');
         const done = () => `Resized disk ${disk} of VM ${name} to ${bytes(sizeBytes)}.`;
@@ -73,13 +84,19 @@ const resizeCommand: AddCommand = (run) =>
     );
 
 const cloneCommand: AddCommand = (run) =>
-  taskVerb('clone', 'Clone a stopped VM. The clone gets new MAC and IP addresses.', ['quorate vm clone web1 web2 --start'])
+  taskVerb('clone', 'Clone a stopped VM. The clone gets new MAC and IP addresses.', [
+    'quorate vm clone web1 web2 --start',
+  ])
     .argument('<new-name>', 'name of the clone')
     .option('--start', 'start the clone')
     .action(
       run((session, { wait, start }: TaskOptions & { readonly start?: boolean }, [name = '', as = '']) => {
         const input = checkInput(CloneVmInputSchema, { name, as, start }, 'vm clone');
-        return runTask(session, { wait, ask: (api, at) => api.vms.clone.mutate(input, at), done: ({ node }) => `Cloned VM ${name} to ${as} on node ${node}.` });
+        return runTask(session, {
+          wait,
+          ask: (api, at) => api.vms.clone.mutate(input, at),
+          done: ({ node }) => `Cloned VM ${name} to ${as} on node ${node}.`,
+        });
       }),
     );
 
@@ -89,7 +106,10 @@ type MigrateOptions = TaskOptions & Partial<Record<'node' | 'target' | 'to' | 'p
 const targetNodeOf = ({ node, target, to }: MigrateOptions, argument: string | undefined): string | undefined => {
   const names = [...new Set([argument, node, target, to])].filter((name) => name !== undefined);
   if (names.length <= 1) return names[0];
-  throw new AppError('INVALID_INPUT', { message: `more than one target node was specified: ${names.join(', ')}`, hint: 'Specify only one target node.' });
+  throw new AppError('INVALID_INPUT', {
+    message: `more than one target node was specified: ${names.join(', ')}`,
+    hint: 'Specify only one target node.',
+  });
 };
 
 const migrateCommand: AddCommand = (run) =>
@@ -121,19 +141,31 @@ const migrateCommand: AddCommand = (run) =>
     );
 
 const deleteCommand: AddCommand = (run) =>
-  taskVerb('delete', "Delete a VM with its disks and snapshots. A running VM is powered off before it is deleted. The VM's backups are kept.", [
-    'quorate vm delete web1',
-    'quorate vm delete web1 --yes',
-  ])
+  taskVerb(
+    'delete',
+    "Delete a VM with its disks and snapshots. A running VM is powered off before it is deleted. The VM's backups are kept.",
+    ['quorate vm delete web1', 'quorate vm delete web1 --yes'],
+  )
     .option(...YES)
     .option('--force', 'same as --yes')
     .action(
-      run(async (session, { wait, yes, force }: TaskOptions & { readonly yes?: boolean; readonly force?: boolean }, [name = '']) => {
-        await getVm(session, name, 'vm delete');
-        const act = 'permanently delete this VM with its disks and snapshots';
-        if (!yes && !force) await confirm(session, { word: name, doing: `deleting VM ${name}`, act, done: 'deleted' });
-        await runTask(session, { wait, ask: (api, at) => api.vms.delete.mutate({ name, confirm: name }, at), done: () => `Deleted VM ${name}.` });
-      }),
+      run(
+        async (
+          session,
+          { wait, yes, force }: TaskOptions & { readonly yes?: boolean; readonly force?: boolean },
+          [name = ''],
+        ) => {
+          await getVm(session, name, 'vm delete');
+          const act = 'permanently delete this VM with its disks and snapshots';
+          if (!yes && !force)
+            await confirm(session, { word: name, doing: `deleting VM ${name}`, act, done: 'deleted' });
+          await runTask(session, {
+            wait,
+            ask: (api, at) => api.vms.delete.mutate({ name, confirm: name }, at),
+            done: () => `Deleted VM ${name}.`,
+          });
+        },
+      ),
     );
 
 /** `quorate vm …`. */

@@ -14,7 +14,11 @@ export const CLEAR = '\u001b[H\u001b[2J';
  * Asks again and again until it is interrupted. A person sees one picture that changes; a file or pipe gets one after the other, each time the answer
  * is another; JSON is one line per change. That contact is lost is told on standard error, once.
  */
-export const watchPoll = async <T>(session: Session, ask: () => Promise<T>, text: (answer: T) => string): Promise<void> => {
+export const watchPoll = async <T>(
+  session: Session,
+  ask: () => Promise<T>,
+  text: (answer: T) => string,
+): Promise<void> => {
   const { terminal, isJson, signal } = session;
   let shown = '';
   let isLost = false;
@@ -25,7 +29,8 @@ export const watchPoll = async <T>(session: Session, ask: () => Promise<T>, text
       const json = JSON.stringify(answer);
       const isRedrawn = !isJson && terminal.isOutTty;
       if (isRedrawn) terminal.out(CLEAR + text(answer));
-      else if (json !== shown) terminal.out(isJson ? session.serialize(answer) : `${shown === '' ? '' : '\n'}${text(answer)}`);
+      else if (json !== shown)
+        terminal.out(isJson ? session.serialize(answer) : `${shown === '' ? '' : '\n'}${text(answer)}`);
       shown = json;
     } catch (thrown) {
       signal.throwIfAborted();
@@ -49,9 +54,13 @@ export const watchStatus = async (
   const { terminal, isJson } = session;
   const client = await session.connect();
   let shown = '';
-  for await (const status of client.follow(ClusterStatusSchema, (api, observer) => api.cluster.watch.subscribe(undefined, observer), {
-    onLost: tellLost(session),
-  })) {
+  for await (const status of client.follow(
+    ClusterStatusSchema,
+    (api, observer) => api.cluster.watch.subscribe(undefined, observer),
+    {
+      onLost: tellLost(session),
+    },
+  )) {
     const next = isJson ? session.serialize(pick.json(status)) : pick.text(status);
     // A watch sends what changed anywhere; what this view does not show is no news here.
     if (next === shown) continue;

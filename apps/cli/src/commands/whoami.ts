@@ -2,9 +2,14 @@ import { WhoAmISchema } from '@quorate/core/api/session';
 import { pairs } from '../view/table';
 import { type AddCommand, show, verb } from './command';
 export const whoamiCommand: AddCommand = (run) =>
-  verb('whoami', 'Show your identity, role and scopes.', ['quorate whoami', 'quorate whoami --json | jq -r .role']).action(
+  verb('whoami', 'Show your identity, role and scopes.', [
+    'quorate whoami',
+    'quorate whoami --json | jq -r .role',
+  ]).action(
     run(async (session) => {
-      const who = await (await session.connect()).ask(WhoAmISchema, (api, at) => api.session.whoAmI.query(undefined, at));
+      const who = await (await session.connect()).ask(WhoAmISchema, (api, at) =>
+        api.session.whoAmI.query(undefined, at),
+      );
       show(session, who, () =>
         pairs([
           ['name', who.name],

@@ -5,7 +5,10 @@ import { type AddCommand, verb } from './command';
 import { type ListOptions, showPages, withSearch } from './paging';
 
 const workerListCommand: AddCommand = (run) =>
-  withSearch('name, ID, type, job kinds or commands', verb('list', 'List built-in and external workers with their running jobs and lease duration.'))
+  withSearch(
+    'name, ID, type, job kinds or commands',
+    verb('list', 'List built-in and external workers with their running jobs and lease duration.'),
+  )
     .addHelpText(
       'after',
       `
@@ -19,11 +22,14 @@ Examples:
         return showPages(session, options, {
           read: (page) => client.ask(ListWorkersOutputSchema, (api, at) => api.workers.list.query(page, at)),
           join: (before, next) => ({ ...next, workers: [...before.workers, ...next.workers] }),
-          view: ({ workers, nextCursor }) => workersView(workers, session.terminal.now()) + olderLine('worker list', nextCursor),
+          view: ({ workers, nextCursor }) =>
+            workersView(workers, session.terminal.now()) + olderLine('worker list', nextCursor),
         });
       }),
     );
 
 /** `quorate worker …`. */
 export const workerCommand: AddCommand = (run) =>
-  verb('worker', 'Inspect the workers that run jobs, both on replicas and in your own applications.').addCommand(workerListCommand(run));
+  verb('worker', 'Inspect the workers that run jobs, both on replicas and in your own applications.').addCommand(
+    workerListCommand(run),
+  );

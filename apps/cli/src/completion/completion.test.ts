@@ -4,12 +4,12 @@ import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { fakeJobs } from '@quorate/daemon/api/testing/fake-jobs';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { silentLogger } from '@quorate/kit/logger';
 import { SECRET_STDOUT } from '@quorate/kit/terminal/secret-output';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createProgram } from '../program';
 import { runQuorate } from '../run';
 import { runCommand } from '../testing/run-command';
@@ -22,7 +22,10 @@ beforeAll(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
   await writeFile(path.join(directory, 'completion.bash'), (await runCommand(['completion', 'bash'])).out);
   // Stands for the program: says what it was asked for.
-  await writeFile(path.join(directory, 'quorate'), '#!/bin/bash\na="$*"; printf "%s\\n" "asked:${a// /_}" quorate-1 quorate-2\n');
+  await writeFile(
+    path.join(directory, 'quorate'),
+    '#!/bin/bash\na="$*"; printf "%s\\n" "asked:${a// /_}" quorate-1 quorate-2\n',
+  );
   await chmod(path.join(directory, 'quorate'), 0o755);
   const services = fakeServices();
   const fake = { ...services, jobs: { ...services.jobs, ...fakeJobs() } };
@@ -79,7 +82,9 @@ describe('completion in bash', () => {
     expect(await offers('--output', '')).toEqual(['text', 'wide', 'json', 'yaml']);
     expect(await offers('vm', 'ls', '-o', 'y')).toEqual(['yaml']);
     expect(await offers('--token-file', 'completion.b')).toEqual(['completion.bash']);
-    expect(await offers('--endpoint', 'https', ':', '//10.0.0.10', ':', '8080', 'cluster', 'member', 'pro')).toEqual(['promote']);
+    expect(await offers('--endpoint', 'https', ':', '//10.0.0.10', ':', '8080', 'cluster', 'member', 'pro')).toEqual([
+      'promote',
+    ]);
     expect(await offers('completion', '')).toEqual(['bash', 'zsh', 'fish']);
   });
 
@@ -102,18 +107,23 @@ describe('completion in bash', () => {
 
 describe('completion in other shells', () => {
   it('is printed for zsh and fish, and refused for what is none', async () => {
-    expect((await runCommand(['completion', 'zsh'])).out).toMatch(/^#compdef quorate\n[\s\S]*bashcompinit[\s\S]*_quorate\(\) \{/);
+    expect((await runCommand(['completion', 'zsh'])).out).toMatch(
+      /^#compdef quorate\n[\s\S]*bashcompinit[\s\S]*_quorate\(\) \{/,
+    );
     const fish = (await runCommand(['completion', 'fish'])).out;
     expect(fish).toContain(
       `complete -c quorate -n '__quorate_at "cluster member"' -a remove -d 'Remove a member from the cluster, after showing the effect on quorum'`,
     );
-    expect(fish).toContain(`complete -c quorate -n '__quorate_at "cluster member remove"' -a '(quorate __complete members 2> /dev/null)'`);
+    expect(fish).toContain(
+      `complete -c quorate -n '__quorate_at "cluster member remove"' -a '(quorate __complete members 2> /dev/null)'`,
+    );
     expect((await runCommand(['completion', 'powershell'])).status).toBe(64);
   });
 });
 
 /** Where a shell is. Null: nothing can be tried here; `apt-get install zsh fish` changes that. */
-const shellPath = (name: string): string | null => [`/usr/bin/${name}`, `/bin/${name}`, `/usr/local/bin/${name}`].find((file) => existsSync(file)) ?? null;
+const shellPath = (name: string): string | null =>
+  [`/usr/bin/${name}`, `/bin/${name}`, `/usr/local/bin/${name}`].find((file) => existsSync(file)) ?? null;
 const zsh = shellPath('zsh');
 const fish = shellPath('fish');
 
@@ -121,24 +131,35 @@ describe.skipIf(fish === null)('completion in fish (skipped where fish is not in
   /** What fish itself offers for this line. */
   const fishOffers = async (line: string): Promise<readonly string[]> => {
     const script = `source completion.fish; complete -C ${JSON.stringify(line)}`;
-    const env = { PATH: `${directory}:/usr/bin:/bin`, HOME: directory, XDG_CONFIG_HOME: directory, XDG_DATA_HOME: directory };
+    const env = {
+      PATH: `${directory}:/usr/bin:/bin`,
+      HOME: directory,
+      XDG_CONFIG_HOME: directory,
+      XDG_DATA_HOME: directory,
+    };
     const { stdout, stderr } = await run(fish ?? '', ['--no-config', '-c', script], { cwd: directory, env });
     expect(stderr).toBe('');
     return stdout.split('\n').flatMap((one) => (one === '' ? [] : [one.split('\t')[0] ?? '']));
   };
-  beforeAll(async () => writeFile(path.join(directory, 'completion.fish'), (await runCommand(['completion', 'fish'])).out));
+  beforeAll(async () =>
+    writeFile(path.join(directory, 'completion.fish'), (await runCommand(['completion', 'fish'])).out),
+  );
 
   it('offers nouns, verbs and options', async () => {
     expect(await fishOffers('quorate ')).toEqual(expect.arrayContaining(['login', 'cluster', 'job', 'schedule']));
     expect(await fishOffers('quorate vm rm ')).toContain('asked:__complete_vms');
-    expect(await fishOffers('quorate cluster member ')).toEqual(expect.arrayContaining(['list', 'add', 'promote', 'remove', 'rebuild']));
+    expect(await fishOffers('quorate cluster member ')).toEqual(
+      expect.arrayContaining(['list', 'add', 'promote', 'remove', 'rebuild']),
+    );
     expect(await fishOffers('quorate cluster member ')).not.toContain('job');
     expect(await fishOffers('quorate job list --ph')).toEqual(['--phase']);
   });
 
   it('offers values, and names that the cluster knows', async () => {
     expect(await fishOffers('quorate job list --phase qu')).toEqual(['quarantined', 'queued']);
-    expect(await fishOffers('quorate user create ada --role ')).toEqual(expect.arrayContaining(['admin', 'operator', 'viewer']));
+    expect(await fishOffers('quorate user create ada --role ')).toEqual(
+      expect.arrayContaining(['admin', 'operator', 'viewer']),
+    );
     expect(await fishOffers('quorate cluster member remove quo')).toEqual(['quorate-1', 'quorate-2']);
     expect(await fishOffers('quorate queue pause ')).toContain('asked:__complete_queues');
   });
@@ -183,7 +204,11 @@ describe.skipIf(zsh === null)('completion in zsh (skipped where zsh is not insta
     ]);
     expect(await offered('job', 'list', '--phase', 'qu')).toEqual(expect.arrayContaining(['queued', 'quarantined']));
     // Unlike that of bash, its compgen leaves it to zsh to drop what does not begin as typed.
-    expect(await offered('cluster', 'member', 'remove', 'quo')).toEqual(['asked:__complete_members', 'quorate-1', 'quorate-2']);
+    expect(await offered('cluster', 'member', 'remove', 'quo')).toEqual([
+      'asked:__complete_members',
+      'quorate-1',
+      'quorate-2',
+    ]);
   });
 });
 
@@ -193,7 +218,15 @@ describe('the hidden list of names', () => {
     const print = (text: string) => {
       out += text;
     };
-    const terminal = { out: print, err: () => undefined, secretOut: SECRET_STDOUT, isOutTty: false, canAsk: false, hasColor: false, columns: null };
+    const terminal = {
+      out: print,
+      err: () => undefined,
+      secretOut: SECRET_STDOUT,
+      isOutTty: false,
+      canAsk: false,
+      hasColor: false,
+      columns: null,
+    };
     const asking = { ask: async () => '', askSecret: async () => '', readInput: async () => '', now: () => 0 };
     const status = await runQuorate(['__complete', kind], {
       terminal: { ...terminal, ...asking },

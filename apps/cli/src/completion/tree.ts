@@ -28,7 +28,12 @@ export type Values =
   | { readonly kind: 'listed'; readonly list: CandidateKind }
   | { readonly kind: 'free' };
 /** `values` null: it takes none. */
-export type TreeOption = { readonly flag: string; readonly short?: string | undefined; readonly description: string; readonly values: Values | null };
+export type TreeOption = {
+  readonly flag: string;
+  readonly short?: string | undefined;
+  readonly description: string;
+  readonly values: Values | null;
+};
 export type TreeCommand = {
   /** Words after the name of the program: "cluster member list"; empty for the program itself. */
   readonly path: string;
@@ -53,7 +58,10 @@ const describe = (command: Command, path: string): readonly TreeCommand[] => {
       description: command.description(),
       subcommands: command.commands.map((one) => one.name()),
       aliases: Object.fromEntries(command.commands.flatMap((one) => one.aliases().map((alias) => [alias, one.name()]))),
-      options: [...command.options.filter(({ hidden }) => !hidden).map(optionOf), { flag: '--help', description: 'show help', values: null }],
+      options: [
+        ...command.options.filter(({ hidden }) => !hidden).map(optionOf),
+        { flag: '--help', description: 'show help', values: null },
+      ],
       argument: argument === undefined ? null : argumentValues(argument, command),
     },
     ...command.commands.flatMap((one) => describe(one, path === '' ? one.name() : `${path} ${one.name()}`)),
@@ -102,7 +110,11 @@ const BY_ARGUMENT: Readonly<Record<string, CandidateKind>> = {
   image: 'images',
   network: 'networks',
 };
-const BY_NOUN: Readonly<Record<string, CandidateKind>> = { 'join-token': 'join-tokens', token: 'tokens', session: 'sessions' };
+const BY_NOUN: Readonly<Record<string, CandidateKind>> = {
+  'join-token': 'join-tokens',
+  token: 'tokens',
+  session: 'sessions',
+};
 
 const argumentValues = (argument: Argument, command: Command): Values => {
   if (argument.argChoices !== undefined) return { kind: 'choices', choices: argument.argChoices };

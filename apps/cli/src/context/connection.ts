@@ -32,26 +32,39 @@ export type Connection = {
 /** Where and whom to trust, and the context that has a part in it. */
 export type Where = Omit<Connection, 'token'> & { readonly context: Context | null };
 
-export type ConnectionDeps = { readonly env: Environment; readonly contexts: Contexts; readonly defaultSockets?: readonly string[] };
+export type ConnectionDeps = {
+  readonly env: Environment;
+  readonly contexts: Contexts;
+  readonly defaultSockets?: readonly string[];
+};
 
 /**
  * A token and a CA belong to the endpoints they were stored with: a context that was not asked for by name has no part in a run that names others. Throws INVALID_INPUT for what contradicts itself, NOT_FOUND for a context that is none, UNAUTHENTICATED where a token is needed and missing.
  */
 export const chooseConnection = async (deps: ConnectionDeps, options: ConnectionOptions): Promise<Connection> => {
   const where = await chooseWhere(deps, options);
-  if (where.targets.every((target) => target.kind === 'socket')) return { ...where, known: [], trust: NO_TRUST, token: null, contextName: null };
+  if (where.targets.every((target) => target.kind === 'socket'))
+    return { ...where, known: [], trust: NO_TRUST, token: null, contextName: null };
   return { ...where, token: await readToken(options, deps.env, where.context) };
 };
 
 /** The same without a token: for signing in. */
-export const chooseWhere = async ({ env, contexts, defaultSockets }: ConnectionDeps, options: ConnectionOptions): Promise<Where> => {
+export const chooseWhere = async (
+  { env, contexts, defaultSockets }: ConnectionDeps,
+  options: ConnectionOptions,
+): Promise<Where> => {
   // What is named outright must not be refused because of a variable that was set for all commands.
-  const named = options.endpoint ?? (options.socket === undefined ? nonEmpty(env.QUORATE_ENDPOINTS ?? env.QUORATE_ENDPOINT) : undefined);
+  const named =
+    options.endpoint ??
+    (options.socket === undefined ? nonEmpty(env.QUORATE_ENDPOINTS ?? env.QUORATE_ENDPOINT) : undefined);
   const asked = options.context ?? nonEmpty(env.QUORATE_CONTEXT);
   const contextName = asked ?? currentFor(contexts, options.socket ?? named);
   const context = contextName === null ? null : contextNamed(contexts, contextName);
   const isOfContext = named === undefined && options.socket === undefined && context !== null;
-  const targets = await chooseTargets({ socket: options.socket, endpoints: isOfContext ? context.endpoints.join(',') : named }, defaultSockets);
+  const targets = await chooseTargets(
+    { socket: options.socket, endpoints: isOfContext ? context.endpoints.join(',') : named },
+    defaultSockets,
+  );
   return {
     targets,
     known: isOfContext ? context.known : [],
@@ -72,7 +85,11 @@ const currentFor = ({ current, contexts }: Contexts, named: string | undefined):
 
 const NO_TRUST: TrustChoice = { caFile: undefined, caFingerprint: undefined };
 
-const chooseTrust = ({ caFile, caFingerprint }: ConnectionOptions, env: Environment, context: Context | null): TrustChoice => {
+const chooseTrust = (
+  { caFile, caFingerprint }: ConnectionOptions,
+  env: Environment,
+  context: Context | null,
+): TrustChoice => {
   if (caFile !== undefined || caFingerprint !== undefined) return { caFile, caFingerprint };
   const ofEnv = nonEmpty(env.QUORATE_CA_FINGERPRINT);
   if (ofEnv !== undefined) return { caFile: undefined, caFingerprint: ofEnv };
@@ -84,7 +101,8 @@ const readToken = async (options: ConnectionOptions, env: Environment, context: 
   const token = (await givenToken(options)) ?? nonEmpty(env.QUORATE_TOKEN) ?? context?.credential?.token ?? '';
   if (token !== '') return checkToken(token);
   throw new AppError('UNAUTHENTICATED', {
-    message: context === null ? 'an API token is required to connect to an endpoint' : 'you are signed out of this context',
+    message:
+      context === null ? 'an API token is required to connect to an endpoint' : 'you are signed out of this context',
     hint: 'Sign in with "quorate login", or provide an API token with --token-file or QUORATE_TOKEN.',
   });
 };
@@ -92,7 +110,10 @@ const readToken = async (options: ConnectionOptions, env: Environment, context: 
 /** The token that the options give; undefined: none. Throws INVALID_INPUT for two of them, an unreadable file, or what is no token. */
 export const givenToken = async ({ token, tokenFile }: ConnectionOptions): Promise<string | undefined> => {
   if (token !== undefined && tokenFile !== undefined)
-    throw new AppError('INVALID_INPUT', { message: '--token and --token-file cannot be used together', hint: 'Use only one of the two options.' });
+    throw new AppError('INVALID_INPUT', {
+      message: '--token and --token-file cannot be used together',
+      hint: 'Use only one of the two options.',
+    });
   if (tokenFile === undefined) return token === undefined ? undefined : checkToken(token);
   const text = await readFile(tokenFile, 'utf8').catch((cause: unknown) => {
     throw new AppError('INVALID_INPUT', { message: `cannot read the token file ${tokenFile}`, cause });
@@ -110,4 +131,5 @@ const checkToken = (text: string): string => {
   });
 };
 
-const nonEmpty = (text: string | undefined): string | undefined => (text === undefined || text === '' ? undefined : text);
+const nonEmpty = (text: string | undefined): string | undefined =>
+  text === undefined || text === '' ? undefined : text;

@@ -6,10 +6,10 @@
 import { chmod, mkdir, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
-import type { Environment } from '@quorate/kit/environment';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import type { Environment } from '@quorate/kit/environment';
 import { secretFile } from '@quorate/kit/terminal/secret-output';
+import { z } from 'zod';
 
 const CredentialSchema = z.object({
   /** The plaintext of an API token. */
@@ -37,7 +37,11 @@ const ContextSchema = z.object({
 });
 export type Context = z.infer<typeof ContextSchema>;
 
-const ContextsSchema = z.object({ v: z.literal(1), current: z.string().nullable(), contexts: z.record(z.string(), ContextSchema) });
+const ContextsSchema = z.object({
+  v: z.literal(1),
+  current: z.string().nullable(),
+  contexts: z.record(z.string(), ContextSchema),
+});
 export type Contexts = z.infer<typeof ContextsSchema>;
 
 export const ContextNameSchema = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/);
@@ -56,11 +60,15 @@ export type ContextsFile = {
 
 /** $XDG_CONFIG_HOME/quorate/config.json, else ~/.config/quorate/config.json. */
 export const createContextsFile = (env: Environment): ContextsFile => {
-  const base = absolute(env.XDG_CONFIG_HOME) ?? (absolute(env.HOME) === null ? null : path.join(env.HOME ?? '', '.config'));
+  const base =
+    absolute(env.XDG_CONFIG_HOME) ?? (absolute(env.HOME) === null ? null : path.join(env.HOME ?? '', '.config'));
   const file = base === null ? null : path.join(base, 'quorate', 'config.json');
   const inDirectory = async (write: (target: string) => Promise<void>): Promise<void> => {
     if (file === null)
-      throw new AppError('INVALID_INPUT', { message: 'cannot determine the directory for the CLI configuration file', hint: 'Set HOME or XDG_CONFIG_HOME.' });
+      throw new AppError('INVALID_INPUT', {
+        message: 'cannot determine the directory for the CLI configuration file',
+        hint: 'Set HOME or XDG_CONFIG_HOME.',
+      });
     const directory = path.dirname(file);
     try {
       await mkdir(directory, { recursive: true, mode: 0o700 });
@@ -108,7 +116,10 @@ export const contextNamed = ({ contexts }: Contexts, name: string): Context => {
 };
 
 /** With this context under this name. */
-export const withContext = (all: Contexts, name: string, context: Context): Contexts => ({ ...all, contexts: { ...all.contexts, [name]: context } });
+export const withContext = (all: Contexts, name: string, context: Context): Contexts => ({
+  ...all,
+  contexts: { ...all.contexts, [name]: context },
+});
 
 /** Without it; when it was the current one there is none. */
 export const withoutContext = (all: Contexts, name: string): Contexts => ({
@@ -126,7 +137,8 @@ const assertPrivate = async (file: string): Promise<void> => {
   });
 };
 
-const absolute = (text: string | undefined): string | null => (text !== undefined && path.isAbsolute(text) ? text : null);
+const absolute = (text: string | undefined): string | null =>
+  text !== undefined && path.isAbsolute(text) ? text : null;
 
 const jsonOf = (text: string): unknown => {
   try {

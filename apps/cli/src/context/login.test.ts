@@ -2,13 +2,13 @@ import { chmod, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { hostname, tmpdir } from 'node:os';
 import path from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { TcpServer } from '@quorate/daemon/api/http/tcp-server';
 import { createPublicServer } from '@quorate/daemon/api/http-server';
 import { createTestPki, type TestPki } from '@quorate/daemon/api/testing/certificates';
 import { ADMIN_TOKEN } from '@quorate/daemon/api/testing/fake-access';
 import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type CommandOptions, runCommand } from '../testing/run-command';
 import type { Contexts } from './contexts';
 
@@ -22,7 +22,13 @@ let url: string;
 
 const serve = async (services: () => FakeServices = () => fake): Promise<string> => {
   const certificate = await pki.server();
-  const server = await createPublicServer({ services, logger: silentLogger, certificate: () => certificate, dashboardDir: null, behindProxy: false });
+  const server = await createPublicServer({
+    services,
+    logger: silentLogger,
+    certificate: () => certificate,
+    dashboardDir: null,
+    behindProxy: false,
+  });
   servers.push(server);
   return (await server.listen({ host: HOST, port: 0 })).url;
 };
@@ -53,7 +59,9 @@ const quorate = (args: readonly string[], options: CommandOptions = {}) =>
 const stored = async () => JSON.parse(await readFile(file(), 'utf8')) as Contexts;
 const pin = () => ['--endpoint', url, '--ca-fingerprint', pki.ca.fingerprint];
 const login = (...more: readonly string[]) =>
-  quorate(['login', ...pin(), '--user', 'ada', '--password-stdin', '--context', 'prod', ...more], { input: `${PASSWORD}\n` });
+  quorate(['login', ...pin(), '--user', 'ada', '--password-stdin', '--context', 'prod', ...more], {
+    input: `${PASSWORD}\n`,
+  });
 const called = (name: string) => fake.calls.filter((one) => one.name === name);
 const codeOf = ({ err }: { err: string }) => (JSON.parse(err) as { code: string }).code;
 
@@ -69,13 +77,24 @@ describe('quorate login', () => {
     const { status, out, err } = await login();
     expect([status, err]).toEqual([0, '']);
     expect(out).toMatch(/^signed in as ada \(operator\), context prod/);
-    expect(called('mint')[0]?.args[0]).toMatchObject({ name: `quorate login on ${hostname()}`, role: 'admin', ttl: 12 * 3_600_000 });
+    expect(called('mint')[0]?.args[0]).toMatchObject({
+      name: `quorate login on ${hostname()}`,
+      role: 'admin',
+      ttl: 12 * 3_600_000,
+    });
     expect(called('end')).toHaveLength(1);
-    expect([(await stat(file())).mode & 0o777, (await stat(path.dirname(file()))).mode & 0o777]).toEqual([0o600, 0o700]);
+    expect([(await stat(file())).mode & 0o777, (await stat(path.dirname(file()))).mode & 0o777]).toEqual([
+      0o600, 0o700,
+    ]);
     expect(await stored()).toMatchObject({
       current: 'prod',
       contexts: {
-        prod: { endpoints: [url], known: [], caFingerprint: pki.ca.fingerprint, credential: { token: ADMIN_TOKEN, tokenId: 'k3v9x2m4qd', name: 'ada' } },
+        prod: {
+          endpoints: [url],
+          known: [],
+          caFingerprint: pki.ca.fingerprint,
+          credential: { token: ADMIN_TOKEN, tokenId: 'k3v9x2m4qd', name: 'ada' },
+        },
       },
     });
     expect(out).not.toContain(ADMIN_TOKEN);
@@ -93,13 +112,29 @@ describe('quorate login', () => {
     expect([given.status, given.out]).toEqual([0, `signed in as ci (admin), context ${HOST}\n`]);
     expect((await stored()).contexts[HOST]?.credential).toMatchObject({ tokenId: null });
     const wrong = await quorate(['login', ...pin(), '--token', 'qrt_api_wrong', '--context', 'other', '--json']);
-    expect([wrong.status, codeOf(wrong), Object.keys((await stored()).contexts)]).toEqual([77, 'UNAUTHENTICATED', [HOST]]);
+    expect([wrong.status, codeOf(wrong), Object.keys((await stored()).contexts)]).toEqual([
+      77,
+      'UNAUTHENTICATED',
+      [HOST],
+    ]);
   });
 
   it('keeps nothing when the password is wrong, and sends none to another CA', async () => {
-    const wrong = await quorate(['login', ...pin(), '--user', 'ada', '--password-stdin', '--json'], { input: 'guess\n' });
+    const wrong = await quorate(['login', ...pin(), '--user', 'ada', '--password-stdin', '--json'], {
+      input: 'guess\n',
+    });
     expect([wrong.status, codeOf(wrong)]).toEqual([77, 'SIGN_IN_REFUSED']);
-    const foreign = ['login', '--endpoint', url, '--ca-fingerprint', `sha256:${'0'.repeat(64)}`, '--user', 'ada', '--password-stdin', '--json'];
+    const foreign = [
+      'login',
+      '--endpoint',
+      url,
+      '--ca-fingerprint',
+      `sha256:${'0'.repeat(64)}`,
+      '--user',
+      'ada',
+      '--password-stdin',
+      '--json',
+    ];
     const refused = await quorate(foreign, { input: `${PASSWORD}\n` });
     expect([refused.status, codeOf(refused)]).toEqual([77, 'JOIN_FINGERPRINT_MISMATCH']);
     await expect(stat(file())).rejects.toThrow();
@@ -180,7 +215,13 @@ describe('contexts', () => {
     expect((await quorate(['cluster', 'status'], token('qrt_api_wrong'))).status).toBe(77);
     expect((await quorate(['--token', ADMIN_TOKEN, 'cluster', 'status'], token('qrt_api_wrong'))).status).toBe(0);
     const elsewhere = { QUORATE_ENDPOINTS: 'https://127.0.36.4:1' };
-    expect((await quorate(['cluster', 'status', '--ca-fingerprint', pki.ca.fingerprint], { env: { ...elsewhere, QUORATE_TOKEN: 'x' } })).status).toBe(69);
+    expect(
+      (
+        await quorate(['cluster', 'status', '--ca-fingerprint', pki.ca.fingerprint], {
+          env: { ...elsewhere, QUORATE_TOKEN: 'x' },
+        })
+      ).status,
+    ).toBe(69);
     const pinned = { env: { QUORATE_CA_FINGERPRINT: `sha256:${'0'.repeat(64)}` } };
     expect((await quorate(['cluster', 'status'], pinned)).status).toBe(77);
     expect((await quorate(['cluster', 'status', '--ca-fingerprint', pki.ca.fingerprint], pinned)).status).toBe(0);
@@ -190,9 +231,20 @@ describe('contexts', () => {
   it('never send their token to endpoints that they were not made for', async () => {
     await login();
     const other = await serve();
-    const refused = await quorate(['--endpoint', other, '--ca-fingerprint', pki.ca.fingerprint, 'cluster', 'status', '--json']);
+    const refused = await quorate([
+      '--endpoint',
+      other,
+      '--ca-fingerprint',
+      pki.ca.fingerprint,
+      'cluster',
+      'status',
+      '--json',
+    ]);
     expect([refused.status, codeOf(refused)]).toEqual([77, 'UNAUTHENTICATED']);
-    expect((await quorate(['--endpoint', `${url},${other}`, '--ca-fingerprint', pki.ca.fingerprint, 'cluster', 'status'])).status).toBe(77);
+    expect(
+      (await quorate(['--endpoint', `${url},${other}`, '--ca-fingerprint', pki.ca.fingerprint, 'cluster', 'status']))
+        .status,
+    ).toBe(77);
     expect((await quorate(['--endpoint', `${url}/`, 'cluster', 'status'])).status).toBe(0);
     expect((await quorate(['--endpoint', other, '--context', 'prod', 'cluster', 'status'])).status).toBe(0);
   });
@@ -216,6 +268,9 @@ describe('contexts', () => {
     expect([open.status, open.err]).toEqual([78, expect.stringContaining('chmod 600')]);
     await writeFile(file(), '{"v":2}');
     await chmod(file(), 0o600);
-    expect(await quorate(['config', 'list'])).toMatchObject({ status: 78, err: expect.stringContaining('is not a valid CLI configuration file') });
+    expect(await quorate(['config', 'list'])).toMatchObject({
+      status: 78,
+      err: expect.stringContaining('is not a valid CLI configuration file'),
+    });
   });
 });

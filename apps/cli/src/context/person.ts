@@ -11,7 +11,12 @@ export const withPerson = (command: Command): Command =>
   command
     .option('--user <name>', 'username to sign in with (default: prompt for the name)')
     .option('--password-stdin', 'read the password from the first line of standard input')
-    .addOption(new Option('--code <code>', 'six-digit code from your authenticator app, or a recovery code, for two-factor authentication'));
+    .addOption(
+      new Option(
+        '--code <code>',
+        'six-digit code from your authenticator app, or a recovery code, for two-factor authentication',
+      ),
+    );
 
 /** Who comes, asking for what the options do not say. `more`: what further lines of standard input hold, returned in that order. */
 export const readPerson = async (
@@ -31,5 +36,8 @@ export const readPerson = async (
 const askName = async ({ terminal, signal }: Session): Promise<string> => {
   const name = terminal.canAsk ? (await terminal.ask('User: ', signal)).trim() : '';
   if (name !== '') return name;
-  throw new AppError('INVALID_INPUT', { message: 'a username is required', hint: 'Specify the user with --user NAME.' });
+  throw new AppError('INVALID_INPUT', {
+    message: 'a username is required',
+    hint: 'Specify the user with --user NAME.',
+  });
 };

@@ -16,7 +16,11 @@ export type SignedIn = { readonly client: QuorateClient; readonly answer: Sessio
  * Signs in, does `act`, and ends the session. Asks for the second factor when one is needed and somebody is there. Throws as the sign-in does:
  * SIGN_IN_REFUSED, SIGN_IN_LOCKED, TWO_FACTOR_REQUIRED, …
  */
-export const withSignIn = async <T>(session: Session, { where, person }: SignIn, act: (signedIn: SignedIn) => Promise<T>): Promise<T> => {
+export const withSignIn = async <T>(
+  session: Session,
+  { where, person }: SignIn,
+  act: (signedIn: SignedIn) => Promise<T>,
+): Promise<T> => {
   if (where.targets.some((target) => target.kind === 'socket')) {
     throw new AppError('INVALID_INPUT', {
       message: 'cannot sign in over the admin socket, which always grants administrator access without a user account',
@@ -24,14 +28,21 @@ export const withSignIn = async <T>(session: Session, { where, person }: SignIn,
     });
   }
   let token: string | null = null;
-  const client = createClient({ ...where, token: () => token, signal: session.signal, checkOutcome: session.checkOutcome });
+  const client = createClient({
+    ...where,
+    token: () => token,
+    signal: session.signal,
+    checkOutcome: session.checkOutcome,
+  });
   const answer = await signIn(session, client, person);
   token = answer.accessToken;
   try {
     return await act({ client, answer });
   } finally {
     // The session would end by itself; that it does not end now is not worth failing for.
-    await client.ask(RevokedSessionsSchema, (api, at) => api.session.end.mutate({ everywhere: false }, at)).catch(() => undefined);
+    await client
+      .ask(RevokedSessionsSchema, (api, at) => api.session.end.mutate({ everywhere: false }, at))
+      .catch(() => undefined);
   }
 };
 
@@ -58,7 +69,11 @@ const withCodeHint = (error: unknown): unknown =>
     : error;
 
 /** The same at the endpoints that options, environment and context name. */
-export const signInTo = async <T>(session: Session, person: Person, act: (signedIn: SignedIn) => Promise<T>): Promise<T> => {
+export const signInTo = async <T>(
+  session: Session,
+  person: Person,
+  act: (signedIn: SignedIn) => Promise<T>,
+): Promise<T> => {
   const where = await chooseWhere({ ...session, contexts: await session.contexts.read() }, session.options);
   return withSignIn(session, { where, person }, act);
 };

@@ -2,7 +2,12 @@ import type { Environment } from '@quorate/kit/environment';
 import { runQuorate } from '../run';
 import type { Terminal } from '../terminal';
 
-export type CommandResult = { readonly status: number; readonly out: string; readonly err: string; readonly questions: readonly string[] };
+export type CommandResult = {
+  readonly status: number;
+  readonly out: string;
+  readonly err: string;
+  readonly questions: readonly string[];
+};
 export type CommandOptions = {
   readonly env?: Environment;
   /** What the person at the terminal types; without it there is nobody. */

@@ -30,11 +30,14 @@ export const shellCommandsOf = (script: string): readonly ShellCommand[] => {
     if (end !== undefined || redirect !== undefined || blank !== undefined) endWord();
     if (end !== undefined) commands.push([]);
     if (redirect !== undefined) isTarget = true;
-    if (part !== undefined && !part.startsWith("'")) within.push(...[...part.matchAll(WITHIN)].flatMap(([, inner = '']) => shellCommandsOf(inner)));
+    if (part !== undefined && !part.startsWith("'"))
+      within.push(...[...part.matchAll(WITHIN)].flatMap(([, inner = '']) => shellCommandsOf(inner)));
     if (part !== undefined || plain !== undefined) word = (word ?? '') + (plain ?? unquote(part ?? ''));
   }
   endWord();
-  return [...commands.map(toCommand), ...within].filter(({ words, variables }) => words.length > 0 || Object.keys(variables).length > 0);
+  return [...commands.map(toCommand), ...within].filter(
+    ({ words, variables }) => words.length > 0 || Object.keys(variables).length > 0,
+  );
 };
 
 const unquote = (part: string): string => (/^['"]/.test(part) ? part.slice(1, -1) : part);

@@ -17,12 +17,20 @@ export type ConsoleEnds = {
 };
 
 /** Holds the WebSocket of a console until the node ends it. Throws what the replica refuses or ends it with, DAEMON_UNREACHABLE, and the signal's reason. */
-export const holdConsole = async ({ url, origin, options }: Route, protocols: readonly string[], { signal, onOpen, onBytes }: ConsoleEnds): Promise<void> => {
+export const holdConsole = async (
+  { url, origin, options }: Route,
+  protocols: readonly string[],
+  { signal, onOpen, onBytes }: ConsoleEnds,
+): Promise<void> => {
   const { WebSocket } = await import('ws');
   signal.throwIfAborted();
   const { socketPath } = options;
   const address = socketPath === undefined ? url : `ws+unix:${socketPath}:${url.slice(new URL(url).origin.length)}`;
-  const socket = new WebSocket(address, [...protocols], { ...(options as object), handshakeTimeout: HANDSHAKE_MS, perMessageDeflate: false });
+  const socket = new WebSocket(address, [...protocols], {
+    ...(options as object),
+    handshakeTimeout: HANDSHAKE_MS,
+    perMessageDeflate: false,
+  });
   const silence = setTimeout(() => (socket.isPaused ? silence.refresh() : socket.terminate()), SILENCE_MS);
   const leave = (): void => socket.terminate();
   signal.addEventListener('abort', leave, { once: true });
@@ -30,7 +38,10 @@ export const holdConsole = async ({ url, origin, options }: Route, protocols: re
     await new Promise<void>((resolve, reject) => {
       socket.on('error', (cause) => reject(unreachable(origin, 'connection lost', cause)));
       socket.once('unexpected-response', (_request, answer) => {
-        text(answer).then((body) => reject(refusalOf(new Response(body, { status: answer.statusCode ?? 502 }), readJson(body), origin)), reject);
+        text(answer).then(
+          (body) => reject(refusalOf(new Response(body, { status: answer.statusCode ?? 502 }), readJson(body), origin)),
+          reject,
+        );
       });
       socket.once('open', () =>
         onOpen((bytes) => {
@@ -43,7 +54,9 @@ export const holdConsole = async ({ url, origin, options }: Route, protocols: re
         onBytes(bytes).then(() => socket.resume(), reject);
       });
       socket.once('close', (status, reason) =>
-        status === 1_000 ? resolve() : reject(readClose(status, String(reason)) ?? unreachable(origin, 'connection lost')),
+        status === 1_000
+          ? resolve()
+          : reject(readClose(status, String(reason)) ?? unreachable(origin, 'connection lost')),
       );
     });
   } catch (error) {

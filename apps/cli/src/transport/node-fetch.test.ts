@@ -2,11 +2,11 @@ import http from 'node:http';
 import type { AddressInfo } from 'node:net';
 import net from 'node:net';
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterEach, describe, expect, it } from 'vitest';
 import { createPublicServer, type PublicServerDeps } from '@quorate/daemon/api/http-server';
 import { ADMIN_TOKEN } from '@quorate/daemon/api/testing/fake-access';
 import { clusterStatus, fakeServices, joinToken, member } from '@quorate/daemon/api/testing/fake-services';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterEach, describe, expect, it } from 'vitest';
 import { runCommand } from '../testing/run-command';
 
 const HOST = '127.0.23.5';
@@ -17,7 +17,14 @@ afterEach(async () => {
 
 const serve = async (part: Partial<PublicServerDeps> = {}) => {
   const fake = fakeServices();
-  const server = await createPublicServer({ services: () => fake, logger: silentLogger, certificate: null, dashboardDir: null, behindProxy: false, ...part });
+  const server = await createPublicServer({
+    services: () => fake,
+    logger: silentLogger,
+    certificate: null,
+    dashboardDir: null,
+    behindProxy: false,
+    ...part,
+  });
   closers.push(() => server.close({ graceMs: 100 }));
   return { url: (await server.listen({ host: HOST, port: 0 })).url, fake, close: () => server.close({ graceMs: 100 }) };
 };
@@ -55,14 +62,24 @@ describe('reads', () => {
     const hangsUp = await stub((request) => request.socket.destroy());
     const unhelpful = await stub((_request, response) => response.writeHead(502).end('<html>'));
     const good = await serve();
-    const { status, out } = await quorate([await deadUrl(), hangsUp.url, unhelpful.url, starting.url, good.url], ['cluster', 'member', 'list']);
+    const { status, out } = await quorate(
+      [await deadUrl(), hangsUp.url, unhelpful.url, starting.url, good.url],
+      ['cluster', 'member', 'list'],
+    );
     expect([status, out]).toEqual([0, expect.stringContaining('quorum: 3 of 3')]);
   });
 
   it('do not go on when the answer would be the same anywhere', async () => {
     const first = await serve();
     const second = await stub(() => undefined);
-    const { status, err } = await runCommand(['--endpoint', `${first.url},${second.url}`, '--token', 'qrt_api_wrong', 'cluster', 'status']);
+    const { status, err } = await runCommand([
+      '--endpoint',
+      `${first.url},${second.url}`,
+      '--token',
+      'qrt_api_wrong',
+      'cluster',
+      'status',
+    ]);
     expect([status, err]).toEqual([77, expect.stringContaining('error UNAUTHENTICATED')]);
     expect(second.seen).toEqual([]);
   });
@@ -74,7 +91,10 @@ describe('reads', () => {
     };
     const noQuorum = await serve({ services: () => ({ ...fake, cluster: { ...fake.cluster, members: refuses } }) });
     const spoken = await quorate([await deadUrl(), noQuorum.url], ['cluster', 'member', 'list']);
-    expect([spoken.status, spoken.err]).toEqual([75, expect.stringContaining('error NO_QUORUM: 1 of 3 voters answers')]);
+    expect([spoken.status, spoken.err]).toEqual([
+      75,
+      expect.stringContaining('error NO_QUORUM: 1 of 3 voters answers'),
+    ]);
     const dead = [await deadUrl(), await deadUrl()];
     const silent = await quorate(dead, ['cluster', 'member', 'list']);
     expect(silent.status).toBe(69);
@@ -84,7 +104,9 @@ describe('reads', () => {
 
   it('say so when the answer is of a form that this version does not know', async () => {
     const newer = await stub((_request, response) =>
-      response.writeHead(200, { 'content-type': 'application/json' }).end('{"result":{"data":{"members":[{"id":"new"}]}}}'),
+      response
+        .writeHead(200, { 'content-type': 'application/json' })
+        .end('{"result":{"data":{"members":[{"id":"new"}]}}}'),
     );
     const { status, out, err } = await quorate([newer.url], ['cluster', 'member', 'list']);
     expect([status, out, err]).toEqual([65, '', expect.stringContaining('this version of the CLI cannot parse')]);
@@ -95,13 +117,19 @@ describe('changes', () => {
   it('go on to the next endpoint when the one before has not seen them', async () => {
     const starting = await serve({ services: () => null });
     const good = await serve();
-    const { status } = await quorate([await deadUrl(), starting.url, good.url], ['cluster', 'join-token', 'revoke', 'tok-1']);
+    const { status } = await quorate(
+      [await deadUrl(), starting.url, good.url],
+      ['cluster', 'join-token', 'revoke', 'tok-1'],
+    );
     expect([status, good.fake.calls]).toMatchObject([0, [{ name: 'revoke' }]]);
   });
 
   it.each([
     ['hangs up', (request: http.IncomingMessage) => void request.socket.destroy()],
-    ['answers like no replica', (_request: http.IncomingMessage, response: http.ServerResponse) => void response.writeHead(503).end('busy')],
+    [
+      'answers like no replica',
+      (_request: http.IncomingMessage, response: http.ServerResponse) => void response.writeHead(503).end('busy'),
+    ],
   ])('are repeated with the same idempotency key when an endpoint %s after it has got them', async (_name, answer) => {
     const keys: unknown[] = [];
     const doubtful = await stub((request, response) => {
@@ -136,7 +164,10 @@ describe('a watch', () => {
       if (pictures === 1) moving ??= moveOver();
       if (pictures === 2) stop.abort();
     };
-    const { status, err } = await quorate([first.url, second.url], ['cluster', 'member', 'list', '--watch'], { signal: stop.signal, onOut });
+    const { status, err } = await quorate([first.url, second.url], ['cluster', 'member', 'list', '--watch'], {
+      signal: stop.signal,
+      onOut,
+    });
     await moving;
     expect(status).toBe(130);
     expect(err.match(/Connection lost/g)).toHaveLength(1);
@@ -145,7 +176,15 @@ describe('a watch', () => {
 
   it('gives up at once on what no other replica would answer differently', async () => {
     const { url } = await serve();
-    const { status, err } = await runCommand(['--endpoint', url, '--token', 'qrt_api_wrong', 'cluster', 'status', '--watch']);
+    const { status, err } = await runCommand([
+      '--endpoint',
+      url,
+      '--token',
+      'qrt_api_wrong',
+      'cluster',
+      'status',
+      '--watch',
+    ]);
     expect([status, err]).toEqual([77, expect.stringContaining('UNAUTHENTICATED')]);
   });
 });
@@ -155,7 +194,9 @@ describe('what is sent', () => {
     const requests: http.IncomingMessage[] = [];
     const spy = await stub((request, response) => {
       requests.push(request);
-      response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify({ result: { data: { tokens: [joinToken()] } } }));
+      response
+        .writeHead(200, { 'content-type': 'application/json' })
+        .end(JSON.stringify({ result: { data: { tokens: [joinToken()] } } }));
     });
     await quorate([spy.url], ['cluster', 'join-token', 'list']);
     expect(requests[0]?.headers.authorization).toBe(`Bearer ${ADMIN_TOKEN}`);

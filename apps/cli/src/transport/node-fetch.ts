@@ -30,18 +30,31 @@ export const createNodeFetch =
     const { method = 'GET', headers, body, signal = new AbortController().signal } = init;
     const route = await routeTo(trust, socketPath, { address, signal });
     try {
-      return responseOf(await sendHttp({ url: route.url, headers, body, options: { ...route.options, method, signal } }), route.isHealth);
+      return responseOf(
+        await sendHttp({ url: route.url, headers, body, options: { ...route.options, method, signal } }),
+        route.isHealth,
+      );
     } catch (cause) {
       signal.throwIfAborted();
       if (isAppError(cause)) throw cause;
       const reason = socketFailure(cause);
-      throw new AppError('DAEMON_UNREACHABLE', { message: `no response from ${route.origin} (${reason})`, cause, data: { reason, url: route.origin } });
+      throw new AppError('DAEMON_UNREACHABLE', {
+        message: `no response from ${route.origin} (${reason})`,
+        cause,
+        data: { reason, url: route.origin },
+      });
     }
   };
 
 /** Where a request goes, and whom it trusts there. */
-export const routeTo = async (trust: Trust, socketPath: string | null, { address, signal }: { address: string; signal: AbortSignal }): Promise<Route> =>
-  socketPath !== null && address.startsWith(`${SOCKET_SCHEME}${socketPath}/`) ? routeToSocket(socketPath, address) : routeToUrl(trust, address, signal);
+export const routeTo = async (
+  trust: Trust,
+  socketPath: string | null,
+  { address, signal }: { address: string; signal: AbortSignal },
+): Promise<Route> =>
+  socketPath !== null && address.startsWith(`${SOCKET_SCHEME}${socketPath}/`)
+    ? routeToSocket(socketPath, address)
+    : routeToUrl(trust, address, signal);
 
 export type Route = {
   readonly url: string;
@@ -55,21 +68,31 @@ export type Route = {
 const routeToSocket = (socketPath: string, address: string): Route => {
   const path = address.slice(SOCKET_SCHEME.length + socketPath.length);
   const isHealth = HEALTH_ROUTES.has(path);
-  return { url: `http://localhost${isHealth ? SOCKET_HEALTH_ROUTE : path}`, origin: socketPath, options: { socketPath }, isHealth };
+  return {
+    url: `http://localhost${isHealth ? SOCKET_HEALTH_ROUTE : path}`,
+    origin: socketPath,
+    options: { socketPath },
+    isHealth,
+  };
 };
 
 const routeToUrl = async (trust: Trust, address: string, signal: AbortSignal): Promise<Route> => {
   const url = new URL(address);
-  if (url.protocol === 'https:') return { url: address, origin: url.origin, options: await trust(url, signal), isHealth: false };
+  if (url.protocol === 'https:')
+    return { url: address, origin: url.origin, options: await trust(url, signal), isHealth: false };
   // Endpoints that were named have been checked; this holds for those that the cluster told.
-  if (url.protocol === 'http:' && isLoopbackHost(url.hostname)) return { url: address, origin: url.origin, options: {}, isHealth: false };
-  throw new AppError('INVALID_INPUT', { message: `cannot use ${url.origin} because plain HTTP would send credentials over the network unencrypted` });
+  if (url.protocol === 'http:' && isLoopbackHost(url.hostname))
+    return { url: address, origin: url.origin, options: {}, isHealth: false };
+  throw new AppError('INVALID_INPUT', {
+    message: `cannot use ${url.origin} because plain HTTP would send credentials over the network unencrypted`,
+  });
 };
 
 const responseOf = (incoming: http.IncomingMessage, isHealth: boolean): Response => {
   const status = isHealth ? 200 : (incoming.statusCode ?? 502);
   const headers = new Headers();
-  for (const [name, value] of Object.entries(incoming.headers)) if (value !== undefined) headers.set(name, String(value));
+  for (const [name, value] of Object.entries(incoming.headers))
+    if (value !== undefined) headers.set(name, String(value));
   if (BODILESS.has(status)) incoming.resume();
   return new Response(BODILESS.has(status) ? null : streamOf(incoming), { status, headers });
 };

@@ -1,13 +1,13 @@
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { TcpServer } from '@quorate/daemon/api/http/tcp-server';
 import { createPublicServer } from '@quorate/daemon/api/http-server';
 import { createTestPki, type TestPki } from '@quorate/daemon/api/testing/certificates';
 import { ADMIN_TOKEN } from '@quorate/daemon/api/testing/fake-access';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { runCommand } from '../testing/run-command';
 import { chooseTargets } from './target';
 
@@ -20,7 +20,13 @@ beforeAll(async () => {
   pki = await createTestPki();
   const certificate = await pki.server();
   const fake = fakeServices();
-  server = await createPublicServer({ services: () => fake, logger: silentLogger, certificate: () => certificate, dashboardDir: null, behindProxy: false });
+  server = await createPublicServer({
+    services: () => fake,
+    logger: silentLogger,
+    certificate: () => certificate,
+    dashboardDir: null,
+    behindProxy: false,
+  });
   url = (await server.listen({ host: '127.0.23.6', port: 0 })).url;
   await writeFile(path.join(directory, 'ca.crt'), pki.ca.certPem);
   await writeFile(path.join(directory, 'token'), `${ADMIN_TOKEN}\n`);
@@ -37,7 +43,10 @@ const codeOf = (result: { err: string }) => (JSON.parse(result.err) as { code: s
 describe('an https endpoint', () => {
   it('is trusted by the fingerprint of its CA, by its CA file, and not without', async () => {
     expect((await status(['--endpoint', url, '--ca-fingerprint', pki.ca.fingerprint])).status).toBe(0);
-    expect((await status(['--endpoint', url, '--ca-fingerprint', pki.ca.fingerprint.toUpperCase().replace('SHA256:', '')])).status).toBe(0);
+    expect(
+      (await status(['--endpoint', url, '--ca-fingerprint', pki.ca.fingerprint.toUpperCase().replace('SHA256:', '')]))
+        .status,
+    ).toBe(0);
     expect((await status(['--endpoint', url, '--ca-file', path.join(directory, 'ca.crt')])).status).toBe(0);
     const untrusted = await status(['--endpoint', url]);
     expect([untrusted.status, JSON.parse(untrusted.err)]).toMatchObject([
@@ -51,11 +60,15 @@ describe('an https endpoint', () => {
     expect([refused.status, codeOf(refused)]).toEqual([77, 'JOIN_FINGERPRINT_MISMATCH']);
     const foreign = await createTestPki();
     await writeFile(path.join(directory, 'foreign.crt'), foreign.ca.certPem);
-    expect(codeOf(await status(['--endpoint', url, '--ca-file', path.join(directory, 'foreign.crt')]))).toBe('DAEMON_UNREACHABLE');
+    expect(codeOf(await status(['--endpoint', url, '--ca-file', path.join(directory, 'foreign.crt')]))).toBe(
+      'DAEMON_UNREACHABLE',
+    );
   });
 
   it('may be silent: the next one is asked for its CA then', async () => {
-    expect((await status(['--endpoint', `https://127.0.23.6:1,${url}`, '--ca-fingerprint', pki.ca.fingerprint])).status).toBe(0);
+    expect(
+      (await status(['--endpoint', `https://127.0.23.6:1,${url}`, '--ca-fingerprint', pki.ca.fingerprint])).status,
+    ).toBe(0);
   });
 
   it.each([
@@ -73,7 +86,9 @@ describe('an https endpoint', () => {
 
   it('needs a token, from a flag, a file or the environment', async () => {
     const pin = ['--endpoint', url, '--ca-fingerprint', pki.ca.fingerprint];
-    expect((await status([...pin, '--token-file', path.join(directory, 'token')], { QUORATE_TOKEN: '' })).status).toBe(0);
+    expect((await status([...pin, '--token-file', path.join(directory, 'token')], { QUORATE_TOKEN: '' })).status).toBe(
+      0,
+    );
     expect((await status([...pin, '--token', ADMIN_TOKEN], { QUORATE_TOKEN: 'wrong' })).status).toBe(0);
     const none = await status(pin, { QUORATE_TOKEN: '' });
     expect([none.status, codeOf(none)]).toEqual([77, 'UNAUTHENTICATED']);
@@ -91,13 +106,18 @@ describe('the choice of targets', () => {
     await writeFile(usable, '');
     await chmod(usable, 0o600);
     const found = [path.join(directory, 'missing'), usable];
-    expect(await chooseTargets({ socket: undefined, endpoints: undefined }, found)).toEqual([{ kind: 'socket', path: usable }]);
-    expect(await chooseTargets({ socket: '/s', endpoints: undefined }, found)).toEqual([{ kind: 'socket', path: '/s' }]);
-    expect(await chooseTargets({ socket: undefined, endpoints: 'https://a:8080, http://127.0.0.1:8080 http://[::1]:1' }, found)).toMatchObject([
-      { kind: 'endpoint' },
-      {},
-      {},
+    expect(await chooseTargets({ socket: undefined, endpoints: undefined }, found)).toEqual([
+      { kind: 'socket', path: usable },
     ]);
+    expect(await chooseTargets({ socket: '/s', endpoints: undefined }, found)).toEqual([
+      { kind: 'socket', path: '/s' },
+    ]);
+    expect(
+      await chooseTargets(
+        { socket: undefined, endpoints: 'https://a:8080, http://127.0.0.1:8080 http://[::1]:1' },
+        found,
+      ),
+    ).toMatchObject([{ kind: 'endpoint' }, {}, {}]);
   });
 
   it('says what to do when there is nothing', async () => {
@@ -105,14 +125,23 @@ describe('the choice of targets', () => {
     expect([exit, err]).toEqual([69, expect.stringContaining('--endpoint https://HOST:8080 --token-file FILE')]);
   });
 
-  it.each(['ftp://a:1', 'a:8080', 'https://user:pass@a:8080', 'https://a:8080?x=1', 'http://10.0.0.10:8080', 'http://replica.example:8080', ' , '])(
-    'refuses the endpoint "%s"',
-    async (endpoint) => {
-      await expect(chooseTargets({ socket: undefined, endpoints: endpoint }, [])).rejects.toMatchObject({ code: 'INVALID_INPUT' });
-    },
-  );
+  it.each([
+    'ftp://a:1',
+    'a:8080',
+    'https://user:pass@a:8080',
+    'https://a:8080?x=1',
+    'http://10.0.0.10:8080',
+    'http://replica.example:8080',
+    ' , ',
+  ])('refuses the endpoint "%s"', async (endpoint) => {
+    await expect(chooseTargets({ socket: undefined, endpoints: endpoint }, [])).rejects.toMatchObject({
+      code: 'INVALID_INPUT',
+    });
+  });
 
   it('refuses to guess between a socket and an endpoint', async () => {
-    await expect(chooseTargets({ socket: '/s', endpoints: 'https://a:8080' }, [])).rejects.toMatchObject({ code: 'INVALID_INPUT' });
+    await expect(chooseTargets({ socket: '/s', endpoints: 'https://a:8080' }, [])).rejects.toMatchObject({
+      code: 'INVALID_INPUT',
+    });
   });
 });

@@ -6,14 +6,18 @@ import { isLoopbackHost } from '@quorate/core/config/address';
 import { AppError } from '@quorate/core/errors/app-error';
 
 /** Where a replica can be asked. */
-export type Target = { readonly kind: 'socket'; readonly path: string } | { readonly kind: 'endpoint'; readonly url: URL };
+export type Target =
+  | { readonly kind: 'socket'; readonly path: string }
+  | { readonly kind: 'endpoint'; readonly url: URL };
 
 /** Before the path of an admin socket, in the list of endpoints of the shared client. */
 export const SOCKET_SCHEME = 'unix:';
 
 /** A target as the shared client takes it. */
 export const endpointOf = (target: Target): string =>
-  target.kind === 'socket' ? `${SOCKET_SCHEME}${path.resolve(target.path)}` : (addressOf(target.url.href) ?? target.url.origin);
+  target.kind === 'socket'
+    ? `${SOCKET_SCHEME}${path.resolve(target.path)}`
+    : (addressOf(target.url.href) ?? target.url.origin);
 
 /** Where the admin socket of an installed replica lies: of root's, and of one that runs as its own user. */
 export const DEFAULT_SOCKETS = ['/run/quorate/admin.sock', '/var/lib/quorate/admin.sock'] as const;
@@ -29,7 +33,10 @@ export type TargetChoice = {
  * The targets to ask, in order. What was named goes before what is there: the admin socket is only the default.
  * Throws INVALID_INPUT for a URL that is none, DAEMON_UNREACHABLE when nothing was named and there is no socket for this user.
  */
-export const chooseTargets = async (choice: TargetChoice, defaultSockets: readonly string[] = DEFAULT_SOCKETS): Promise<readonly Target[]> => {
+export const chooseTargets = async (
+  choice: TargetChoice,
+  defaultSockets: readonly string[] = DEFAULT_SOCKETS,
+): Promise<readonly Target[]> => {
   if (choice.socket !== undefined && choice.endpoints !== undefined) {
     throw new AppError('INVALID_INPUT', {
       message: 'an admin socket and an endpoint cannot be used together',

@@ -27,7 +27,10 @@ export type Trust = (url: URL, signal: AbortSignal) => Promise<TlsOptions>;
 export const createTrust = (choice: TrustChoice): Trust => {
   const { caFile, caFingerprint } = choice;
   if (caFile !== undefined && caFingerprint !== undefined) {
-    throw new AppError('INVALID_INPUT', { message: '--ca-file and --ca-fingerprint cannot be used together', hint: 'Use only one of the two options.' });
+    throw new AppError('INVALID_INPUT', {
+      message: '--ca-file and --ca-fingerprint cannot be used together',
+      hint: 'Use only one of the two options.',
+    });
   }
   const pins = caFingerprint === undefined ? [] : splitPins(caFingerprint);
   if (caFingerprint !== undefined && pins.length === 0) normalizeFingerprint(caFingerprint);

@@ -13,8 +13,14 @@ type Upload = {
 };
 
 /** Sends a long body, piece by piece; resolves to what the replica answers. Throws what it refuses with, and DAEMON_UNREACHABLE. */
-export const upload = async (fetch: NodeFetch, { url, path, body, sizeBytes, token, signal }: Upload): Promise<unknown> => {
-  const headers = { 'content-type': 'application/octet-stream', ...(token === null ? {} : { authorization: `Bearer ${token}` }) };
+export const upload = async (
+  fetch: NodeFetch,
+  { url, path, body, sizeBytes, token, signal }: Upload,
+): Promise<unknown> => {
+  const headers = {
+    'content-type': 'application/octet-stream',
+    ...(token === null ? {} : { authorization: `Bearer ${token}` }),
+  };
   try {
     const response = await fetch(url + path, { method: 'PUT', headers, body: { stream: body, sizeBytes }, signal });
     const answer = readJson(await response.text());

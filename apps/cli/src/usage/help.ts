@@ -18,4 +18,5 @@ export const helpFooter = (command: Command): string => {
   return `${aliases}\n${GLOBAL_OPTIONS_NOTE}`;
 };
 
-export const GLOBAL_OPTIONS_NOTE = 'Run "quorate --help" for global options such as --output, --endpoint and --context.';
+export const GLOBAL_OPTIONS_NOTE =
+  'Run "quorate --help" for global options such as --output, --endpoint and --context.';

@@ -2,8 +2,9 @@
  * Suggests a corrected command line for an unknown command. A suggestion never has a higher impact (see verbs.ts) than
  * the word that the user typed, or than any known word that the typed word could be a misspelling of.
  */
-import type { Command } from 'commander';
+
 import { distanceBetween } from '@quorate/kit/nearest';
+import type { Command } from 'commander';
 import { allOf, childOf, descend, isLeaf, namesOf, pathOf } from './tree';
 import { IMPACTS, type Impact, impactOf, SYNONYMS } from './verbs';
 
@@ -27,18 +28,26 @@ const rankOf = (impact: Impact | undefined): number => IMPACTS.indexOf(impact ??
  */
 export const suggest = (parent: Command, words: readonly string[]): readonly Suggestion[] => {
   const found = correct(parent, words).map(listInsteadOfShow);
-  if (found.length > 0) return found.toSorted((a, b) => rankOf(impactOf(a.command)) - rankOf(impactOf(b.command))).slice(0, MAX_SUGGESTIONS);
+  if (found.length > 0)
+    return found
+      .toSorted((a, b) => rankOf(impactOf(a.command)) - rankOf(impactOf(b.command)))
+      .slice(0, MAX_SUGGESTIONS);
   const create = childOf(parent, 'create');
   const firstOption = words.findIndex((word) => word.startsWith('-'));
   const fitsArguments = (firstOption === -1 ? words.length : firstOption) <= (create?.registeredArguments.length ?? 0);
   const isName = fitsArguments && interpret(parent, words[0] ?? '').readings.length === 0;
-  return create !== undefined && isName && NOUNS_THAT_IMPLY_CREATE.includes(pathOf(parent).join(' ')) ? [{ command: create, args: words }] : [];
+  return create !== undefined && isName && NOUNS_THAT_IMPLY_CREATE.includes(pathOf(parent).join(' '))
+    ? [{ command: create, args: words }]
+    : [];
 };
 
 /** Replaces a `show` command that lacks its required argument with the `list` command of the same noun. */
 const listInsteadOfShow = ({ command, args }: Suggestion): Suggestion => {
   const lacksName = command.name() === 'show' && args.length === 0 && command.registeredArguments[0]?.required === true;
-  return { command: (lacksName && command.parent !== null ? childOf(command.parent, 'list') : undefined) ?? command, args };
+  return {
+    command: (lacksName && command.parent !== null ? childOf(command.parent, 'list') : undefined) ?? command,
+    args,
+  };
 };
 
 const correct = (start: Command, typed: readonly string[]): readonly Suggestion[] => {
@@ -65,7 +74,9 @@ const nestedNoun = (parent: Command, name: string | undefined): Command | undefi
 const match = (parent: Command, word: string): readonly Command[] => {
   const { readings, maxRank } = interpret(parent, word);
   for (const distance of new Set(readings.map((reading) => reading.distance))) {
-    const names = readings.filter((reading) => reading.distance === distance).flatMap((reading) => meaningsOf(reading.word));
+    const names = readings
+      .filter((reading) => reading.distance === distance)
+      .flatMap((reading) => meaningsOf(reading.word));
     const named = new Set(names.flatMap((name) => commandsNamed(parent, name)));
     const found = closest([...named].filter((command) => rankOf(impactOf(command)) <= maxRank));
     if (found.length > 0) return found;
@@ -76,14 +87,18 @@ const match = (parent: Command, word: string): readonly Command[] => {
 type Reading = { readonly word: string; readonly distance: number; readonly rank: number };
 
 /** Returns the known words that resemble `typed`, the most similar first, and the highest impact that may be suggested. */
-const interpret = (parent: Command, typed: string): { readonly readings: readonly Reading[]; readonly maxRank: number } => {
+const interpret = (
+  parent: Command,
+  typed: string,
+): { readonly readings: readonly Reading[]; readonly maxRank: number } => {
   const text = typed.toLowerCase();
   const all = vocabulary(parent).map((known) => ({ ...known, distance: distanceTo(text, known.word) }));
   const nearest = Math.min(...all.map(({ distance }) => distance));
   const maxEdits = text.length < MIN_LENGTH_FOR_TWO_EDITS ? 1 : 2;
   // A known word is not a misspelling. A harmful word needs a close match, and two letters are too few for that.
   const maxHarmfulEdits = text.length < MIN_PREFIX_LENGTH ? 0 : 1;
-  const limitOf = ({ rank }: Reading): number => (nearest === 0 ? 0 : rank >= rankOf('forces') ? maxHarmfulEdits : maxEdits);
+  const limitOf = ({ rank }: Reading): number =>
+    nearest === 0 ? 0 : rank >= rankOf('forces') ? maxHarmfulEdits : maxEdits;
   return {
     readings: all.filter((reading) => reading.distance <= limitOf(reading)).toSorted((a, b) => a.distance - b.distance),
     maxRank: Math.min(...all.filter(({ distance }) => distance === nearest).map(({ rank }) => rank)),
@@ -107,7 +122,10 @@ const vocabulary = (command: Command): readonly Omit<Reading, 'distance'>[] => {
   return [...ranks].map(([word, rank]) => ({ word, rank }));
 };
 
-const meaningsOf = (word: string): readonly string[] => [word, ...SYNONYMS.flatMap(({ typed, meant }) => (typed.includes(word) ? meant : []))];
+const meaningsOf = (word: string): readonly string[] => [
+  word,
+  ...SYNONYMS.flatMap(({ typed, meant }) => (typed.includes(word) ? meant : [])),
+];
 
 /** Finds commands at any depth below `parent`. `name` can have several words, such as "snapshot list". */
 const commandsNamed = (parent: Command, name: string): readonly Command[] =>

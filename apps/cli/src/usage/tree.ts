@@ -8,7 +8,10 @@ export const allOf = (command: Command): readonly Command[] => [command, ...comm
 export const isLeaf = (command: Command): boolean => command.commands.length === 0;
 
 /** Returns the words that select a command, starting with the program's name: `['quorate', 'vm', 'list']`. */
-export const pathOf = (command: Command): readonly string[] => [...(command.parent === null ? [] : pathOf(command.parent)), command.name()];
+export const pathOf = (command: Command): readonly string[] => [
+  ...(command.parent === null ? [] : pathOf(command.parent)),
+  command.name(),
+];
 
 /** Returns a command's name, followed by its aliases. */
 export const namesOf = (command: Command): readonly string[] => [command.name(), ...command.aliases()];
@@ -18,7 +21,10 @@ export const childOf = (command: Command, word: string | undefined): Command | u
   command.commands.find((child) => word !== undefined && namesOf(child).includes(word));
 
 /** Follows `words` down the tree as far as they name commands. Returns that command and the remaining words. */
-export const descend = (command: Command, words: readonly string[]): { readonly command: Command; readonly rest: readonly string[] } => {
+export const descend = (
+  command: Command,
+  words: readonly string[],
+): { readonly command: Command; readonly rest: readonly string[] } => {
   const child = childOf(command, words[0]);
   return child === undefined ? { command, rest: words } : descend(child, words.slice(1));
 };

@@ -21,14 +21,30 @@ const OPTION_ADVICE: readonly (readonly [command: string, options: readonly stri
   ['vm create', ['--name'], 'Pass the name as the first argument: "quorate vm create NAME".'],
   ['vm create', ['--start'], 'A new VM starts automatically, unless you pass --no-start.'],
   ['vm migrate', ['--live', '--online'], 'Omit this option. A running VM is live-migrated whenever possible.'],
-  ['vm resize', ['--cpus', '--memory'], 'To change the vCPUs or the memory, run "quorate vm set NAME --cpus N --memory SIZE".'],
+  [
+    'vm resize',
+    ['--cpus', '--memory'],
+    'To change the vCPUs or the memory, run "quorate vm set NAME --cpus N --memory SIZE".',
+  ],
   ['vm resize', ['--size'], 'Pass the size as an argument: "quorate vm resize NAME +10G".'],
   ['vm set', ['--disk'], 'To enlarge a disk, run "quorate vm resize NAME SIZE".'],
-  ['vm reboot', ['--force', '-f'], 'To restart a VM without shutting down the guest, run "quorate vm reset NAME". Unsaved data is lost.'],
-  ['vm shutdown', ['--force', '-f'], 'To stop a VM without shutting down the guest, run "quorate vm poweroff NAME". Unsaved data is lost.'],
+  [
+    'vm reboot',
+    ['--force', '-f'],
+    'To restart a VM without shutting down the guest, run "quorate vm reset NAME". Unsaved data is lost.',
+  ],
+  [
+    'vm shutdown',
+    ['--force', '-f'],
+    'To stop a VM without shutting down the guest, run "quorate vm poweroff NAME". Unsaved data is lost.',
+  ],
   ['vm console', ['--log', '--show-log'], 'To print the console log, run "quorate vm logs NAME".'],
   ['vm snapshot create', ['--name'], 'Pass the name as an argument: "quorate vm snapshot create VM SNAPSHOT".'],
-  ['vm list', ['--all-namespaces', '-A', '-a'], 'Omit this option. The list includes running and stopped VMs on all nodes.'],
+  [
+    'vm list',
+    ['--all-namespaces', '-A', '-a'],
+    'Omit this option. The list includes running and stopped VMs on all nodes.',
+  ],
 ];
 
 /** Returns an `INVALID_INPUT` error for a command line that `program` has failed to parse. */
@@ -46,7 +62,10 @@ export const usageError = (error: CommanderError, program: Command): AppError =>
       return invalid(`unknown command "${rest[0]}" for "${path}"`, commandHint(command, rest));
     case 'commander.unknownOption': {
       const flag = /'([^'=]*)/.exec(message)?.[1] ?? '';
-      return invalid(`unknown option "${flag}" for "${path}"`, optionHint(command, flag) ?? `${similar.slice(1, -1)} ${seeHelp}`.trim());
+      return invalid(
+        `unknown option "${flag}" for "${path}"`,
+        optionHint(command, flag) ?? `${similar.slice(1, -1)} ${seeHelp}`.trim(),
+      );
     }
     case 'commander.excessArguments':
       return invalid(`too many arguments for "${path}"`, `Usage: ${path} ${command.usage()}. ${seeHelp}`);

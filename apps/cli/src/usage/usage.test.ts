@@ -15,7 +15,9 @@ const errorOf = async (line: string): Promise<string> => (await runCommand(line.
 /** Returns the suggestions for `word` that are more harmful than `intended`. */
 const harmfulSuggestions = (parent: Command, word: string, intended: Impact | undefined): string[] =>
   (childOf(parent, word) === undefined ? suggest(parent, [word]) : [])
-    .filter(({ command }) => IMPACTS.indexOf(impactOf(command) ?? 'destroys') > IMPACTS.indexOf(intended ?? 'read-only'))
+    .filter(
+      ({ command }) => IMPACTS.indexOf(impactOf(command) ?? 'destroys') > IMPACTS.indexOf(intended ?? 'read-only'),
+    )
     .map(({ command }) => `"${nameOf(parent)} ${word}" suggests "${nameOf(command)}"`);
 
 /** Returns the word with one letter omitted, doubled, replaced or swapped, and all of its prefixes. */
@@ -24,7 +26,13 @@ const misspellings = (word: string): string[] =>
     const before = word.slice(0, at);
     const after = word.slice(at + 1);
     const swapped = before + after.slice(0, 1) + letter + after.slice(1);
-    return [before + after, before + letter + letter + after, `${before}e${after}`, swapped, ...(at >= 3 ? [before] : [])];
+    return [
+      before + after,
+      before + letter + letter + after,
+      `${before}e${after}`,
+      swapped,
+      ...(at >= 3 ? [before] : []),
+    ];
   });
 
 describe('conventions', () => {
@@ -38,7 +46,9 @@ describe('conventions', () => {
     ['delete', 'rm'],
     ['remove', 'delete'],
   ])('lets every "%s" be called as "%s"', (verb, alias) => {
-    expect(leaves.filter((command) => command.name() === verb && !command.aliases().includes(alias)).map(nameOf)).toEqual([]);
+    expect(
+      leaves.filter((command) => command.name() === verb && !command.aliases().includes(alias)).map(nameOf),
+    ).toEqual([]);
   });
 
   it('uses "set" and "delete" for every noun', () => {
@@ -47,12 +57,18 @@ describe('conventions', () => {
   });
 
   it('accepts -y wherever it accepts --yes', () => {
-    expect(leaves.filter(({ options }) => options.some(({ long, short }) => long === '--yes' && short !== '-y')).map(nameOf)).toEqual([]);
+    expect(
+      leaves.filter(({ options }) => options.some(({ long, short }) => long === '--yes' && short !== '-y')).map(nameOf),
+    ).toEqual([]);
   });
 
   it('has no option that a global option would shadow', () => {
     const globals = program.options.flatMap(({ long, short }) => [long, short ?? long]);
-    expect(leaves.filter(({ options }) => options.some(({ long, short }) => globals.includes(long) || globals.includes(short))).map(nameOf)).toEqual([]);
+    expect(
+      leaves
+        .filter(({ options }) => options.some(({ long, short }) => globals.includes(long) || globals.includes(short)))
+        .map(nameOf),
+    ).toEqual([]);
   });
 });
 
@@ -117,11 +133,16 @@ describe('suggestions', () => {
     expect(harmful).toEqual([]);
   });
 
-  it('never proposes a more harmful command for a verb of another noun or another tool', { tags: ['extended'], timeout: 120_000 }, () => {
+  it('never proposes a more harmful command for a verb of another noun or another tool', {
+    tags: ['extended'],
+    timeout: 120_000,
+  }, () => {
     const verbs = new Map([
       ...SYNONYMS.flatMap(({ typed, impact }) => typed.map((word) => [word, impact] as const)),
       ...leaves.map((command) => [command.name(), impactOf(command)] as const),
     ]);
-    expect(nouns.flatMap((noun) => [...verbs].flatMap(([word, impact]) => harmfulSuggestions(noun, word, impact)))).toEqual([]);
+    expect(
+      nouns.flatMap((noun) => [...verbs].flatMap(([word, impact]) => harmfulSuggestions(noun, word, impact))),
+    ).toEqual([]);
   });
 });

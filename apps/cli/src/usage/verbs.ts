@@ -24,10 +24,13 @@ const VERBS: Readonly<Record<Impact, string>> = {
   destroys: `apply delete rebuild remove restore restore-records revert revoke undo undo-records`,
 };
 
-const IMPACT_BY_VERB: ReadonlyMap<string, Impact> = new Map(IMPACTS.flatMap((impact) => VERBS[impact].split(/\s+/).map((verb) => [verb, impact] as const)));
+const IMPACT_BY_VERB: ReadonlyMap<string, Impact> = new Map(
+  IMPACTS.flatMap((impact) => VERBS[impact].split(/\s+/).map((verb) => [verb, impact] as const)),
+);
 
 /** Returns the impact of a command, or undefined if its verb is not declared. A noun on its own only prints help. */
-export const impactOf = (command: Command): Impact | undefined => (isLeaf(command) ? IMPACT_BY_VERB.get(command.name()) : 'read-only');
+export const impactOf = (command: Command): Impact | undefined =>
+  isLeaf(command) ? IMPACT_BY_VERB.get(command.name()) : 'read-only';
 
 type Synonyms = {
   /** What people type: the verbs of kubectl, virsh, qm, incus and docker, and those of earlier releases. */
@@ -39,7 +42,11 @@ type Synonyms = {
 };
 
 export const SYNONYMS: readonly Synonyms[] = [
-  { typed: ['describe', 'info', 'inspect', 'dominfo', 'view', 'cat', 'status', 'state', 'config'], impact: 'read-only', meant: ['show', 'get', 'status'] },
+  {
+    typed: ['describe', 'info', 'inspect', 'dominfo', 'view', 'cat', 'status', 'state', 'config'],
+    impact: 'read-only',
+    meant: ['show', 'get', 'status'],
+  },
   { typed: ['show'], impact: 'read-only', meant: ['get', 'status', 'list'] },
   { typed: ['ps'], impact: 'read-only', meant: ['list'] },
   { typed: ['health'], impact: 'read-only', meant: ['status'] },
@@ -47,9 +54,17 @@ export const SYNONYMS: readonly Synonyms[] = [
   { typed: ['check', 'prove'], impact: 'read-only', meant: ['verify'] },
   { typed: ['snapshot-list', 'listsnapshot'], impact: 'read-only', meant: ['snapshot list'] },
   { typed: ['snapshot-create', 'snapshot-create-as'], impact: 'changes', meant: ['snapshot create'] },
-  { typed: ['add', 'new', 'make', 'take', 'launch', 'init', 'define', 'import', 'upload', 'run'], impact: 'changes', meant: ['create'] },
+  {
+    typed: ['add', 'new', 'make', 'take', 'launch', 'init', 'define', 'import', 'upload', 'run'],
+    impact: 'changes',
+    meant: ['create'],
+  },
   { typed: ['create', 'submit'], impact: 'changes', meant: ['add', 'enqueue', 'put', 'set'] },
-  { typed: ['edit', 'update', 'modify', 'change', 'patch', 'configure', 'set'], impact: 'changes', meant: ['set', 'set-rules', 'put'] },
+  {
+    typed: ['edit', 'update', 'modify', 'change', 'patch', 'configure', 'set'],
+    impact: 'changes',
+    meant: ['set', 'set-rules', 'put'],
+  },
   { typed: ['grow', 'extend', 'expand', 'blockresize'], impact: 'changes', meant: ['resize'] },
   { typed: ['copy', 'cp'], impact: 'changes', meant: ['clone'] },
   { typed: ['boot', 'poweron', 'up'], impact: 'changes', meant: ['start'] },
@@ -71,7 +86,11 @@ export const SYNONYMS: readonly Synonyms[] = [
   { typed: ['remove', 'del', 'undefine', 'purge'], impact: 'destroys', meant: ['delete'] },
   { typed: ['snapshot-revert'], impact: 'destroys', meant: ['snapshot revert'] },
   { typed: ['snapshot-delete', 'delsnapshot'], impact: 'destroys', meant: ['snapshot delete'] },
-  { typed: ['vms', 'machine', 'machines', 'instance', 'instances', 'domain', 'vmi'], impact: 'read-only', meant: ['vm'] },
+  {
+    typed: ['vms', 'machine', 'machines', 'instance', 'instances', 'domain', 'vmi'],
+    impact: 'read-only',
+    meant: ['vm'],
+  },
   { typed: ['host'], impact: 'read-only', meant: ['node'] },
   { typed: ['storage'], impact: 'read-only', meant: ['pool'] },
   { typed: ['replica', 'replicas'], impact: 'read-only', meant: ['member'] },

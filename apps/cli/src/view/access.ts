@@ -55,7 +55,8 @@ export const sessionsView = (sessions: readonly Session[], nowMs: number): strin
           { title: 'CLIENT', cell: (session) => session.agent },
           {
             title: 'SIGNED IN',
-            cell: (session) => `${ago(session.createdAt, nowMs)}, ${session.method === 'password+second-factor' ? 'password and 2FA' : session.method}`,
+            cell: (session) =>
+              `${ago(session.createdAt, nowMs)}, ${session.method === 'password+second-factor' ? 'password and 2FA' : session.method}`,
           },
           { title: 'LAST USED', cell: (session) => ago(session.lastUsedAt, nowMs) },
           { title: 'EXPIRES', cell: (session) => until(session.expiresAt, nowMs) },
@@ -77,9 +78,16 @@ export const apiTokensView = (tokens: readonly ApiToken[], nowMs: number): strin
           { title: 'EXPIRES', cell: (token) => expiryText(token, nowMs) },
           {
             title: 'LAST USED',
-            cell: (token) => (token.lastUsedAt === null ? 'never' : `${ago(token.lastUsedAt, nowMs)} from ${token.lastUsedFrom ?? 'unknown'}`),
+            cell: (token) =>
+              token.lastUsedAt === null
+                ? 'never'
+                : `${ago(token.lastUsedAt, nowMs)} from ${token.lastUsedFrom ?? 'unknown'}`,
           },
-          { title: 'CREATED BY', cell: (token) => (token.parentId === null ? token.createdBy : `${token.createdBy} (token ${token.parentId})`) },
+          {
+            title: 'CREATED BY',
+            cell: (token) =>
+              token.parentId === null ? token.createdBy : `${token.createdBy} (token ${token.parentId})`,
+          },
         ],
         tokens,
       );
@@ -97,7 +105,8 @@ export const createdApiTokenView = (token: ApiToken, plaintext: string, nowMs: n
   return `${facts}\nSave the token now. It cannot be shown again.\n`;
 };
 
-const stateText = (user: User): string => (user.state === 'locked' && user.lockedUntil !== null ? `locked until ${formatTime(user.lockedUntil)}` : user.state);
+const stateText = (user: User): string =>
+  user.state === 'locked' && user.lockedUntil !== null ? `locked until ${formatTime(user.lockedUntil)}` : user.state;
 
 const passwordText = (user: User): string => {
   if (!user.hasPassword) return user.oidcSubject === null ? 'none' : 'none (uses single sign-on)';
@@ -106,7 +115,8 @@ const passwordText = (user: User): string => {
 
 const scopesText = (token: ApiToken): string => (token.scopes === null ? 'all' : token.scopes.join(','));
 
-const expiryText = (token: ApiToken, nowMs: number): string => (token.expiresAt === null ? 'never' : until(token.expiresAt, nowMs));
+const expiryText = (token: ApiToken, nowMs: number): string =>
+  token.expiresAt === null ? 'never' : until(token.expiresAt, nowMs);
 
 /** The only time that recovery codes are shown. */
 export const recoveryCodesView = (codes: readonly string[]): string =>

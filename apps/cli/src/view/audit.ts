@@ -15,7 +15,10 @@ export const auditView = ({ entries, nextCursor, searched }: ListAuditOutput): s
             { title: 'SOURCE', cell: (entry) => entry.from },
             { title: 'ACTION', cell: (entry) => entry.action },
             { title: 'TARGET', cell: (entry) => entry.target },
-            { title: 'RESULT', cell: (entry) => (entry.code === null ? entry.result : `${entry.result} (${entry.code})`) },
+            {
+              title: 'RESULT',
+              cell: (entry) => (entry.code === null ? entry.result : `${entry.result} (${entry.code})`),
+            },
           ],
           entries,
         );

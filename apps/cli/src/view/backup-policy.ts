@@ -4,7 +4,8 @@ import { pairs, table } from './table';
 import { moment, until } from './words';
 
 export const backupPolicyView = (policy: BackupPolicy, nowMs: number): string => {
-  const by = policy.setAt === null ? '' : `, set by ${policy.setBy ?? 'an unknown user'} at ${moment(policy.setAt, nowMs)}`;
+  const by =
+    policy.setAt === null ? '' : `, set by ${policy.setBy ?? 'an unknown user'} at ${moment(policy.setAt, nowMs)}`;
   const facts = pairs([
     ['source', policy.source === 'cluster' ? `cluster-wide policy${by}` : 'configuration file of each replica'],
     ...Object.entries(policy.rules).map(([key, value]) => [key, String(value)] as const),
@@ -23,22 +24,32 @@ export const backupPolicyView = (policy: BackupPolicy, nowMs: number): string =>
       { title: 'DIRECTORY', cell: ({ dir }) => dir ?? 'none' },
       {
         title: 'POLICY APPLIED',
-        cell: ({ dir, isFollowing }) => (dir === null ? 'no (backups are disabled on this replica)' : isFollowing ? 'yes' : 'not yet'),
+        cell: ({ dir, isFollowing }) =>
+          dir === null ? 'no (backups are disabled on this replica)' : isFollowing ? 'yes' : 'not yet',
       },
     ],
     policy.replicas,
   );
-  const said = policy.replicas.flatMap(({ replica, overrides: here }) => here.map(({ key, source }) => `  ${replica}: ${key} (${source})\n`));
+  const said = policy.replicas.flatMap(({ replica, overrides: here }) =>
+    here.map(({ key, source }) => `  ${replica}: ${key} (${source})\n`),
+  );
   return [
     `${facts}\n${replicas}`,
-    policy.differing.length === 0 ? '' : `\nThese settings differ between the replicas' configuration files: ${policy.differing.join(', ')}.\n`,
-    said.length === 0 ? '' : `\nThe following replicas override the policy in their local configuration:\n${said.join('')}`,
+    policy.differing.length === 0
+      ? ''
+      : `\nThese settings differ between the replicas' configuration files: ${policy.differing.join(', ')}.\n`,
+    said.length === 0
+      ? ''
+      : `\nThe following replicas override the policy in their local configuration:\n${said.join('')}`,
   ].join('');
 };
 
 export const policyPreviewView = ({ removed, next }: BackupPolicyPreview, nowMs: number): string => {
   const [first] = next;
-  const coming = first === undefined ? 'No backups would be scheduled.\n' : `Next backup: ${until(first.at, nowMs)} on ${first.replica}.\n`;
+  const coming =
+    first === undefined
+      ? 'No backups would be scheduled.\n'
+      : `Next backup: ${until(first.at, nowMs)} on ${first.replica}.\n`;
   if (removed.length === 0) return `${coming}No backups would be deleted.\n`;
   const gone = table<BackupPolicyPreview['removed'][number]>(
     [

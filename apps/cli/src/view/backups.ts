@@ -33,10 +33,17 @@ export const snapshotView = (snapshot: Snapshot, nowMs: number): string => {
     ['created', `${moment(snapshot.takenAt, nowMs)}, ${originText(snapshot)}`],
     [
       'current as of',
-      snapshot.currentAt === snapshot.takenAt ? null : `${moment(snapshot.currentAt, nowMs)}; no data changed between the backup and this time`,
+      snapshot.currentAt === snapshot.takenAt
+        ? null
+        : `${moment(snapshot.currentAt, nowMs)}; no data changed between the backup and this time`,
     ],
     ['size', bytes(snapshot.sizeBytes)],
-    ['encoding', snapshot.encoding === undefined ? null : `${encodingWords(snapshot.encoding)}; ${bytes(snapshot.encoding.plainSizeBytes)} when decoded`],
+    [
+      'encoding',
+      snapshot.encoding === undefined
+        ? null
+        : `${encodingWords(snapshot.encoding)}; ${bytes(snapshot.encoding.plainSizeBytes)} when decoded`,
+    ],
     ['sha256', snapshot.sha256],
     ['revision', snapshot.revision],
     ['generation', snapshot.generation === null ? null : String(snapshot.generation)],
@@ -47,13 +54,15 @@ export const snapshotView = (snapshot: Snapshot, nowMs: number): string => {
     [
       {
         title: 'REPLICA',
-        cell: ({ replica, isReachable, isReplicaRemoved }) => (isReachable ? replica : `${replica} (${isReplicaRemoved === true ? 'removed' : 'unreachable'})`),
+        cell: ({ replica, isReachable, isReplicaRemoved }) =>
+          isReachable ? replica : `${replica} (${isReplicaRemoved === true ? 'removed' : 'unreachable'})`,
       },
       { title: 'STATE', cell: ({ verification }) => STATES[verification.state] },
       { title: 'VERIFIED', cell: ({ verification }) => (verification.at === null ? '' : ago(verification.at, nowMs)) },
       {
         title: 'RESTORE TIME',
-        cell: ({ verification }) => (verification.restoreMs === null ? '' : formatDuration(Math.round(verification.restoreMs))),
+        cell: ({ verification }) =>
+          verification.restoreMs === null ? '' : formatDuration(Math.round(verification.restoreMs)),
         align: 'right',
       },
       { title: 'COPIED FROM', cell: ({ copiedFrom }) => copiedFrom ?? '' },
@@ -73,12 +82,17 @@ export const backupStatusView = (status: BackupStatus, nowMs: number): string =>
     ['restore time', status.restoreMs === null ? null : formatDuration(Math.round(status.restoreMs))],
     ['continuous backup', status.continuous === undefined ? null : continuousText(status.continuous)],
   ]);
-  if (status.replicas.length === 0) return `${facts}\nNo replica has reported its backup status yet. Replicas report shortly after they start.\n`;
+  if (status.replicas.length === 0)
+    return `${facts}\nNo replica has reported its backup status yet. Replicas report shortly after they start.\n`;
   const follows = status.replicas.flatMap((replica) => followText(replica, nowMs)).map((line) => `${oneLine(line)}\n`);
   const replicas = table<BackupStatus['replicas'][number]>(
     [
       { title: 'REPLICA', cell: ({ replica }) => replica },
-      { title: 'BACKUPS', cell: ({ enabled, intervalMs, dir }) => (enabled ? `every ${formatDuration(intervalMs)}` : dir === '' ? 'off' : 'copies only') },
+      {
+        title: 'BACKUPS',
+        cell: ({ enabled, intervalMs, dir }) =>
+          enabled ? `every ${formatDuration(intervalMs)}` : dir === '' ? 'off' : 'copies only',
+      },
       { title: 'RETENTION', cell: keepsText },
       { title: 'DIRECTORY', cell: ({ dir }) => dir },
       { title: 'FREE', cell: ({ freeBytes }) => (freeBytes === null ? '' : bytes(freeBytes)), align: 'right' },
@@ -86,7 +100,8 @@ export const backupStatusView = (status: BackupStatus, nowMs: number): string =>
       { title: 'NEXT BACKUP', cell: ({ nextAt }) => (nextAt === null ? '' : until(nextAt, nowMs)) },
       {
         title: 'ERROR',
-        cell: ({ lastFailure }) => (lastFailure === null ? '' : `${lastFailure.code}: ${lastFailure.message} (${ago(lastFailure.at, nowMs)})`),
+        cell: ({ lastFailure }) =>
+          lastFailure === null ? '' : `${lastFailure.code}: ${lastFailure.message} (${ago(lastFailure.at, nowMs)})`,
       },
     ],
     status.replicas,
@@ -102,7 +117,9 @@ const fixText = ({ replica, lastFailure, offSite }: BackupStatus['replicas'][num
 
 /** "n1 → s3:backups: last copy 5 min ago", and why the newest attempt failed. */
 const continuousText = ({ lagMs, replica, place, base, problem }: NonNullable<BackupStatus['continuous']>): string =>
-  oneLine(`${replica} → ${place}, up to ${seconds(Math.ceil(lagMs / 1_000))} behind; ${problem ?? `base backup ${base}`}`);
+  oneLine(
+    `${replica} → ${place}, up to ${seconds(Math.ceil(lagMs / 1_000))} behind; ${problem ?? `base backup ${base}`}`,
+  );
 
 const followText = ({ replica, offSite, ping }: BackupStatus['replicas'][number], nowMs: number): readonly string[] => {
   const line = (what: string, well: string, going: NonNullable<typeof ping>): string => {
@@ -117,7 +134,10 @@ const followText = ({ replica, offSite, ping }: BackupStatus['replicas'][number]
 };
 
 /** "deleted quorate-….db on n1, n2; n3 is away and deletes it when it is back". */
-export const deletedView = (name: string, { deleted, waiting }: { readonly deleted: readonly string[]; readonly waiting: readonly string[] }): string => {
+export const deletedView = (
+  name: string,
+  { deleted, waiting }: { readonly deleted: readonly string[]; readonly waiting: readonly string[] },
+): string => {
   const done = deleted.length === 0 ? '' : `deleted ${name} from ${deleted.join(', ')}\n`;
   return (
     oneLine(done.trimEnd()) +
@@ -132,13 +152,18 @@ export const deletedView = (name: string, { deleted, waiting }: { readonly delet
   );
 };
 
-const STATES = { verified: 'verified', failed: 'FAILED', 'not-yet': 'not verified yet' } as const satisfies Record<Snapshot['state'], string>;
+const STATES = { verified: 'verified', failed: 'FAILED', 'not-yet': 'not verified yet' } as const satisfies Record<
+  Snapshot['state'],
+  string
+>;
 
 const copyWord = ({ replica, isReachable, isReplicaRemoved, verification }: Snapshot['copies'][number]): string =>
   `${replica}${isReachable ? '' : isReplicaRemoved === true ? ' (removed)' : ' (unreachable)'}${verification.state === 'failed' ? ' (failed)' : ''}`;
 
 const originText = ({ origin, isOfThisCluster, isFromEarlierGeneration }: Snapshot): string =>
-  isOfThisCluster ? origin : `${origin}, ${isFromEarlierGeneration === true ? 'from before a restore' : 'from another cluster'}`;
+  isOfThisCluster
+    ? origin
+    : `${origin}, ${isFromEarlierGeneration === true ? 'from before a restore' : 'from another cluster'}`;
 
 const recordsText = (keys: NonNullable<Snapshot['keys']>): string =>
   Object.entries(keys)
@@ -160,5 +185,7 @@ const targetText = ({ newestVerifiedAgeMs, targetAgeMs }: BackupStatus): string 
 const keepsText = ({ retention }: BackupStatus['replicas'][number]): string =>
   [
     `${retention.newest} latest`,
-    ...(['hourly', 'daily', 'weekly', 'monthly'] as const).flatMap((tier) => (retention[tier] === 0 ? [] : [`${retention[tier]} ${tier}`])),
+    ...(['hourly', 'daily', 'weekly', 'monthly'] as const).flatMap((tier) =>
+      retention[tier] === 0 ? [] : [`${retention[tier]} ${tier}`],
+    ),
   ].join(', ');

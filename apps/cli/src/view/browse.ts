@@ -23,7 +23,9 @@ export const recordKindsView = ({ snapshot, kinds }: ListRecordKindsOutput): str
     ],
     kinds,
   );
-  const note = kinds.some((kind) => kind.bytes === null) ? 'Sizes are still being calculated. Run the command again to see them.\n' : '';
+  const note = kinds.some((kind) => kind.bytes === null)
+    ? 'Sizes are still being calculated. Run the command again to see them.\n'
+    : '';
   return `${list}${note}\n${snapshot.name} at revision ${snapshot.revision}\n`;
 };
 
@@ -74,7 +76,8 @@ export const comparedView = ({ before, after, records, fields }: CompareRecordOu
     const is = sides.after === undefined ? '' : `  + ${oneLine(value(sides.after, 0))}\n`;
     return `${oneLine(field === '' ? 'record' : field)}\n${was}${is}`;
   });
-  const at = (record: RecordHead | null): string => (record === null ? 'does not exist' : `modified at revision ${record.modRevision}`);
+  const at = (record: RecordHead | null): string =>
+    record === null ? 'does not exist' : `modified at revision ${record.modRevision}`;
   return `${lines.length === 0 ? 'No differences.\n' : lines.join('')}\n- ${before.name}: ${at(records.before)}\n+ ${after.name}: ${at(records.after)}\n`;
 };
 
@@ -87,15 +90,25 @@ const OUTCOMES = {
 
 export const lastSeenView = ({ found, searched, nextName }: LastSeenOutput, path: string): string => {
   const lines = searched.map(({ name, outcome }) => `${name}  ${OUTCOMES[outcome]}\n`).join('');
-  if (found !== null) return `${lines}\nTo show the record, run: quorate backup browse ${found.name} --record ${oneLine(path)}\n`;
-  return lines + (nextName === null ? '\nThere are no older backups.\n' : `\nTo search older backups, run: quorate backup find ${nextName} ${oneLine(path)}\n`);
+  if (found !== null)
+    return `${lines}\nTo show the record, run: quorate backup browse ${found.name} --record ${oneLine(path)}\n`;
+  return (
+    lines +
+    (nextName === null
+      ? '\nThere are no older backups.\n'
+      : `\nTo search older backups, run: quorate backup find ${nextName} ${oneLine(path)}\n`)
+  );
 };
 
 const more = (searched: number, nextCursor: string | null): string =>
-  nextCursor === null ? '' : `\n${count(searched, 'record')} searched. To continue, use --cursor ${shellWord(nextCursor)} or --all.\n`;
+  nextCursor === null
+    ? ''
+    : `\n${count(searched, 'record')} searched. To continue, use --cursor ${shellWord(nextCursor)} or --all.\n`;
 
 /** As it is typed at a shell. */
-export const shellWord = (text: string): string => (/^[\w./:-]+$/.test(text) ? text : `'${oneLine(text).replaceAll("'", "'\\''")}'`);
+export const shellWord = (text: string): string =>
+  /^[\w./:-]+$/.test(text) ? text : `'${oneLine(text).replaceAll("'", "'\\''")}'`;
 
 /** Values come from a snapshot: nothing of theirs reaches the terminal as a control character. JSON escapes all but those that have no mark. */
-const value = (json: unknown, indent: number): string => JSON.stringify(json, null, indent).replaceAll(/[\u007f-\u009f\p{Cf}]/gu, ' ');
+const value = (json: unknown, indent: number): string =>
+  JSON.stringify(json, null, indent).replaceAll(/[\u007f-\u009f\p{Cf}]/gu, ' ');

@@ -10,7 +10,9 @@ export const certificatesView = ({ replicas, now }: ListCertificatesOutput): str
   const rows: readonly Row[] = replicas
     .flatMap(({ name, certificates }) => (certificates ?? []).map((certificate) => ({ ...certificate, replica: name })))
     .toSorted((a, b) => Date.parse(a.notAfter) - Date.parse(b.notAfter));
-  const silent = replicas.filter(({ certificates }) => certificates === null).map(({ name }) => `${oneLine(name)} did not respond.\n`);
+  const silent = replicas
+    .filter(({ certificates }) => certificates === null)
+    .map(({ name }) => `${oneLine(name)} did not respond.\n`);
   const list = rows.length === 0 ? 'No certificates have been reported yet.\n' : table<Row>(columns(nowMs), rows);
   return silent.length === 0 ? list : `${list}\n${silent.join('')}`;
 };
@@ -18,7 +20,11 @@ export const certificatesView = ({ replicas, now }: ListCertificatesOutput): str
 const columns = (nowMs: number) => [
   { title: 'REPLICA', cell: (row: Row) => row.replica },
   { title: 'PURPOSE', cell: (row: Row) => row.use },
-  { title: 'EXPIRES', cell: (row: Row) => (Date.parse(row.notAfter) <= nowMs ? `EXPIRED ${until(row.notAfter, nowMs)}` : until(row.notAfter, nowMs)) },
+  {
+    title: 'EXPIRES',
+    cell: (row: Row) =>
+      Date.parse(row.notAfter) <= nowMs ? `EXPIRED ${until(row.notAfter, nowMs)}` : until(row.notAfter, nowMs),
+  },
   { title: 'NOT AFTER', cell: (row: Row) => row.notAfter.slice(0, 10) },
   { title: 'RENEWAL', cell: (row: Row) => (row.isRenewed ? 'automatic' : 'manual') },
   { title: 'SUBJECT', cell: (row: Row) => row.subject },

@@ -12,7 +12,12 @@ type ShownContext = {
   readonly caFingerprint: string | null;
   readonly caFile: string | null;
   /** Null: signed out. */
-  readonly user: { readonly name: string; readonly role: string; readonly tokenId: string | null; readonly expiresAt: string | null } | null;
+  readonly user: {
+    readonly name: string;
+    readonly role: string;
+    readonly tokenId: string | null;
+    readonly expiresAt: string | null;
+  } | null;
 };
 
 /** All contexts, by name, without their tokens. */
@@ -23,7 +28,15 @@ export const describeContexts = ({ current, contexts }: Contexts): ShownContext[
       name,
       isCurrent: name === current,
       ...context,
-      user: credential === null ? null : { name: credential.name, role: credential.role, tokenId: credential.tokenId, expiresAt: credential.expiresAt },
+      user:
+        credential === null
+          ? null
+          : {
+              name: credential.name,
+              role: credential.role,
+              tokenId: credential.tokenId,
+              expiresAt: credential.expiresAt,
+            },
     }));
 
 /** One line per context. */

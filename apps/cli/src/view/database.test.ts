@@ -61,14 +61,18 @@ describe('the database', () => {
 describe('a step', () => {
   it('is one line', () => {
     expect(stepLine(step())).toBe('defragment n0            done 16.0 MiB → 1.0 MiB (took 9 ms)');
-    expect(stepLine(step({ action: 'disarm', member: null, phase: 'running', message: '', bytesBefore: null, bytesAfter: null }))).toBe(
-      'disarm                   running',
-    );
+    expect(
+      stepLine(
+        step({ action: 'disarm', member: null, phase: 'running', message: '', bytesBefore: null, bytesAfter: null }),
+      ),
+    ).toBe('disarm                   running');
   });
 
   it('of many is summed up at the end', () => {
     const state = { phase: 'done' as const, replica: 'n0', startedAt: '', endedAt: '', error: null };
-    expect(reclaimEnd({ ...state, steps: [step(), step({ phase: 'skipped' })] })).toBe('1 member defragmented, 1 skipped (coordinated by n0)\n');
+    expect(reclaimEnd({ ...state, steps: [step(), step({ phase: 'skipped' })] })).toBe(
+      '1 member defragmented, 1 skipped (coordinated by n0)\n',
+    );
     expect(reclaimEnd({ ...state, steps: [step(), step()] })).toBe('2 members defragmented (coordinated by n0)\n');
   });
 });

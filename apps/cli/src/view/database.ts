@@ -12,7 +12,11 @@ export const databaseView = (usage: DatabaseUsage): string => {
     [
       { title: 'MEMBER', cell: ({ name, id }) => name || id },
       { title: 'DATABASE', cell: ({ sizeBytes }) => (sizeBytes === null ? '-' : bytes(sizeBytes)), align: 'right' },
-      { title: 'QUOTA USED', cell: ({ sizeBytes }) => (sizeBytes === null ? '-' : `${Math.floor((100 * sizeBytes) / quotaBytes)}%`), align: 'right' },
+      {
+        title: 'QUOTA USED',
+        cell: ({ sizeBytes }) => (sizeBytes === null ? '-' : `${Math.floor((100 * sizeBytes) / quotaBytes)}%`),
+        align: 'right',
+      },
     ],
     members,
   );
@@ -26,12 +30,18 @@ export const databaseView = (usage: DatabaseUsage): string => {
   );
   const lines = [
     `quota ${bytes(quotaBytes)}${inUseBytes === null ? '' : `; ${bytes(inUseBytes)} in use on ${oneLine(usage.replica)}, including history`}`,
-    ...(usage.isFull ? ['The database is full and accepts only reads and deletes. Run "quorate cluster defrag" to free space.'] : []),
-    ...(fullInMs === null || usage.isFull ? [] : [`estimated to be full in ${seconds(fullInMs / 1_000)}, based on growth over the last 24 hours`]),
+    ...(usage.isFull
+      ? ['The database is full and accepts only reads and deletes. Run "quorate cluster defrag" to free space.']
+      : []),
+    ...(fullInMs === null || usage.isFull
+      ? []
+      : [`estimated to be full in ${seconds(fullInMs / 1_000)}, based on growth over the last 24 hours`]),
   ];
   const { countedAgoMs = 0 } = usage;
   const age = countedAgoMs < OLD_MS ? '' : `\nThe records were counted ${seconds(countedAgoMs / 1_000)} ago.\n`;
-  const rest = usage.isComplete ? age : '\nThe record counts are incomplete because counting is still in progress. Run the command again later.\n';
+  const rest = usage.isComplete
+    ? age
+    : '\nThe record counts are incomplete because counting is still in progress. Run the command again later.\n';
   return `${lines.join('\n')}\n\n${sizes}\n${list}${rest}`;
 };
 

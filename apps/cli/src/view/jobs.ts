@@ -26,20 +26,24 @@ export const jobsView = (jobs: readonly Job[], nowMs: number, reader?: Reader): 
       );
 
 /** "1k2j…  running  on n2, 40 % of 12 files". */
-export const jobLine = (job: Job, nowMs: number): string => `${oneLine([job.id, job.phase, nowText(job, nowMs)].filter((part) => part !== '').join('  '))}\n`;
+export const jobLine = (job: Job, nowMs: number): string =>
+  `${oneLine([job.id, job.phase, nowText(job, nowMs)].filter((part) => part !== '').join('  '))}\n`;
 
 /** What was taken in. */
 export const enqueuedView = ({ job, isNew }: z.infer<typeof EnqueuedSchema>, nowMs: number): string =>
   isNew ? jobLine(job, nowMs) : `${oneLine(`${job.id}  ${job.phase}  already exists; no new job was enqueued`)}\n`;
 
 /** Where it runs, or ran last; where else it must run. */
-const replicaText = ({ history, replica }: Job): string => history.at(-1)?.replica ?? (replica === null ? '' : `pinned to ${replica}`);
+const replicaText = ({ history, replica }: Job): string =>
+  history.at(-1)?.replica ?? (replica === null ? '' : `pinned to ${replica}`);
 
 /** The one thing that matters in this phase. */
 export const nowText = (job: Job, nowMs: number): string => {
   switch (job.phase) {
     case 'scheduled':
-      return job.runAt === null ? `after ${job.after.length === 1 ? job.after[0] : `${job.after.length} other jobs`}` : until(job.runAt, nowMs);
+      return job.runAt === null
+        ? `after ${job.after.length === 1 ? job.after[0] : `${job.after.length} other jobs`}`
+        : until(job.runAt, nowMs);
     case 'queued':
       return job.waitsFor === null ? '' : `waiting for ${job.waitsFor}`;
     case 'running':
@@ -51,7 +55,9 @@ export const nowText = (job: Job, nowMs: number): string => {
     case 'failed':
     case 'cancelled':
     case 'quarantined':
-      return [errorText(job), job.endedAt === null ? '' : ago(job.endedAt, nowMs)].filter((part) => part !== '').join(', ');
+      return [errorText(job), job.endedAt === null ? '' : ago(job.endedAt, nowMs)]
+        .filter((part) => part !== '')
+        .join(', ');
   }
 };
 
@@ -59,4 +65,9 @@ const errorText = ({ error }: Job): string => (error === null ? '' : `${error.co
 
 /** "40 %, 12 of 30 files"; empty when the handler does not tell. */
 export const progressText = ({ progress }: Job): string =>
-  progress === null ? '' : [...(progress.percent === null ? [] : [`${progress.percent}%`]), ...(progress.message === '' ? [] : [progress.message])].join(', ');
+  progress === null
+    ? ''
+    : [
+        ...(progress.percent === null ? [] : [`${progress.percent}%`]),
+        ...(progress.message === '' ? [] : [progress.message]),
+      ].join(', ');

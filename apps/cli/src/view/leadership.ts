@@ -20,6 +20,10 @@ export const transferView = ({ leader, successor, consequences }: LeadershipPrev
 const columns = [
   { title: 'ID', cell: (candidate: Candidate) => candidate.id },
   { title: 'NAME', cell: (candidate: Candidate) => (candidate.name === '' ? '(not started)' : candidate.name) },
-  { title: 'LAG', cell: (candidate: Candidate) => (candidate.lagEntries === null ? '-' : String(candidate.lagEntries)), align: 'right' as const },
+  {
+    title: 'LAG',
+    cell: (candidate: Candidate) => (candidate.lagEntries === null ? '-' : String(candidate.lagEntries)),
+    align: 'right' as const,
+  },
   { title: 'CAN LEAD', cell: (candidate: Candidate) => candidate.reason ?? 'yes' },
 ];

@@ -9,7 +9,8 @@ export const membersView = (list: MemberList, nowMs: number, reader?: Reader): s
   `${list.members.length === 0 ? 'No members have been reported yet.\n' : membersTable(list.members, nowMs, reader)}\n${quorumLine(list.quorum)}\n`;
 
 /** One line per member. The leader is marked by a word, not by a colour. */
-export const membersTable = (members: readonly Member[], nowMs: number, reader?: Reader): string => table(columns(nowMs), members, reader);
+export const membersTable = (members: readonly Member[], nowMs: number, reader?: Reader): string =>
+  table(columns(nowMs), members, reader);
 
 const PHASE_STYLES = { unreachable: 'red', stalled: 'red', unstarted: 'yellow', slow: 'yellow' } as const;
 
@@ -19,22 +20,43 @@ export const quorumLine = (quorum: QuorumReport): string =>
 
 const columns = (nowMs: number): readonly Column<Member>[] => [
   { title: 'ID', cell: (member) => member.id, extra: 1 },
-  { title: 'NAME', cell: (member) => `${member.name === '' ? '(not started)' : member.name}${member.isSelf ? ' (connected)' : ''}` },
+  {
+    title: 'NAME',
+    cell: (member) => `${member.name === '' ? '(not started)' : member.name}${member.isSelf ? ' (connected)' : ''}`,
+  },
   { title: 'ROLE', cell: roleText },
-  { title: 'PHASE', cell: phaseText, style: ({ phase }) => (phase in PHASE_STYLES ? PHASE_STYLES[phase as keyof typeof PHASE_STYLES] : null) },
+  {
+    title: 'PHASE',
+    cell: phaseText,
+    style: ({ phase }) => (phase in PHASE_STYLES ? PHASE_STYLES[phase as keyof typeof PHASE_STYLES] : null),
+  },
   { title: 'LAG', cell: (member) => number(member.lagEntries), align: 'right' },
   { title: 'INDEX', cell: (member) => member.raftAppliedIndex ?? '-', align: 'right', extra: 5 },
-  { title: 'DB SIZE', cell: (member) => (member.dbSizeBytes === null ? '-' : bytes(member.dbSizeBytes)), align: 'right', extra: 2 },
+  {
+    title: 'DB SIZE',
+    cell: (member) => (member.dbSizeBytes === null ? '-' : bytes(member.dbSizeBytes)),
+    align: 'right',
+    extra: 2,
+  },
   { title: 'ETCD', cell: (member) => member.etcdVersion ?? '-', extra: 3 },
   { title: 'QUORATE', cell: (member) => member.quorateVersion ?? '-', extra: 4 },
   { title: 'LAST CONTACT', cell: (member) => (member.isSelf ? 'now' : ago(member.lastContactAt, nowMs)) },
   { title: 'PEER URL', cell: (member) => member.peerUrls.join(','), extra: 6 },
   { title: 'API URL', cell: (member) => member.publicUrl ?? '-', isWideOnly: true },
-  { title: 'RTT', cell: ({ rttMs }) => (rttMs === null ? '-' : `${rttMs.toFixed(1)} ms`), align: 'right', isWideOnly: true },
+  {
+    title: 'RTT',
+    cell: ({ rttMs }) => (rttMs === null ? '-' : `${rttMs.toFixed(1)} ms`),
+    align: 'right',
+    isWideOnly: true,
+  },
 ];
 
 const roleText = ({ role, isLeader, leadership }: Member): string =>
-  [leadership === 'never' ? 'witness' : role, ...(isLeader ? ['leader'] : []), ...(leadership === 'preferred' ? ['preferred'] : [])].join(', ');
+  [
+    leadership === 'never' ? 'witness' : role,
+    ...(isLeader ? ['leader'] : []),
+    ...(leadership === 'preferred' ? ['preferred'] : []),
+  ].join(', ');
 
 const phaseText = ({ phase, join, maintenance }: Member): string =>
   `${phase}${join === null ? '' : progressText(join)}${maintenance === null ? '' : ', maintenance'}`;
@@ -48,7 +70,10 @@ const number = (value: number | null): string => (value === null ? '-' : String(
 
 /** What a join does at the moment: "n4  catching-up 63 %, 12 s left", "n5  waiting, 1st in the queue". */
 export const joinLine = (join: JoinProgress): string => {
-  const state = join.queuePosition === null ? `${join.phase}${progressText(join)}` : `waiting at position ${join.queuePosition} in the join queue`;
+  const state =
+    join.queuePosition === null
+      ? `${join.phase}${progressText(join)}`
+      : `waiting at position ${join.queuePosition} in the join queue`;
   const stall = join.stallReason === null ? '' : `; stalled: ${join.stallReason}`;
   return oneLine(`${join.name}  ${state}${stall}`);
 };

@@ -10,7 +10,11 @@ export const queuesView = ({ queues }: { readonly queues: readonly Queue[] }): s
         [
           { title: 'NAME', cell: ({ name }) => name },
           { title: 'STATE', cell: stateText },
-          ...JOB_PHASES.map((phase) => ({ title: phase.toUpperCase(), cell: ({ counts }: Queue) => String(counts[phase] ?? 0), align: 'right' as const })),
+          ...JOB_PHASES.map((phase) => ({
+            title: phase.toUpperCase(),
+            cell: ({ counts }: Queue) => String(counts[phase] ?? 0),
+            align: 'right' as const,
+          })),
           { title: 'LIMITS', cell: limitsText },
         ],
         queues,
@@ -31,4 +35,7 @@ const stateText = ({ isPaused }: Queue): string => (isPaused ? 'paused' : 'activ
 const limitText = (limit: number | null): string => (limit === null ? 'unlimited' : `${limit}`);
 
 const limitsText = ({ concurrency: { cluster, replica } }: Queue): string =>
-  [...(cluster === null ? [] : [`${cluster} per cluster`]), ...(replica === null ? [] : [`${replica} per replica`])].join(', ');
+  [
+    ...(cluster === null ? [] : [`${cluster} per cluster`]),
+    ...(replica === null ? [] : [`${replica} per replica`]),
+  ].join(', ');

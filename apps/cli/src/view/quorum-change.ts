@@ -11,11 +11,17 @@ export const removalView = (preview: RemovalPreview): string => {
 };
 
 /** What taking a vote leaves. */
-export const demotionView = ({ name, id }: Member, preview: Pick<RemovalPreview, 'before' | 'after' | 'consequences'>): string =>
+export const demotionView = (
+  { name, id }: Member,
+  preview: Pick<RemovalPreview, 'before' | 'after' | 'consequences'>,
+): string =>
   `${oneLine(`demote ${name} (${id})`)}\n\n${change({ now: preview.before, then: preview.after, thenTitle: 'AFTER' })}${consequences(preview.consequences)}`;
 
 /** What the vote of a learner changes. */
-export const promotionView = (member: Member, { before, after }: { before: QuorumReport; after: QuorumReport }): string => {
+export const promotionView = (
+  member: Member,
+  { before, after }: { before: QuorumReport; after: QuorumReport },
+): string => {
   const title = `promote ${member.name === '' ? 'unstarted member' : member.name} (${member.id}): ${member.role}, ${member.phase}`;
   return `${oneLine(title)}\n\n${change({ now: before, then: after, thenTitle: 'AFTER' })}`;
 };
@@ -51,4 +57,5 @@ const change = ({ now, then, thenTitle }: { now: QuorumReport; then: QuorumRepor
 };
 
 /** As a list, behind an empty line. */
-export const consequences = (lines: readonly string[]): string => (lines.length === 0 ? '' : `\n${lines.map((line) => `- ${oneLine(line)}\n`).join('')}`);
+export const consequences = (lines: readonly string[]): string =>
+  lines.length === 0 ? '' : `\n${lines.map((line) => `- ${oneLine(line)}\n`).join('')}`;

@@ -1,13 +1,30 @@
 /** What putting records of a snapshot back would do, and what was done, as people read it. Pure. */
-import type { ApplyRecordRestoreOutput, PlannedRecord, RecordRestore, RecordRestorePlan } from '@quorate/core/api/record-restore';
+import type {
+  ApplyRecordRestoreOutput,
+  PlannedRecord,
+  RecordRestore,
+  RecordRestorePlan,
+} from '@quorate/core/api/record-restore';
 import { oneLine, table } from './table';
 import { ago, count, until } from './words';
 
-const SIGNS = { create: '+', change: '~', equal: '=', refused: '!' } as const satisfies Record<PlannedRecord['action'], string>;
+const SIGNS = { create: '+', change: '~', equal: '=', refused: '!' } as const satisfies Record<
+  PlannedRecord['action'],
+  string
+>;
 
-export const recordRestorePlanView = ({ snapshot, live, counts, records, refusedKinds, onlyLive }: RecordRestorePlan): string => {
+export const recordRestorePlanView = ({
+  snapshot,
+  live,
+  counts,
+  records,
+  refusedKinds,
+  onlyLive,
+}: RecordRestorePlan): string => {
   const lines = records.map((record) => `${SIGNS[record.action]} ${oneLine(record.path)}${detail(record)}\n`).join('');
-  const kinds = refusedKinds.map(({ kind, records: number, reason }) => `! ${kind}: ${count(number, 'record')} cannot be restored: ${reason}\n`).join('');
+  const kinds = refusedKinds
+    .map(({ kind, records: number, reason }) => `! ${kind}: ${count(number, 'record')} cannot be restored: ${reason}\n`)
+    .join('');
   const facts = [
     `${counts.create} to create (+)`,
     `${counts.change} to update (~)`,
@@ -39,7 +56,11 @@ export const recordRestoresView = (restores: readonly RecordRestore[], nowMs: nu
       { title: 'BACKUP', cell: ({ snapshot }) => snapshot },
       { title: 'RESTORED BY', cell: ({ by }) => by },
       { title: 'TIME', cell: ({ at }) => ago(at, nowMs) },
-      { title: 'RESTORED', cell: ({ written, planned }) => (written === planned ? String(written) : `${written} of ${planned}`), align: 'right' },
+      {
+        title: 'RESTORED',
+        cell: ({ written, planned }) => (written === planned ? String(written) : `${written} of ${planned}`),
+        align: 'right',
+      },
       { title: 'UNDONE', cell: ({ undone }) => String(undone), align: 'right' },
       { title: 'UNDO', cell: ({ undoUntil }) => (undoUntil === null ? 'no' : `expires ${until(undoUntil, nowMs)}`) },
     ],

@@ -1,4 +1,10 @@
-import type { Recovery, RecoveryPlanOutput, RecoveryReport, RecoveryStatus, Survivor } from '@quorate/core/api/recovery';
+import type {
+  Recovery,
+  RecoveryPlanOutput,
+  RecoveryReport,
+  RecoveryStatus,
+  Survivor,
+} from '@quorate/core/api/recovery';
 import { formatTime } from '@quorate/core/text/format';
 import { RECOVERY_PHASE_TEXT } from '@quorate/kit/terminal/phase-text';
 import { oneLine, pairs, table } from './table';
@@ -13,9 +19,15 @@ export const recoveryPlanView = (plan: RecoveryPlanOutput): string => {
   const parts = [
     `${oneLine(plan.memberName)} will become the only replica of cluster ${plan.clusterId} (generation ${plan.fromGeneration} → ${plan.toGeneration})\n`,
     table(memberColumns, plan.members),
-    plan.losses.length === 0 ? 'No acknowledged writes will be lost.\n' : `Possible data loss:\n${plan.losses.map(line).join('')}`,
-    plan.replicasToStop.length === 0 ? '' : `Replicas that will be stopped: ${oneLine(plan.replicasToStop.join(', '))}\n`,
-    plan.blockers.length === 0 ? '' : `Blockers:\n${plan.blockers.map(({ text, fix }) => `${line(text)}  to fix: ${oneLine(fix)}\n`).join('')}`,
+    plan.losses.length === 0
+      ? 'No acknowledged writes will be lost.\n'
+      : `Possible data loss:\n${plan.losses.map(line).join('')}`,
+    plan.replicasToStop.length === 0
+      ? ''
+      : `Replicas that will be stopped: ${oneLine(plan.replicasToStop.join(', '))}\n`,
+    plan.blockers.length === 0
+      ? ''
+      : `Blockers:\n${plan.blockers.map(({ text, fix }) => `${line(text)}  to fix: ${oneLine(fix)}\n`).join('')}`,
   ];
   return parts.filter((part) => part !== '').join('\n');
 };
@@ -29,7 +41,9 @@ export const recoveryStatusView = (status: RecoveryStatus): string => {
       ['quorum', lostForMs === null ? 'available' : `lost for ${seconds(Math.floor(lostForMs / 1_000))}`],
       ['can recover', status.refusal === null ? 'yes: quorate recover plan' : `no: ${status.refusal}`],
     ]),
-    recovery === null ? 'No recovery has been run on this host.\n' : pairs([...recoveryRows(recovery), ['can be undone', undoWords(status)]]),
+    recovery === null
+      ? 'No recovery has been run on this host.\n'
+      : pairs([...recoveryRows(recovery), ['can be undone', undoWords(status)]]),
   ];
   return parts.join('\n');
 };
@@ -39,13 +53,19 @@ const outcomeText = ({ outcome, phase }: NonNullable<RecoveryStatus['recovery']>
   return phase === null || phase === outcome ? state : `${state} (${RECOVERY_PHASE_TEXT[phase]})`;
 };
 
-const undoWords = ({ undoRefusal }: RecoveryStatus): string => (undoRefusal === null ? 'yes: quorate recover undo' : `no: ${undoRefusal}`);
+const undoWords = ({ undoRefusal }: RecoveryStatus): string =>
+  undoRefusal === null ? 'yes: quorate recover undo' : `no: ${undoRefusal}`;
 
 const recoveryRows = (recovery: Recovery): [string, string | null][] => [
   [recovery.kind === 'recover' ? 'recovery' : 'undo', outcomeText(recovery)],
   ['started by', `${recovery.by} at ${formatTime(recovery.askedAt)}`],
   ['generation', `${recovery.fromGeneration} to ${recovery.toGeneration}`],
-  ['data', recovery.verification === null ? null : `${recovery.verification.keys} keys, replayed to revision ${recovery.verification.revision}`],
+  [
+    'data',
+    recovery.verification === null
+      ? null
+      : `${recovery.verification.keys} keys, replayed to revision ${recovery.verification.revision}`,
+  ],
   ['old data', recovery.folder === null ? null : `set-aside/${recovery.folder}`],
   ['may be lost', recovery.losses.length === 0 ? null : recovery.losses.join('; ')],
   ['problem', recovery.problem],

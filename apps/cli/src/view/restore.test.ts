@@ -1,10 +1,16 @@
-import { describe, expect, it } from 'vitest';
 import { restorePlan, restoreStatus } from '@quorate/daemon/api/testing/fake-restore';
+import { describe, expect, it } from 'vitest';
 import { restorePlanView, restoreStatusView } from './restore';
 
 describe('a plan on the terminal', () => {
   it('says what to do about what failed', () => {
-    const failed = { check: 'replica', replica: 'n2', outcome: 'failed' as const, detail: 'is a learner', fix: 'Wait until it is a voter, or remove it.' };
+    const failed = {
+      check: 'replica',
+      replica: 'n2',
+      outcome: 'failed' as const,
+      detail: 'is a learner',
+      fix: 'Wait until it is a voter, or remove it.',
+    };
     const view = restorePlanView(restorePlan({ checks: [failed], isAllowed: false }));
     expect(view).toMatch(/n2 +FAILED +is a learner/);
     expect(view).toContain('To fix n2: Wait until it is a voter, or remove it.\n');
@@ -18,9 +24,13 @@ describe('a plan on the terminal', () => {
 
 describe('the state of a restore on the terminal', () => {
   it('tells what was counted', () => {
-    expect(restoreStatusView(restoreStatus({ counts: { kinds: 2, records: 5, differences: [] } }))).toMatch(/records +5 records of 2 kinds; all counts match/);
+    expect(restoreStatusView(restoreStatus({ counts: { kinds: 2, records: 5, differences: [] } }))).toMatch(
+      /records +5 records of 2 kinds; all counts match/,
+    );
     const differences = [{ kind: 'jobs', inSnapshot: 3, restored: 2 }];
-    expect(restoreStatusView(restoreStatus({ counts: { kinds: 2, records: 4, differences } }))).toContain('jobs: 2 restored, 3 in the backup');
+    expect(restoreStatusView(restoreStatus({ counts: { kinds: 2, records: 4, differences } }))).toContain(
+      'jobs: 2 restored, 3 in the backup',
+    );
     expect(restoreStatusView(restoreStatus())).not.toMatch(/^records/m);
   });
 

@@ -9,7 +9,9 @@ const MARKS = { passed: 'ok', warning: 'note', failed: 'FAILED' } as const;
 
 /** The checks, what changes, and what that means. */
 export const restorePlanView = (plan: RestorePlan): string => {
-  const changes = plan.changes.filter(({ inSnapshot, now, lost, returning }) => inSnapshot !== now || lost !== 0 || returning !== 0);
+  const changes = plan.changes.filter(
+    ({ inSnapshot, now, lost, returning }) => inSnapshot !== now || lost !== 0 || returning !== 0,
+  );
   const parts = [
     pairs([
       ['backup', plan.name],
@@ -48,7 +50,9 @@ export const restoreStatusView = (restore: RestoreStatus | null): string => {
 
 /** One that was asked for later and came to nothing. */
 export const refusedView = (refused: RestoreStatusOutput['refused']): string =>
-  refused === null ? '' : `\n${oneLine(`A later restore, requested by ${refused.by} at ${formatTime(refused.at)}, was rejected: ${refused.reason}`)}\n`;
+  refused === null
+    ? ''
+    : `\n${oneLine(`A later restore, requested by ${refused.by} at ${formatTime(refused.at)}, was rejected: ${refused.reason}`)}\n`;
 
 /** What to do about what failed, under the table: it is a sentence. */
 const toFix = ({ outcome, replica, check, fix }: RestoreCheck): string =>
@@ -74,5 +78,9 @@ const changeColumns = [
 type Replica = RestoreStatus['replicas'][number];
 const replicaColumns = [
   { title: 'REPLICA', cell: ({ name }: Replica) => name },
-  { title: 'PHASE', cell: ({ phase, isReachable }: Replica) => (isReachable ? (phase === null ? 'not started' : restorePhaseText(phase)) : 'unreachable') },
+  {
+    title: 'PHASE',
+    cell: ({ phase, isReachable }: Replica) =>
+      isReachable ? (phase === null ? 'not started' : restorePhaseText(phase)) : 'unreachable',
+  },
 ];

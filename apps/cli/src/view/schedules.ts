@@ -5,10 +5,16 @@ import { oneLine, pairs, table } from './table';
 import { ago, moment, until } from './words';
 
 /** One line per schedule, and the names of those that cannot be read. */
-export const schedulesView = ({ schedules, unreadable }: z.infer<typeof ListSchedulesOutputSchema>, nowMs: number): string => {
+export const schedulesView = (
+  { schedules, unreadable }: z.infer<typeof ListSchedulesOutputSchema>,
+  nowMs: number,
+): string => {
   const broken =
-    unreadable.length === 0 ? '' : `\nThese schedules cannot be read and are not running: ${oneLine(unreadable.join(', '))}. Recreate or delete them.\n`;
-  if (schedules.length === 0) return `No schedules found. Create one with "quorate schedule set NAME --every 1h --kind KIND".\n${broken}`;
+    unreadable.length === 0
+      ? ''
+      : `\nThese schedules cannot be read and are not running: ${oneLine(unreadable.join(', '))}. Recreate or delete them.\n`;
+  if (schedules.length === 0)
+    return `No schedules found. Create one with "quorate schedule set NAME --every 1h --kind KIND".\n${broken}`;
   const list = table<Schedule>(
     [
       { title: 'NAME', cell: ({ name }) => name },
@@ -43,7 +49,9 @@ export const scheduleView = (schedule: Schedule, nowMs: number): string => {
     ['created', `${moment(schedule.createdAt, nowMs)} by ${schedule.createdBy}`],
     ['etag', schedule.etag],
   ]);
-  return schedule.next.length === 0 ? facts : `${facts}\nnext runs\n${schedule.next.map((at) => `  ${moment(at, nowMs)}\n`).join('')}`;
+  return schedule.next.length === 0
+    ? facts
+    : `${facts}\nnext runs\n${schedule.next.map((at) => `  ${moment(at, nowMs)}\n`).join('')}`;
 };
 
 /** "nightly  0 3 * * * (UTC)  in 5 h". */
@@ -52,6 +60,8 @@ export const scheduleLine = (schedule: Schedule, nowMs: number): string =>
 
 const MISSED = { skip: 'skip', once: 'run once', all: 'run all' } as const satisfies Record<Schedule['missed'], string>;
 
-const timingText = ({ timing }: Schedule): string => ('everyMs' in timing ? `every ${formatDuration(timing.everyMs)}` : `${timing.cron} (${timing.zone})`);
+const timingText = ({ timing }: Schedule): string =>
+  'everyMs' in timing ? `every ${formatDuration(timing.everyMs)}` : `${timing.cron} (${timing.zone})`;
 
-const nextText = ({ isPaused, next: [first] }: Schedule, nowMs: number): string => (isPaused ? 'paused' : first === undefined ? 'never' : until(first, nowMs));
+const nextText = ({ isPaused, next: [first] }: Schedule, nowMs: number): string =>
+  isPaused ? 'paused' : first === undefined ? 'never' : until(first, nowMs);

@@ -13,7 +13,14 @@ export const statusView = (status: ClusterStatus, terminal: Reader): string => {
   const head = pairs([
     ['cluster', `${status.clusterId}, generation ${status.generation}`],
     ['leader', leader === undefined ? 'none' : `${leader.name} (${leader.id}), term ${status.raftTerm}`],
-    ...(status.virtualIp ? [['virtual IP', `${status.virtualIp.addresses.join(', ')}, held by ${status.virtualIp.active ?? 'no replica'}`] as const] : []),
+    ...(status.virtualIp
+      ? [
+          [
+            'virtual IP',
+            `${status.virtualIp.addresses.join(', ')}, held by ${status.virtualIp.active ?? 'no replica'}`,
+          ] as const,
+        ]
+      : []),
     ['reported by', `${status.servedBy.name} (${status.servedBy.role}) at ${formatTime(status.observedAt)}`],
     ['cluster CA', status.caFingerprint],
   ]);
@@ -33,7 +40,8 @@ export const statusView = (status: ClusterStatus, terminal: Reader): string => {
   return parts.filter((part) => part !== '').join('\n');
 };
 
-const section = (title: string, lines: readonly string[]): string => (lines.length === 0 ? '' : `${title}\n${lines.join('')}`);
+const section = (title: string, lines: readonly string[]): string =>
+  lines.length === 0 ? '' : `${title}\n${lines.join('')}`;
 
 const conditionText = (condition: Condition, terminal: Pick<Terminal, 'hasColor'>): string => {
   const subject = condition.subject === null ? '' : ` (${condition.subject})`;

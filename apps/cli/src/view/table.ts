@@ -27,13 +27,19 @@ export const table = <T>(columns: readonly Column<T>[], rows: readonly T[], read
     })
     .filter(({ cells }) => cells.some((cell) => cell !== ''));
   const fitting = [...filled];
-  const overflows = () => !reader.isWide && reader.columns !== null && fitting.reduce((sum, { width }) => sum + width + GAP, -GAP) > reader.columns;
+  const overflows = () =>
+    !reader.isWide &&
+    reader.columns !== null &&
+    fitting.reduce((sum, { width }) => sum + width + GAP, -GAP) > reader.columns;
   for (const one of [...filled].sort((a, b) => (b.column.extra ?? 0) - (a.column.extra ?? 0)))
     if (one.column.extra !== undefined && overflows()) fitting.splice(fitting.indexOf(one), 1);
   const line = (textOf: (one: (typeof filled)[number]) => string, row?: T) =>
     fitting
       .map((one, at) => {
-        const text = one.column.align === 'right' ? textOf(one).padStart(one.width) : textOf(one).padEnd(at === fitting.length - 1 ? 0 : one.width);
+        const text =
+          one.column.align === 'right'
+            ? textOf(one).padStart(one.width)
+            : textOf(one).padEnd(at === fitting.length - 1 ? 0 : one.width);
         const style = row === undefined ? null : (one.column.style?.(row) ?? null);
         return style === null ? text : paint(reader, style, text);
       })

@@ -16,7 +16,10 @@ export const createdTokenView = (created: CreateJoinTokenOutput, nowMs: number):
     ['token', created.plaintext],
     ['invitation', created.invitation],
   ]);
-  const bare = created.installCommand === null ? '' : `\nIf Quorate is not installed on the new host, run this instead:\n\n  ${created.installCommand}\n`;
+  const bare =
+    created.installCommand === null
+      ? ''
+      : `\nIf Quorate is not installed on the new host, run this instead:\n\n  ${created.installCommand}\n`;
   return `${facts}\nThe token is shown only once. On the new host, run:\n\n  ${created.joinCommand}\n${bare}`;
 };
 

@@ -30,7 +30,10 @@ export const upgradeView = (upgrade: UpgradeStatus | null): string => {
     ['upgrade', id],
     ['state', STATES[state]],
     ['status', now],
-    ...rounds.map((round, at) => [`round ${at + 1} of ${rounds.length}`, `${wordsOf(round)}: ${ROUND_STATES[round.state]}`] as const),
+    ...rounds.map(
+      (round, at) =>
+        [`round ${at + 1} of ${rounds.length}`, `${wordsOf(round)}: ${ROUND_STATES[round.state]}`] as const,
+    ),
     ['backup', snapshot],
     ['started', `${formatTime(startedAt)} by ${startedBy}`],
     ['finished', endedAt === null ? null : formatTime(endedAt)],
@@ -52,11 +55,17 @@ type Planned = UpgradePlan['replicas'][number];
 const replicaColumns = [
   { title: 'REPLICA', cell: ({ name, isLeader }: Planned) => `${name}${isLeader ? ' (leader)' : ''}` },
   { title: 'QUORATE', cell: ({ programs }: Planned) => programs?.quorate.running ?? '?' },
-  { title: 'AVAILABLE', cell: ({ programs }: Planned) => (programs === null ? '?' : (programs.quorate.onDisk ?? programs.quorate.running)) },
+  {
+    title: 'AVAILABLE',
+    cell: ({ programs }: Planned) => (programs === null ? '?' : (programs.quorate.onDisk ?? programs.quorate.running)),
+  },
   { title: 'ETCD', cell: ({ programs }: Planned) => programs?.etcd.running ?? '?' },
   {
     title: 'AVAILABLE',
-    cell: ({ programs }: Planned) => programs?.etcd.found.flatMap(({ version, file }) => (version === null ? [] : [`${version} (${file})`])).join(', ') ?? '?',
+    cell: ({ programs }: Planned) =>
+      programs?.etcd.found
+        .flatMap(({ version, file }) => (version === null ? [] : [`${version} (${file})`]))
+        .join(', ') ?? '?',
   },
 ];
 const gateColumns = [

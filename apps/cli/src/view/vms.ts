@@ -31,7 +31,8 @@ const stateOf = ({ state, task }: Vm): string => {
   return activity === state ? state : `${state} (${activity})`;
 };
 
-const listOf = (values: readonly (string | null)[]): string => [...new Set(values)].filter((value) => value !== null).join(',') || '-';
+const listOf = (values: readonly (string | null)[]): string =>
+  [...new Set(values)].filter((value) => value !== null).join(',') || '-';
 
 export const vmsView = ({ vms, nextCursor }: ListVmsOutput, reader: Reader): string => {
   if (vms.length === 0) return 'No VMs found. To create a test VM, run "quorate vm create first --image tiny".\n';
@@ -42,7 +43,12 @@ export const vmsView = ({ vms, nextCursor }: ListVmsOutput, reader: Reader): str
       { title: 'NODE', cell: ({ node }) => node },
       { title: 'CPUS', cell: ({ cpus }) => String(cpus), align: 'right', extra: 2 },
       { title: 'MEMORY', cell: ({ memoryBytes }) => bytes(memoryBytes), align: 'right' },
-      { title: 'DISK', cell: ({ disks }) => bytes(disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)), align: 'right', extra: 1 },
+      {
+        title: 'DISK',
+        cell: ({ disks }) => bytes(disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)),
+        align: 'right',
+        extra: 1,
+      },
       { title: 'ADDRESS', cell: ({ nics }) => nics.flatMap(({ address }) => address ?? []).join(' ') || '-' },
       { title: 'HA', cell: ({ ha }) => (ha ? 'yes' : 'no'), extra: 3 },
       { title: 'IMAGE', cell: ({ disks, iso }) => listOf([...disks.map(({ image }) => image), iso]), isWideOnly: true },
@@ -58,7 +64,8 @@ export const vmsView = ({ vms, nextCursor }: ListVmsOutput, reader: Reader): str
 };
 
 export const vmSnapshotsView = ({ name: vm, snapshots }: Vm, terminal: Reader & Pick<Terminal, 'now'>): string => {
-  if (snapshots.length === 0) return `VM ${vm} has no snapshots. To create a snapshot, run "quorate vm snapshot create ${vm}".\n`;
+  if (snapshots.length === 0)
+    return `VM ${vm} has no snapshots. To create a snapshot, run "quorate vm snapshot create ${vm}".\n`;
   return table<Vm['snapshots'][number]>(
     [
       { title: 'NAME', cell: ({ name }) => name },
@@ -75,7 +82,9 @@ const nicLine = ({ network, mac, address, forwards }: Vm['nics'][number]): strin
     `network ${network}`,
     address ?? 'IP address not managed by Quorate',
     `MAC ${mac}`,
-    ...forwards.map(({ protocol, hostPort, guestPort }) => `node port ${hostPort}/${protocol} → guest port ${guestPort}`),
+    ...forwards.map(
+      ({ protocol, hostPort, guestPort }) => `node port ${hostPort}/${protocol} → guest port ${guestPort}`,
+    ),
   ].join(', ');
 
 const diskLine = ({ sizeBytes, pool, volume, image }: Vm['disks'][number]): string =>
@@ -90,7 +99,10 @@ export const vmView = (vm: Vm, nowMs: number): string =>
     ['State', stateLine(vm, nowMs)],
     ['Pending changes', vm.isRestartNeeded ? `yes (to apply them, run "quorate vm reboot ${vm.name}")` : null],
     ['Current job', vm.task && `${vm.task.kind} ${vm.task.jobId}`],
-    ['Last error', vm.failure && `${vm.failure.code}: ${vm.failure.message} (${vm.failure.kind} job ${vm.failure.jobId})`],
+    [
+      'Last error',
+      vm.failure && `${vm.failure.code}: ${vm.failure.message} (${vm.failure.kind} job ${vm.failure.jobId})`,
+    ],
     ['To fix', vm.failure?.hint ?? null],
     ['Node', `${vm.node}${vm.pid === null ? '' : ` (QEMU PID ${vm.pid})`}`],
     ['High availability', vm.ha ? 'enabled' : 'disabled'],
@@ -99,7 +111,10 @@ export const vmView = (vm: Vm, nowMs: number): string =>
     ...vm.disks.map((disk, at) => [`Disk ${at}`, diskLine(disk)] as const),
     ['ISO image', vm.iso],
     ...vm.nics.map((nic, at) => [`NIC ${at}`, nicLine(nic)] as const),
-    ...vm.snapshots.map(({ name, createdAt, hasMemory }) => ['Snapshot', `${name}, ${ago(createdAt, nowMs)}${hasMemory ? ', includes memory' : ''}`] as const),
+    ...vm.snapshots.map(
+      ({ name, createdAt, hasMemory }) =>
+        ['Snapshot', `${name}, ${ago(createdAt, nowMs)}${hasMemory ? ', includes memory' : ''}`] as const,
+    ),
     ['Start order', String(vm.startOrder)],
     ['Created', `${ago(vm.createdAt, nowMs)} by ${vm.createdBy}`],
   ]);

@@ -46,7 +46,9 @@ describe('a table', () => {
       { title: 'EMPTY', cell: () => '' },
       { title: 'N', cell: (row: { name: string }) => String(row.name.length), align: 'right' as const },
     ];
-    expect(table(columns, [{ name: 'a' }, { name: 'longer name' }])).toBe('NAME          N\na             1\nlonger name  11\n');
+    expect(table(columns, [{ name: 'a' }, { name: 'longer name' }])).toBe(
+      'NAME          N\na             1\nlonger name  11\n',
+    );
   });
 
   it('keeps control characters and tricks of direction out', () => {

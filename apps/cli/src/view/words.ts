@@ -46,7 +46,11 @@ export const until = (iso: string, nowMs: number): string => {
 /** Formats a time in the local time zone, with its distance from now: "2026-01-02 04:04:05 GMT+1 (10 s ago)". */
 export const moment = (iso: string, nowMs: number, zone?: string): string => {
   const distance = Date.parse(iso) > nowMs ? until(iso, nowMs) : ago(iso, nowMs);
-  const formatter = new Intl.DateTimeFormat('sv-SE', { dateStyle: 'short', timeStyle: 'long', ...(zone === undefined ? {} : { timeZone: zone }) });
+  const formatter = new Intl.DateTimeFormat('sv-SE', {
+    dateStyle: 'short',
+    timeStyle: 'long',
+    ...(zone === undefined ? {} : { timeZone: zone }),
+  });
   const time = isUtc(formatter.resolvedOptions().timeZone) ? formatTime(iso) : formatter.format(Date.parse(iso));
   return `${time} (${distance})`;
 };

@@ -8,8 +8,26 @@ it('workers are told apart by where they run, and none is explained', () => {
   expect(
     workersView(
       [
-        { id: 'n1-aaaa0000', name: 'n1', type: 'replica', startedAt, leaseSeconds: null, running: 12, kinds: [], commands: [] },
-        { id: 'x-bbbb0000', name: 'reports', type: 'external', startedAt, leaseSeconds: 30, running: 0, kinds: ['report.make'], commands: null },
+        {
+          id: 'n1-aaaa0000',
+          name: 'n1',
+          type: 'replica',
+          startedAt,
+          leaseSeconds: null,
+          running: 12,
+          kinds: [],
+          commands: [],
+        },
+        {
+          id: 'x-bbbb0000',
+          name: 'reports',
+          type: 'external',
+          startedAt,
+          leaseSeconds: 30,
+          running: 0,
+          kinds: ['report.make'],
+          commands: null,
+        },
       ],
       nowMs,
     ),

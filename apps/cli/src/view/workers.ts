@@ -11,7 +11,11 @@ export const workersView = (workers: readonly Worker[], nowMs: number): string =
           { title: 'NAME', cell: ({ name }) => name },
           { title: 'TYPE', cell: ({ type }) => type },
           { title: 'RUNNING', cell: ({ running }) => String(running), align: 'right' },
-          { title: 'LEASE', cell: ({ leaseSeconds }) => (leaseSeconds === null ? '' : `${leaseSeconds} s`), align: 'right' },
+          {
+            title: 'LEASE',
+            cell: ({ leaseSeconds }) => (leaseSeconds === null ? '' : `${leaseSeconds} s`),
+            align: 'right',
+          },
           { title: 'JOB KINDS', cell: ({ type, kinds }) => (type === 'replica' ? 'built-in kinds' : kinds.join(', ')) },
           { title: 'STARTED', cell: ({ startedAt }) => ago(startedAt, nowMs) },
           { title: 'ID', cell: ({ id }) => id },

@@ -1,7 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { readEnvironment } from '@quorate/kit/environment';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { publicRows, renderAccessMatrix, replicaRows } from './access-matrix';
 import type { TcpServer } from './http/tcp-server';
 import { idleReplicaServer } from './testing/idle-replica-server';
@@ -27,12 +27,18 @@ describe('who may ask what', () => {
   });
 
   it('is told by no page while a route does not say it', () => {
-    expect(() => publicRows([...served.routes, { method: 'GET', url: '/v1/secrets' }])).toThrow('the route GET /v1/secrets has no access rule');
-    expect(() => replicaRows([...replica.routes, { method: 'POST', url: '/v1/replica/new' }])).toThrow('has no access rule');
+    expect(() => publicRows([...served.routes, { method: 'GET', url: '/v1/secrets' }])).toThrow(
+      'the route GET /v1/secrets has no access rule',
+    );
+    expect(() => replicaRows([...replica.routes, { method: 'POST', url: '/v1/replica/new' }])).toThrow(
+      'has no access rule',
+    );
   });
 
   it('gives a former member nothing but its own join, its generation and the way back', () => {
-    const rules = replicaRows(replica.routes).filter(({ rule }) => rule === 'former too' || rule === 'own join' || rule === 'joiner');
+    const rules = replicaRows(replica.routes).filter(
+      ({ rule }) => rule === 'former too' || rule === 'own join' || rule === 'joiner',
+    );
     expect(rules.map(({ route }) => route).sort()).toEqual([
       'GET /v1/replica/generation',
       'POST /v1/cluster/join/{id}/progress',

@@ -3,6 +3,7 @@
  * really registered and the declarations that they go by; a route that none of them explains makes no page.
  */
 import type { AccessRule, Scope } from '@quorate/core/access/role';
+import { CONSOLE_SOCKET_PATH } from '../modules/compute/consoles/router';
 import { HEALTH_ROUTES } from './health-routes';
 import type { Route } from './http/tcp-server';
 import { REPLICA_RULES, type ReplicaRule } from './replica-access';
@@ -12,7 +13,6 @@ import { METRICS_PATH } from './rest/metrics-exposition';
 import { OPENAPI_PATH } from './rest/openapi';
 import { declaredProcedures, type RestOperation, restOperations } from './rest/operations';
 import { SNAPSHOT_FILE_PATH, SNAPSHOT_MANIFEST_PATH } from './rest/snapshot-files';
-import { CONSOLE_SOCKET_PATH } from '../modules/compute/consoles/router';
 
 /** What answers in another form than a procedure's, and the procedure that says who may have it. */
 const ASKS_FIRST: Readonly<Record<string, string>> = {
@@ -40,7 +40,9 @@ export type PublicRow = {
 /** A row for each route of the public listener. Throws for one that nothing explains. */
 export const publicRows = (routes: readonly Route[]): readonly PublicRow[] => {
   const operations = restOperations();
-  const named = [...new Set(routes.filter((route) => !followsFromGet(route) && !route.url.startsWith('/trpc')).map(nameOf))];
+  const named = [
+    ...new Set(routes.filter((route) => !followsFromGet(route) && !route.url.startsWith('/trpc')).map(nameOf)),
+  ];
   return named.map((route) => {
     const operation = operations.find(({ rest }) => `${rest.method} ${rest.path}` === route) ?? null;
     const asked = operation ?? operations.find(({ procedure }) => procedure === ASKS_FIRST[route]);
@@ -64,13 +66,17 @@ export const replicaRows = (routes: readonly Route[]): readonly ReplicaRow[] =>
 const nameOf = ({ method, url }: Route): string => `${method} ${url.replaceAll(/:(\w+)/g, '{$1}')}`;
 
 /** The whole page. */
-export const renderAccessMatrix = (routes: { readonly public: readonly Route[]; readonly replica: readonly Route[] }): string =>
+export const renderAccessMatrix = (routes: {
+  readonly public: readonly Route[];
+  readonly replica: readonly Route[];
+}): string =>
   [
     INTRODUCTION,
     '| Endpoint | Anonymous | Viewer | Operator | Admin | Scope |',
     '|---|---|---|---|---|---|',
     ...publicRows(routes.public).map(
-      ({ route, access, scope }) => `| \`${route}\` | ${marksOf(access).join(' | ')} | ${scope === null ? '' : `\`${scope}\``} |`,
+      ({ route, access, scope }) =>
+        `| \`${route}\` | ${marksOf(access).join(' | ')} | ${scope === null ? '' : `\`${scope}\``} |`,
     ),
     '',
     REPLICAS,
@@ -151,4 +157,5 @@ root can use it. These operations are available only on the admin socket: ${loca
 
 /** HEAD anywhere, and OPTIONS at a health route, answer as GET does. */
 const followsFromGet = ({ method, url }: Route): boolean =>
-  method === 'HEAD' || (method === 'OPTIONS' && HEALTH_ROUTES.some(({ path }) => path.replace('{code}', ':code') === url));
+  method === 'HEAD' ||
+  (method === 'OPTIONS' && HEALTH_ROUTES.some(({ path }) => path.replace('{code}', ':code') === url));

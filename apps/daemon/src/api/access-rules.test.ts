@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { declaredProcedures } from './rest/operations';
-import { actor } from './testing/fake-access';
 import { restTags } from '../platform/rpc/init';
 import { refusalOf } from '../platform/rpc/procedures';
+import { declaredProcedures } from './rest/operations';
+import { actor } from './testing/fake-access';
 
 /** What strangers may call: they sign in with it, and each asks for a secret of its own; or they learn that the CA they pin is gone. */
 const OPEN = [
@@ -38,16 +38,25 @@ describe('the declarations of all procedures', () => {
   });
 
   it('let nobody below an operator change anything but what is their own', () => {
-    const weak = all.filter(({ type, meta }) => type === 'mutation' && (meta.access === 'viewer' || meta.access === 'self'));
-    expect(weak.map(({ procedure }) => procedure).filter((name) => !OWN.test(name) && !BY_VIEWERS.includes(name))).toEqual([]);
+    const weak = all.filter(
+      ({ type, meta }) => type === 'mutation' && (meta.access === 'viewer' || meta.access === 'self'),
+    );
+    expect(
+      weak.map(({ procedure }) => procedure).filter((name) => !OWN.test(name) && !BY_VIEWERS.includes(name)),
+    ).toEqual([]);
   });
 
   it('take the cookie of a session only for what renews or ends that session', () => {
-    expect(all.filter(({ meta }) => meta.acceptsCookie === true).map(({ procedure }) => procedure)).toEqual(['session.refresh', 'session.end']);
+    expect(all.filter(({ meta }) => meta.acceptsCookie === true).map(({ procedure }) => procedure)).toEqual([
+      'session.refresh',
+      'session.end',
+    ]);
   });
 
   it('keep the first administrator for the admin socket, and serve everything else over REST', () => {
-    expect(all.filter(({ meta }) => meta.rest === undefined).map(({ procedure, meta }) => [procedure, meta.localOnly])).toEqual([['access.init', true]]);
+    expect(
+      all.filter(({ meta }) => meta.rest === undefined).map(({ procedure, meta }) => [procedure, meta.localOnly]),
+    ).toEqual([['access.init', true]]);
   });
 
   it('never keep an answer for a repeat that hands out a session', () => {
@@ -62,7 +71,10 @@ describe('the declarations of all procedures', () => {
   });
 
   it('need a scope of an API token for every noun, and none for the own session and account', () => {
-    expect(Object.entries(restTags).flatMap(([tag, scope]) => (scope === null ? [tag] : []))).toEqual(['session', 'account']);
+    expect(Object.entries(restTags).flatMap(([tag, scope]) => (scope === null ? [tag] : []))).toEqual([
+      'session',
+      'account',
+    ]);
   });
 });
 
@@ -80,8 +92,14 @@ describe('a known caller', () => {
 
   it('is told which role or scope is missing', () => {
     const rest = { method: 'POST', path: '/v1/x', status: 200, summary: '', tag: 'cluster' } as const;
-    expect(refusalOf(actor({ role: 'viewer' }), { access: 'operator', rest })?.data).toEqual({ neededRole: 'operator', role: 'viewer' });
-    expect(refusalOf(actor({ scopes: ['events'] }), { access: 'viewer', rest })?.data).toEqual({ neededScope: 'cluster', scopes: ['events'] });
+    expect(refusalOf(actor({ role: 'viewer' }), { access: 'operator', rest })?.data).toEqual({
+      neededRole: 'operator',
+      role: 'viewer',
+    });
+    expect(refusalOf(actor({ scopes: ['events'] }), { access: 'viewer', rest })?.data).toEqual({
+      neededScope: 'cluster',
+      scopes: ['events'],
+    });
     expect(refusalOf(actor({ scopes: ['settings'] }), { access: 'viewer', rest, scope: 'settings' })).toBeNull();
   });
 

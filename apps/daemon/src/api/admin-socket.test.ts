@@ -2,11 +2,11 @@ import { mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import net from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { requestJson } from '@quorate/kit/http-json';
 import { silentLogger } from '@quorate/kit/logger';
-import { type AdminSocket, createAdminSocket } from './admin-socket';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { ApiServices } from '../platform/rpc/services';
+import { type AdminSocket, createAdminSocket } from './admin-socket';
 import type { LocalState } from './ports';
 import { type FakeServices, fakeServices, member } from './testing/fake-services';
 
@@ -24,7 +24,14 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-const state: LocalState = { pid: 1, stage: 'joining', memberName: 'n1', dataDir: '/data', log: ['reserved'], error: null };
+const state: LocalState = {
+  pid: 1,
+  stage: 'joining',
+  memberName: 'n1',
+  dataDir: '/data',
+  log: ['reserved'],
+  error: null,
+};
 const create = async (services: () => ApiServices | null = () => fake): Promise<AdminSocket> => {
   const local = {
     restart: () => {
@@ -55,14 +62,22 @@ describe('the admin socket', () => {
     const { id } = member('n2');
     const answer = await call(socketPath, 'POST', '/trpc/cluster.removeMember', { id });
     expect(answer).toMatchObject({ status: 200, json: { result: { data: { removedId: id } } } });
-    expect(fake.calls[0]?.args[1]).toMatchObject({ kind: 'admin-socket', name: 'local administrator', from: 'admin-socket', role: 'admin' });
+    expect(fake.calls[0]?.args[1]).toMatchObject({
+      kind: 'admin-socket',
+      name: 'local administrator',
+      from: 'admin-socket',
+      role: 'admin',
+    });
   });
 
   it('tells the state of this host also while nothing is served', async () => {
     const socketPath = path.join(directory, 'admin.sock');
     await (await create(() => null)).listen(socketPath);
     expect((await call(socketPath, 'GET', '/local/state')).json).toEqual(state);
-    expect(await call(socketPath, 'GET', '/trpc/cluster.status')).toMatchObject({ status: 503, json: { error: { data: { problem: { code: 'STARTING' } } } } });
+    expect(await call(socketPath, 'GET', '/trpc/cluster.status')).toMatchObject({
+      status: 503,
+      json: { error: { data: { problem: { code: 'STARTING' } } } },
+    });
   });
 
   it('restarts the replica after it has answered', async () => {
@@ -87,7 +102,10 @@ describe('the admin socket', () => {
   it('leaves a socket alone that somebody answers', async () => {
     const socketPath = path.join(directory, 'admin.sock');
     await (await create()).listen(socketPath);
-    await expect((await create()).listen(socketPath)).rejects.toMatchObject({ code: 'LISTEN_FAILED', message: expect.stringContaining('another daemon') });
+    await expect((await create()).listen(socketPath)).rejects.toMatchObject({
+      code: 'LISTEN_FAILED',
+      message: expect.stringContaining('another daemon'),
+    });
     expect((await call(socketPath, 'GET', '/local/state')).status).toBe(200);
   });
 

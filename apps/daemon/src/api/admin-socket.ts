@@ -11,18 +11,18 @@ import net from 'node:net';
 import path from 'node:path';
 import { FindReplicasInputSchema } from '@quorate/core/cluster/whereabouts';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { FastifyInstance, FastifyRequest } from 'fastify';
 import type { Logger } from '@quorate/kit/logger';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { LOCAL_ADMINISTRATOR } from '../platform/rpc/actor';
+import type { ApiContext, SessionCookie } from '../platform/rpc/init';
+import type { ApiServices } from '../platform/rpc/services';
 import { createApp } from './http/app';
 import { requestSignal } from './http/request-signal';
 import { idempotencyKeyOf, registerTrpc } from './http/trpc-plugin';
+import type { LocalPort } from './ports';
 import { registerAuditExport } from './rest/audit-export';
 import { registerConsoleSocket } from './rest/console-socket';
 import { registerSnapshotFiles } from './rest/snapshot-files';
-import type { ApiServices } from '../platform/rpc/services';
-import type { LocalPort } from './ports';
-import type { ApiContext, SessionCookie } from '../platform/rpc/init';
 
 /** Whoever may write to this file is known by that. */
 const NO_COOKIE: SessionCookie = { actor: () => null, set: () => undefined, clear: () => undefined };
@@ -75,7 +75,10 @@ export const createAdminSocket = async (deps: AdminSocketDeps): Promise<AdminSoc
   });
   app.fastify.post('/local/addresses', async (request, reply) => {
     const port = deps.local.addresses?.() ?? null;
-    if (port === null) throw new AppError('STARTING', { message: 'this replica is still starting and has not opened its listeners yet' });
+    if (port === null)
+      throw new AppError('STARTING', {
+        message: 'this replica is still starting and has not opened its listeners yet',
+      });
     const { replicas } = FindReplicasInputSchema.parse(request.body);
     return reply.send({ replicas: await port.find(replicas, requestSignal(reply)) });
   });
@@ -99,7 +102,9 @@ const listenAt = async (fastify: FastifyInstance, socketPath: string): Promise<v
   const failed = (message: string, options: { cause?: unknown; hint?: string } = {}) =>
     new AppError('LISTEN_FAILED', { message, data: { path: socketPath }, ...options });
   if (await isAnswered(socketPath))
-    throw failed(`another daemon is already listening on ${socketPath}`, { hint: 'Stop the other daemon, or change listeners.admin_socket.path.' });
+    throw failed(`another daemon is already listening on ${socketPath}`, {
+      hint: 'Stop the other daemon, or change listeners.admin_socket.path.',
+    });
   const directory = path.dirname(socketPath);
   let nursery: string | null = null;
   try {

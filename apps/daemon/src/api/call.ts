@@ -1,10 +1,10 @@
 import { AppError } from '@quorate/core/errors/app-error';
+import { lazy } from '@quorate/kit/lazy';
 import { callTRPCProcedure } from '@trpc/server';
 import type { FastifyReply } from 'fastify';
-import { lazy } from '@quorate/kit/lazy';
+import type { ApiContext } from '../platform/rpc/init';
 import { requestSignal } from './http/request-signal';
 import { declaredProcedures } from './rest/operations';
-import type { ApiContext } from '../platform/rpc/init';
 import { appRouter } from './router';
 
 type Call = { readonly path: string; readonly ctx: ApiContext; readonly getRawInput: () => Promise<unknown> };

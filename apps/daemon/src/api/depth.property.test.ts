@@ -4,18 +4,18 @@ import http from 'node:http';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { DEPTH_MAX, isTooDeep } from '@quorate/core/api/depth';
+import { silentLogger } from '@quorate/kit/logger';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { readYaml } from '../config/yaml-source';
-import { silentLogger } from '@quorate/kit/logger';
+import { formProblemOf } from '../main/records';
 import { describeRecord } from '../modules/backup/browse/describe-record';
 import { keys } from '../platform/store/keys';
 import { createCodec } from '../platform/store/records';
 import { type AdminSocket, createAdminSocket } from './admin-socket';
 import { fakeServices } from './testing/fake-services';
 import { asAdmin, type ServedPublic, servePublic } from './testing/serve-public';
-import { formProblemOf } from '../main/records';
 
 const fake = fakeServices();
 let served: ServedPublic;
@@ -25,7 +25,11 @@ beforeAll(async () => {
   dir = await mkdtemp(path.join(tmpdir(), 'depth-'));
   served = await servePublic({ fake });
   const state = { pid: 1, stage: 'serving' as const, memberName: 'n1', dataDir: '/data', log: [], error: null };
-  socket = await createAdminSocket({ services: () => fake, local: { restart: () => undefined, state: () => state }, logger: silentLogger });
+  socket = await createAdminSocket({
+    services: () => fake,
+    local: { restart: () => undefined, state: () => state },
+    logger: silentLogger,
+  });
   await socket.listen(path.join(dir, 's'));
 });
 afterAll(async () => {
@@ -37,8 +41,14 @@ afterAll(async () => {
 /** JSON of any form, so many levels deep. */
 const nested = fc
   .tuple(
-    fc.oneof(fc.integer({ min: 1, max: 2 * DEPTH_MAX }), fc.constantFrom(DEPTH_MAX - 3, DEPTH_MAX - 2, DEPTH_MAX - 1, DEPTH_MAX, DEPTH_MAX + 1, 2_120)),
-    fc.array(fc.constantFrom(['[', ']'], ['{"a":', '}'], ['[1,{"b":[]},', ',"x"]'], ['{"b":{},"a":', '}']), { minLength: 1, maxLength: 5 }),
+    fc.oneof(
+      fc.integer({ min: 1, max: 2 * DEPTH_MAX }),
+      fc.constantFrom(DEPTH_MAX - 3, DEPTH_MAX - 2, DEPTH_MAX - 1, DEPTH_MAX, DEPTH_MAX + 1, 2_120),
+    ),
+    fc.array(fc.constantFrom(['[', ']'], ['{"a":', '}'], ['[1,{"b":[]},', ',"x"]'], ['{"b":{},"a":', '}']), {
+      minLength: 1,
+      maxLength: 5,
+    }),
   )
   .map(([depth, forms]) => {
     const around = Array.from({ length: depth - 1 }, (_, at) => forms[at % forms.length] ?? ['[', ']']);
@@ -84,8 +94,14 @@ const BOUNDARIES: Readonly<Record<string, readonly [around: number, (text: strin
   'a job over REST': [2, (text) => send('POST', '/v1/jobs', job(text))],
   'many jobs over REST': [4, (text) => send('POST', '/v1/jobs/bulk', `{"jobs":[${job(text)}]}`)],
   'a job over tRPC': [2, (text) => send('POST', '/trpc/jobs.enqueue', job(text))],
-  'a job in a batch': [2, (text) => send('POST', '/trpc/jobs.enqueue,jobs.enqueue?batch=1', `{"0":{"kind":"a"},"1":${job(text)}}`)],
-  'the input of a query': [1, (text) => send('GET', `/trpc/jobs.list?input=${encodeURIComponent(`{"x":${shortened(text)}}`)}`)],
+  'a job in a batch': [
+    2,
+    (text) => send('POST', '/trpc/jobs.enqueue,jobs.enqueue?batch=1', `{"0":{"kind":"a"},"1":${job(text)}}`),
+  ],
+  'the input of a query': [
+    1,
+    (text) => send('GET', `/trpc/jobs.list?input=${encodeURIComponent(`{"x":${shortened(text)}}`)}`),
+  ],
   'a schedule': [3, (text) => send('PUT', '/v1/schedules/nightly', `{"timing":{"every":"1h"},"job":${job(text)}}`)],
   'the result of a worker': [1, (text) => send('POST', `${attempt}/complete`, `{"fence":"1","result":${text}}`)],
   'the progress of a worker': [1, (text) => send('POST', `${attempt}/progress`, `{"fence":"1","message":${text}}`)],
@@ -97,20 +113,29 @@ const BOUNDARIES: Readonly<Record<string, readonly [around: number, (text: strin
 const rulesOf = (yaml: string): string[] => readYaml(yaml, 'f').problems.map(({ rule }) => rule);
 
 describe('what lies deeper than every reader can follow', () => {
-  it.each(Object.entries(BOUNDARIES))('is refused in %s, and nothing else is for its depth', async (_name, [around, ask]) => {
-    await fc.assert(
-      fc.asyncProperty(nested, async ({ text, levels }) => {
-        const answer = await ask(text);
-        expect(answer.text.includes('INPUT_TOO_DEEP')).toBe(around + levels > DEPTH_MAX);
-        expect(answer.text).not.toContain('call stack');
-      }),
-      { numRuns: 25 },
-    );
-  });
+  it.each(Object.entries(BOUNDARIES))(
+    'is refused in %s, and nothing else is for its depth',
+    async (_name, [around, ask]) => {
+      await fc.assert(
+        fc.asyncProperty(nested, async ({ text, levels }) => {
+          const answer = await ask(text);
+          expect(answer.text.includes('INPUT_TOO_DEEP')).toBe(around + levels > DEPTH_MAX);
+          expect(answer.text).not.toContain('call stack');
+        }),
+        { numRuns: 25 },
+      );
+    },
+  );
 
   it('is no record, no configuration, and hidden in a snapshot', () => {
     const codec = createCodec(z.object({ v: z.literal(1), any: z.json() }));
-    const kv = (key: string, text: string) => ({ key, value: Buffer.from(text), createRevision: 1n, modRevision: 1n, lease: 0n });
+    const kv = (key: string, text: string) => ({
+      key,
+      value: Buffer.from(text),
+      createRevision: 1n,
+      modRevision: 1n,
+      lease: 0n,
+    });
     fc.assert(
       fc.property(nested, ({ text, levels }) => {
         const isDeep = levels + 1 > DEPTH_MAX;
@@ -118,16 +143,24 @@ describe('what lies deeper than every reader can follow', () => {
         const read = () => codec.decode(kv('/k', `{"v":1,"any":${text}}`));
         if (isDeep) expect(read).toThrow(expect.objectContaining({ code: 'RECORD_UNREADABLE' }));
         else expect(read).not.toThrow();
-        if (levels < 3 * DEPTH_MAX) expect(rulesOf(`{"etcd":${text}}`)).toEqual(isDeep ? [expect.stringContaining('levels deep')] : []);
+        if (levels < 3 * DEPTH_MAX)
+          expect(rulesOf(`{"etcd":${text}}`)).toEqual(isDeep ? [expect.stringContaining('levels deep')] : []);
         const record = `{"v":1,"kind":"a","queue":"q","payload":${text.startsWith('{') ? text : `{"a":${text}}`}}`;
-        const { form } = describeRecord(kv(keys.jobs.quarantined('job00000001'), record), { secrets: false }, formProblemOf);
+        const { form } = describeRecord(
+          kv(keys.jobs.quarantined('job00000001'), record),
+          { secrets: false },
+          formProblemOf,
+        );
         expect(form).toBe(isTooDeep(JSON.parse(record)) ? 'hidden' : 'json');
       }),
       { numRuns: 100 },
     );
   });
 
-  it.each(['[', '- ', '{a: '])('is refused in a configuration before a document is made of it, whose other faults are not found then: %s', (level) => {
-    expect(rulesOf(`${level.repeat(3 * DEPTH_MAX)}"open`)).toEqual([expect.stringContaining('levels deep')]);
-  });
+  it.each(['[', '- ', '{a: '])(
+    'is refused in a configuration before a document is made of it, whose other faults are not found then: %s',
+    (level) => {
+      expect(rulesOf(`${level.repeat(3 * DEPTH_MAX)}"open`)).toEqual([expect.stringContaining('levels deep')]);
+    },
+  );
 });

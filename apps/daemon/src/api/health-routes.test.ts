@@ -12,13 +12,18 @@ beforeAll(async () => {
 });
 afterAll(() => served.close());
 
-const statusOf = async (path: string, method = 'GET'): Promise<number> => (await fetch(served.url + path, { method })).status;
+const statusOf = async (path: string, method = 'GET'): Promise<number> =>
+  (await fetch(served.url + path, { method })).status;
 const good = { ready: true, reason: null, isLeader: true, hasQuorum: true };
 
 describe('health routes', () => {
   it.each([
     ['a serving leader', good, { ready: 200, leader: 200, leaderChosen: 200, quorum: 200, raft: 200 }],
-    ['a serving follower', { ...good, isLeader: false }, { ready: 200, leader: 404, leaderChosen: 503, quorum: 200, raft: 200 }],
+    [
+      'a serving follower',
+      { ...good, isLeader: false },
+      { ready: 200, leader: 404, leaderChosen: 503, quorum: 200, raft: 200 },
+    ],
     [
       'a voter without quorum',
       { ready: false, reason: 'no quorum', isLeader: false, hasQuorum: false },
@@ -29,7 +34,11 @@ describe('health routes', () => {
       { ready: false, reason: 'still a learner', isLeader: false, hasQuorum: true },
       { ready: 503, leader: 404, leaderChosen: 503, quorum: 200, raft: 500 },
     ],
-    ['a leader that stops', { ...good, ready: false, reason: 'stopping' }, { ready: 503, leader: 404, leaderChosen: 503, quorum: 200, raft: 500 }],
+    [
+      'a leader that stops',
+      { ...good, ready: false, reason: 'stopping' },
+      { ready: 503, leader: 404, leaderChosen: 503, quorum: 200, raft: 500 },
+    ],
   ])('tell the truth about %s', async (_name, health, expected) => {
     fake.setHealth(health);
     expect(await statusOf('/healthz')).toBe(200);
@@ -55,14 +64,20 @@ describe('health routes', () => {
     fake.setHealth(new Error('etcd does not answer'));
     expect(await statusOf('/readyz')).toBe(503);
     expect(await statusOf('/api/leader-check')).toBe(404);
-    expect(await (await fetch(`${served.url}/readyz`)).json()).toEqual({ status: 'fail', reason: 'etcd does not answer' });
+    expect(await (await fetch(`${served.url}/readyz`)).json()).toEqual({
+      status: 'fail',
+      reason: 'etcd does not answer',
+    });
   });
 
-  it.each(['200', '399', '600', '4x4', '0404', '-1', '503.5', '%20'])('refuse the code %s, on the leader too', async (code) => {
-    fake.setHealth(good);
-    expect(await statusOf(`/api/leader-check/${code}`)).toBe(400);
-    expect(await statusOf(`/v1/health/leader/${code}`)).toBe(400);
-  });
+  it.each(['200', '399', '600', '4x4', '0404', '-1', '503.5', '%20'])(
+    'refuse the code %s, on the leader too',
+    async (code) => {
+      fake.setHealth(good);
+      expect(await statusOf(`/api/leader-check/${code}`)).toBe(400);
+      expect(await statusOf(`/v1/health/leader/${code}`)).toBe(400);
+    },
+  );
 
   it.each([
     ['OPTIONS /api/leader-check HTTP/1.0', 200],
@@ -89,7 +104,9 @@ describe('health routes', () => {
     const other = await servePublic({ fake: fakeServices({ health: { check } }) });
     try {
       const statuses: number[] = [];
-      const all = Array.from({ length: 3 * CHECKS_AT_ONCE }, async () => statuses.push((await fetch(`${other.url}/api/leader-check`)).status));
+      const all = Array.from({ length: 3 * CHECKS_AT_ONCE }, async () =>
+        statuses.push((await fetch(`${other.url}/api/leader-check`)).status),
+      );
       await expect.poll(() => started).toBe(CHECKS_AT_ONCE);
       await fetch(`${other.url}/healthz`);
       expect([started, statuses]).toEqual([CHECKS_AT_ONCE, []]);

@@ -4,9 +4,9 @@
  * remembered, so that at most one replica says it leads.
  */
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
+import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import type { Health } from '../modules/cluster/health/check-health';
 import type { ApiServices } from '../platform/rpc/services';
 
@@ -32,11 +32,21 @@ type HealthRoute = {
 
 /** The reason of a replica that is ready can only be that it is slow. */
 const slownessOf = (health: Health): string | null => (health.ready ? health.reason : null);
-const judgeReady = (health: Health): Verdict => ({ ok: health.ready, reason: health.ready ? health.reason : (health.reason ?? 'not ready') });
-const judgeQuorum = (health: Health): Verdict => ({ ok: health.hasQuorum, reason: health.hasQuorum ? slownessOf(health) : (health.reason ?? 'no quorum') });
+const judgeReady = (health: Health): Verdict => ({
+  ok: health.ready,
+  reason: health.ready ? health.reason : (health.reason ?? 'not ready'),
+});
+const judgeQuorum = (health: Health): Verdict => ({
+  ok: health.hasQuorum,
+  reason: health.hasQuorum ? slownessOf(health) : (health.reason ?? 'no quorum'),
+});
 /** A leader that cannot serve gets no traffic either. */
 const judgeLeader = (health: Health): Verdict => {
-  if (!health.isLeader) return { ok: false, reason: health.ready ? 'another replica is the leader' : (health.reason ?? 'this replica is not the leader') };
+  if (!health.isLeader)
+    return {
+      ok: false,
+      reason: health.ready ? 'another replica is the leader' : (health.reason ?? 'this replica is not the leader'),
+    };
   return judgeReady(health);
 };
 const badCode = { 400: 'The `code` parameter is not an integer from 400 to 599.' };
@@ -73,7 +83,11 @@ const CHECKED_ROUTES: readonly HealthRoute[] = [
     summary: 'Check whether this replica is the leader, with a custom failure status',
     badStatus: DEFAULT_NOT_LEADER,
     judge: judgeLeader,
-    responses: { 200: 'The check passed.', ...badCode, default: 'The replica is not the leader. The HTTP status is the value of `code`.' },
+    responses: {
+      200: 'The check passed.',
+      ...badCode,
+      default: 'The replica is not the leader. The HTTP status is the value of `code`.',
+    },
   },
   {
     id: 'health.active',
@@ -83,8 +97,15 @@ const CHECKED_ROUTES: readonly HealthRoute[] = [
     judge: (health) =>
       health.isActive === true
         ? judgeReady(health)
-        : { ok: false, reason: (health.ready ? null : health.reason) ?? 'this replica is not the active replica for the virtual IP' },
-    responses: { 200: 'The check passed. At most one replica returns this status.', 503: 'The replica is not active, or `virtual_ip` is not configured.' },
+        : {
+            ok: false,
+            reason:
+              (health.ready ? null : health.reason) ?? 'this replica is not the active replica for the virtual IP',
+          },
+    responses: {
+      200: 'The check passed. At most one replica returns this status.',
+      503: 'The replica is not active, or `virtual_ip` is not configured.',
+    },
   },
   {
     id: 'leaderCheck',
@@ -100,7 +121,11 @@ const CHECKED_ROUTES: readonly HealthRoute[] = [
     summary: 'Check whether this replica is the leader, with a custom failure status',
     badStatus: DEFAULT_NOT_LEADER,
     judge: judgeLeader,
-    responses: { 200: 'The check passed.', ...badCode, default: 'The replica is not the leader. The HTTP status is the value of `code`.' },
+    responses: {
+      200: 'The check passed.',
+      ...badCode,
+      default: 'The replica is not the leader. The HTTP status is the value of `code`.',
+    },
   },
   {
     id: 'raftHealth',
@@ -114,7 +139,12 @@ const CHECKED_ROUTES: readonly HealthRoute[] = [
 
 /** What the OpenAPI document tells of these routes. */
 export const HEALTH_ROUTES: readonly Pick<HealthRoute, 'id' | 'path' | 'summary' | 'responses'>[] = [
-  { id: 'healthz', path: '/healthz', summary: 'Check whether the daemon is alive', responses: { 200: 'The check passed.' } },
+  {
+    id: 'healthz',
+    path: '/healthz',
+    summary: 'Check whether the daemon is alive',
+    responses: { 200: 'The check passed.' },
+  },
   ...CHECKED_ROUTES,
 ];
 
@@ -124,11 +154,17 @@ export const registerHealthRoutes = (
   deps: { readonly health: () => ApiServices['health'] | null; readonly closing?: AbortSignal },
 ): void => {
   const shared = createSharedCheck(deps.health);
-  const check = async (): Promise<Health> => (deps.closing?.aborted ? { ...NOT_READY, reason: 'this replica is stopping' } : shared());
+  const check = async (): Promise<Health> =>
+    deps.closing?.aborted ? { ...NOT_READY, reason: 'this replica is stopping' } : shared();
   const config = { alwaysAnswers: true, rateLimit: false } as const;
   // HAProxy asks with OPTIONS unless it is told otherwise.
   const method = ['GET', 'HEAD', 'OPTIONS'];
-  fastify.route({ method, url: '/healthz', config, handler: async (_request, reply) => answer(reply, 200, { ok: true, reason: null }) });
+  fastify.route({
+    method,
+    url: '/healthz',
+    config,
+    handler: async (_request, reply) => answer(reply, 200, { ok: true, reason: null }),
+  });
   for (const route of CHECKED_ROUTES) {
     fastify.route({
       method,
@@ -136,7 +172,10 @@ export const registerHealthRoutes = (
       config,
       handler: async (request, reply) => {
         const badStatus = chosenCode(request) ?? route.badStatus;
-        const verdict = await check().then(route.judge, (error: unknown) => ({ ok: false, reason: errorChain(error)[0] ?? 'the health check failed' }));
+        const verdict = await check().then(route.judge, (error: unknown) => ({
+          ok: false,
+          reason: errorChain(error)[0] ?? 'the health check failed',
+        }));
         return answer(reply, verdict.ok ? 200 : badStatus, verdict);
       },
     });

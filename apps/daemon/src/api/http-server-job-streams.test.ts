@@ -13,7 +13,13 @@ afterEach(async () => {
 /** A queue whose log has these lines, and whose job changes once. */
 const serve = async (asked: unknown[]) => {
   const base = fakeServices();
-  const line = (seq: number) => ({ seq, at: '2026-01-02T03:04:05.000Z', attempt: 1, stream: 'out' as const, text: `line ${seq}` });
+  const line = (seq: number) => ({
+    seq,
+    at: '2026-01-02T03:04:05.000Z',
+    attempt: 1,
+    stream: 'out' as const,
+    text: `line ${seq}`,
+  });
   const jobs: JobsService = {
     ...base.jobs,
     watchLog: async function* (wish) {
@@ -35,7 +41,8 @@ const serve = async (asked: unknown[]) => {
   open.push(served);
   return served.url;
 };
-const read = async (url: string, headers: Record<string, string> = {}) => (await fetch(url, { headers: { ...asAdmin, ...headers } })).text();
+const read = async (url: string, headers: Record<string, string> = {}) =>
+  (await fetch(url, { headers: { ...asAdmin, ...headers } })).text();
 
 describe('streams of one job over REST', () => {
   it('take the job from the path and go on behind the last line that was seen', async () => {
@@ -65,7 +72,10 @@ describe('the log over REST', () => {
   it('is a page behind a line, with whole numbers from the query', async () => {
     const asked: unknown[] = [];
     const url = await serve(asked);
-    expect(JSON.parse(await read(`${url}/v1/jobs/jobone01/log?after=5&limit=1`))).toMatchObject({ lines: [{ seq: 6 }], nextAfter: 6 });
+    expect(JSON.parse(await read(`${url}/v1/jobs/jobone01/log?after=5&limit=1`))).toMatchObject({
+      lines: [{ seq: 6 }],
+      nextAfter: 6,
+    });
     expect(asked).toEqual([{ id: 'jobone01', after: 5, limit: 1 }]);
   });
 });

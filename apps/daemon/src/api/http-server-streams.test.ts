@@ -29,7 +29,8 @@ const reader = (response: Response) => {
       return text;
     },
     rest: async (): Promise<string> => {
-      for (let chunk = await body?.read(); chunk !== undefined && !chunk.done; chunk = await body?.read()) text += chunk.value;
+      for (let chunk = await body?.read(); chunk !== undefined && !chunk.done; chunk = await body?.read())
+        text += chunk.value;
       return text;
     },
   };
@@ -49,7 +50,9 @@ describe('event streams', () => {
   ])('over %s begin with the present state and go on with each changed one, each with an id', async (_name, path) => {
     const { url, services } = await serve();
     const stop = new AbortController();
-    const stream = reader(await fetch(url + path, { headers: { ...asAdmin, accept: 'text/event-stream' }, signal: stop.signal }));
+    const stream = reader(
+      await fetch(url + path, { headers: { ...asAdmin, accept: 'text/event-stream' }, signal: stop.signal }),
+    );
     await stream.until(/"raftTerm":"4"/);
     await stream.until(/id: 2026-01-02T03:04:05.000Z/);
     services.publish(clusterStatus({ raftTerm: '5', observedAt: '2026-01-02T03:04:06.000Z' }));
@@ -62,7 +65,9 @@ describe('event streams', () => {
   it('over tRPC have a pulse for whom asks: more pings than the time of this test has room for otherwise', async () => {
     const { url } = await serve();
     const stop = new AbortController();
-    await reader(await fetch(`${url}/trpc/cluster.watch?pulse`, { headers: asAdmin, signal: stop.signal })).until(/(event: ping\ndata: \n\n+){4}/);
+    await reader(await fetch(`${url}/trpc/cluster.watch?pulse`, { headers: asAdmin, signal: stop.signal })).until(
+      /(event: ping\ndata: \n\n+){4}/,
+    );
     stop.abort();
   });
 
@@ -94,7 +99,11 @@ describe('event streams', () => {
       yield { term: 4 };
     };
     let text = '';
-    for await (const piece of eventStream(events(), { requestId: 'r', signal: new AbortController().signal, pingMs: 1 })) {
+    for await (const piece of eventStream(events(), {
+      requestId: 'r',
+      signal: new AbortController().signal,
+      pingMs: 1,
+    })) {
       text += piece;
       if (text.includes('keepalive')) speak();
     }

@@ -23,10 +23,18 @@ describe('the public listener', () => {
       fetch(`${url}/v1/cluster`),
       fetch(`${url}/v1/cluster/watch`),
       fetch(`${url}/v1/events`),
-      fetch(`${url}/v1/nodes/join-tokens`, { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{"kind":"cluster"}' }),
+      fetch(`${url}/v1/nodes/join-tokens`, {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: '{"kind":"cluster"}',
+      }),
       fetch(`${url}/v1/cluster/members/1a`, { method: 'DELETE' }),
       fetch(`${url}/trpc/cluster.status`),
-      fetch(`${url}/trpc/joinTokens.create`, { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{"kind":"cluster"}' }),
+      fetch(`${url}/trpc/joinTokens.create`, {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: '{"kind":"cluster"}',
+      }),
     ];
     for (const response of await Promise.all(attempts)) {
       expect(response.status).toBe(401);
@@ -38,7 +46,9 @@ describe('the public listener', () => {
   it('answers an error over tRPC with the problem that REST gives', async () => {
     const { url } = await serve();
     const rest = await problemOf(await fetch(`${url}/v1/cluster/members/ff/removal`, { headers: asAdmin }));
-    const response = await fetch(`${url}/trpc/cluster.previewRemoval?input=${encodeURIComponent('{"id":"ff"}')}`, { headers: asAdmin });
+    const response = await fetch(`${url}/trpc/cluster.previewRemoval?input=${encodeURIComponent('{"id":"ff"}')}`, {
+      headers: asAdmin,
+    });
     const body = (await response.json()) as { error: { data: { problem: unknown } } };
     const trpc = ProblemSchema.parse(body.error.data.problem);
     expect(response.status).toBe(404);
@@ -65,8 +75,13 @@ describe('the public listener', () => {
     const log = (...args: unknown[]) => void lines.push(args);
     const logger = { debug: () => undefined, info: log, warn: log, error: log, child: () => logger };
     const fake = fakeServices();
-    const { url } = await serve({ logger, fake: { ...fake, cluster: { ...fake.cluster, members: () => JSON.parse('{secret') as never } } });
-    const response = await fetch(`${url}/v1/cluster/members`, { headers: { ...asAdmin, 'x-request-id': 'trace-12345' } });
+    const { url } = await serve({
+      logger,
+      fake: { ...fake, cluster: { ...fake.cluster, members: () => JSON.parse('{secret') as never } },
+    });
+    const response = await fetch(`${url}/v1/cluster/members`, {
+      headers: { ...asAdmin, 'x-request-id': 'trace-12345' },
+    });
     const text = await response.text();
     expect(response.status).toBe(500);
     expect(text).toContain('"requestId":"trace-12345"');
@@ -77,7 +92,9 @@ describe('the public listener', () => {
 
   it('refuses an answer that does not have the declared form instead of sending it', async () => {
     const fake = fakeServices();
-    const { url } = await serve({ fake: { ...fake, cluster: { ...fake.cluster, status: () => ({ ...clusterStatus(), generation: -1 }) } } });
+    const { url } = await serve({
+      fake: { ...fake, cluster: { ...fake.cluster, status: () => ({ ...clusterStatus(), generation: -1 }) } },
+    });
     expect((await fetch(`${url}/v1/cluster`, { headers: asAdmin })).status).toBe(500);
   });
 
@@ -136,8 +153,17 @@ describe('the public listener', () => {
     const port = Number(new URL(url).port);
     const { createPublicServer } = await import('./http-server');
     const { silentLogger } = await import('@quorate/kit/logger');
-    const second = await createPublicServer({ services: () => null, logger: silentLogger, certificate: null, dashboardDir: null, behindProxy: false });
-    await expect(second.listen({ host: '127.0.23.1', port })).rejects.toMatchObject({ code: 'LISTEN_FAILED', message: expect.stringContaining(String(port)) });
+    const second = await createPublicServer({
+      services: () => null,
+      logger: silentLogger,
+      certificate: null,
+      dashboardDir: null,
+      behindProxy: false,
+    });
+    await expect(second.listen({ host: '127.0.23.1', port })).rejects.toMatchObject({
+      code: 'LISTEN_FAILED',
+      message: expect.stringContaining(String(port)),
+    });
     await second.close();
   });
 

@@ -6,9 +6,11 @@
  * longer offer the operator a way past its warning.
  */
 import { AppError } from '@quorate/core/errors/app-error';
-import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { systemClock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
+import type { ApiContext } from '../platform/rpc/init';
+import type { ApiServices } from '../platform/rpc/services';
 import { registerHealthRoutes } from './health-routes';
 import { type App, createApp, type ServerCertificate } from './http/app';
 import { authenticate, type Caller, hasCredentials, lookUp, originOf } from './http/authenticate';
@@ -22,8 +24,6 @@ import { idempotencyKeyOf, registerTrpc } from './http/trpc-plugin';
 import { registerConsoleSocket } from './rest/console-socket';
 import { OPENAPI_PATH, openApiDocument } from './rest/openapi';
 import { restRoutes } from './rest/routes';
-import type { ApiServices } from '../platform/rpc/services';
-import type { ApiContext } from '../platform/rpc/init';
 
 /** Two hundred a second from one address without credentials: any page, any probe; with them there is no limit. */
 const DEFAULT_LIMITS: RateLimits = { requestsPerMinute: 12_000, failuresPerMinute: 20 };
@@ -64,13 +64,23 @@ export type PublicServerDeps = {
 export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpServer> => {
   const tls = deps.certificate === null ? null : { certificate: deps.certificate, minVersion: 'TLSv1.2' as const };
   const { logger, behindProxy, proxies, stopping } = deps;
-  const app = createApp({ logger, tls, behindProxy, proxies, stopping, headers: BROWSER_HEADERS, takesWebSockets: true });
+  const app = createApp({
+    logger,
+    tls,
+    behindProxy,
+    proxies,
+    stopping,
+    headers: BROWSER_HEADERS,
+    takesWebSockets: true,
+  });
   const routes = collectRoutes(app.fastify);
   giveWayToChecks(app.fastify, systemClock);
   const publicUrls = deps.publicUrls ?? (() => []);
   registerOrigins(app.fastify, publicUrls);
   await registerSessionCookie(app.fastify);
-  const failures = await registerRateLimits(app.fastify, { ...DEFAULT_LIMITS, ...deps.limits }, (request) => hasCredentials(request, deps.services()));
+  const failures = await registerRateLimits(app.fastify, { ...DEFAULT_LIMITS, ...deps.limits }, (request) =>
+    hasCredentials(request, deps.services()),
+  );
   const context = async (request: FastifyRequest): Promise<ApiContext> => {
     // Until users, sessions and tokens are known here, nobody can be told from anybody: every call then answers STARTING.
     const given = deps.services();
@@ -83,7 +93,9 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
       refusal: caller.refusal,
       recheck: () => (caller.actor === null ? null : whyEnded(lookUp(request, services))),
       cookie: sessionCookieOf(request, (secret) =>
-        isOwn(siteOf(request, publicUrls)) ? (services?.authenticate.byCookie(secret, originOf(request)) ?? null) : null,
+        isOwn(siteOf(request, publicUrls))
+          ? (services?.authenticate.byCookie(secret, originOf(request)) ?? null)
+          : null,
       ),
       isLocal: false,
       isAtClusterAddress: services?.active.notice(request.socket) === true,
@@ -111,7 +123,10 @@ const isOwn = (site: Site): boolean => site === 'own' || site === 'none';
 
 const whyEnded = ({ actor, refusal }: Caller): AppError | null => {
   if (actor !== null) return null;
-  return refusal ?? new AppError('SESSION_EXPIRED', { message: 'the credentials used to open this stream are no longer valid' });
+  return (
+    refusal ??
+    new AppError('SESSION_EXPIRED', { message: 'the credentials used to open this stream are no longer valid' })
+  );
 };
 
 /** Built when it is first asked for: most replicas never are. */
@@ -126,8 +141,12 @@ const registerOpenApi = (fastify: FastifyInstance): void => {
 const setNotFound = (app: App, dashboard: Dashboard): void => {
   // Guessing addresses counts like any other request.
   app.fastify.setNotFoundHandler({ preHandler: app.fastify.rateLimit() }, async (request, reply) => {
-    const wantsPage = (request.headers.accept ?? '').includes('text/html') && (request.method === 'GET' || request.method === 'HEAD');
+    const wantsPage =
+      (request.headers.accept ?? '').includes('text/html') && (request.method === 'GET' || request.method === 'HEAD');
     if (wantsPage && dashboard.sendNotFound(reply)) return reply;
-    throw new AppError('NOT_FOUND', { message: 'the requested path does not exist', hint: `See ${OPENAPI_PATH} for the list of API endpoints.` });
+    throw new AppError('NOT_FOUND', {
+      message: 'the requested path does not exist',
+      hint: `See ${OPENAPI_PATH} for the list of API endpoints.`,
+    });
   });
 };

@@ -1,21 +1,21 @@
 import { createHash } from 'node:crypto';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { TRPCError } from '@trpc/server';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { z } from 'zod';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
+import { TRPCError } from '@trpc/server';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { z } from 'zod';
 import { createActiveStore } from '../modules/cluster/virtual-ip/store';
 import { createEventsStore } from '../platform/events/store';
-import { keys } from '../platform/store/keys';
-import { createLossyEtcd } from '../platform/store/testing/lossy-etcd';
-import { createRecordingReplica } from './testing/recording-replica';
 import { t } from '../platform/rpc/init';
 import { onceMiddleware, recordRefusal } from '../platform/rpc/procedures';
-import { appRouter } from './router';
 import { appErrorOf } from '../platform/rpc/trpc-error';
+import { keys } from '../platform/store/keys';
+import { createLossyEtcd } from '../platform/store/testing/lossy-etcd';
+import { appRouter } from './router';
+import { createRecordingReplica } from './testing/recording-replica';
 
 const NEVER = new AbortController().signal;
 
@@ -38,14 +38,24 @@ const codeOf = (call: Promise<unknown>): Promise<string> =>
     (error: unknown) => (error instanceof TRPCError ? appErrorOf(error) : toAppError(error)).code,
   );
 const entries = async (replica: ReturnType<typeof createRecordingReplica>) =>
-  (await replica.log.list({ limit: 200 }, NEVER)).entries.map(({ action, result, code, target, actor }) => ({ action, result, code, target, by: actor.name }));
+  (await replica.log.list({ limit: 200 }, NEVER)).entries.map(({ action, result, code, target, actor }) => ({
+    action,
+    result,
+    code,
+    target,
+    by: actor.name,
+  }));
 const tokenCount = async (): Promise<number> => (await server.client.range({ prefix: keys.joinTokens })).kvs.length;
 /** What was told of it. */
 const eventsOf = async (id: string): Promise<string[]> =>
-  (await createEventsStore(server.client).page({ limit: 100 })).events.flatMap(({ subject, type }) => (subject === id ? [type] : []));
+  (await createEventsStore(server.client).page({ limit: 100 })).events.flatMap(({ subject, type }) =>
+    subject === id ? [type] : [],
+  );
 /** Everything that is stored, as one text. */
 const everything = async (): Promise<string> =>
-  (await server.client.range({ prefix: keys.root })).kvs.map(({ key, value }) => `${key} ${new TextDecoder().decode(value)}`).join('\n');
+  (await server.client.range({ prefix: keys.root })).kvs
+    .map(({ key, value }) => `${key} ${new TextDecoder().decode(value)}`)
+    .join('\n');
 const dies = (): never => {
   throw new Error('the process died here');
 };
@@ -54,7 +64,9 @@ const dies = (): never => {
 const createSlowReplica: typeof createRecordingReplica = (etcd, options = {}) =>
   createRecordingReplica(etcd, {
     ...options,
-    services: ({ mutations }) => ({ mutations: { ...mutations, run: (mutation, run) => mutations.run({ ...mutation, isOneWrite: false }, run) } }),
+    services: ({ mutations }) => ({
+      mutations: { ...mutations, run: (mutation, run) => mutations.run({ ...mutation, isOneWrite: false }, run) },
+    }),
   });
 
 describe.each([
@@ -90,11 +102,15 @@ describe('a mutation whose replica dies between doing and recording', () => {
     expect(await entries(living)).toEqual([]);
 
     const answer = await living.as('ada', 'click-1').joinTokens.create({ kind: 'cluster', name: 'rack 1' });
-    const again = await createRecordingReplica(server.client, { name: 'n3' }).as('ada', 'click-1').joinTokens.create({ kind: 'cluster', name: 'rack 1' });
+    const again = await createRecordingReplica(server.client, { name: 'n3' })
+      .as('ada', 'click-1')
+      .joinTokens.create({ kind: 'cluster', name: 'rack 1' });
 
     expect(again).toEqual(answer);
     expect((await living.services.tokens.list(NEVER)).map(({ id }) => id)).toEqual([answer.token.id]);
-    expect(await entries(living)).toEqual([{ action: 'joinTokens.create', result: 'done', code: null, target: answer.token.id, by: 'ada' }]);
+    expect(await entries(living)).toEqual([
+      { action: 'joinTokens.create', result: 'done', code: null, target: answer.token.id, by: 'ada' },
+    ]);
     expect(await living.log.verify(NEVER)).toMatchObject({ ok: true, entries: 1 });
   });
 
@@ -129,29 +145,47 @@ describe('a mutation of one write', () => {
     expect(await everything()).toBe('');
 
     const answer = await living.as('ada', 'click-20').joinTokens.create({ kind: 'cluster' });
-    expect(await createRecordingReplica(server.client, { name: 'n3' }).as('ada', 'click-20').joinTokens.create({ kind: 'cluster' })).toEqual(answer);
+    expect(
+      await createRecordingReplica(server.client, { name: 'n3' })
+        .as('ada', 'click-20')
+        .joinTokens.create({ kind: 'cluster' }),
+    ).toEqual(answer);
     expect([await tokenCount(), await eventsOf(answer.token.id)]).toEqual([1, ['token.created']]);
-    expect(await entries(living)).toEqual([{ action: 'joinTokens.create', result: 'done', code: null, target: answer.token.id, by: 'ada' }]);
+    expect(await entries(living)).toEqual([
+      { action: 'joinTokens.create', result: 'done', code: null, target: answer.token.id, by: 'ada' },
+    ]);
   });
 
   it('whose answer etcd lost is written once, with one entry and one event, although that entry has its number by then', async () => {
     const reader = createRecordingReplica(second, { name: 'n2' });
-    const lossy = createLossyEtcd(server.client, ['apply-and-lose', 'apply-and-lose'], async () => void (await entries(reader)));
+    const lossy = createLossyEtcd(
+      server.client,
+      ['apply-and-lose', 'apply-and-lose'],
+      async () => void (await entries(reader)),
+    );
     const { token } = await createRecordingReplica(lossy.etcd).as('ada').joinTokens.create({ kind: 'cluster' });
     expect([await tokenCount(), await eventsOf(token.id)]).toEqual([1, ['token.created']]);
     expect(await entries(reader)).toHaveLength(1);
   });
 
   it('is made by another replica when the first one never heard whether it was written', async () => {
-    const cut = createLossyEtcd(server.client, ['apply-and-lose', ...Array.from({ length: 500 }, () => 'lose' as const)]);
+    const cut = createLossyEtcd(server.client, [
+      'apply-and-lose',
+      ...Array.from({ length: 500 }, () => 'lose' as const),
+    ]);
     const other = createRecordingReplica(second, { name: 'n2' });
-    const first = createRecordingReplica(cut.etcd, { name: 'n1' }).as('ada', 'click-21').joinTokens.create({ kind: 'cluster' });
+    const first = createRecordingReplica(cut.etcd, { name: 'n1' })
+      .as('ada', 'click-21')
+      .joinTokens.create({ kind: 'cluster' });
     const refused = expect(codeOf(first)).resolves.toBe('TIMEOUT');
     await expect.poll(tokenCount, { interval: 5 }).toBe(1);
     const answer = await other.as('ada', 'click-21').joinTokens.create({ kind: 'cluster' });
     await refused;
     expect((await other.services.tokens.list(NEVER)).map(({ id }) => id)).toEqual([answer.token.id]);
-    expect([await entries(other), await eventsOf(answer.token.id)]).toMatchObject([[{ result: 'done' }], ['token.created']]);
+    expect([await entries(other), await eventsOf(answer.token.id)]).toMatchObject([
+      [{ result: 'done' }],
+      ['token.created'],
+    ]);
   });
 
   it('goes the long way when its record changes under it, and is recorded once', async () => {
@@ -165,16 +199,22 @@ describe('a mutation of one write', () => {
           ...tokens,
           revoke: async (id, change) => {
             const revoked = await tokens.revoke(id, change);
-            if (isFirst) await setUp.services.tokens.revoke(id, { ...change, once: { ...change.once, together: undefined } });
+            if (isFirst)
+              await setUp.services.tokens.revoke(id, { ...change, once: { ...change.once, together: undefined } });
             isFirst = false;
             return revoked;
           },
         },
       }),
     });
-    await expect(racing.as('bob').joinTokens.revoke({ id: token.id })).resolves.toMatchObject({ token: { state: 'revoked' } });
+    await expect(racing.as('bob').joinTokens.revoke({ id: token.id })).resolves.toMatchObject({
+      token: { state: 'revoked' },
+    });
     expect((await eventsOf(token.id)).toSorted()).toEqual(['token.created', 'token.revoked']);
-    expect(await entries(setUp)).toMatchObject([{ action: 'joinTokens.revoke', result: 'done', by: 'bob' }, { action: 'joinTokens.create' }]);
+    expect(await entries(setUp)).toMatchObject([
+      { action: 'joinTokens.revoke', result: 'done', by: 'bob' },
+      { action: 'joinTokens.create' },
+    ]);
   });
 });
 
@@ -192,8 +232,12 @@ describe('an idempotency key', () => {
   it('of another request is refused, and belongs to its owner alone', async () => {
     const replica = createRecordingReplica(server.client);
     const first = await replica.as('ada', 'click-4').joinTokens.create({ kind: 'cluster' });
-    expect(await codeOf(replica.as('ada', 'click-4').joinTokens.create({ kind: 'cluster', maxUses: 2 }))).toBe('IDEMPOTENCY_MISMATCH');
-    expect(await codeOf(replica.as('ada', 'click-4').joinTokens.revoke({ id: first.token.id }))).toBe('IDEMPOTENCY_MISMATCH');
+    expect(await codeOf(replica.as('ada', 'click-4').joinTokens.create({ kind: 'cluster', maxUses: 2 }))).toBe(
+      'IDEMPOTENCY_MISMATCH',
+    );
+    expect(await codeOf(replica.as('ada', 'click-4').joinTokens.revoke({ id: first.token.id }))).toBe(
+      'IDEMPOTENCY_MISMATCH',
+    );
     const bobs = await replica.as('bob', 'click-4').joinTokens.create({ kind: 'cluster' });
     expect(bobs.token.id).not.toBe(first.token.id);
     expect(await entries(replica)).toHaveLength(2);
@@ -242,9 +286,16 @@ describe('an idempotency key', () => {
   });
 
   it('does not say "not applied" when a change that had started fails at one of its writes', async () => {
-    const removeMember = () => Promise.reject(new AppError('NO_QUORUM', { message: 'the second write failed', data: { outcome: 'not-applied' } }));
-    const replica = createRecordingReplica(server.client, { services: ({ cluster }) => ({ cluster: { ...cluster, removeMember } }) });
-    await expect(replica.as('ada', 'click-partial').cluster.removeMember({ id: '6e31', force: false })).rejects.toMatchObject({
+    const removeMember = () =>
+      Promise.reject(
+        new AppError('NO_QUORUM', { message: 'the second write failed', data: { outcome: 'not-applied' } }),
+      );
+    const replica = createRecordingReplica(server.client, {
+      services: ({ cluster }) => ({ cluster: { ...cluster, removeMember } }),
+    });
+    await expect(
+      replica.as('ada', 'click-partial').cluster.removeMember({ id: '6e31', force: false }),
+    ).rejects.toMatchObject({
       cause: { code: 'NO_QUORUM', data: { outcome: 'unknown' } },
     });
   });
@@ -264,8 +315,12 @@ describe('an idempotency key', () => {
       }),
     });
     await expect(gone.as('ada', 'click-8').cluster.removeMember({ id: '6e32', force: false })).rejects.toThrow();
-    expect(await after.as('ada', 'click-8').cluster.removeMember({ id: '6e32', force: false })).toMatchObject({ removedId: '6e32' });
-    expect(await codeOf(after.as('ada', 'click-9').cluster.removeMember({ id: '6e32', force: false }))).toBe('MEMBER_NOT_FOUND');
+    expect(await after.as('ada', 'click-8').cluster.removeMember({ id: '6e32', force: false })).toMatchObject({
+      removedId: '6e32',
+    });
+    expect(await codeOf(after.as('ada', 'click-9').cluster.removeMember({ id: '6e32', force: false }))).toBe(
+      'MEMBER_NOT_FOUND',
+    );
   });
 
   it('needs the cluster key; a change without one does not', async () => {
@@ -279,19 +334,34 @@ describe('an idempotency key', () => {
 describe('what is stored of a mutation', () => {
   it('never holds what its answer shows once', async () => {
     const replica = createRecordingReplica(server.client);
-    const { plaintext, invitation } = await replica.as('ada', 'click-11').joinTokens.create({ kind: 'cluster', name: plaintextLike });
+    const { plaintext, invitation } = await replica
+      .as('ada', 'click-11')
+      .joinTokens.create({ kind: 'cluster', name: plaintextLike });
     // Somebody mistakes the token for its id.
-    expect(await codeOf(replica.as('ada', 'click-14').joinTokens.revoke({ id: plaintext.slice(0, 60) }))).toBe('NOT_FOUND');
+    expect(await codeOf(replica.as('ada', 'click-14').joinTokens.revoke({ id: plaintext.slice(0, 60) }))).toBe(
+      'NOT_FOUND',
+    );
     const stored = await everything();
-    for (const secret of [plaintext, plaintext.slice(-40), plaintext.slice(20, 60), invitation, invitation.slice(10, 60)]) expect(stored).not.toContain(secret);
+    for (const secret of [
+      plaintext,
+      plaintext.slice(-40),
+      plaintext.slice(20, 60),
+      invitation,
+      invitation.slice(10, 60),
+    ])
+      expect(stored).not.toContain(secret);
     expect(stored.split('\n').find((line) => line.startsWith(keys.audit))).not.toContain(plaintextLike);
   });
 
   it('is nothing when the input was never understood', async () => {
     const replica = createRecordingReplica(server.client);
-    expect(await codeOf(replica.as('ada', 'click-12').joinTokens.create({ kind: 'cluster', maxUses: 0 }))).toBe('INVALID_INPUT');
+    expect(await codeOf(replica.as('ada', 'click-12').joinTokens.create({ kind: 'cluster', maxUses: 0 }))).toBe(
+      'INVALID_INPUT',
+    );
     expect(await everything()).not.toContain('joinTokens.create');
-    await expect(replica.as('ada', 'click-12').joinTokens.create({ kind: 'cluster', maxUses: 1 })).resolves.toBeDefined();
+    await expect(
+      replica.as('ada', 'click-12').joinTokens.create({ kind: 'cluster', maxUses: 1 }),
+    ).resolves.toBeDefined();
   });
 
   it.each([
@@ -324,7 +394,10 @@ describe('a procedure that is open to everybody', () => {
   const router = t.router({
     signIn: t.procedure
       .use(onceMiddleware)
-      .meta({ rest: { method: 'POST', path: '/v1/session', status: 200, summary: 'Sign in', tag: 'audit' }, record: 'audit-only' })
+      .meta({
+        rest: { method: 'POST', path: '/v1/session', status: 200, summary: 'Sign in', tag: 'audit' },
+        record: 'audit-only',
+      })
       .input(z.object({ userName: z.string(), password: z.string() }))
       .output(z.object({ user: z.object({ userName: z.string() }) }))
       .mutation(({ input }) => {
@@ -361,7 +434,13 @@ describe('a caller whose role does not allow a mutation', () => {
   it('is recorded by name', async () => {
     const replica = createRecordingReplica(server.client);
     const error = new AppError('FORBIDDEN', { message: 'viewers change nothing' });
-    await recordRefusal(replica.context(), { path: 'joinTokens.create', rawInput: async () => ({ kind: 'cluster' }), error });
-    expect(await entries(replica)).toEqual([{ action: 'joinTokens.create', result: 'refused', code: 'FORBIDDEN', target: '', by: 'ada' }]);
+    await recordRefusal(replica.context(), {
+      path: 'joinTokens.create',
+      rawInput: async () => ({ kind: 'cluster' }),
+      error,
+    });
+    expect(await entries(replica)).toEqual([
+      { action: 'joinTokens.create', result: 'refused', code: 'FORBIDDEN', target: '', by: 'ada' },
+    ]);
   });
 });

@@ -31,7 +31,13 @@ describe('what a new host installs', () => {
     expect(statusCode).toBe(200);
     writeFileSync(path.join(directory, 'given.tar'), rawPayload);
     mkdirSync(path.join(directory, 'new'));
-    await promisify(execFile)('tar', ['-x', '-C', path.join(directory, 'new'), '-f', path.join(directory, 'given.tar')]);
+    await promisify(execFile)('tar', [
+      '-x',
+      '-C',
+      path.join(directory, 'new'),
+      '-f',
+      path.join(directory, 'given.tar'),
+    ]);
     expect(readFileSync(path.join(directory, 'new/quorate/web/index.html'), 'utf8')).toBe('the page');
   });
 
@@ -45,12 +51,16 @@ describe('what a new host installs', () => {
     const slow: ClientRequest[] = [];
     const ask = (host: string): Promise<boolean> =>
       new Promise((resolve, reject) => {
-        const request = get({ host, port, localAddress: host, path: '/install/quorate.tar', agent: false }, ({ statusCode }) => resolve(statusCode === 200));
+        const request = get(
+          { host, port, localAddress: host, path: '/install/quorate.tar', agent: false },
+          ({ statusCode }) => resolve(statusCode === 200),
+        );
         slow.push(request.once('error', reject));
       });
     try {
       expect([await ask('127.0.0.2'), await ask('127.0.0.2'), await ask('127.0.0.2')]).toEqual([true, true, false]);
-      for (const host of ['127.0.0.3', '127.0.0.4', '127.0.0.5']) expect([await ask(host), await ask(host)]).toEqual([true, true]);
+      for (const host of ['127.0.0.3', '127.0.0.4', '127.0.0.5'])
+        expect([await ask(host), await ask(host)]).toEqual([true, true]);
       expect(await ask('127.0.0.6')).toBe(false);
       now.mockReturnValue(performance.now() + 2_000);
       expect(await ask('127.0.0.6')).toBe(true);
@@ -74,5 +84,7 @@ it('the line for a new host fetches nothing but the CA before it has compared th
   const unchecked = steps.flatMap((step, at) => (/curl -\w*k/.test(step) ? [at] : []));
   expect(unchecked).toEqual([compared - 1]);
   expect(steps.filter((step) => step.includes('curl') && !step.includes('--noproxy "*"'))).toEqual([]);
-  expect(steps.slice(compared + 1).filter((step) => step.includes('curl'))).toEqual([expect.stringContaining('--cacert ca.pem')]);
+  expect(steps.slice(compared + 1).filter((step) => step.includes('curl'))).toEqual([
+    expect.stringContaining('--cacert ca.pem'),
+  ]);
 });

@@ -7,10 +7,10 @@ import path from 'node:path';
 import type { Readable } from 'node:stream';
 import { AppError } from '@quorate/core/errors/app-error';
 import { INSTALL_PATHS } from '@quorate/core/join/invitation';
-import type { FastifyInstance, FastifyReply } from 'fastify';
 import { UPGRADES_DIR } from '@quorate/host/own-program';
 import { clientNetworkOf } from '@quorate/kit/client-network';
 import { execStream } from '@quorate/kit/exec-stream';
+import type { FastifyInstance, FastifyReply } from 'fastify';
 
 /** At once: each reads up to 170 MB, as fast as this process can send. */
 const DOWNLOADS_MAX = 8;
@@ -25,7 +25,8 @@ const SHARE = 2;
 /** What `npm run package` leaves beside the program, and a checkout does not have. */
 const MARK = 'install.sh';
 /** Node.js and etcd that came with it, where the system had none. */
-const runtimeOf = (programDir: string): string => path.resolve(programDir, isUpgrade(programDir) ? '../..' : '..', 'quorate-runtime');
+const runtimeOf = (programDir: string): string =>
+  path.resolve(programDir, isUpgrade(programDir) ? '../..' : '..', 'quorate-runtime');
 const isUpgrade = (programDir: string): boolean => path.resolve(programDir, '..') === UPGRADES_DIR;
 
 export type InstallDeps = {
@@ -35,7 +36,12 @@ export type InstallDeps = {
   readonly programDir: string;
 };
 
-type Download = { readonly source: string; readonly sinceMs: number; readonly stream: Readable; readonly sentBytes: () => number };
+type Download = {
+  readonly source: string;
+  readonly sinceMs: number;
+  readonly stream: Readable;
+  readonly sentBytes: () => number;
+};
 
 const isSlow = ({ sinceMs, sentBytes }: Download): boolean => {
   const tookMs = performance.now() - sinceMs;
@@ -51,11 +57,13 @@ export const addInstallRoutes = (fastify: FastifyInstance, { caPem, programDir }
   const downloads = new Set<Download>();
   const requirePlace = (source: string): void => {
     const busy = (message: string) => new AppError('RATE_LIMITED', { message, data: { retryAfterSeconds: 5 } });
-    if ([...downloads].filter((one) => one.source === source).length >= SHARE) throw busy('too many concurrent package downloads from this IP address');
+    if ([...downloads].filter((one) => one.source === source).length >= SHARE)
+      throw busy('too many concurrent package downloads from this IP address');
     const fast = [...downloads].filter((one) => !isSlow(one));
     if (fast.length < DOWNLOADS_MAX && downloads.size < ALL_MAX) return;
     const [oldest] = fast.length < DOWNLOADS_MAX ? downloads : fast;
-    if (oldest === undefined || performance.now() - oldest.sinceMs < GIVES_WAY_MS) throw busy('too many concurrent package downloads');
+    if (oldest === undefined || performance.now() - oldest.sinceMs < GIVES_WAY_MS)
+      throw busy('too many concurrent package downloads');
     downloads.delete(oldest);
     oldest.stream.destroy();
   };
@@ -73,14 +81,18 @@ export const addInstallRoutes = (fastify: FastifyInstance, { caPem, programDir }
   fastify.get(INSTALL_PATHS.ca, FOR_ANYONE, (_request, reply) => reply.type('application/x-pem-file').send(caPem()));
   fastify.get(INSTALL_PATHS.program, FOR_ANYONE, (_request, reply) => {
     if (!canHandOn(programDir))
-      throw nothing('this replica cannot provide an installation package because the replica itself was not installed from a package');
+      throw nothing(
+        'this replica cannot provide an installation package because the replica itself was not installed from a package',
+      );
     return tar(reply, ['-C', programDir, '--transform=s,^\\.,quorate,', '.']);
   });
   fastify.get(INSTALL_PATHS.runtime, FOR_ANYONE, (_request, reply) => {
     const runtimeDir = runtimeOf(programDir);
-    if (!existsSync(runtimeDir)) throw nothing("this replica has no runtime package because it uses the system's Node.js and etcd");
+    if (!existsSync(runtimeDir))
+      throw nothing("this replica has no runtime package because it uses the system's Node.js and etcd");
     return tar(reply, ['-C', runtimeDir, '.']);
   });
 };
 
-const nothing = (message: string): AppError => new AppError('NOT_FOUND', { message, hint: 'Build the packages with "npm run package" and install them.' });
+const nothing = (message: string): AppError =>
+  new AppError('NOT_FOUND', { message, hint: 'Build the packages with "npm run package" and install them.' });

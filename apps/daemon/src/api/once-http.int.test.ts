@@ -1,6 +1,6 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { TcpServer } from './http/tcp-server';
 import { createPublicServer } from './http-server';
 import { VIEWER_TOKEN } from './testing/fake-access';
@@ -18,7 +18,13 @@ beforeAll(async () => {
   for (const name of ['n1', 'n2']) {
     replica = createRecordingReplica(etcd.client, { name });
     const { services } = replica;
-    const server = await createPublicServer({ services: () => services, logger: silentLogger, certificate: null, dashboardDir: null, behindProxy: false });
+    const server = await createPublicServer({
+      services: () => services,
+      logger: silentLogger,
+      certificate: null,
+      dashboardDir: null,
+      behindProxy: false,
+    });
     servers.push(server);
     urls.push((await server.listen({ host: '127.0.32.15', port: 0 })).url);
   }
@@ -28,14 +34,22 @@ afterAll(async () => {
   await etcd?.stop();
 });
 
-const post = async (path: string, body: unknown, options: { readonly at?: number; readonly key?: string; readonly headers?: Record<string, string> } = {}) => {
+const post = async (
+  path: string,
+  body: unknown,
+  options: { readonly at?: number; readonly key?: string; readonly headers?: Record<string, string> } = {},
+) => {
   const headers = {
     'content-type': 'application/json',
     ...(options.key === undefined ? {} : { 'idempotency-key': options.key }),
     ...asAdmin,
     ...options.headers,
   };
-  const response = await fetch(`${urls[options.at ?? 0]}${path}`, { method: 'POST', headers, body: JSON.stringify(body) });
+  const response = await fetch(`${urls[options.at ?? 0]}${path}`, {
+    method: 'POST',
+    headers,
+    body: JSON.stringify(body),
+  });
   return { status: response.status, json: (await response.json()) as Record<string, never> };
 };
 
@@ -62,7 +76,11 @@ describe('the header Idempotency-Key', () => {
 
   it('is refused with a batch, before anything of it is done', async () => {
     const before = (await replica.log.verify(new AbortController().signal)).entries;
-    const batch = await post('/trpc/joinTokens.create,joinTokens.create?batch=1', { 0: { kind: 'cluster' }, 1: { kind: 'cluster' } }, { key: 'page-3' });
+    const batch = await post(
+      '/trpc/joinTokens.create,joinTokens.create?batch=1',
+      { 0: { kind: 'cluster' }, 1: { kind: 'cluster' } },
+      { key: 'page-3' },
+    );
     expect(JSON.stringify(batch.json)).toContain('INVALID_INPUT');
     expect((await replica.log.verify(new AbortController().signal)).entries).toBe(before);
   });
@@ -76,7 +94,9 @@ describe('the audit log over HTTP', () => {
     const exported = await fetch(`${urls[1]}/v1/audit/export`, { headers: asAdmin });
     expect(exported.headers.get('content-type')).toBe('application/x-ndjson');
     const lines = (await exported.text()).trim().split('\n');
-    expect(lines.map((line) => (JSON.parse(line) as { seq: number }).seq)).toEqual(Array.from(lines, (_, at) => at + 1));
+    expect(lines.map((line) => (JSON.parse(line) as { seq: number }).seq)).toEqual(
+      Array.from(lines, (_, at) => at + 1),
+    );
     const verified = await fetch(`${urls[0]}/v1/audit/verify`, { method: 'POST', headers: asAdmin });
     expect(await verified.json()).toMatchObject({ ok: true, entries: lines.length });
   });
@@ -91,7 +111,9 @@ describe('the audit log over HTTP', () => {
   it('tells of a viewer who tried to change something', async () => {
     expect((await post('/v1/nodes/join-tokens', { kind: 'cluster' }, { headers: asViewer })).status).toBe(403);
     const list = await fetch(`${urls[0]}/v1/audit?limit=1`, { headers: asAdmin });
-    expect(await list.json()).toMatchObject({ entries: [{ action: 'joinTokens.create', result: 'refused', code: 'FORBIDDEN', actor: { role: 'viewer' } }] });
+    expect(await list.json()).toMatchObject({
+      entries: [{ action: 'joinTokens.create', result: 'refused', code: 'FORBIDDEN', actor: { role: 'viewer' } }],
+    });
   });
 });
 

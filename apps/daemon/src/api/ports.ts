@@ -12,7 +12,10 @@ export type ReplicaPort = ClusterReplicaApi & DataReplicaApi & BackupReplicaApi;
 /** What hosts that run machines ask there. */
 export type NodesPort = NodesRoom['door'];
 /** What replicas ask of each other about a restore of the whole cluster. */
-export type RestoreReplicaPort = Pick<RestoreRoom, 'applyHere' | 'fileFor' | 'obey' | 'planHere' | 'progress' | 'readiness'>;
+export type RestoreReplicaPort = Pick<
+  RestoreRoom,
+  'applyHere' | 'fileFor' | 'obey' | 'planHere' | 'progress' | 'readiness'
+>;
 /** What survivors ask of each other about a lost quorum. */
 export type RecoveryReplicaPort = Pick<RecoveryRoom, 'obey' | 'view'>;
 

@@ -6,10 +6,10 @@ import type { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
-import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { shownChain } from '@quorate/kit/shown-chain';
 import type { PeerIdentity } from '@quorate/pki/api';
 import { subjectOf, unitIn } from '@quorate/pki/names';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
 
 /** Which certificate a rule asks for; null: none, and what else proves the caller is the route's own business. */
 type Rule = {
@@ -54,13 +54,21 @@ export type PeerCheck = {
 };
 
 /** What a connection shows: its certificate, and whom that is for; null where it is nobody's, or not valid now. */
-export type Shown = (socket: TLSSocket) => { readonly certificate: X509Certificate | null; readonly identity: PeerIdentity | null };
+export type Shown = (socket: TLSSocket) => {
+  readonly certificate: X509Certificate | null;
+  readonly identity: PeerIdentity | null;
+};
 
 /** Judges each connection once: its certificate stays the same, and only time goes on. Replicas ask each other every second. */
 export const createShown = (identify: PeerCheck['identify']): Shown => {
   const judged = new WeakMap<
     TLSSocket,
-    { readonly certificate: X509Certificate; readonly identity: PeerIdentity; readonly fromMs: number; readonly toMs: number }
+    {
+      readonly certificate: X509Certificate;
+      readonly identity: PeerIdentity;
+      readonly fromMs: number;
+      readonly toMs: number;
+    }
   >();
   return (socket) => {
     const known = judged.get(socket);
@@ -70,7 +78,12 @@ export const createShown = (identify: PeerCheck['identify']): Shown => {
     const [certificate = null] = chain;
     const identity = certificate === null ? null : identify(chain);
     if (certificate !== null && identity !== null)
-      judged.set(socket, { certificate, identity, fromMs: Date.parse(certificate.validFrom), toMs: Date.parse(certificate.validTo) });
+      judged.set(socket, {
+        certificate,
+        identity,
+        fromMs: Date.parse(certificate.validFrom),
+        toMs: Date.parse(certificate.validTo),
+      });
     return { certificate, identity };
   };
 };
@@ -97,7 +110,10 @@ export const checkReplicas = (fastify: FastifyInstance, check: Checking): void =
  * Closes the connection of every request that is still under way when its certificate ends: downloads, standby tunnels
  * and node links. Requests that a removed member may make are left alone. Call before adding any route.
  */
-export const closeWhenRevoked = (fastify: FastifyInstance, check: Checking & { readonly revocations?: AsyncIterable<unknown> }): void => {
+export const closeWhenRevoked = (
+  fastify: FastifyInstance,
+  check: Checking & { readonly revocations?: AsyncIterable<unknown> },
+): void => {
   const underWay = new Set<{ readonly socket: TLSSocket; readonly certificate: X509Certificate }>();
   fastify.addHook('preParsing', async (request, reply) => {
     const { asks } = request.routeOptions.config;
@@ -119,7 +135,8 @@ export const closeWhenRevoked = (fastify: FastifyInstance, check: Checking & { r
   void follow();
 };
 
-const claimsNode = ({ certificate }: ReturnType<Shown>): boolean => certificate !== null && unitIn(subjectOf(certificate).OU)?.kind === 'node';
+const claimsNode = ({ certificate }: ReturnType<Shown>): boolean =>
+  certificate !== null && unitIn(subjectOf(certificate).OU)?.kind === 'node';
 
 /**
  * The replica that holds the connection, by the rule of the route. Throws UNAUTHENTICATED without a certificate of ours, FORBIDDEN for one of another kind,
@@ -128,7 +145,10 @@ const claimsNode = ({ certificate }: ReturnType<Shown>): boolean => certificate 
 export const peerOf = (request: FastifyRequest, check: Checking): Peer => {
   const { certificate, identity: peer } = check.shown(request.raw.socket as TLSSocket);
   if (certificate === null || peer === null) {
-    const message = certificate === null ? 'this endpoint requires a replica certificate' : 'the client certificate is not valid for this cluster';
+    const message =
+      certificate === null
+        ? 'this endpoint requires a replica certificate'
+        : 'the client certificate is not valid for this cluster';
     throw new AppError('UNAUTHENTICATED', { message, hint: 'Only replicas of this cluster can use this endpoint.' });
   }
   const rule = REPLICA_RULES[request.routeOptions.config.asks ?? 'member'] ?? REPLICA_RULES['own join'];
@@ -139,8 +159,13 @@ export const peerOf = (request: FastifyRequest, check: Checking): Peer => {
   return { ...peer, hasLeft: endedAtMs !== null };
 };
 
-const mismatchOf = (peer: PeerIdentity, self: Pick<PeerCheck, 'clusterId' | 'generation'>, anyGeneration: boolean): string | null => {
-  if (peer.kind !== 'replica') return `this endpoint requires a replica certificate, but the client presented a ${peer.kind} certificate`;
+const mismatchOf = (
+  peer: PeerIdentity,
+  self: Pick<PeerCheck, 'clusterId' | 'generation'>,
+  anyGeneration: boolean,
+): string | null => {
+  if (peer.kind !== 'replica')
+    return `this endpoint requires a replica certificate, but the client presented a ${peer.kind} certificate`;
   if (peer.clusterId !== self.clusterId) return 'the client certificate belongs to another cluster';
   if (!anyGeneration && peer.generation !== self.generation)
     return `the client certificate was issued for cluster generation ${peer.generation}, but the current generation is ${self.generation}`;

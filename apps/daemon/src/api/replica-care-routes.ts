@@ -8,17 +8,26 @@ import { RestorePlanInputSchema, RestorePlanSchema, RestoreStartedOutputSchema }
 import { MemberIdSchema } from '@quorate/core/cluster/member';
 import { ProgramsRequestSchema, ProgramsSchema } from '@quorate/core/cluster/programs';
 import { RejoinAnswerSchema, RejoinRequestSchema } from '@quorate/core/join/rejoin';
-import { type GenerationAnswer, GenerationAnswerSchema, GenerationQuerySchema } from '@quorate/core/recovery/generation';
+import {
+  type GenerationAnswer,
+  GenerationAnswerSchema,
+  GenerationQuerySchema,
+} from '@quorate/core/recovery/generation';
 import { type KnownMemberAnswer, KnownMemberAnswerSchema } from '@quorate/core/recovery/went-back';
 import { PeerRecoverySchema, RecoveryOrderSchema } from '@quorate/core/recovery/wire';
 import { OperationIdSchema } from '@quorate/core/restore/operation';
-import { AskedRestoreSchema, RestoreOrderSchema, RestoreProgressSchema, RestoreReadinessSchema } from '@quorate/core/restore/wire';
+import {
+  AskedRestoreSchema,
+  RestoreOrderSchema,
+  RestoreProgressSchema,
+  RestoreReadinessSchema,
+} from '@quorate/core/restore/wire';
+import type { PeerIdentity } from '@quorate/pki/api';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { PeerIdentity } from '@quorate/pki/api';
 import { requestSignal } from './http/request-signal';
-import type { Peer } from './replica-access';
 import type { RecoveryReplicaPort, ReplicaPort, RestoreReplicaPort } from './ports';
+import type { Peer } from './replica-access';
 
 /** Null until the replica serves. */
 export type CarePorts = {
@@ -27,7 +36,11 @@ export type CarePorts = {
   /** For going on with one of the survivors. */
   readonly recovery: () => RecoveryReplicaPort | null;
   /** What this replica says of its generation, to a replica of whatever generation that tells of its own. */
-  readonly describeGeneration: (asking: { readonly name: string; readonly generation: number; readonly goesOn: boolean }) => GenerationAnswer;
+  readonly describeGeneration: (asking: {
+    readonly name: string;
+    readonly generation: number;
+    readonly goesOn: boolean;
+  }) => GenerationAnswer;
   /** What this replica knows of a member that is about to start. */
   readonly known: (memberId: string) => KnownMemberAnswer;
 };
@@ -50,14 +63,22 @@ export const addCareRoutes = (fastify: FastifyInstance, deps: CareRoutesDeps): v
   fastify.get('/v1/replica/generation', FORMER_TOO, async (request, reply) => {
     const { memberName: name, generation, hasLeft } = peerOf(request);
     const { goesOn } = GenerationQuerySchema.parse(request.query);
-    return reply.send(GenerationAnswerSchema.parse({ ...deps.describeGeneration({ name, generation, goesOn }), hasLeft }));
+    return reply.send(
+      GenerationAnswerSchema.parse({ ...deps.describeGeneration({ name, generation, goesOn }), hasLeft }),
+    );
   });
   // Before its etcd starts: whether its data are as new as they were. Needs no etcd either.
   fastify.get('/v1/replica/known/:id', { config: { asks: 'member' } }, async (request, reply) => {
-    return reply.send(KnownMemberAnswerSchema.parse(deps.known(z.object({ id: MemberIdSchema }).parse(request.params).id)));
+    return reply.send(
+      KnownMemberAnswerSchema.parse(deps.known(z.object({ id: MemberIdSchema }).parse(request.params).id)),
+    );
   });
   fastify.post('/v1/replica/programs', { config: { asks: 'member' } }, async (request, reply) => {
-    return reply.send(ProgramsSchema.parse(await deps.replica().programs(ProgramsRequestSchema.parse(request.body), requestSignal(reply))));
+    return reply.send(
+      ProgramsSchema.parse(
+        await deps.replica().programs(ProgramsRequestSchema.parse(request.body), requestSignal(reply)),
+      ),
+    );
   });
   fastify.get('/v1/replica/program/:sha256', { config: { asks: 'member' } }, async (request, reply) => {
     const { sha256 } = z.object({ sha256: z.string().regex(/^[0-9a-f]{64}$/) }).parse(request.params);
@@ -65,7 +86,11 @@ export const addCareRoutes = (fastify: FastifyInstance, deps: CareRoutesDeps): v
   });
   fastify.post('/v1/replica/rejoin', FORMER_TOO, async (request, reply) => {
     const peer = peerOf(request);
-    return reply.send(RejoinAnswerSchema.parse(await deps.replica().rejoin(RejoinRequestSchema.parse(request.body), peer, requestSignal(reply))));
+    return reply.send(
+      RejoinAnswerSchema.parse(
+        await deps.replica().rejoin(RejoinRequestSchema.parse(request.body), peer, requestSignal(reply)),
+      ),
+    );
   });
 };
 
@@ -82,7 +107,9 @@ const addRecoveryRoutes = (fastify: FastifyInstance, { port, peerOf }: RecoveryR
   });
   fastify.post('/v1/replica/recovery', { config: { asks: 'member' } }, async (request, reply) => {
     const peer = peerOf(request);
-    return reply.send(PeerRecoverySchema.parse(await port().obey(RecoveryOrderSchema.parse(request.body), peer, requestSignal(reply))));
+    return reply.send(
+      PeerRecoverySchema.parse(await port().obey(RecoveryOrderSchema.parse(request.body), peer, requestSignal(reply))),
+    );
   });
 };
 
@@ -106,7 +133,9 @@ const addRestoreRoutes = (fastify: FastifyInstance, { port, peerOf }: RestoreRou
     return reply.send(RestorePlanSchema.parse(await port().planHere(name, requestSignal(reply))));
   });
   fastify.post('/v1/replica/restore/asked', { config: { asks: 'member' } }, async (request, reply) => {
-    return reply.status(202).send(RestoreStartedOutputSchema.parse(await port().applyHere(AskedRestoreSchema.parse(request.body))));
+    return reply
+      .status(202)
+      .send(RestoreStartedOutputSchema.parse(await port().applyHere(AskedRestoreSchema.parse(request.body))));
   });
   // A replica that was away asks what it missed.
   fastify.get('/v1/replica/restore/:id', { config: { asks: 'any generation' } }, async (request, reply) => {

@@ -8,16 +8,16 @@ import { snapshotNameAt } from '@quorate/core/backup/snapshot-name';
 import { AppError } from '@quorate/core/errors/app-error';
 import { ProblemSchema } from '@quorate/core/errors/problem';
 import type { CommitRequest, PrepareRequest } from '@quorate/core/join/wire';
-import { afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { createReplicaClient } from '@quorate/host/replica-client';
 import { createFeed } from '@quorate/kit/feed';
 import { silentLogger } from '@quorate/kit/logger';
 import type { KeyAndCert } from '@quorate/pki/api';
 import { identifyPeer } from '@quorate/pki/chain';
 import { fetchPinnedCa, pinnedTlsOptions } from '@quorate/pki/pinned-tls';
+import { afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { TcpServer } from './http/tcp-server';
-import { createReplicaServer, type ReplicaServerDeps } from './replica-server';
 import type { ReplicaPort } from './ports';
+import { createReplicaServer, type ReplicaServerDeps } from './replica-server';
 import { createTestPki, type TestPki } from './testing/certificates';
 import { fakeRecoveryReplica } from './testing/fake-recovery';
 import { fakeRestoreReplica } from './testing/fake-restore';
@@ -37,7 +37,13 @@ const joiner: PrepareRequest['joiner'] = {
   versions: { quorate: '0.1.0', etcd: '3.5.16' },
   timers: { heartbeatMs: 100, electionMs: 1000 },
 };
-const prepare: PrepareRequest = { v: 1, token: 'qrt_join_good', joiner, dialBack: { peerNonce: null, replicaNonce: null }, sentAt: '2026-01-02T03:04:05Z' };
+const prepare: PrepareRequest = {
+  v: 1,
+  token: 'qrt_join_good',
+  joiner,
+  dialBack: { peerNonce: null, replicaNonce: null },
+  sentAt: '2026-01-02T03:04:05Z',
+};
 const commit: CommitRequest = { v: 1, token: 'qrt_join_good', joiner, csrPem: 'csr' };
 
 let pki: TestPki;
@@ -67,7 +73,8 @@ const port = (part: Partial<ReplicaPort> = {}): ReplicaPort => ({
   restart: () => Promise.reject(new Error('unused')),
   prepare: async (request, from) => {
     seen.push({ from });
-    if (request.token !== 'qrt_join_good') throw new AppError('JOIN_TOKEN_INVALID', { message: 'the token is not valid' });
+    if (request.token !== 'qrt_join_good')
+      throw new AppError('JOIN_TOKEN_INVALID', { message: 'the token is not valid' });
     return {
       checks: [],
       clusterId: pki.ca.clusterId,
@@ -85,7 +92,14 @@ const port = (part: Partial<ReplicaPort> = {}): ReplicaPort => ({
   },
   progress: async ({ joinId, request, peer }) => {
     seen.push({ joinId, request, peer: peer.memberName });
-    return { phase: 'catching-up', leaderIndex: '10', percent: 50, etaSeconds: 1, stallReason: null, undoneReason: null };
+    return {
+      phase: 'catching-up',
+      leaderIndex: '10',
+      percent: 50,
+      etaSeconds: 1,
+      stallReason: null,
+      undoneReason: null,
+    };
   },
   programs: async () => {
     throw new AppError('NOT_FOUND', { message: 'not here' });
@@ -145,7 +159,13 @@ const serve = async (part: Partial<ReplicaServerDeps> = {}): Promise<{ port: num
     endedAt: () => null,
     clusterId: pki.ca.clusterId,
     generation: 1,
-    describeGeneration: () => ({ clusterId: pki.ca.clusterId, generation: part.generation ?? 1, sinceMs: null, ageMs: null, outlived: [] }),
+    describeGeneration: () => ({
+      clusterId: pki.ca.clusterId,
+      generation: part.generation ?? 1,
+      sinceMs: null,
+      ageMs: null,
+      outlived: [],
+    }),
     known: () => ({ index: null, hasQuorum: true, wentBack: false }),
     certificate: () => serverCertificate,
     caCertPem: () => pki.ca.certPem,
@@ -190,7 +210,9 @@ const call = ({
         response.setEncoding('utf8').on('data', (chunk: string) => {
           text += chunk;
         });
-        response.once('end', () => resolve({ status: response.statusCode ?? 0, json: JSON.parse(text) as unknown, headers: response.headers }));
+        response.once('end', () =>
+          resolve({ status: response.statusCode ?? 0, json: JSON.parse(text) as unknown, headers: response.headers }),
+        );
       },
     );
     request.once('error', reject);
@@ -204,7 +226,11 @@ const PEER_ROUTES = [
   ['GET', '/v1/replica/view', undefined],
   ['GET', '/v1/replica/peer-connections', undefined],
   ['GET', '/v1/replica/certificates', undefined],
-  ['POST', '/v1/replica/whereabouts', { id: '1b', name: 'n2', peerUrl: null, replicaUrl: 'https://127.0.23.2:8443', publicUrl: null }],
+  [
+    'POST',
+    '/v1/replica/whereabouts',
+    { id: '1b', name: 'n2', peerUrl: null, replicaUrl: 'https://127.0.23.2:8443', publicUrl: null },
+  ],
   ['GET', '/v1/replica/restore', undefined],
   ['GET', '/v1/replica/recovery', undefined],
   ['POST', '/v1/replica/recovery', { order: 'release' }],
@@ -220,7 +246,10 @@ describe('the replica listener', () => {
     const at = await serve();
     for (const [method, path] of PEER_ROUTES.filter(([one]) => one === 'POST'))
       expect(codeOf(await call({ port: at.port, method, path, body, as: replica }))).toEqual([400, 'INPUT_TOO_DEEP']);
-    expect(codeOf(await call({ port: at.port, path: '/v1/cluster/join/prepare', body }))).toEqual([400, 'INPUT_TOO_DEEP']);
+    expect(codeOf(await call({ port: at.port, path: '/v1/cluster/join/prepare', body }))).toEqual([
+      400,
+      'INPUT_TOO_DEEP',
+    ]);
   });
 
   it('shows its CA to a joiner that knows only the fingerprint, and answers it over TLS 1.3', async () => {
@@ -228,13 +257,18 @@ describe('the replica listener', () => {
     const { caCertPem } = await fetchPinnedCa({ host: HOST, port: at.port, fingerprint: pki.ca.fingerprint });
     const answer = await call({ port: at.port, path: '/v1/cluster/join/prepare', body: prepare, trust: caCertPem });
     expect([answer.status, answer.json]).toMatchObject([200, { servedBy: 'n1' }]);
-    await expect(call({ port: at.port, path: '/v1/cluster/join', body: commit }).then(codeOf)).resolves.toEqual([409, 'JOIN_QUEUED']);
+    await expect(call({ port: at.port, path: '/v1/cluster/join', body: commit }).then(codeOf)).resolves.toEqual([
+      409,
+      'JOIN_QUEUED',
+    ]);
   });
 
   it('does not speak TLS 1.2', async () => {
     const at = await serve();
     const outcome = await new Promise<string>((resolve) => {
-      const socket = tls.connect({ host: HOST, port: at.port, maxVersion: 'TLSv1.2', rejectUnauthorized: false }, () => resolve('connected'));
+      const socket = tls.connect({ host: HOST, port: at.port, maxVersion: 'TLSv1.2', rejectUnauthorized: false }, () =>
+        resolve('connected'),
+      );
       socket.once('error', () => resolve('refused'));
     });
     expect(outcome).toBe('refused');
@@ -244,7 +278,9 @@ describe('the replica listener', () => {
     const at = await serve();
     for (const [method, path, body] of PEER_ROUTES)
       expect([path, (await call({ port: at.port, method, path, body, as: replica })).status]).toEqual([path, 200]);
-    expect(seen).toEqual([{ joinId: JOIN_ID, request: { phase: 'started', appliedIndex: null, dbSizeBytes: null }, peer: 'n2' }]);
+    expect(seen).toEqual([
+      { joinId: JOIN_ID, request: { phase: 'started', appliedIndex: null, dbSizeBytes: null }, peer: 'n2' },
+    ]);
   });
 
   it('refuses everything a replica may ask to anyone else: no, foreign, wrong, old and expired certificates', async () => {
@@ -261,7 +297,12 @@ describe('the replica listener', () => {
     ];
     for (const [name, as, status, code] of impostors) {
       for (const [method, path, body] of PEER_ROUTES)
-        expect([name, path, ...codeOf(await call({ port: at.port, method, path, body, as }))]).toEqual([name, path, status, code]);
+        expect([name, path, ...codeOf(await call({ port: at.port, method, path, body, as }))]).toEqual([
+          name,
+          path,
+          status,
+          code,
+        ]);
     }
     expect(seen).toEqual([]);
   });
@@ -269,16 +310,24 @@ describe('the replica listener', () => {
   it('refuses a certificate that ended with its member, but for the way back', async () => {
     const removed = await pki.leaf({ memberName: 'n9' });
     const serial = new X509Certificate(removed.certPem).serialNumber;
-    const at = await serve({ endedAt: ({ serialNumber }) => (serialNumber === serial ? Date.UTC(2026, 10, 21) : null) });
-    const ask = (method: string, path: string, body?: unknown) => call({ port: at.port, method, path, body, as: removed });
+    const at = await serve({
+      endedAt: ({ serialNumber }) => (serialNumber === serial ? Date.UTC(2026, 10, 21) : null),
+    });
+    const ask = (method: string, path: string, body?: unknown) =>
+      call({ port: at.port, method, path, body, as: removed });
     for (const [method, path, body] of PEER_ROUTES.slice(1))
       expect([path, ...codeOf(await ask(method, path, body))]).toEqual([path, 403, 'CERTIFICATE_REVOKED']);
     // On the wire, the error has the code that 0.3.2 understands.
     expect((await ask('GET', '/v1/replica/status')).json).toMatchObject({ code: 'CERTIFICATE_ENDED' });
-    expect((await ask('GET', '/v1/replica/status')).json).toMatchObject({ detail: expect.stringContaining('2026-11-21'), data: { memberName: 'n9' } });
+    expect((await ask('GET', '/v1/replica/status')).json).toMatchObject({
+      detail: expect.stringContaining('2026-11-21'),
+      data: { memberName: 'n9' },
+    });
     expect((await ask('GET', '/v1/replica/generation')).json).toMatchObject({ hasLeft: true });
     expect((await ask('POST', '/v1/replica/rejoin', { reason: 'removed' })).status).toBe(200);
-    expect((await call({ port: at.port, method: 'GET', path: '/v1/replica/generation', as: replica })).json).toMatchObject({ hasLeft: false });
+    expect(
+      (await call({ port: at.port, method: 'GET', path: '/v1/replica/generation', as: replica })).json,
+    ).toMatchObject({ hasLeft: false });
   });
 
   it('closes the download and the tunnel of a member when it is removed, and leaves those of other members open', async () => {
@@ -300,7 +349,9 @@ describe('the replica listener', () => {
     const openAs = async ({ certPem: cert, keyPem: key }: KeyAndCert) => {
       const url = `https://${HOST}:${at.port}`;
       const client = createReplicaClient({ ...pinnedTlsOptions(pki.ca.certPem), cert, key });
-      const download = client.stream({ url, path: `/v1/replica/snapshots/${snapshotNameAt(0)}`, signal: stopping.signal })[Symbol.asyncIterator]();
+      const download = client
+        .stream({ url, path: `/v1/replica/snapshots/${snapshotNameAt(0)}`, signal: stopping.signal })
+        [Symbol.asyncIterator]();
       await download.next();
       const tunnel = (await client.tunnel(url)).on('error', () => undefined);
       onTestFinished(() => void tunnel.destroy());
@@ -311,7 +362,10 @@ describe('the replica listener', () => {
 
     const closed = new Promise((resolve) => former.tunnel.resume().once('close', resolve));
     revoked.set(new X509Certificate(removed.certPem).serialNumber);
-    await expect(former.download.next()).rejects.toMatchObject({ code: 'DAEMON_UNREACHABLE', data: { reason: expect.not.stringMatching('timeout') } });
+    await expect(former.download.next()).rejects.toMatchObject({
+      code: 'DAEMON_UNREACHABLE',
+      data: { reason: expect.not.stringMatching('timeout') },
+    });
     await closed;
     member.tunnel.write('echo');
     expect(String((await once(member.tunnel, 'data'))[0])).toBe('echo');
@@ -321,7 +375,10 @@ describe('the replica listener', () => {
     const at = await serve({ generation: 3, replica: () => null });
     const ask = (as?: KeyAndCert) => call({ port: at.port, method: 'GET', path: '/v1/replica/generation', as });
     for (const generation of [1, 3, 7])
-      expect(await ask(await pki.leaf({ generation }))).toMatchObject({ status: 200, json: { clusterId: pki.ca.clusterId, generation: 3 } });
+      expect(await ask(await pki.leaf({ generation }))).toMatchObject({
+        status: 200,
+        json: { clusterId: pki.ca.clusterId, generation: 3 },
+      });
     expect(codeOf(await ask())).toEqual([401, 'UNAUTHENTICATED']);
     expect(codeOf(await ask(await pki.leaf({ kind: 'peer' })))).toEqual([403, 'FORBIDDEN']);
     expect(codeOf(await ask(await (await createTestPki()).leaf()))).toEqual([401, 'UNAUTHENTICATED']);
@@ -329,8 +386,12 @@ describe('the replica listener', () => {
 
   it('hears a replica of any generation that asks to come back, by its own certificate alone', async () => {
     const at = await serve({ generation: 3 });
-    const ask = (as?: KeyAndCert, reason = 'fenced') => call({ port: at.port, path: '/v1/replica/rejoin', body: { reason }, as });
-    expect(await ask(await pki.leaf({ generation: 1 }))).toMatchObject({ status: 200, json: { verdict: 'refused', why: expect.stringMatching(/ 1 fenced$/) } });
+    const ask = (as?: KeyAndCert, reason = 'fenced') =>
+      call({ port: at.port, path: '/v1/replica/rejoin', body: { reason }, as });
+    expect(await ask(await pki.leaf({ generation: 1 }))).toMatchObject({
+      status: 200,
+      json: { verdict: 'refused', why: expect.stringMatching(/ 1 fenced$/) },
+    });
     expect(codeOf(await ask())).toEqual([401, 'UNAUTHENTICATED']);
     expect(codeOf(await ask(await pki.leaf({ kind: 'peer' })))).toEqual([403, 'FORBIDDEN']);
     expect(codeOf(await ask(await (await createTestPki()).leaf()))).toEqual([401, 'UNAUTHENTICATED']);
@@ -340,7 +401,8 @@ describe('the replica listener', () => {
   it('lets a join be undone by its certificate or by its token, and by nobody else', async () => {
     const at = await serve();
     const path = `/v1/cluster/join/${JOIN_ID}/undo`;
-    const undo = (token: string | null, as?: KeyAndCert) => call({ port: at.port, path, body: { token, reason: 'gave up' }, as });
+    const undo = (token: string | null, as?: KeyAndCert) =>
+      call({ port: at.port, path, body: { token, reason: 'gave up' }, as });
     expect((await undo(null, replica)).json).toEqual({ phase: 'undone' });
     expect((await undo('qrt_join_good')).status).toBe(200);
     expect(codeOf(await undo(null))).toEqual([401, 'UNAUTHENTICATED']);
@@ -352,7 +414,8 @@ describe('the replica listener', () => {
 
   it('stops looking at tokens of an address after too many wrong ones', async () => {
     const at = await serve({ limits: { failuresPerMinute: 2 } });
-    const attempt = (token: string) => call({ port: at.port, path: '/v1/cluster/join/prepare', body: { ...prepare, token } });
+    const attempt = (token: string) =>
+      call({ port: at.port, path: '/v1/cluster/join/prepare', body: { ...prepare, token } });
     expect(codeOf(await attempt('qrt_join_bad'))).toEqual([401, 'JOIN_TOKEN_INVALID']);
     expect((await attempt('qrt_join_good')).status).toBe(200);
     expect(codeOf(await attempt('qrt_join_bad'))).toEqual([401, 'JOIN_TOKEN_INVALID']);
@@ -369,31 +432,53 @@ describe('the replica listener', () => {
     ['no body', undefined],
   ])('refuses %s before anything is done', async (_name, body) => {
     const at = await serve();
-    expect(codeOf(await call({ port: at.port, path: '/v1/cluster/join/prepare', body }))).toEqual([400, 'INVALID_INPUT']);
+    expect(codeOf(await call({ port: at.port, path: '/v1/cluster/join/prepare', body }))).toEqual([
+      400,
+      'INVALID_INPUT',
+    ]);
     expect(seen).toEqual([]);
   });
 
   it('refuses a join id of another form, an unknown address and a body that is too large', async () => {
     const at = await serve();
-    expect(codeOf(await call({ port: at.port, path: '/v1/cluster/join/x/progress', body: PEER_ROUTES[0][2], as: replica }))).toEqual([400, 'INVALID_INPUT']);
-    expect(codeOf(await call({ port: at.port, path: '/v1/cluster', method: 'GET', as: replica }))).toEqual([404, 'NOT_FOUND']);
-    expect(codeOf(await call({ port: at.port, path: '/v1/cluster/join', body: { ...commit, csrPem: 'x'.repeat(70_000) } }))).toEqual([
-      413,
-      'PAYLOAD_TOO_LARGE',
+    expect(
+      codeOf(await call({ port: at.port, path: '/v1/cluster/join/x/progress', body: PEER_ROUTES[0][2], as: replica })),
+    ).toEqual([400, 'INVALID_INPUT']);
+    expect(codeOf(await call({ port: at.port, path: '/v1/cluster', method: 'GET', as: replica }))).toEqual([
+      404,
+      'NOT_FOUND',
     ]);
+    expect(
+      codeOf(await call({ port: at.port, path: '/v1/cluster/join', body: { ...commit, csrPem: 'x'.repeat(70_000) } })),
+    ).toEqual([413, 'PAYLOAD_TOO_LARGE']);
   });
 
   it('says STARTING until there is something to serve, and never lets an undeclared field out', async () => {
     const starting = await serve({ replica: () => null });
-    expect(codeOf(await call({ port: starting.port, method: 'GET', path: '/v1/replica/status', as: replica }))).toEqual([503, 'STARTING']);
+    expect(codeOf(await call({ port: starting.port, method: 'GET', path: '/v1/replica/status', as: replica }))).toEqual(
+      [503, 'STARTING'],
+    );
     const leaky = await serve({
-      replica: () => port({ caKey: async () => ({ keyPem: 'PRIVATE', clusterKey: null, extra: 'leak' }), undo: async () => ({ phase: 'gone' as 'undone' }) }),
+      replica: () =>
+        port({
+          caKey: async () => ({ keyPem: 'PRIVATE', clusterKey: null, extra: 'leak' }),
+          undo: async () => ({ phase: 'gone' as 'undone' }),
+        }),
     });
-    expect((await call({ port: leaky.port, path: '/v1/replica/ca-key', as: replica })).json).toEqual({ keyPem: 'PRIVATE', clusterKey: null });
-    expect(codeOf(await call({ port: leaky.port, path: `/v1/cluster/join/${JOIN_ID}/undo`, body: { token: null, reason: '' }, as: replica }))).toEqual([
-      500,
-      'INTERNAL',
-    ]);
+    expect((await call({ port: leaky.port, path: '/v1/replica/ca-key', as: replica })).json).toEqual({
+      keyPem: 'PRIVATE',
+      clusterKey: null,
+    });
+    expect(
+      codeOf(
+        await call({
+          port: leaky.port,
+          path: `/v1/cluster/join/${JOIN_ID}/undo`,
+          body: { token: null, reason: '' },
+          as: replica,
+        }),
+      ),
+    ).toEqual([500, 'INTERNAL']);
   });
 
   it('takes up a renewed certificate without a restart', async () => {

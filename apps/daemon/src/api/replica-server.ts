@@ -15,7 +15,13 @@ import { RestartRequestSchema, SafetySchema } from '@quorate/core/api/duties';
 import { HoldingsSchema, Sha256Schema } from '@quorate/core/api/files';
 import { FitnessSchema } from '@quorate/core/cluster/safety';
 import { WhereaboutsAnswerSchema, WhereaboutsSchema } from '@quorate/core/cluster/whereabouts';
-import { NODE_GENERATION_PATH, NODE_JOIN_PATH, NodeCertificateSchema, NodeGenerationSchema, NodeJoinRequestSchema } from '@quorate/core/compute/node-wire';
+import {
+  NODE_GENERATION_PATH,
+  NODE_JOIN_PATH,
+  NodeCertificateSchema,
+  NodeGenerationSchema,
+  NodeJoinRequestSchema,
+} from '@quorate/core/compute/node-wire';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { PeerViewSchema } from '@quorate/core/join/join-record';
 import { JoinIdSchema } from '@quorate/core/join/saga';
@@ -44,18 +50,18 @@ import {
   UndoResponseSchema,
 } from '@quorate/core/join/wire';
 import { withLegacyErrorCodes } from '@quorate/core/versions/legacy-names';
+import type { Logger } from '@quorate/kit/logger';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { Logger } from '@quorate/kit/logger';
 import { createApp, type ServerCertificate } from './http/app';
 import { type FailureCount, type RateLimits, registerRateLimits } from './http/rate-limits';
 import { requestSignal } from './http/request-signal';
 import { collectRoutes, type TcpServer, tcpServer } from './http/tcp-server';
 import { addInstallRoutes, type InstallDeps } from './install-routes';
+import type { NodesPort, ReplicaPort } from './ports';
 import { checkReplicas, closeWhenRevoked, createShown, type PeerCheck, peerOf, type Shown } from './replica-access';
 import { addCareRoutes, type CarePorts } from './replica-care-routes';
 import { addUpgradeRoutes } from './replica-tunnel';
-import type { NodesPort, ReplicaPort } from './ports';
 
 const DEFAULT_LIMITS: RateLimits = { requestsPerMinute: 6_000, failuresPerMinute: 10 };
 /** Replicas keep a few connections each, joiners one: far more is an attack on file descriptors. */
@@ -88,7 +94,12 @@ type Serving = ReplicaServerDeps & { readonly shown: Shown };
 /** Builds the replica listener; nothing listens yet. */
 export const createReplicaServer = async (given: ReplicaServerDeps): Promise<TcpServer> => {
   const deps: Serving = { ...given, shown: createShown(given.identify) };
-  const app = createApp({ logger: deps.logger, tls: tlsOf(deps), maxConnections: MAX_CONNECTIONS, stopping: deps.stopping });
+  const app = createApp({
+    logger: deps.logger,
+    tls: tlsOf(deps),
+    maxConnections: MAX_CONNECTIONS,
+    stopping: deps.stopping,
+  });
   const routes = collectRoutes(app.fastify);
   sendLegacyErrorCodes(app.fastify);
   checkReplicas(app.fastify, deps);
@@ -119,7 +130,8 @@ export const createReplicaServer = async (given: ReplicaServerDeps): Promise<Tcp
     tunnel: (request, signal) => portOf(deps).tunnel(peerOf(request, deps), signal),
     link: (request) => {
       const { certificate, identity } = deps.shown(request.raw.socket as TLSSocket);
-      if (certificate === null) throw new AppError('UNAUTHENTICATED', { message: 'this endpoint requires a node certificate' });
+      if (certificate === null)
+        throw new AppError('UNAUTHENTICATED', { message: 'this endpoint requires a node certificate' });
       const take = nodesOf(deps).link({ certificate, identity });
       app.signedIn(request);
       return take;
@@ -158,7 +170,9 @@ const addTokenRoutes = (fastify: FastifyInstance, deps: Serving, failures: Failu
   });
   fastify.post(NODE_JOIN_PATH, BY_TOKEN, async (request, reply) => {
     const body = NodeJoinRequestSchema.parse(request.body);
-    const answer = await withTokenLimit(request, failures, () => nodesOf(deps).join(body, request.ip, requestSignal(reply)));
+    const answer = await withTokenLimit(request, failures, () =>
+      nodesOf(deps).join(body, request.ip, requestSignal(reply)),
+    );
     return reply.send(answerOf(NodeCertificateSchema, answer));
   });
   fastify.post('/v1/cluster/join', BY_TOKEN, async (request, reply) => {
@@ -173,7 +187,10 @@ const addTokenRoutes = (fastify: FastifyInstance, deps: Serving, failures: Failu
 const addPeerRoutes = (fastify: FastifyInstance, deps: Serving): void => {
   fastify.post('/v1/cluster/join/:id/progress', { config: { asks: 'own join' } }, async (request, reply) => {
     const peer = peerOf(request, deps);
-    const answer = await portOf(deps).progress({ joinId: joinIdOf(request), request: ProgressRequestSchema.parse(request.body), peer }, requestSignal(reply));
+    const answer = await portOf(deps).progress(
+      { joinId: joinIdOf(request), request: ProgressRequestSchema.parse(request.body), peer },
+      requestSignal(reply),
+    );
     return reply.send(answerOf(ProgressResponseSchema, answer));
   });
   fastify.get('/v1/replica/status', FOR_MEMBERS, async (_request, reply) => {
@@ -202,7 +219,12 @@ const addPeerRoutes = (fastify: FastifyInstance, deps: Serving): void => {
   });
   fastify.post('/v1/replica/hand-over', FOR_VOTERS, async (request, reply) => {
     const peer = peerOf(request, deps);
-    return reply.send(answerOf(HandOverResponseSchema, await portOf(deps).handOver(HandOverRequestSchema.parse(request.body), peer, requestSignal(reply))));
+    return reply.send(
+      answerOf(
+        HandOverResponseSchema,
+        await portOf(deps).handOver(HandOverRequestSchema.parse(request.body), peer, requestSignal(reply)),
+      ),
+    );
   });
   fastify.get('/v1/replica/fitness', FOR_MEMBERS, async (_request, reply) => {
     return reply.send(answerOf(FitnessSchema, await portOf(deps).fitness(requestSignal(reply))));
@@ -221,11 +243,18 @@ const addPeerRoutes = (fastify: FastifyInstance, deps: Serving): void => {
   });
   fastify.post('/v1/replica/restart', FOR_VOTERS, async (request, reply) => {
     const peer = peerOf(request, deps);
-    return reply.send(answerOf(SafetySchema, await portOf(deps).restart(RestartRequestSchema.parse(request.body), peer, requestSignal(reply))));
+    return reply.send(
+      answerOf(
+        SafetySchema,
+        await portOf(deps).restart(RestartRequestSchema.parse(request.body), peer, requestSignal(reply)),
+      ),
+    );
   });
   fastify.post('/v1/replica/rebuild', FOR_VOTERS, async (request, reply) => {
     const peer = peerOf(request, deps);
-    return reply.send(answerOf(RebuildResponseSchema, await portOf(deps).rebuild(RebuildRequestSchema.parse(request.body), peer)));
+    return reply.send(
+      answerOf(RebuildResponseSchema, await portOf(deps).rebuild(RebuildRequestSchema.parse(request.body), peer)),
+    );
   });
   fastify.post('/v1/replica/hash', FOR_MEMBERS, async (request, reply) => {
     const answer = await portOf(deps).hash(HashRequestSchema.parse(request.body), requestSignal(reply));
@@ -233,12 +262,20 @@ const addPeerRoutes = (fastify: FastifyInstance, deps: Serving): void => {
   });
   fastify.post('/v1/replica/defragment', FOR_VOTERS, async (request, reply) => {
     const peer = peerOf(request, deps);
-    const answer = await portOf(deps).defragment(DefragmentRequestSchema.parse(request.body), peer, requestSignal(reply));
+    const answer = await portOf(deps).defragment(
+      DefragmentRequestSchema.parse(request.body),
+      peer,
+      requestSignal(reply),
+    );
     return reply.send(answerOf(DefragmentResponseSchema, answer));
   });
   fastify.post('/v1/replica/rotation-key', FOR_VOTERS, async (request, reply) => {
     const peer = peerOf(request, deps);
-    const answer = await portOf(deps).rotationKey(RotationKeyRequestSchema.parse(request.body), peer, requestSignal(reply));
+    const answer = await portOf(deps).rotationKey(
+      RotationKeyRequestSchema.parse(request.body),
+      peer,
+      requestSignal(reply),
+    );
     return reply.send(answerOf(RotationKeyResponseSchema, answer));
   });
   fastify.post('/v1/replica/ca-key', FOR_VOTERS, async (request, reply) => {
@@ -266,22 +303,33 @@ const addFileRoutes = (fastify: FastifyInstance, deps: Serving): void => {
 
 /** A joiner may give up before or after it has a certificate. */
 const addUndoRoute = (fastify: FastifyInstance, deps: Serving, failures: FailureCount): void => {
-  fastify.post('/v1/cluster/join/:id/undo', { config: { asks: 'joiner' } }, async (request, reply): Promise<FastifyReply> => {
-    const { token, reason } = UndoRequestSchema.parse(request.body);
-    const joinId = joinIdOf(request);
-    // A certificate that does not hold leaves the token; without a token it is the answer why not.
-    const proof = token === null || isPeer(request, deps) ? { peer: peerOf(request, deps) } : { token };
-    const undo = () => portOf(deps).undo({ joinId, reason, proof }, requestSignal(reply));
-    const answer = 'token' in proof ? await withTokenLimit(request, failures, undo) : await undo();
-    return reply.send(answerOf(UndoResponseSchema, answer));
-  });
+  fastify.post(
+    '/v1/cluster/join/:id/undo',
+    { config: { asks: 'joiner' } },
+    async (request, reply): Promise<FastifyReply> => {
+      const { token, reason } = UndoRequestSchema.parse(request.body);
+      const joinId = joinIdOf(request);
+      // A certificate that does not hold leaves the token; without a token it is the answer why not.
+      const proof = token === null || isPeer(request, deps) ? { peer: peerOf(request, deps) } : { token };
+      const undo = () => portOf(deps).undo({ joinId, reason, proof }, requestSignal(reply));
+      const answer = 'token' in proof ? await withTokenLimit(request, failures, undo) : await undo();
+      return reply.send(answerOf(UndoResponseSchema, answer));
+    },
+  );
 };
 
 /** Refuses an address that showed too many wrong tokens before its next one is even looked at; each look costs a read in the store. */
-const withTokenLimit = async <T>(request: FastifyRequest, failures: FailureCount, act: () => Promise<T>): Promise<T> => {
+const withTokenLimit = async <T>(
+  request: FastifyRequest,
+  failures: FailureCount,
+  act: () => Promise<T>,
+): Promise<T> => {
   const retryAfterSeconds = await failures.peek(request);
   if (retryAfterSeconds !== null)
-    throw new AppError('RATE_LIMITED', { message: 'too many invalid join tokens from this IP address', data: { retryAfterSeconds } });
+    throw new AppError('RATE_LIMITED', {
+      message: 'too many invalid join tokens from this IP address',
+      data: { retryAfterSeconds },
+    });
   try {
     return await act();
   } catch (error) {

@@ -2,15 +2,15 @@
 import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { createReplicaClient, type ReplicaClient } from '@quorate/host/replica-client';
 import { silentLogger } from '@quorate/kit/logger';
 import type { KeyAndCert } from '@quorate/pki/api';
 import { identifyPeer } from '@quorate/pki/chain';
 import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { TcpServer } from './http/tcp-server';
-import { createReplicaServer } from './replica-server';
 import type { ReplicaPort } from './ports';
+import { createReplicaServer } from './replica-server';
 import { createTestPki, type TestPki } from './testing/certificates';
 import { fakeRecoveryReplica } from './testing/fake-recovery';
 import { fakeRestoreReplica } from './testing/fake-restore';
@@ -50,11 +50,18 @@ afterEach(() => {
 });
 
 const clientAs = (identity: KeyAndCert): ReplicaClient => {
-  const client = createReplicaClient({ ...pinnedTlsOptions(pki.ca.certPem), cert: identity.certPem, key: identity.keyPem });
+  const client = createReplicaClient({
+    ...pinnedTlsOptions(pki.ca.certPem),
+    cert: identity.certPem,
+    key: identity.keyPem,
+  });
   clients.push(client);
   return client;
 };
-const read = async (client: ReplicaClient, options: { readonly name?: string; readonly signal?: AbortSignal } = {}): Promise<Buffer> => {
+const read = async (
+  client: ReplicaClient,
+  options: { readonly name?: string; readonly signal?: AbortSignal } = {},
+): Promise<Buffer> => {
   const { name = NAME, signal = new AbortController().signal } = options;
   const chunks: Uint8Array[] = [];
   for await (const chunk of client.stream({ url, path: `/v1/replica/snapshots/${name}`, signal })) chunks.push(chunk);
@@ -63,7 +70,10 @@ const read = async (client: ReplicaClient, options: { readonly name?: string; re
 
 describe('a snapshot that another replica pulls', () => {
   it('comes whole, and again over the same client', async () => {
-    snapshot = async () => ({ stream: Readable.from([content.subarray(0, 1_000), content.subarray(1_000)]), sizeBytes: content.length });
+    snapshot = async () => ({
+      stream: Readable.from([content.subarray(0, 1_000), content.subarray(1_000)]),
+      sizeBytes: content.length,
+    });
     const client = clientAs(await pki.leaf());
     expect((await read(client)).equals(content)).toBe(true);
     expect((await read(client)).equals(content)).toBe(true);
@@ -73,14 +83,19 @@ describe('a snapshot that another replica pulls', () => {
     snapshot = async () => ({ stream: Readable.from([content]), sizeBytes: content.length });
     await expect(read(clientAs(await pki.leaf({ generation: 2 })))).rejects.toMatchObject({ code: 'FORBIDDEN' });
     await expect(read(clientAs(await pki.leaf({ kind: 'peer' })))).rejects.toMatchObject({ code: 'FORBIDDEN' });
-    await expect(read(clientAs(await pki.leaf()), { name: '..%2Fidentity.json' })).rejects.toMatchObject({ code: 'INVALID_INPUT' });
+    await expect(read(clientAs(await pki.leaf()), { name: '..%2Fidentity.json' })).rejects.toMatchObject({
+      code: 'INVALID_INPUT',
+    });
   });
 
   it('that the other side refuses is refused with its words', async () => {
     snapshot = async () => {
       throw new AppError('NOT_FOUND', { message: 'this replica has no copy' });
     };
-    await expect(read(clientAs(await pki.leaf()))).rejects.toMatchObject({ code: 'NOT_FOUND', message: 'this replica has no copy' });
+    await expect(read(clientAs(await pki.leaf()))).rejects.toMatchObject({
+      code: 'NOT_FOUND',
+      message: 'this replica has no copy',
+    });
   });
 
   it('that breaks off on the way is told, never taken for whole', async () => {
@@ -108,7 +123,9 @@ describe('a snapshot that another replica pulls', () => {
       ),
       sizeBytes: content.length,
     });
-    await expect(read(clientAs(await pki.leaf()), { signal: stop.signal })).rejects.toMatchObject({ code: 'CANCELLED' });
+    await expect(read(clientAs(await pki.leaf()), { signal: stop.signal })).rejects.toMatchObject({
+      code: 'CANCELLED',
+    });
   });
 });
 
@@ -117,7 +134,8 @@ describe('the clock of a replica', () => {
     const signal = new AbortController().signal;
     const ended = clientAs(await pki.leaf({ nowMs: Date.now() - 2 * 365 * 24 * 3_600_000 }));
     await expect(read(ended)).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
-    for (const _again of [1, 2, 3]) expect(Math.abs(((await ended.clockOf(url, signal)) ?? 0) - Date.now())).toBeLessThan(5_000);
+    for (const _again of [1, 2, 3])
+      expect(Math.abs(((await ended.clockOf(url, signal)) ?? 0) - Date.now())).toBeLessThan(5_000);
     const stranger = createReplicaClient(pinnedTlsOptions((await createTestPki()).ca.certPem));
     clients.push(stranger);
     expect(await stranger.clockOf(url, signal)).toBeNull();

@@ -17,7 +17,10 @@ describe('secrets in the inputs of procedures', () => {
     for (const { procedure, type, input } of restOperations()) {
       if (type !== 'mutation' || input === null) continue;
       for (const name of Object.keys(input.shape).filter((one) => TELLING.test(one)))
-        expect([procedure, auditText({ [name]: 'hunter2-hunter2' }, secrets.get(procedure))]).toEqual([procedure, `{"${name}":"[redacted]"}`]);
+        expect([procedure, auditText({ [name]: 'hunter2-hunter2' }, secrets.get(procedure))]).toEqual([
+          procedure,
+          `{"${name}":"[redacted]"}`,
+        ]);
     }
   });
 });

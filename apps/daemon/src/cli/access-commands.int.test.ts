@@ -3,8 +3,8 @@ import { access, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseStoredSecret } from '@quorate/core/access/secret';
 import { errorRow } from '@quorate/core/errors/codes';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { requestJson } from '@quorate/kit/http-json';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createHost, type Daemon, type Host, openQuorated, type Quorated } from './testing/quorated';
 import { runInside } from './testing/run-inside';
 
@@ -22,14 +22,19 @@ beforeAll(async () => {
 afterAll(() => quorated?.remove());
 
 const run = (...args: string[]) => runInside(...args, '--config', host.configFile);
-const init = (...args: string[]) => quorated.feed(`${PASSWORD}\n`, 'init', '--user', 'ada', '--password-stdin', ...args, '--config', host.configFile);
+const init = (...args: string[]) =>
+  quorated.feed(`${PASSWORD}\n`, 'init', '--user', 'ada', '--password-stdin', ...args, '--config', host.configFile);
 const exists = (file: string) =>
   access(file).then(
     () => true,
     () => false,
   );
 const get = async (path: string, token: string) => {
-  const { status, json } = await requestJson({ method: 'GET', url: `http://${host.address}:8080${path}`, headers: { authorization: `Bearer ${token}` } });
+  const { status, json } = await requestJson({
+    method: 'GET',
+    url: `http://${host.address}:8080${path}`,
+    headers: { authorization: `Bearer ${token}` },
+  });
   return { status, json };
 };
 
@@ -45,13 +50,18 @@ describe('a new cluster', () => {
 
   it('is not set up by a command that cannot finish: nothing is made', async () => {
     const nowhere = await init('--api-token', join(quorated.directory, 'missing', 'token'));
-    expect(nowhere).toMatchObject({ code: errorRow('INVALID_INPUT').exit, stderr: expect.stringContaining('does not exist') });
+    expect(nowhere).toMatchObject({
+      code: errorRow('INVALID_INPUT').exit,
+      stderr: expect.stringContaining('does not exist'),
+    });
     expect((await init('--api-token', '/proc/token')).stderr).toContain('nothing was created');
     expect(await init('--api-token', host.configFile)).toMatchObject({
       code: errorRow('INVALID_INPUT').exit,
       stderr: expect.stringContaining('already exists'),
     });
-    expect(await quorated.feed('short\n', 'init', '--user', 'ada', '--password-stdin', '--config', host.configFile)).toMatchObject({
+    expect(
+      await quorated.feed('short\n', 'init', '--user', 'ada', '--password-stdin', '--config', host.configFile),
+    ).toMatchObject({
       code: errorRow('PASSWORD_REFUSED').exit,
       stderr: expect.stringContaining('at least 12'),
     });
@@ -62,7 +72,11 @@ describe('a new cluster', () => {
     const file = join(quorated.directory, 'token');
     const made = await init('--display-name', 'Ada', '--api-token', file, '--json');
     expect(made).toMatchObject({ code: 0, stderr: '' });
-    expect(JSON.parse(made.stdout)).toMatchObject({ user: { userName: 'ada', displayName: 'Ada', role: 'admin' }, password: null, apiTokenFile: file });
+    expect(JSON.parse(made.stdout)).toMatchObject({
+      user: { userName: 'ada', displayName: 'Ada', role: 'admin' },
+      password: null,
+      apiTokenFile: file,
+    });
     expect(made.stdout).not.toContain('qrt_');
     expect((await stat(file)).mode & 0o777).toBe(0o600);
     const token = (await readFile(file, 'utf8')).trim();
@@ -73,7 +87,15 @@ describe('a new cluster', () => {
   });
 
   it('is set up once', async () => {
-    const again = await quorated.feed(`${PASSWORD}\n`, 'init', '--user', 'bob', '--password-stdin', '--config', host.configFile);
+    const again = await quorated.feed(
+      `${PASSWORD}\n`,
+      'init',
+      '--user',
+      'bob',
+      '--password-stdin',
+      '--config',
+      host.configFile,
+    );
     expect(again).toMatchObject({ code: errorRow('SETUP_DONE').exit, stderr: expect.stringContaining('SETUP_DONE') });
     expect(again.stderr).toMatch(/quorated user reset-password.*quorate token create/s);
   });
@@ -110,6 +132,8 @@ describe('quorated user', () => {
   it('says when there is no such user, and no daemon', async () => {
     expect(await run('user', 'unlock', 'nobody')).toMatchObject({ code: errorRow('NOT_FOUND').exit });
     const off = await createHost(quorated.directory, { name: 'off', address: '127.0.31.32' });
-    expect(await runInside('user', 'list', '--config', off.configFile)).toMatchObject({ code: errorRow('DAEMON_UNREACHABLE').exit });
+    expect(await runInside('user', 'list', '--config', off.configFile)).toMatchObject({
+      code: errorRow('DAEMON_UNREACHABLE').exit,
+    });
   });
 });

@@ -3,8 +3,8 @@ import { execFileSync } from 'node:child_process';
 import { copyFile, cp, mkdir, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorRow } from '@quorate/core/errors/codes';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { findEtcdTool } from '@quorate/etcd/testing/etcd-binary';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createHost, type Daemon, type Host, openQuorated, type Quorated } from './testing/quorated';
 import { runInside } from './testing/run-inside';
 
@@ -20,14 +20,23 @@ let running: Daemon | null = null;
 /** The one that was asked for: another may have been taken by schedule before there was anybody in it. */
 const asked = async () => {
   const { snapshots } = (await host.call('query', 'backups.list')) as {
-    snapshots: { name: string; origin: string; state: string; encoding?: { compression: string; encryption: string } }[];
+    snapshots: {
+      name: string;
+      origin: string;
+      state: string;
+      encoding?: { compression: string; encryption: string };
+    }[];
   };
   return snapshots.find(({ origin }) => origin === 'on-demand');
 };
 const totalKeys = (file: string): number =>
   (
     JSON.parse(
-      execFileSync(findEtcdTool('etcdutl'), ['snapshot', 'status', file, '-w', 'json'], { encoding: 'utf8', env: {}, stdio: ['ignore', 'pipe', 'pipe'] }),
+      execFileSync(findEtcdTool('etcdutl'), ['snapshot', 'status', file, '-w', 'json'], {
+        encoding: 'utf8',
+        env: {},
+        stdio: ['ignore', 'pipe', 'pipe'],
+      }),
     ) as { totalKey: number }
   ).totalKey;
 const another = async (own: string): Promise<Host> => {
@@ -65,15 +74,20 @@ describe('a snapshot that a replica has compressed and encrypted', () => {
     const tokens = async () => ((await host.call('query', 'joinTokens.list')) as { tokens: unknown[] }).tokens.length;
     await host.call('mutation', 'joinTokens.create', { kind: 'cluster' });
     expect(await tokens()).toBe(1);
-    const plan = (await host.call('query', 'restore.plan', { name })) as { checks: { outcome: string; detail: string }[] };
+    const plan = (await host.call('query', 'restore.plan', { name })) as {
+      checks: { outcome: string; detail: string }[];
+    };
     expect(plan.checks.filter(({ outcome }) => outcome === 'failed')).toEqual([]);
     const { id } = (await host.call('mutation', 'restore.start', { name, confirm: name })) as { id: string };
-    const phase = async () => ((await host.call('query', 'restore.status')) as { restore: { id: string; phase: string } | null }).restore;
+    const phase = async () =>
+      ((await host.call('query', 'restore.status')) as { restore: { id: string; phase: string } | null }).restore;
     await expect.poll(() => phase().catch(() => null), PATIENCE).toMatchObject({ id, phase: 'done' });
     await expect.poll(() => tokens().catch(() => null), PATIENCE).toBe(0);
     expect((await readdir(join(host.dataDir, 'etcd'))).filter((entry) => entry.endsWith('.db'))).toEqual([]);
     // The state before lies among the snapshots, encrypted as any.
-    const { snapshots } = (await host.call('query', 'backups.list')) as { snapshots: { origin: string; encoding?: object }[] };
+    const { snapshots } = (await host.call('query', 'backups.list')) as {
+      snapshots: { origin: string; encoding?: object }[];
+    };
     expect(snapshots.find(({ origin }) => origin === 'safety')?.encoding).toMatchObject({ encryption: 'cluster-key' });
     running?.signal('SIGTERM');
     await running?.ended;
@@ -90,12 +104,17 @@ describe('a snapshot that a replica has compressed and encrypted', () => {
   it('is verified, and decoded for etcdutl, with the key of the configuration or another file', async () => {
     const file = join(backups, name);
     const verified = await runInside('backup', 'verify', file, '--config', host.configFile);
-    expect([verified.code, verified.stdout]).toEqual([0, expect.stringMatching(/^decode +passed .*gzip, AES-256-GCM with cluster key [0-9a-f]{16}/)]);
+    expect([verified.code, verified.stdout]).toEqual([
+      0,
+      expect.stringMatching(/^decode +passed .*gzip, AES-256-GCM with cluster key [0-9a-f]{16}/),
+    ]);
     const to = join(quorated.directory, 'plain.db');
     const decoded = await runInside('backup', 'decode', file, '--to', to, '--config', host.configFile);
     expect([decoded.code, decoded.stderr, decoded.stdout]).toEqual([0, '', expect.stringContaining(`Wrote ${to}`)]);
     expect([totalKeys(to) > 0, (await stat(to)).mode & 0o777]).toEqual([true, 0o600]);
-    expect((await runInside('backup', 'decode', file, '--to', to, '--config', host.configFile)).stderr).toContain('error CONFLICT');
+    expect((await runInside('backup', 'decode', file, '--to', to, '--config', host.configFile)).stderr).toContain(
+      'error CONFLICT',
+    );
     const key = join(quorated.directory, 'copied.key');
     await copyFile(join(host.dataDir, 'ca', 'cluster.key'), key);
     const json = await runInside('backup', 'decode', file, '--to', `${to}2`, '--key', key, '--json');
@@ -118,13 +137,26 @@ describe('a snapshot that a replica has compressed and encrypted', () => {
 
   it('is what a fresh host begins with, and what it serves', { timeout: 180_000 }, async () => {
     const fresh = await another('n2');
-    const { code, stderr, stdout } = await runInside('restore', '--from', join(backups, name), '--config', fresh.configFile);
-    expect([code, stderr, stdout]).toEqual([0, '', expect.stringMatching(/decode +passed[\s\S]*restored: generation 2/)]);
+    const { code, stderr, stdout } = await runInside(
+      'restore',
+      '--from',
+      join(backups, name),
+      '--config',
+      fresh.configFile,
+    );
+    expect([code, stderr, stdout]).toEqual([
+      0,
+      '',
+      expect.stringMatching(/decode +passed[\s\S]*restored: generation 2/),
+    ]);
     expect((await readdir(join(fresh.dataDir, 'etcd'))).filter((entry) => entry.includes('plain'))).toEqual([]);
     await rm(backups, { recursive: true, force: true });
     running = quorated.serve(fresh.configFile);
     await running.ready();
-    const users = async () => ((await fresh.call('query', 'access.users.list')) as { users: { userName: string }[] }).users.map(({ userName }) => userName);
+    const users = async () =>
+      ((await fresh.call('query', 'access.users.list')) as { users: { userName: string }[] }).users.map(
+        ({ userName }) => userName,
+      );
     await expect.poll(users, PATIENCE).toEqual(['ada']);
     running.signal('SIGTERM');
     await running.ended;

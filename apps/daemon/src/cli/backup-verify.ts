@@ -3,22 +3,22 @@ import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { isVerified, type Verification } from '@quorate/core/backup/verification';
 import { errorRow } from '@quorate/core/errors/codes';
-import { Command } from 'commander';
-import { readEnvironment } from '@quorate/kit/environment';
-import { resolvePaths } from '../config/paths';
 import { createSnapshotOpener, removeLeftOpen } from '@quorate/etcd/open-snapshot';
 import { freeBytes } from '@quorate/host/disk';
 import { findEtcd, findEtcdutl } from '@quorate/host/executable';
 import { systemClock } from '@quorate/kit/clock';
+import { readEnvironment } from '@quorate/kit/environment';
 import { silentLogger } from '@quorate/kit/logger';
 import { readClusterCa } from '@quorate/pki/ca-files';
 import { readClusterKey } from '@quorate/pki/cluster-key';
+import { Command } from 'commander';
+import { resolvePaths } from '../config/paths';
+import { formProblemOf } from '../main/records';
 import { type CheckResult, verifySnapshot } from '../modules/backup/snapshots/verify-snapshot';
 import { untilInterrupted } from './interrupt';
 import { type KeyOption, keysOf, withKeyOption } from './key-option';
 import { loadFrom } from './options';
 import { runCommand } from './print-error';
-import { formProblemOf } from '../main/records';
 
 type VerifyOptions = KeyOption & { readonly scratch?: string; readonly json?: boolean };
 
@@ -26,7 +26,9 @@ type VerifyOptions = KeyOption & { readonly scratch?: string; readonly json?: bo
 export const backupVerifyCommand = (): Command =>
   withKeyOption(
     new Command('verify')
-      .description('Verify a cluster backup by restoring it into a temporary etcd and checking its contents. Also accepts files from "etcdctl snapshot save".')
+      .description(
+        'Verify a cluster backup by restoring it into a temporary etcd and checking its contents. Also accepts files from "etcdctl snapshot save".',
+      )
       .argument('<file>', 'cluster backup or etcd snapshot file; a manifest in the same directory is used if present'),
   )
     .option(
@@ -34,7 +36,10 @@ export const backupVerifyCommand = (): Command =>
       "directory for the temporary restore (default: the directory of the backup file, falling back to the system's temporary directory)",
     )
     .option('--json', 'print the result as JSON')
-    .addHelpText('after', '\nExit status: 0 if all checks passed, 65 if a check failed, or another value if verification could not run.')
+    .addHelpText(
+      'after',
+      '\nExit status: 0 if all checks passed, 65 if a check failed, or another value if verification could not run.',
+    )
     .action((file: string, options: VerifyOptions) => runCommand(() => verify(resolve(file), options)));
 
 const verify = async (file: string, options: VerifyOptions): Promise<void> => {
@@ -46,7 +51,14 @@ const verify = async (file: string, options: VerifyOptions): Promise<void> => {
   const directory = await scratchFor(file, options.scratch);
   await removeLeftOpen({ directory, logger: silentLogger });
   const keys = await keysOf(options);
-  const { openWhole } = createSnapshotOpener({ directory, tools: async () => ({ etcd, etcdutl }), path, freeBytes, keys, logger: silentLogger });
+  const { openWhole } = createSnapshotOpener({
+    directory,
+    tools: async () => ({ etcd, etcdutl }),
+    path,
+    freeBytes,
+    keys,
+    logger: silentLogger,
+  });
   const onCheck = (check: CheckResult) => {
     if (!options.json) process.stdout.write(`${lineOf(check)}\n`);
   };
@@ -58,7 +70,9 @@ const verify = async (file: string, options: VerifyOptions): Promise<void> => {
     clock: systemClock,
     // Only to compare signatures: a host without them checks the rest.
     clusterKey: (await readClusterKey(paths.clusterKeyFile).catch(() => null))?.key ?? null,
-    clusterId: (await readClusterCa({ certFile: paths.caCertFile, keyFile: paths.caKeyFile }).catch(() => null))?.clusterId ?? null,
+    clusterId:
+      (await readClusterCa({ certFile: paths.caCertFile, keyFile: paths.caKeyFile }).catch(() => null))?.clusterId ??
+      null,
     by: config.etcd.name,
   };
   const verification = await untilInterrupted((signal) =>
@@ -71,7 +85,9 @@ const verify = async (file: string, options: VerifyOptions): Promise<void> => {
     }),
   );
   process.stdout.write(
-    options.json ? `${JSON.stringify({ file, verified: isVerified(verification), ...verification, checks: results })}\n` : `${verdictOf(verification)}\n`,
+    options.json
+      ? `${JSON.stringify({ file, verified: isVerified(verification), ...verification, checks: results })}\n`
+      : `${verdictOf(verification)}\n`,
   );
   if (!isVerified(verification)) process.exitCode = errorRow('SNAPSHOT_CORRUPT').exit;
 };
@@ -80,7 +96,8 @@ const lineOf = ({ check, outcome, tookMs, detail }: CheckResult): string =>
   `${check.padEnd(10)} ${outcome.padEnd(8)} ${`${Math.round(tookMs)} ms`.padStart(9)}  ${detail}`;
 
 const verdictOf = (verification: Verification): string => {
-  if (isVerified(verification)) return `\nverified: the backup was restored and served requests after ${verification.restoreMs} ms`;
+  if (isVerified(verification))
+    return `\nverified: the backup was restored and served requests after ${verification.restoreMs} ms`;
   const failed = verification.checks.find(({ outcome }) => outcome === 'failed');
   return `\nFAILED: the backup did not pass the "${failed?.check ?? 'restore'}" check. Use a different backup.`;
 };

@@ -5,15 +5,19 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text as readText } from 'node:stream/consumers';
 import { promisify } from 'node:util';
+import { startTestStore } from '@quorate/host/testing/test-store';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { bundleDaemon } from '../../bundle-daemon.mjs';
 import { bundleOptions } from '../../bundle-options.mjs';
-import { startTestStore } from '@quorate/host/testing/test-store';
 
 const TIMEOUT_MS = 60_000;
 
-const bundled: { directory: string; program: string; inputs: readonly string[] } = { directory: '', program: '', inputs: [] };
+const bundled: { directory: string; program: string; inputs: readonly string[] } = {
+  directory: '',
+  program: '',
+  inputs: [],
+};
 
 beforeAll(async () => {
   bundled.directory = await mkdtemp(join(tmpdir(), 'quorate-bundle-'));
@@ -29,7 +33,8 @@ describe('the bundle of the daemon', () => {
   it('runs from a copy of its own files and prints no warnings', { timeout: TIMEOUT_MS }, async () => {
     const elsewhere = join(bundled.directory, 'elsewhere');
     await mkdir(elsewhere);
-    for (const file of ['quorated.mjs', 'quorated-program.js', 'package.json']) await copyFile(join(bundled.directory, file), join(elsewhere, file));
+    for (const file of ['quorated.mjs', 'quorated-program.js', 'package.json'])
+      await copyFile(join(bundled.directory, file), join(elsewhere, file));
     const { stdout, stderr } = await run(join(elsewhere, 'quorated.mjs'), '--version');
     expect(stdout).toMatch(/^\d+\.\d+\.\d+\n$/);
     expect(stderr).toBe('');
@@ -39,17 +44,28 @@ describe('the bundle of the daemon', () => {
     const certFile = join(bundled.directory, 'ca.crt');
     const keyFile = join(bundled.directory, 'ca.key');
     const config = join(bundled.directory, 'quorate.yaml');
-    await writeFile(config, `data_dir: ${bundled.directory}\ncluster_ca: { cert_file: ${certFile}, key_file: ${keyFile} }\n`);
+    await writeFile(
+      config,
+      `data_dir: ${bundled.directory}\ncluster_ca: { cert_file: ${certFile}, key_file: ${keyFile} }\n`,
+    );
     await run(bundled.program, 'ca', 'init', '--config', config);
     expect(await readFile(certFile, 'utf8')).toContain('BEGIN CERTIFICATE');
   });
 
-  it('speaks to an object store with the package that it keeps packed, and nothing of that lies open in it', { timeout: TIMEOUT_MS }, async () => {
+  it('speaks to an object store with the package that it keeps packed, and nothing of that lies open in it', {
+    timeout: TIMEOUT_MS,
+  }, async () => {
     expect(bundled.inputs.filter((input) => /node_modules\/@(?:aws-sdk|smithy)\//.test(input))).toEqual([]);
     const store = await startTestStore({ address: '127.0.105.8', bucket: 'packed' });
     try {
       const program = join(bundled.directory, 'object-store.mjs');
-      const at = { endpoint: store.endpoint, bucket: 'packed', region: 'r', accessKeyId: store.accessKeyId, secretAccessKey: store.secretAccessKey };
+      const at = {
+        endpoint: store.endpoint,
+        bucket: 'packed',
+        region: 'r',
+        accessKeyId: store.accessKeyId,
+        secretAccessKey: store.secretAccessKey,
+      };
       const contents = `
         import { DIRECT } from '@quorate/kit/proxy-settings';
         import { openObjectStore } from '@quorate/host/object-store';

@@ -1,8 +1,8 @@
 import { AppError } from '@quorate/core/errors/app-error';
-import { Command } from 'commander';
-import { type ReplicaPaths, resolvePaths } from '../config/paths';
 import { type CaFiles, loadOrCreateClusterCa, readClusterCa } from '@quorate/pki/ca-files';
 import { loadOrCreateClusterKey, readClusterKey } from '@quorate/pki/cluster-key';
+import { Command } from 'commander';
+import { type ReplicaPaths, resolvePaths } from '../config/paths';
 import { readIdentity } from '../modules/cluster/supervisor/identity';
 import { type ConfigOptions, loadFrom, withConfigOptions } from './options';
 import { runCommand } from './print-error';
@@ -19,7 +19,11 @@ export const caCommand = (): Command => {
       .action((options: ConfigOptions & { json?: boolean }) => runCommand(() => init(options))),
   );
   command.addCommand(
-    withConfigOptions(new Command('fingerprint').description('Print the cluster CA fingerprint, which joining hosts use to verify the cluster.'))
+    withConfigOptions(
+      new Command('fingerprint').description(
+        'Print the cluster CA fingerprint, which joining hosts use to verify the cluster.',
+      ),
+    )
       .option('--json', 'print the result as JSON')
       .action((options: ConfigOptions & { json?: boolean }) => runCommand(() => fingerprint(options))),
   );
@@ -29,10 +33,17 @@ export const caCommand = (): Command => {
 const init = async (options: ConfigOptions & { json?: boolean }): Promise<void> => {
   const paths = pathsOf(await loadFrom(options));
   const files = caFilesOf(paths);
-  if ((await readClusterCa(files)) === null || (await readClusterKey(paths.clusterKeyFile)) === null) await refuseMember(paths);
+  if ((await readClusterCa(files)) === null || (await readClusterKey(paths.clusterKeyFile)) === null)
+    await refuseMember(paths);
   const ca = await loadOrCreateClusterCa(files);
   const { key } = await loadOrCreateClusterKey(paths.clusterKeyFile);
-  const facts = { ...files, clusterKeyFile: paths.clusterKeyFile, fingerprint: ca.fingerprint, clusterId: ca.clusterId, clusterKeyId: key.keyId };
+  const facts = {
+    ...files,
+    clusterKeyFile: paths.clusterKeyFile,
+    fingerprint: ca.fingerprint,
+    clusterId: ca.clusterId,
+    clusterKeyId: key.keyId,
+  };
   if (options.json) process.stdout.write(`${JSON.stringify(facts)}\n`);
   else
     process.stdout.write(
@@ -58,7 +69,11 @@ const fingerprint = async (options: ConfigOptions & { json?: boolean }): Promise
       message: `no cluster CA found at ${files.certFile}`,
       hint: 'Start the replica to create the CA, or run "quorated ca init".',
     });
-  process.stdout.write(options.json ? `${JSON.stringify({ fingerprint: ca.fingerprint, clusterId: ca.clusterId })}\n` : `${ca.fingerprint}\n`);
+  process.stdout.write(
+    options.json
+      ? `${JSON.stringify({ fingerprint: ca.fingerprint, clusterId: ca.clusterId })}\n`
+      : `${ca.fingerprint}\n`,
+  );
 };
 
 const pathsOf = ({ config }: Awaited<ReturnType<typeof loadFrom>>): ReplicaPaths => resolvePaths(config);

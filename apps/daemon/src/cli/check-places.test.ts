@@ -21,14 +21,18 @@ const check = async (text: string, units: readonly string[]) => {
 };
 
 it('judges places as the service will see them, and says what its unit needs', async () => {
-  const text = 'data_dir: /opt/quorate\nworkers:\n  pools: /home/isos,/media/isos\n  backup:\n    dir: /media/backups\n';
+  const text =
+    'data_dir: /opt/quorate\nworkers:\n  pools: /home/isos,/media/isos\n  backup:\n    dir: /media/backups\n';
   await expect(check(text, [SHIPPED])).rejects.toMatchObject({
     code: 'CONFIG_INVALID',
     message: expect.stringMatching(
       /quorate\.yaml:1 data_dir = "\/opt\/quorate": the systemd service has no write access to this path because .*ProtectSystem=strict(.|\n)*:5 workers\.backup\.dir/,
     ),
     hint: expect.stringContaining('mkdir -p -m 0700 /opt/quorate /media/backups'),
-    data: { dropIn: '[Service]\nProtectHome=tmpfs\nReadWritePaths=/opt/quorate\nReadWritePaths=/media/backups\nBindReadOnlyPaths=/home/isos' },
+    data: {
+      dropIn:
+        '[Service]\nProtectHome=tmpfs\nReadWritePaths=/opt/quorate\nReadWritePaths=/media/backups\nBindReadOnlyPaths=/home/isos',
+    },
   });
 });
 

@@ -3,12 +3,19 @@ import { constants } from 'node:fs';
 import { access, stat } from 'node:fs/promises';
 import { itemsIn } from '@quorate/core/config/address';
 import { AppError } from '@quorate/core/errors/app-error';
+import { nearestDirectory } from '@quorate/host/disk';
+import { UNIT } from '@quorate/host/systemd';
+import {
+  type Access,
+  dropInFor,
+  type Need,
+  readUnitSandbox,
+  refusalOfUnit,
+  type UnitSandbox,
+} from '@quorate/host/unit-sandbox';
 import { type ConfigProblem, configInvalid, describeProblem } from '../config/config-problem';
 import type { LoadedConfig } from '../config/load-config';
 import { resolvePaths } from '../config/paths';
-import { nearestDirectory } from '@quorate/host/disk';
-import { UNIT } from '@quorate/host/systemd';
-import { type Access, dropInFor, type Need, readUnitSandbox, refusalOfUnit, type UnitSandbox } from '@quorate/host/unit-sandbox';
 import { toDirFailure } from '../modules/backup/snapshots/snapshot-dir';
 
 type Place = { readonly key: string; readonly path: string; readonly access: Access };
@@ -18,7 +25,8 @@ const placesIn = ({ config }: LoadedConfig): readonly Place[] => {
   const hasOwnEtcdDir = config.etcd.data_dir !== undefined;
   const { workers, listeners, cluster_ca: ca } = config;
   const { dir, s3 } = workers.backup;
-  const read = (key: string, path: string | undefined): Place[] => (path === undefined || path === '' ? [] : [{ key, path, access: 'read' }]);
+  const read = (key: string, path: string | undefined): Place[] =>
+    path === undefined || path === '' ? [] : [{ key, path, access: 'read' }];
   return [
     { key: 'data_dir', path: dataDir, access: 'write' },
     ...(hasOwnEtcdDir ? [{ key: 'etcd.data_dir', path: etcdDataDir, access: 'write' } as const] : []),
@@ -56,7 +64,9 @@ const howTo = (needs: readonly Need[], dropIn: string): string => {
   const made = [...new Set(needs.flatMap(({ path, access: wanted }) => (wanted === 'write' ? [path] : [])))];
   return [
     `Add the following lines to /etc/systemd/system/${UNIT}.d/places.conf, then run "systemctl daemon-reload" and "systemctl restart ${UNIT}".`,
-    ...(made.length === 0 ? [] : [`The directories must exist before the unit starts. Create them with: mkdir -p -m 0700 ${made.join(' ')}`]),
+    ...(made.length === 0
+      ? []
+      : [`The directories must exist before the unit starts. Create them with: mkdir -p -m 0700 ${made.join(' ')}`]),
     '',
     dropIn,
   ].join('\n');
@@ -81,6 +91,9 @@ const checkForMe = async (loaded: LoadedConfig): Promise<void> => {
   const place: Place = { key: 'workers.backup.dir', path: dir, access: 'write' };
   await access(await nearestDirectory(dir), constants.W_OK | constants.X_OK).catch((error: unknown) => {
     const failure = toDirFailure(error, dir);
-    throw configInvalid([problemAt(loaded, place, `must be a writable directory: ${failure instanceof Error ? failure.message : ''}`)], error);
+    throw configInvalid(
+      [problemAt(loaded, place, `must be a writable directory: ${failure instanceof Error ? failure.message : ''}`)],
+      error,
+    );
   });
 };

@@ -6,7 +6,8 @@ export const confirmed = async (option: string | undefined, expected: string): P
   const given = option ?? (await ask(`Type "${expected}" to continue: `));
   if (given?.trim() === expected) return;
   throw new AppError('CONFIRMATION_REQUIRED', {
-    message: given === null ? 'this operation requires confirmation' : `"${given}" does not match the confirmation text`,
+    message:
+      given === null ? 'this operation requires confirmation' : `"${given}" does not match the confirmation text`,
     hint: `Review the effects of the operation, then run the command again with --confirm ${expected}.`,
   });
 };

@@ -2,9 +2,9 @@ import { resolve } from 'node:path';
 import { type Role, RoleSchema } from '@quorate/core/access/role';
 import { InitOutputSchema } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
+import { deliverSecret, SECRET_STDOUT, secretFile } from '@quorate/kit/terminal/secret-output';
 import { Command } from 'commander';
 import type { z } from 'zod';
-import { deliverSecret, SECRET_STDOUT, secretFile } from '@quorate/kit/terminal/secret-output';
 import { openLocalApi } from './local-api';
 import { type ConfigOptions, withConfigOptions } from './options';
 import { runCommand } from './print-error';
@@ -22,11 +22,16 @@ type InitOptions = ConfigOptions & {
 /** `quorated init`: the first administrator, from the host itself. */
 export const initCommand = (): Command =>
   withConfigOptions(
-    new Command('init').description('Create the first administrator of a new cluster. Uses the local admin socket, so the setup secret is not required.'),
+    new Command('init').description(
+      'Create the first administrator of a new cluster. Uses the local admin socket, so the setup secret is not required.',
+    ),
   )
     .requiredOption('--user <name>', 'username of the administrator (lowercase letters, digits, ".", "_", "-" and "@")')
     .option('--display-name <name>', 'display name of the administrator')
-    .option('--password-stdin', 'read the password from standard input (default: prompt for it, or generate and print one if there is no terminal)')
+    .option(
+      '--password-stdin',
+      'read the password from standard input (default: prompt for it, or generate and print one if there is no terminal)',
+    )
     .option('--api-token <file>', 'also create a non-expiring API token and write it to this new file (mode 0600)')
     .option('--api-token-role <role>', 'role of the API token: viewer, operator or admin', 'admin')
     .option('--json', 'print the result as JSON')
@@ -51,10 +56,13 @@ const init = async (options: InitOptions): Promise<void> => {
     userName: options.user,
     ...(options.displayName === undefined ? {} : { displayName: options.displayName }),
     ...(password === null ? {} : { password }),
-    ...(apiToken === null ? {} : { apiToken: { name: `${options.user} (quorated init)`.slice(0, 80), role: apiToken.role } }),
+    ...(apiToken === null
+      ? {}
+      : { apiToken: { name: `${options.user} (quorated init)`.slice(0, 80), role: apiToken.role } }),
   };
   const create = () => ask({ kind: 'mutation', procedure: 'access.init', input, answer: InitOutputSchema });
-  const passwordAdvice = password === null ? ` To get a new password, run "quorated user reset-password ${options.user}".` : '';
+  const passwordAdvice =
+    password === null ? ` To get a new password, run "quorated user reset-password ${options.user}".` : '';
   const advice = `The administrator was created.${passwordAdvice}`;
   const createWithToken = ({ file, role }: TokenFile) =>
     deliverSecret(secretFile(file, 'reject'), {
@@ -76,7 +84,9 @@ const formatResult = (
 ): string => {
   if (isJson) return `${JSON.stringify({ user, password, apiTokenFile })}\n`;
   const passwordLines =
-    password === null ? '' : `password       ${password}\n               This password is shown only once and must be changed at first sign-in.\n`;
+    password === null
+      ? ''
+      : `password       ${password}\n               This password is shown only once and must be changed at first sign-in.\n`;
   return `administrator  ${user.userName}\n${passwordLines}${apiTokenFile === null ? '' : `API token      ${apiTokenFile}\n`}`;
 };
 
@@ -84,7 +94,10 @@ const formatResult = (
 const planApiToken = ({ apiToken, apiTokenRole }: InitOptions): TokenFile | null => {
   if (apiToken === undefined) return null;
   const role = RoleSchema.safeParse(apiTokenRole);
-  if (!role.success) throw new AppError('INVALID_INPUT', { message: `invalid --api-token-role ${apiTokenRole}: must be viewer, operator or admin` });
+  if (!role.success)
+    throw new AppError('INVALID_INPUT', {
+      message: `invalid --api-token-role ${apiTokenRole}: must be viewer, operator or admin`,
+    });
   return { file: resolve(apiToken), role: role.data };
 };
 

@@ -10,30 +10,44 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(bin, { recursive: true, force: true }));
 
-const addProgram = (name: string, script: string): void => writeFileSync(join(bin, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+const addProgram = (name: string, script: string): void =>
+  writeFileSync(join(bin, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
 const addApt = (script: string): void => addProgram('apt-get', `echo "$*" >> ${bin}/calls\n${script}`);
 const ensure = (isRoot = true) => ensureQemu({ env: { PATH: bin }, isRoot, write: () => undefined });
 
 describe('ensureQemu', () => {
   it('installs QEMU once, without recommended packages, even if the package lists cannot be updated', async () => {
     addProgram('qemu', 'echo QEMU emulator version 7.2.22');
-    addApt(`[ "$1" = install ] || exit 100\nfor name in qemu-system-x86_64 qemu-img; do /bin/ln -s qemu ${bin}/$name; done`);
+    addApt(
+      `[ "$1" = install ] || exit 100\nfor name in qemu-system-x86_64 qemu-img; do /bin/ln -s qemu ${bin}/$name; done`,
+    );
     expect([await ensure(), await ensure()]).toEqual(['7.2.22', '7.2.22']);
-    expect(readFileSync(join(bin, 'calls'), 'utf8')).toMatch(/^update .*\ninstall --no-install-recommends qemu-system-x86 qemu-utils .*\n$/);
+    expect(readFileSync(join(bin, 'calls'), 'utf8')).toMatch(
+      /^update .*\ninstall --no-install-recommends qemu-system-x86 qemu-utils .*\n$/,
+    );
   });
 
   it('gives a user who is not root the command to run', async () => {
     addApt('');
-    await expect(ensure(false)).rejects.toMatchObject({ code: 'QEMU_MISSING', hint: expect.stringContaining('sudo apt-get install --no-install-recommends') });
+    await expect(ensure(false)).rejects.toMatchObject({
+      code: 'QEMU_MISSING',
+      hint: expect.stringContaining('sudo apt-get install --no-install-recommends'),
+    });
     expect(existsSync(join(bin, 'calls'))).toBe(false);
   });
 
   it('names the programs to install on a host without apt', async () => {
-    await expect(ensure()).rejects.toMatchObject({ code: 'QEMU_MISSING', hint: expect.stringContaining('qemu-system-x86_64 and qemu-img') });
+    await expect(ensure()).rejects.toMatchObject({
+      code: 'QEMU_MISSING',
+      hint: expect.stringContaining('qemu-system-x86_64 and qemu-img'),
+    });
   });
 
   it('reports why apt failed', async () => {
     addApt('echo "E: Unable to locate package qemu-utils" >&2; exit 100');
-    await expect(ensure()).rejects.toMatchObject({ code: 'QEMU_MISSING', message: expect.stringContaining('Unable to locate package') });
+    await expect(ensure()).rejects.toMatchObject({
+      code: 'QEMU_MISSING',
+      message: expect.stringContaining('Unable to locate package'),
+    });
   });
 });

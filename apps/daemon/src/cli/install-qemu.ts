@@ -35,7 +35,10 @@ export const ensureQemu = async (host: QemuHost): Promise<string> => {
   const { code, stderr } = await runApt(host, [...INSTALL, '--yes', '--no-remove']);
   if (code !== 0) {
     const reason = stderr.split('\n').find((line) => line.startsWith('E: ')) ?? `exit status ${code}`;
-    throw missing(`apt-get failed (${reason})`, `Check that this host can reach its package mirror. Run "sudo ${INSTALL_COMMAND}", ${THEN_RETRY}`);
+    throw missing(
+      `apt-get failed (${reason})`,
+      `Check that this host can reach its package mirror. Run "sudo ${INSTALL_COMMAND}", ${THEN_RETRY}`,
+    );
   }
   const version = await findQemuVersion(host);
   if (version !== null) return version;
@@ -45,7 +48,8 @@ export const ensureQemu = async (host: QemuHost): Promise<string> => {
   });
 };
 
-const missing = (reason: string, hint: string): AppError => new AppError('QEMU_MISSING', { message: `QEMU is not installed, and ${reason}`, hint });
+const missing = (reason: string, hint: string): AppError =>
+  new AppError('QEMU_MISSING', { message: `QEMU is not installed, and ${reason}`, hint });
 
 const findQemuVersion = async ({ env }: QemuHost): Promise<string | null> => {
   // A fixed accelerator skips the KVM trial, which is the only user of `dir`.
@@ -54,14 +58,23 @@ const findQemuVersion = async ({ env }: QemuHost): Promise<string | null> => {
 };
 
 const runApt = async (host: QemuHost, args: readonly string[]) => {
-  const inherited = Object.fromEntries(Object.entries(host.env).flatMap(([name, value]) => (value === undefined ? [] : [[name, value]])));
+  const inherited = Object.fromEntries(
+    Object.entries(host.env).flatMap(([name, value]) => (value === undefined ? [] : [[name, value]])),
+  );
   // On Ubuntu, needrestart would restart quorated after a library update, without checking the quorum.
   const env = { ...inherited, DEBIAN_FRONTEND: 'noninteractive', NEEDRESTART_SUSPEND: '1' };
-  const options = { env, timeoutMs: APT_TIMEOUT_MS, onOutput: (_stream: string, chunk: Buffer) => host.write(chunk.toString()) };
+  const options = {
+    env,
+    timeoutMs: APT_TIMEOUT_MS,
+    onOutput: (_stream: string, chunk: Buffer) => host.write(chunk.toString()),
+  };
   try {
     return await exec('apt-get', [...args, '--quiet', '-o', `DPkg::Lock::Timeout=${LOCK_WAIT_SECONDS}`], options);
   } catch (error) {
     if (!isAppError(error, 'UNSUPPORTED')) throw error;
-    throw missing('this host has no apt-get', `Install the packages of your distribution that provide qemu-system-x86_64 and qemu-img, ${THEN_RETRY}`);
+    throw missing(
+      'this host has no apt-get',
+      `Install the packages of your distribution that provide qemu-system-x86_64 and qemu-img, ${THEN_RETRY}`,
+    );
   }
 };

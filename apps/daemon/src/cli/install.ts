@@ -10,13 +10,13 @@ import { dirname, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { Command } from 'commander';
-import { resolvePaths } from '../config/paths';
 import { isLaunched, UPGRADES_DIR } from '@quorate/host/own-program';
 import { restartUnit, unitState } from '@quorate/host/systemd';
 import { syncDirectory } from '@quorate/kit/atomic-file';
 import { exec } from '@quorate/kit/exec';
 import { randomHex } from '@quorate/kit/ids';
+import { Command } from 'commander';
+import { resolvePaths } from '../config/paths';
 import { findBundledNode, inheritRuntime, updateStartScripts } from '../modules/cluster/upgrade/bundled-runtime';
 import { readEtcdChoice, writeEtcdChoice } from '../modules/cluster/upgrade/etcd-choice';
 import { unpackProgram } from '../modules/cluster/upgrade/given-program';
@@ -32,7 +32,8 @@ const LOOK_EVERY_MS = 500;
 /** So often systemd starts it again before nobody believes in it any more. */
 const DEATHS = 3;
 const RUNNING_RELEASE_DIR = dirname(fileURLToPath(import.meta.url));
-const TAKEN_BACK = 'The previous release was restored. Run "journalctl -u quorated" to see the log of the failed release.';
+const TAKEN_BACK =
+  'The previous release was restored. Run "journalctl -u quorated" to see the log of the failed release.';
 
 export const installCommand = (): Command =>
   withConfigOptions(
@@ -40,7 +41,10 @@ export const installCommand = (): Command =>
       'Install a different Quorate release on this host and restart the replica. Rolls back if the new release fails to start.',
     ),
   )
-    .argument('[file]', 'release archive (.tar.gz) or Debian package (.deb) (default: the package requested by a cluster upgrade)')
+    .argument(
+      '[file]',
+      'release archive (.tar.gz) or Debian package (.deb) (default: the package requested by a cluster upgrade)',
+    )
     .addHelpText(
       'after',
       `
@@ -127,14 +131,18 @@ const prepareRuntime = async (releaseDir: string, archive: string): Promise<() =
   return updateStartScripts(releaseDir, '/usr/bin').catch((cause: unknown) => {
     // The status of a cluster upgrade shows only the message, so the message includes the command.
     const problem = 'the start scripts in /usr/bin cannot be updated to use the bundled Node.js';
-    throw new AppError('UNSUPPORTED', { message: `${problem}; run "sudo quorated install ${archive}" on this host`, cause });
+    throw new AppError('UNSUPPORTED', {
+      message: `${problem}; run "sudo quorated install ${archive}" on this host`,
+      cause,
+    });
   });
 };
 
 /** Writes a new release to disk, so that a power failure after the switch cannot leave the host with a truncated Node.js. */
 const flushToDisk = async (releaseDir: string): Promise<void> => {
   const { code, stderr } = await exec('sync', ['--file-system', releaseDir], { timeoutMs: TRIAL_MS });
-  if (code !== 0) throw new AppError('UNSUPPORTED', { message: `cannot write the new release to disk: ${stderr.trim()}` });
+  if (code !== 0)
+    throw new AppError('UNSUPPORTED', { message: `cannot write the new release to disk: ${stderr.trim()}` });
 };
 
 const LINK = join(UPGRADES_DIR, 'current');
@@ -176,8 +184,14 @@ const restartAndWatch = async ({ dataDir, adminSocket }: Paths, before: number |
     const last = await readLastError(dataDir);
     if (last !== null) deaths.add(last.pid);
     if (deaths.size >= DEATHS || (await unitState()) === 'inactive')
-      throw new AppError('UNSUPPORTED', { message: last?.message ?? 'the new release exits immediately after starting', hint: TAKEN_BACK });
+      throw new AppError('UNSUPPORTED', {
+        message: last?.message ?? 'the new release exits immediately after starting',
+        hint: TAKEN_BACK,
+      });
     await sleep(LOOK_EVERY_MS);
   }
-  throw new AppError('TIMEOUT', { message: `the new release did not become ready within ${TRIAL_MS / 1_000} seconds`, hint: TAKEN_BACK });
+  throw new AppError('TIMEOUT', {
+    message: `the new release did not become ready within ${TRIAL_MS / 1_000} seconds`,
+    hint: TAKEN_BACK,
+  });
 };

@@ -2,11 +2,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { JOINED_STEPS } from '@quorate/core/cluster/startup-steps';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
-import { DEFAULT_CONFIG_PATH } from '../config/load-config';
 import { restartUnit, stopUnit, UNIT, unitState } from '@quorate/host/systemd';
 import { removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { isProcessAlive } from '@quorate/kit/process-info';
+import { DEFAULT_CONFIG_PATH } from '../config/load-config';
 import { writeJoinerState } from '../modules/cluster/join/joiner-state';
 import { endPushedJoin } from '../modules/cluster/join/pushed-join';
 import type { JoinPlan } from './join-plan';
@@ -36,13 +36,19 @@ const OVERTAKEN = {
  *
  * @throws AppError The daemon's error, or `JOIN_TIMEOUT` after `waitMs`. After a timeout, the daemon continues the join.
  */
-export const applyJoin = async (options: { readonly restart: boolean; readonly waitMs: number }, plan: JoinPlan, say: Say): Promise<void> => {
+export const applyJoin = async (
+  options: { readonly restart: boolean; readonly waitMs: number },
+  plan: JoinPlan,
+  say: Say,
+): Promise<void> => {
   const { paths } = plan;
   const { token, tokenFile } = plan.ticket;
   if (token !== '') await writeFileAtomic(plan.tokenPath, `${token}\n`);
   // Moved, not copied: the daemon removes its token once that is used.
   if (tokenFile !== null && tokenFile !== plan.tokenPath)
-    await removeFile(tokenFile).catch(() => say(`failed to delete ${tokenFile}; delete it manually, because it contains a join token`));
+    await removeFile(tokenFile).catch(() =>
+      say(`failed to delete ${tokenFile}; delete it manually, because it contains a join token`),
+    );
   // A join that goes on is the daemon's: it may have come further since the sidecar was read.
   if (!plan.resumes) await writeJoinerState(paths.dataDir, { ...plan.state, replaceLocalData: true });
   await endPushedJoin(paths.dataDir, { phase: 'failed', nowMs: systemClock.now(), error: OVERTAKEN, lines: [] });
@@ -80,7 +86,9 @@ const findDaemon = async (plan: JoinPlan): Promise<Daemon | null> => {
   const unit = await unitState();
   if (unit === 'active') return 'running-service';
   if (plan.isDaemonRunning) return 'process';
-  return unit === 'inactive' && plan.configPath === DEFAULT_CONFIG_PATH && process.getuid?.() === 0 ? 'stopped-service' : null;
+  return unit === 'inactive' && plan.configPath === DEFAULT_CONFIG_PATH && process.getuid?.() === 0
+    ? 'stopped-service'
+    : null;
 };
 
 const launch = async (daemon: Daemon, { paths }: JoinPlan, say: Say): Promise<void> => {
@@ -96,11 +104,15 @@ const launch = async (daemon: Daemon, { paths }: JoinPlan, say: Say): Promise<vo
   }
 };
 
-const cleanUp = async (plan: JoinPlan, { daemon, error, say }: { readonly daemon: Daemon; readonly error: unknown; readonly say: Say }): Promise<void> => {
+const cleanUp = async (
+  plan: JoinPlan,
+  { daemon, error, say }: { readonly daemon: Daemon; readonly error: unknown; readonly say: Say },
+): Promise<void> => {
   if (daemon === 'stopped-service') {
     // Unless the cluster undid the join, this host may be a member, so its service and configuration must stay.
     if (!isAppError(error, 'JOIN_ROLLED_BACK')) {
-      if ((await unitState()) === 'active') say(`${UNIT} is still running and may retry the join; see "systemctl status quorated"`);
+      if ((await unitState()) === 'active')
+        say(`${UNIT} is still running and may retry the join; see "systemctl status quorated"`);
       return;
     }
     // With the former configuration, the service would create a new cluster on its next attempt.
@@ -113,7 +125,10 @@ const cleanUp = async (plan: JoinPlan, { daemon, error, say }: { readonly daemon
 };
 
 /** Prints the daemon's steps until it serves or the deadline (`performance.now()`) passes. Throws the daemon's error. */
-const follow = async (plan: JoinPlan, given: { readonly daemon: Daemon; readonly deadline: number; readonly say: Say }): Promise<Progress> => {
+const follow = async (
+  plan: JoinPlan,
+  given: { readonly daemon: Daemon; readonly deadline: number; readonly say: Say },
+): Promise<Progress> => {
   const { daemon, deadline, say } = given;
   // A process that restarts in place may still report the steps of its previous run.
   let shown = daemon === 'process' ? plan.formerLogLines : 0;
@@ -148,12 +163,20 @@ const follow = async (plan: JoinPlan, given: { readonly daemon: Daemon; readonly
 
 /** A daemon that does not answer may only be slow, so the join fails only if the process has exited. */
 const requireAlive = async (daemon: Daemon, pid: number | null): Promise<void> => {
-  const isAlive = daemon === 'process' ? pid !== null && (await isProcessAlive(pid, null)) : (await unitState()) !== 'inactive';
+  const isAlive =
+    daemon === 'process' ? pid !== null && (await isProcessAlive(pid, null)) : (await unitState()) !== 'inactive';
   if (isAlive) return;
-  throw new AppError('DAEMON_UNREACHABLE', { message: 'quorated exited before the join finished', hint: 'Check the log with "journalctl -u quorated".' });
+  throw new AppError('DAEMON_UNREACHABLE', {
+    message: 'quorated exited before the join finished',
+    hint: 'Check the log with "journalctl -u quorated".',
+  });
 };
 
 const throwLastError = async (dataDir: string): Promise<void> => {
   const failure = await readLastError(dataDir);
-  if (failure !== null) throw new AppError(isErrorCode(failure.code) ? failure.code : 'INTERNAL', { message: failure.message, hint: failure.hint });
+  if (failure !== null)
+    throw new AppError(isErrorCode(failure.code) ? failure.code : 'INTERNAL', {
+      message: failure.message,
+      hint: failure.hint,
+    });
 };

@@ -3,16 +3,16 @@ import { hostname } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { readFileIfExists } from '@quorate/kit/atomic-file';
+import { readEnvironment } from '@quorate/kit/environment';
+import { normalizeFingerprint } from '@quorate/pki/fingerprint';
 import { z } from 'zod';
 import { listConfigKeys } from '../config/config-keys';
 import { configInvalid } from '../config/config-problem';
 import { editConfigForJoin, JOIN_KEYS } from '../config/edit-config-for-join';
-import { readEnvironment } from '@quorate/kit/environment';
 import { type LoadedConfig, loadConfig } from '../config/load-config';
 import { type Override, overlayFlags } from '../config/overlay';
 import { type ReplicaPaths, resolvePaths } from '../config/paths';
-import { readFileIfExists } from '@quorate/kit/atomic-file';
-import { normalizeFingerprint } from '@quorate/pki/fingerprint';
 import type { JoinOptions, Ticket } from './join-options';
 import { configPathOf, parseSets } from './options';
 
@@ -33,7 +33,10 @@ export type JoinConfig = {
 };
 
 /** The configuration file with the join and the settings of `--set` in it; nothing is written. Throws INVALID_INPUT, CONFIG_INVALID. */
-export const planJoinConfig = async (options: JoinOptions, given: Omit<Ticket, 'token'> & { readonly token: string | null }): Promise<JoinConfig> => {
+export const planJoinConfig = async (
+  options: JoinOptions,
+  given: Omit<Ticket, 'token'> & { readonly token: string | null },
+): Promise<JoinConfig> => {
   const configPath = configPathOf(options);
   const formerText = await readFileIfExists(configPath);
   const caFingerprint = normalizeFingerprint(given.caFingerprint);
@@ -52,7 +55,16 @@ export const planJoinConfig = async (options: JoinOptions, given: Omit<Ticket, '
   // Never the file that was named: the daemon may not see the home of root, nor the /tmp of others.
   const tokenPath = resolve(options.tokenDest ?? join(paths.dataDir, 'cluster-join-token'));
   const configText = edit(tokenPath);
-  return { configPath, formerText, configText, config: await loadConfigText(options, configPath, configText), paths, name, caFingerprint, tokenPath };
+  return {
+    configPath,
+    formerText,
+    configText,
+    config: await loadConfigText(options, configPath, configText),
+    paths,
+    name,
+    caFingerprint,
+    tokenPath,
+  };
 };
 
 /** Loads a configuration text as if it were the file already, as the daemon will: without flags. Throws CONFIG_INVALID with every problem. */
@@ -80,7 +92,10 @@ const OPTION_OF: Readonly<Record<string, string>> = {
 };
 
 /** The error as the operator knows it: with the name of the file, and with the option where that is to blame. */
-const underItsName = (error: AppError, { trial, configPath, options }: { trial: string; configPath: string; options: JoinOptions }): AppError => {
+const underItsName = (
+  error: AppError,
+  { trial, configPath, options }: { trial: string; configPath: string; options: JoinOptions },
+): AppError => {
   const set = Object.keys(parseSets(options.set ?? []));
   const problems = z.array(ProblemSchema).catch([]).parse(error.data['problems']);
   return configInvalid(
@@ -88,7 +103,11 @@ const underItsName = (error: AppError, { trial, configPath, options }: { trial: 
       const timeout = problem.key === 'cluster_join.timeout' && options.timeout !== undefined ? '--timeout' : undefined;
       const option = OPTION_OF[problem.key] ?? timeout ?? (set.includes(problem.key) ? '--set' : undefined);
       if (option !== undefined) return { ...problem, file: null, line: null, where: option };
-      return { ...problem, file: problem.file === trial ? configPath : problem.file, where: problem.where.replace(trial, configPath) };
+      return {
+        ...problem,
+        file: problem.file === trial ? configPath : problem.file,
+        where: problem.where.replace(trial, configPath),
+      };
     }),
   );
 };
@@ -109,7 +128,10 @@ const readSettings = (options: JoinOptions): readonly Override[] => {
   const flags = parseSets(options.set ?? []);
   for (const key of Object.keys(flags))
     if (JOIN_KEYS.includes(key))
-      throw new AppError('INVALID_INPUT', { message: `--set ${key} is not allowed because the join command manages this key`, hint: joinFlagFor(key) });
+      throw new AppError('INVALID_INPUT', {
+        message: `--set ${key} is not allowed because the join command manages this key`,
+        hint: joinFlagFor(key),
+      });
   const { overrides, problems } = overlayFlags(flags, listConfigKeys().keys);
   if (problems.length > 0) throw configInvalid([...problems]);
   return overrides;

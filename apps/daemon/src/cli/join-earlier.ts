@@ -1,10 +1,10 @@
 /** A join that an earlier `quorated join` began: gone on with when it is the one that is asked for, and undone only when forced. */
 import { AppError } from '@quorate/core/errors/app-error';
-import type { ReplicaPaths } from '../config/paths';
 import { reapOrphan } from '@quorate/etcd/orphan';
 import { systemClock } from '@quorate/kit/clock';
-import { toInstallPaths } from '../main/host';
 import { fingerprintOf, fingerprintsEqual } from '@quorate/pki/fingerprint';
+import type { ReplicaPaths } from '../config/paths';
+import { toInstallPaths } from '../main/host';
 import { readPendingJoin, undoLocally } from '../modules/cluster/join/join-host';
 import { type JoinerState, readJoinerState } from '../modules/cluster/join/joiner-state';
 import { tellUndone } from '../modules/cluster/join/tell-undone';
@@ -47,20 +47,27 @@ const readEarlierJoin = async (paths: ReplicaPaths, isDaemonRunning: boolean): P
   if (!isDaemonRunning) return readPendingJoin(toInstallPaths(paths));
   const found = await readJoinerState(paths.dataDir);
   if (found?.phase !== 'undoing' && found?.phase !== 'restoring') return found;
-  throw new AppError('CONFLICT', { message: 'quorated is rolling back an earlier join of this host', hint: 'Wait a few seconds, then run the command again.' });
+  throw new AppError('CONFLICT', {
+    message: 'quorated is rolling back an earlier join of this host',
+    hint: 'Wait a few seconds, then run the command again.',
+  });
 };
 
 const isSameCluster = ({ answer }: JoinerState, { wanted }: EarlierJoinInput): boolean =>
   answer !== null && fingerprintsEqual(fingerprintOf(answer.caCertPem), wanted.caFingerprint);
 
-const isWanted = (found: JoinerState, input: EarlierJoinInput): boolean => found.name === input.wanted.name && isSameCluster(found, input);
+const isWanted = (found: JoinerState, input: EarlierJoinInput): boolean =>
+  found.name === input.wanted.name && isSameCluster(found, input);
 
 /** The cluster is told first; a host that may be a voter by now is never taken from it in the dark. */
 const forceUndone = async (input: EarlierJoinInput, found: JoinerState, what: string): Promise<void> => {
   const { paths, wanted, say } = input;
   const urls = isSameCluster(found, input) ? wanted.urls : [];
   const ticket = { urls, caFingerprint: wanted.caFingerprint, token: null };
-  const told = await tellUndone({ clock: systemClock }, { dataDir: paths.dataDir, ticket, reason: 'the joining host canceled the join with --force' });
+  const told = await tellUndone(
+    { clock: systemClock },
+    { dataDir: paths.dataDir, ticket, reason: 'the joining host canceled the join with --force' },
+  );
   if (told === 'voter')
     throw new AppError('CONFLICT', {
       message: `${what} already succeeded, and this host is a voter in that cluster`,
@@ -75,5 +82,7 @@ const forceUndone = async (input: EarlierJoinInput, found: JoinerState, what: st
   const restored = await undoLocally(toInstallPaths(paths));
   say(`rolled back ${what}${restored ? ' and restored the previous local data' : ''}`);
   if (told === 'untold')
-    say('  failed to notify that cluster; it will remove the learner when membership.evict_after has elapsed, and the join token can then be used again');
+    say(
+      '  failed to notify that cluster; it will remove the learner when membership.evict_after has elapsed, and the join token can then be used again',
+    );
 };

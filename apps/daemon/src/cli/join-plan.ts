@@ -5,15 +5,21 @@ import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { JoinCheck } from '@quorate/core/join/saga';
 import { parseJoinToken } from '@quorate/core/join/token';
-import { readEnvironment } from '@quorate/kit/environment';
-import type { ReplicaPaths } from '../config/paths';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { openDataDir } from '@quorate/kit/data-dir';
+import { readEnvironment } from '@quorate/kit/environment';
+import type { ReplicaPaths } from '../config/paths';
 import { resolveHost, toJoinHost } from '../main/host';
 import { refuseLocalData } from '../main/local-data';
 import { describeJoiner, releaseReservation } from '../modules/cluster/join/join-host';
-import { type JoinerState, loadJoinKey, newJoinerState, removeJoinerState, writeJoinerState } from '../modules/cluster/join/joiner-state';
+import {
+  type JoinerState,
+  loadJoinKey,
+  newJoinerState,
+  removeJoinerState,
+  writeJoinerState,
+} from '../modules/cluster/join/joiner-state';
 import { runPreflight } from '../modules/cluster/join/preflight';
 import { openSession } from '../modules/cluster/join/redeem';
 import { planJoinConfig } from './join-config';
@@ -81,18 +87,31 @@ export const prepareJoin = async (
     isDaemonRunning: local !== null,
     formerLogLines: local?.log.length ?? 0,
     check: () =>
-      checkJoin({ config, paths, state, ticket, isDaemonRunning: local !== null, patienceMs: parseDurationMs(options.timeout ?? '') ?? DEFAULT_PATIENCE_MS }),
+      checkJoin({
+        config,
+        paths,
+        state,
+        ticket,
+        isDaemonRunning: local !== null,
+        patienceMs: parseDurationMs(options.timeout ?? '') ?? DEFAULT_PATIENCE_MS,
+      }),
     abandon: async () => {
       // A sidecar that was there before belongs to a join that was asked for: it stays.
       if (found !== null) return;
-      await releaseReservation({ clock: systemClock }, { dataDir: paths.dataDir, request: { urls: given.urls, caFingerprint, token: { text: token } } });
+      await releaseReservation(
+        { clock: systemClock },
+        { dataDir: paths.dataDir, request: { urls: given.urls, caFingerprint, token: { text: token } } },
+      );
       await removeJoinerState(paths.dataDir);
     },
   };
 };
 
 /** The token that was given inline or in a file; a mistyped one is found here already. Throws JOIN_TOKEN_INVALID. */
-const readGivenToken = async (given: { readonly token: string | null; readonly tokenFile: string | null }): Promise<string> => {
+const readGivenToken = async (given: {
+  readonly token: string | null;
+  readonly tokenFile: string | null;
+}): Promise<string> => {
   const text = given.token ?? (await readTokenFile(given.tokenFile ?? ''));
   const parsed = parseJoinToken(text);
   if (parsed.ok) return parsed.plaintext;
@@ -139,7 +158,13 @@ const checkJoin = async (input: JoinCheckInput): Promise<readonly JoinCheck[]> =
   const session = await openSession({ clock: systemClock }, { ...ticket, patienceMs }, signal);
   try {
     const joiner = describeJoiner(host, state, await loadJoinKey(paths.dataDir, session.caCertPem));
-    return (await runPreflight({ clock: systemClock }, { session, ticket, joiner, host, isDaemonRunning: input.isDaemonRunning }, signal)).checks;
+    return (
+      await runPreflight(
+        { clock: systemClock },
+        { session, ticket, joiner, host, isDaemonRunning: input.isDaemonRunning },
+        signal,
+      )
+    ).checks;
   } finally {
     session.client.close();
   }

@@ -6,8 +6,8 @@ import { parseDurationMs } from '@quorate/core/config/duration';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { parseInvitation } from '@quorate/core/join/invitation';
 import type { JoinCheck } from '@quorate/core/join/saga';
-import { Command } from 'commander';
 import { toFileDenied } from '@quorate/kit/file-denied';
+import { Command } from 'commander';
 import { checksError } from '../modules/cluster/join/redeem';
 import { applyJoin } from './join-apply';
 import type { JoinOptions, Ticket } from './join-options';
@@ -22,15 +22,28 @@ export const joinCommand = (): Command =>
     ),
     'write a key to the configuration file as part of the join, for example --set etcd.peer_url=https://10.0.0.11:2380 (repeatable)',
   )
-    .option('--invite <text>', 'invitation string, which encodes the join token, the cluster addresses and the CA fingerprint')
-    .option('--cp-url <url>', 'URL of an existing replica, such as https://host:8443 (separate multiple URLs with commas)')
+    .option(
+      '--invite <text>',
+      'invitation string, which encodes the join token, the cluster addresses and the CA fingerprint',
+    )
+    .option(
+      '--cp-url <url>',
+      'URL of an existing replica, such as https://host:8443 (separate multiple URLs with commas)',
+    )
     .option('--token <text>', 'join token (visible in the process list, so prefer --token-path)')
     .option('--token-path <file>', 'file that contains the join token (deleted after the token is used)')
     .option('--ca-fingerprint <sha256:…>', 'fingerprint of the cluster CA')
     .option('--name <name>', 'name of the new replica (default: the hostname)')
-    .option('--token-dest <file>', 'file in which an inline token is stored until it is used (default: <data_dir>/cluster-join-token)')
+    .option(
+      '--token-dest <file>',
+      'file in which an inline token is stored until it is used (default: <data_dir>/cluster-join-token)',
+    )
     .option('--timeout <duration>', 'how long to wait for a response from the cluster', '30s')
-    .option('--wait <duration>', 'how long to wait for this host to become a voter; after that, the join continues in the background', '15m')
+    .option(
+      '--wait <duration>',
+      'how long to wait for this host to become a voter; after that, the join continues in the background',
+      '15m',
+    )
     .option('--no-restart', 'write the configuration but do not restart quorated')
     .option(
       '--force',
@@ -59,7 +72,10 @@ const join = async (options: JoinOptions): Promise<void> => {
   const checks: JoinCheck[] = [];
   try {
     const waitMs = parseDurationMs(options.wait);
-    if (waitMs === null) throw new AppError('INVALID_INPUT', { message: `invalid --wait ${options.wait}: expected a duration such as 90s or 15m` });
+    if (waitMs === null)
+      throw new AppError('INVALID_INPUT', {
+        message: `invalid --wait ${options.wait}: expected a duration such as 90s or 15m`,
+      });
     const plan = await prepareJoin(options, readTicketOptions(options), say);
     if (plan.resumes) say(`resuming an earlier join of this host (phase: ${plan.state.phase})`);
     else {
@@ -70,12 +86,18 @@ const join = async (options: JoinOptions): Promise<void> => {
     }
     if (!options.checkOnly) await applyJoin({ restart: options.restart, waitMs }, plan, say);
     else if (!plan.resumes) await plan.abandon();
-    if (options.json) process.stdout.write(`${JSON.stringify({ ok: true, checkOnly: options.checkOnly ?? false, checks })}\n`);
-    else if (options.checkOnly) say(plan.resumes ? 'nothing was changed' : 'all checks passed; nothing was changed and the join token was not used');
+    if (options.json)
+      process.stdout.write(`${JSON.stringify({ ok: true, checkOnly: options.checkOnly ?? false, checks })}\n`);
+    else if (options.checkOnly)
+      say(
+        plan.resumes ? 'nothing was changed' : 'all checks passed; nothing was changed and the join token was not used',
+      );
   } catch (error) {
     const failure = toFileDenied(error) ?? toAppError(error);
     if (options.json)
-      process.stdout.write(`${JSON.stringify({ ok: false, checks, error: { code: failure.code, message: failure.message, hint: failure.hint } })}\n`);
+      process.stdout.write(
+        `${JSON.stringify({ ok: false, checks, error: { code: failure.code, message: failure.message, hint: failure.hint } })}\n`,
+      );
     throw failure;
   }
 };
@@ -84,7 +106,10 @@ const join = async (options: JoinOptions): Promise<void> => {
 const UNSETTLED_MS = { atMost: 30_000, every: 2_000 };
 
 /** The checks, once the cluster takes somebody in, or why it still does not. */
-const checkSettled = async ({ check }: Pick<JoinPlan, 'check'>, say: (line: string) => void): Promise<readonly JoinCheck[]> => {
+const checkSettled = async (
+  { check }: Pick<JoinPlan, 'check'>,
+  say: (line: string) => void,
+): Promise<readonly JoinCheck[]> => {
   const until = performance.now() + UNSETTLED_MS.atMost;
   for (;;) {
     const checks = await check();
@@ -98,8 +123,15 @@ const checkSettled = async ({ check }: Pick<JoinPlan, 'check'>, say: (line: stri
 /** What the options name; the invitation stands for three of them. Throws INVALID_INPUT. */
 const readTicketOptions = (options: JoinOptions): Omit<Ticket, 'token'> & { token: string | null } => {
   if (options.invite !== undefined) {
-    if (options.cpUrl !== undefined || options.token !== undefined || options.tokenPath !== undefined || options.caFingerprint !== undefined)
-      throw new AppError('INVALID_INPUT', { message: '--invite cannot be combined with --cp-url, --token, --token-path or --ca-fingerprint' });
+    if (
+      options.cpUrl !== undefined ||
+      options.token !== undefined ||
+      options.tokenPath !== undefined ||
+      options.caFingerprint !== undefined
+    )
+      throw new AppError('INVALID_INPUT', {
+        message: '--invite cannot be combined with --cp-url, --token, --token-path or --ca-fingerprint',
+      });
     const invitation = parseInvitation(options.invite);
     return {
       urls: invitation.urls,
@@ -109,9 +141,10 @@ const readTicketOptions = (options: JoinOptions): Omit<Ticket, 'token'> & { toke
       ...(invitation.clusterToken === undefined ? {} : { clusterToken: invitation.clusterToken }),
     };
   }
-  const missing = [options.cpUrl === undefined ? '--cp-url' : null, options.caFingerprint === undefined ? '--ca-fingerprint' : null].filter(
-    (flag) => flag !== null,
-  );
+  const missing = [
+    options.cpUrl === undefined ? '--cp-url' : null,
+    options.caFingerprint === undefined ? '--ca-fingerprint' : null,
+  ].filter((flag) => flag !== null);
   if (missing.length > 0 || options.cpUrl === undefined || options.caFingerprint === undefined)
     throw new AppError('INVALID_INPUT', {
       message: `missing ${missing.join(' and ')}`,

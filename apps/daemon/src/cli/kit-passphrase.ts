@@ -1,8 +1,8 @@
 import { readFile } from 'node:fs/promises';
 import { AppError } from '@quorate/core/errors/app-error';
 import { KIT_LIMIT_BYTES, type RecoveryKit, type RecoveryKitContent } from '@quorate/core/recovery/kit';
-import type { Command } from 'commander';
 import { openKit, parseKit } from '@quorate/pki/recovery-kit';
+import type { Command } from 'commander';
 import { askOnce, readPasswordFromInput } from './read-password';
 
 export type PassphraseOptions = { readonly passphraseFile?: string; readonly passphraseStdin?: boolean };
@@ -22,7 +22,9 @@ export const openKitFile = async (file: string, options: PassphraseOptions): Pro
 
 const passphraseOf = async (file: string, { passphraseFile, passphraseStdin }: PassphraseOptions): Promise<string> => {
   if (passphraseFile !== undefined && passphraseStdin)
-    throw new AppError('INVALID_INPUT', { message: '--passphrase-file and --passphrase-stdin cannot be used together' });
+    throw new AppError('INVALID_INPUT', {
+      message: '--passphrase-file and --passphrase-stdin cannot be used together',
+    });
   if (passphraseFile !== undefined) return firstLine(await readNamed(passphraseFile, 'the passphrase'), passphraseFile);
   if (passphraseStdin) return readPasswordFromInput();
   if (process.stdin.isTTY !== true)
@@ -35,7 +37,8 @@ const passphraseOf = async (file: string, { passphraseFile, passphraseStdin }: P
 
 const firstLine = (text: string, file: string): string => {
   const [line = ''] = text.split(/\r?\n/);
-  if (line === '') throw new AppError('INVALID_INPUT', { message: `the first line of the passphrase file ${file} is empty` });
+  if (line === '')
+    throw new AppError('INVALID_INPUT', { message: `the first line of the passphrase file ${file} is empty` });
   return line;
 };
 

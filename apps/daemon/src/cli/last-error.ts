@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { z } from 'zod';
 
 /** Why the daemon ended last, for commands that waited for it and found its socket gone. */
 const LastErrorSchema = z.object({ code: z.string(), message: z.string(), hint: z.string(), pid: z.number() });
@@ -11,7 +11,10 @@ const fileOf = (dataDir: string): string => join(dataDir, 'last-error.json');
 
 /** Never throws: it is written while something else fails already. */
 export const writeLastError = (dataDir: string, error: AppError): Promise<void> =>
-  writeFileAtomic(fileOf(dataDir), JSON.stringify({ code: error.code, message: error.message, hint: error.hint, pid: process.pid })).catch(() => undefined);
+  writeFileAtomic(
+    fileOf(dataDir),
+    JSON.stringify({ code: error.code, message: error.message, hint: error.hint, pid: process.pid }),
+  ).catch(() => undefined);
 
 export const clearLastError = (dataDir: string): Promise<void> => removeFile(fileOf(dataDir)).catch(() => undefined);
 

@@ -32,7 +32,12 @@ const change = async (responses: readonly Respond[], forMs: number) => {
   });
   if (responses.length > 0) await once(server.listen(socketPath), 'listening');
   const ask = createLocalApi(socketPath, { forMs, onStart: () => undefined });
-  const result = await ask({ kind: 'mutation', procedure: 'access.users.resetPassword', input: {}, answer: z.string() }).catch((error: unknown) => error);
+  const result = await ask({
+    kind: 'mutation',
+    procedure: 'access.users.resetPassword',
+    input: {},
+    answer: z.string(),
+  }).catch((error: unknown) => error);
   return { result, keys };
 };
 
@@ -52,6 +57,9 @@ describe('a change over the admin socket', () => {
   });
 
   it('is sent without an idempotency key to a replica that lacks the cluster key', async () => {
-    expect(await change([rejectKey, succeed], 60_000)).toEqual({ result: 'new password', keys: [expect.any(String), undefined] });
+    expect(await change([rejectKey, succeed], 60_000)).toEqual({
+      result: 'new password',
+      keys: [expect.any(String), undefined],
+    });
   });
 });

@@ -3,14 +3,20 @@
 import type { Question as Call } from '@quorate/client/exchange';
 import { createIdempotencyKey } from '@quorate/client/idempotency-key';
 import { platformPorts } from '@quorate/client/ports';
-import { isOutcomeUnknown, markIfUnknown, mayHaveApplied, type OutcomeCheck, sendUntilKnown } from '@quorate/client/unknown-outcome';
+import {
+  isOutcomeUnknown,
+  markIfUnknown,
+  mayHaveApplied,
+  type OutcomeCheck,
+  sendUntilKnown,
+} from '@quorate/client/unknown-outcome';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { ProblemSchema } from '@quorate/core/errors/problem';
-import { z } from 'zod';
-import { resolvePaths } from '../config/paths';
 import { requestJson } from '@quorate/kit/http-json';
 import { CHECK_OUTCOME_MS, checkingNotice, toOutcomeUnknown } from '@quorate/kit/terminal/unknown-outcome';
+import { z } from 'zod';
+import { resolvePaths } from '../config/paths';
 import { type ConfigOptions, loadFrom } from './options';
 
 /** Hashing a password and waiting for an election are the slowest parts. */
@@ -19,7 +25,12 @@ const TIMEOUT_MS = 30_000;
 const ErrorBodySchema = z.object({ error: z.object({ data: z.object({ problem: ProblemSchema }) }) });
 const ResultBodySchema = z.object({ result: z.object({ data: z.unknown() }) });
 
-type Question<S extends z.ZodType> = { readonly kind: 'query' | 'mutation'; readonly procedure: string; readonly input: unknown; readonly answer: S };
+type Question<S extends z.ZodType> = {
+  readonly kind: 'query' | 'mutation';
+  readonly procedure: string;
+  readonly input: unknown;
+  readonly answer: S;
+};
 export type AskLocal = <S extends z.ZodType>(question: Question<S>) => Promise<z.output<S>>;
 
 /**
@@ -29,7 +40,10 @@ export type AskLocal = <S extends z.ZodType>(question: Question<S>) => Promise<z
  */
 export const openLocalApi = async (options: ConfigOptions): Promise<AskLocal> => {
   const socketPath = resolvePaths((await loadFrom(options)).config).adminSocket;
-  return createLocalApi(socketPath, { forMs: CHECK_OUTCOME_MS, onStart: ({ message }) => void process.stderr.write(checkingNotice(message)) });
+  return createLocalApi(socketPath, {
+    forMs: CHECK_OUTCOME_MS,
+    onStart: ({ message }) => void process.stderr.write(checkingNotice(message)),
+  });
 };
 
 /**
@@ -54,7 +68,11 @@ const sendChange = async (socketPath: string, call: Call, check: OutcomeCheck): 
       throw isResend || mayHaveApplied(attempt, error) ? markIfUnknown(attempt, error) : error;
     });
   try {
-    return await sendUntilKnown((isResend) => send(call, isResend), { ports: platformPorts, check, signal: new AbortController().signal });
+    return await sendUntilKnown((isResend) => send(call, isResend), {
+      ports: platformPorts,
+      check,
+      signal: new AbortController().signal,
+    });
   } catch (error) {
     if (!isAppError(error, 'CA_KEY_MISSING') || isOutcomeUnknown(error)) throw error;
     // A replica without the cluster key rejects idempotency keys, but root must still be able to reset a password there.
@@ -85,7 +103,12 @@ const refusalIn = (body: unknown, status: number): AppError => {
 /** A problem document as the error that it tells of. */
 export const refusalFrom = (problem: unknown, status: number): AppError => {
   const parsed = ProblemSchema.safeParse(problem);
-  if (!parsed.success) return new AppError('DAEMON_UNREACHABLE', { message: `quorated returned HTTP status ${status} without a valid error response` });
+  if (!parsed.success)
+    return new AppError('DAEMON_UNREACHABLE', {
+      message: `quorated returned HTTP status ${status} without a valid error response`,
+    });
   const { code, detail, hint, data } = parsed.data;
-  return isErrorCode(code) ? new AppError(code, { message: detail, hint, data }) : new AppError('INTERNAL', { message: `${code}: ${detail}`, hint });
+  return isErrorCode(code)
+    ? new AppError(code, { message: detail, hint, data })
+    : new AppError('INTERNAL', { message: `${code}: ${detail}`, hint });
 };

@@ -1,5 +1,5 @@
-import { z } from 'zod';
 import { requestJson } from '@quorate/kit/http-json';
+import { z } from 'zod';
 
 const LocalStateSchema = z.object({
   pid: z.number(),
@@ -13,7 +13,12 @@ export type LocalDaemonState = z.infer<typeof LocalStateSchema>;
 
 /** What the daemon on this host says of itself; null when none answers on the admin socket. */
 export const readLocalState = async (socketPath: string): Promise<LocalDaemonState | null> => {
-  const response = await requestJson({ method: 'GET', url: 'http://localhost/local/state', socketPath, timeoutMs: 2_000 }).catch(() => null);
+  const response = await requestJson({
+    method: 'GET',
+    url: 'http://localhost/local/state',
+    socketPath,
+    timeoutMs: 2_000,
+  }).catch(() => null);
   const parsed = LocalStateSchema.safeParse(response?.json);
   return parsed.success ? parsed.data : null;
 };

@@ -3,19 +3,19 @@ import { existsSync } from 'node:fs';
 import { access, chown, constants, mkdir, realpath, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { clearAgentStatus, readAgentStatus, waitForAgentConnection } from '@quorate/agent/agent-status';
+import { readJoined } from '@quorate/agent/own-membership';
+import { agentDirOf } from '@quorate/agent/run-agent';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { SafetySchema } from '@quorate/core/api/duties';
 import { ListNodesOutputSchema, type Node } from '@quorate/core/api/nodes';
 import { restartingNow } from '@quorate/core/cluster/safety';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { clearAgentStatus, readAgentStatus, waitForAgentConnection } from '@quorate/agent/agent-status';
-import { readJoined } from '@quorate/agent/own-membership';
-import { agentDirOf } from '@quorate/agent/run-agent';
-import { enableNodeInConfig } from '../config/enable-node-in-config';
-import { readEnvironment } from '@quorate/kit/environment';
-import { resolvePaths } from '../config/paths';
 import { AGENT_UNIT, restartUnit, unitState } from '@quorate/host/systemd';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { readEnvironment } from '@quorate/kit/environment';
+import { enableNodeInConfig } from '../config/enable-node-in-config';
+import { resolvePaths } from '../config/paths';
 import { ensureQemu } from './install-qemu';
 import { type AskLocal, openLocalApi } from './local-api';
 import { readLocalState } from './local-daemon';
@@ -43,7 +43,11 @@ export const enableNode = async (options: ConfigOptions): Promise<void> => {
       message: `the environment variable ${source.variable} disables the node and overrides ${configPath}`,
       hint: 'Remove the variable from the environment of quorated, then run this command again.',
     });
-  const qemuVersion = await ensureQemu({ env: readEnvironment(), isRoot: process.getuid?.() === 0, write: (text) => process.stdout.write(text) });
+  const qemuVersion = await ensureQemu({
+    env: readEnvironment(),
+    isRoot: process.getuid?.() === 0,
+    write: (text) => process.stdout.write(text),
+  });
   say(`QEMU ${qemuVersion} is installed`);
 
   const { dataDir, adminSocket } = resolvePaths(config);
@@ -52,18 +56,24 @@ export const enableNode = async (options: ConfigOptions): Promise<void> => {
   if (agent !== null) return enableAgent(agentDirOf(dataDir), agent.name);
 
   await saveSetting(configPath);
-  if ((await readLocalState(adminSocket)) !== null || (await isDefaultServiceActive(options))) return enableReplica(await openLocalApi(options));
+  if ((await readLocalState(adminSocket)) !== null || (await isDefaultServiceActive(options)))
+    return enableReplica(await openLocalApi(options));
   // Starting the daemon here would create a new cluster on a host that may be meant to join one.
-  const next = isReplica ? '"sudo systemctl start quorated"' : '"sudo systemctl start quorated" (new cluster) or "sudo quorated join" (existing cluster)';
+  const next = isReplica
+    ? '"sudo systemctl start quorated"'
+    : '"sudo systemctl start quorated" (new cluster) or "sudo quorated join" (existing cluster)';
   say(`quorated is not running. This host becomes a node when you run ${next}.`);
 };
 
 /** A daemon that systemd is still starting, or that is overloaded, may not answer on its socket yet. */
-const isDefaultServiceActive = async (options: ConfigOptions): Promise<boolean> => options.config === undefined && (await unitState()) === 'active';
+const isDefaultServiceActive = async (options: ConfigOptions): Promise<boolean> =>
+  options.config === undefined && (await unitState()) === 'active';
 
 const requireWritable = async (configPath: string): Promise<void> => {
   const file = await realpath(configPath).catch(() => configPath);
-  const paths = [file, dirname(file), dirname(dirname(file))].filter((path) => existsSync(path)).slice(0, existsSync(file) ? 2 : 1);
+  const paths = [file, dirname(file), dirname(dirname(file))]
+    .filter((path) => existsSync(path))
+    .slice(0, existsSync(file) ? 2 : 1);
   try {
     for (const path of paths) await access(path, constants.W_OK);
   } catch (cause) {
@@ -96,7 +106,8 @@ const saveSetting = async (configPath: string): Promise<void> => {
 const enableAgent = async (dir: string, name: string): Promise<void> => {
   const unit = await unitState({ unit: AGENT_UNIT });
   const hasDetectedQemu = ((await readAgentStatus(dir))?.qemuVersion ?? null) !== null;
-  if (unit === 'absent' && !hasDetectedQemu) return say('Restart "quorated agent" so that it detects QEMU. Running VMs are not affected.');
+  if (unit === 'absent' && !hasDetectedQemu)
+    return say('Restart "quorated agent" so that it detects QEMU. Running VMs are not affected.');
   if (unit === 'inactive' || !hasDetectedQemu) {
     say(`restarting ${AGENT_UNIT}; running VMs are not affected`);
     await clearAgentStatus(dir);
@@ -119,12 +130,15 @@ const enableReplica = async (ask: AskLocal): Promise<void> => {
     node = await retry(() => findReadyNode(ask, name), { timeoutMs: READY_TIMEOUT_MS });
   }
   const speed = node.accel === 'kvm' ? 'with KVM' : 'without KVM, so VMs are emulated and slow';
-  if (node.state === 'maintenance') say(`node ${name} is enabled but in maintenance mode. To place VMs on it, run "quorate node uncordon ${name}".`);
-  else if (node.state === 'cordoned') say(`node ${name} is enabled but cordoned. To place VMs on it, run "quorate node uncordon ${name}".`);
+  if (node.state === 'maintenance')
+    say(`node ${name} is enabled but in maintenance mode. To place VMs on it, run "quorate node uncordon ${name}".`);
+  else if (node.state === 'cordoned')
+    say(`node ${name} is enabled but cordoned. To place VMs on it, run "quorate node uncordon ${name}".`);
   else say(`node ${name} is ready (${speed})`);
 };
 
-const readStatus = (ask: AskLocal) => ask({ kind: 'query', procedure: 'cluster.status', input: {}, answer: ClusterStatusSchema });
+const readStatus = (ask: AskLocal) =>
+  ask({ kind: 'query', procedure: 'cluster.status', input: {}, answer: ClusterStatusSchema });
 
 const findReadyNode = async (ask: AskLocal, name: string): Promise<Node> => {
   const { nodes } = await ask({ kind: 'query', procedure: 'nodes.list', input: {}, answer: ListNodesOutputSchema });
@@ -141,7 +155,12 @@ const restartWhenSafe = async (ask: AskLocal): Promise<void> => {
   const restart = async (): Promise<void> => {
     const { servedBy, healthChecks } = await readStatus(ask);
     const id = servedBy.memberId;
-    const { isSafe, before } = await ask({ kind: 'query', procedure: 'cluster.rebootSafe', input: { id }, answer: SafetySchema });
+    const { isSafe, before } = await ask({
+      kind: 'query',
+      procedure: 'cluster.rebootSafe',
+      input: { id },
+      answer: SafetySchema,
+    });
     // A cluster of one or two voters needs every voter, so waiting would never make the restart safe.
     const needsEveryVoter = before.needed === before.voters && before.reachable === before.voters;
     const force = !isSafe && needsEveryVoter && restartingNow(healthChecks).length === 0;
@@ -149,7 +168,10 @@ const restartWhenSafe = async (ask: AskLocal): Promise<void> => {
     say(`restarting ${servedBy.name}${force ? '; with fewer than three voters, writes pause for a few seconds' : ''}`);
   };
   try {
-    await retry(restart, { timeoutMs: SAFE_RESTART_TIMEOUT_MS, onFirstFailure: ({ message }) => say(`waiting until a restart is safe: ${message}`) });
+    await retry(restart, {
+      timeoutMs: SAFE_RESTART_TIMEOUT_MS,
+      onFirstFailure: ({ message }) => say(`waiting until a restart is safe: ${message}`),
+    });
   } catch (error) {
     if (!isAppError(error, 'NOT_SAFE')) throw error;
     // biome-ignore lint/style/useErrorCause: the cause would print the same message twice.

@@ -1,13 +1,16 @@
 import { AppError } from '@quorate/core/errors/app-error';
-import type { Command } from 'commander';
 import { readEnvironment } from '@quorate/kit/environment';
+import type { Command } from 'commander';
 import { chooseConfigPath, type LoadedConfig, loadConfig } from '../config/load-config';
 
 /** Options that every command with a configuration takes. */
 export type ConfigOptions = { readonly config?: string; readonly set?: readonly string[] };
 
 /** @param setHelp What `--set` does in this command. */
-export const withConfigOptions = (command: Command, setHelp = 'override a configuration key, for example --set etcd.name=quorate-1 (repeatable)'): Command =>
+export const withConfigOptions = (
+  command: Command,
+  setHelp = 'override a configuration key, for example --set etcd.name=quorate-1 (repeatable)',
+): Command =>
   command
     .option('--config <file>', 'configuration file (default: $QUORATE_CONFIG or /etc/quorate/quorate.yaml)')
     .option('--set <key=value>', setHelp, (text: string, all: string[]) => [...all, text], []);
@@ -18,7 +21,8 @@ export const loadFrom = (options: ConfigOptions): Promise<LoadedConfig> => {
   return loadConfig({ ...chooseConfigPath(options.config, env), env, flags: parseSets(options.set ?? []) });
 };
 
-export const configPathOf = (options: ConfigOptions): string => chooseConfigPath(options.config, readEnvironment()).path;
+export const configPathOf = (options: ConfigOptions): string =>
+  chooseConfigPath(options.config, readEnvironment()).path;
 
 /** `key=value` texts by key; the last of a key counts. Throws INVALID_INPUT. */
 export const parseSets = (sets: readonly string[]): Record<string, string> =>

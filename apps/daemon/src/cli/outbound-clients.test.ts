@@ -12,13 +12,13 @@ import { createInterface } from 'node:readline';
 import { pipeline } from 'node:stream';
 import { createServer as createTlsServer } from 'node:tls';
 import { promisify } from 'node:util';
-import { build } from 'esbuild';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { bundleOptions } from '../../bundle-options.mjs';
 import { startTestStore } from '@quorate/host/testing/test-store';
 import { startTestProxy, type TestProxy } from '@quorate/kit/testing/test-proxy';
 import { createClusterCa } from '@quorate/pki/ca';
 import { createLeaf } from '@quorate/pki/leaf';
+import { build } from 'esbuild';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { bundleOptions } from '../../bundle-options.mjs';
 import type { Targets } from './testing/outbound-clients';
 
 const TIMEOUT_MS = 120_000;
@@ -58,7 +58,13 @@ beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'quorate-outbound-'));
   const ca = await createClusterCa({ now: Date.now });
   const hosts = ['127.0.0.1', 'external.test', '192.0.2.1'];
-  const leaf = await createLeaf(ca, { kind: 'server', clusterId: ca.clusterId, generation: 1, memberName: 'external', hosts });
+  const leaf = await createLeaf(ca, {
+    kind: 'server',
+    clusterId: ca.clusterId,
+    generation: 1,
+    memberName: 'external',
+    hosts,
+  });
   const tls = { cert: leaf.certPem, key: leaf.keyPem };
   caPem = ca.certPem;
   await writeFile(join(directory, 'ca.pem'), caPem);
@@ -72,8 +78,13 @@ beforeAll(async () => {
     tlsProxy: await listen(createTlsServer(tls, forwardToProxy)),
     internal: await listen(createHttpServer((_request, response) => response.end())),
   };
-  const contents = "import { runClients } from './testing/outbound-clients'; await runClients(JSON.parse(process.argv[2]));";
-  await build({ ...bundleOptions, stdin: { contents, resolveDir: import.meta.dirname }, outfile: join(directory, 'clients.mjs') });
+  const contents =
+    "import { runClients } from './testing/outbound-clients'; await runClients(JSON.parse(process.argv[2]));";
+  await build({
+    ...bundleOptions,
+    stdin: { contents, resolveDir: import.meta.dirname },
+    outfile: join(directory, 'clients.mjs'),
+  });
 }, TIMEOUT_MS);
 afterAll(async () => {
   for (const cleanUp of cleanUps) await cleanUp();
@@ -82,7 +93,11 @@ beforeEach(() => {
   proxy.requests.length = 0;
 });
 
-const runClients = async (host: string, env: Record<string, string>, changes: Partial<Targets> = {}): Promise<Record<string, string>> => {
+const runClients = async (
+  host: string,
+  env: Record<string, string>,
+  changes: Partial<Targets> = {},
+): Promise<Record<string, string>> => {
   const targets: Targets = {
     web: `https://${host}:${ports.web}/`,
     s3: `https://${host}:${ports.s3}`,
@@ -106,7 +121,8 @@ describe('a private CA', { timeout: TIMEOUT_MS }, () => {
 
   it('is rejected otherwise, with an error that names the setting', async () => {
     const results = await runClients('127.0.0.1', {});
-    for (const name of [...HTTP_CLIENTS, 'mail']) expect(results[name], name).toMatch(/not signed by a trusted CA; set .*NODE_EXTRA_CA_CERTS/);
+    for (const name of [...HTTP_CLIENTS, 'mail'])
+      expect(results[name], name).toMatch(/not signed by a trusted CA; set .*NODE_EXTRA_CA_CERTS/);
     expect(results['s3']).toContain('workers.backup.s3.ca_file');
     expect(results['oidc']).toContain('access.oidc.ca_file');
   });
@@ -118,15 +134,27 @@ describe('a private CA', { timeout: TIMEOUT_MS }, () => {
 });
 
 describe('a proxy', { timeout: TIMEOUT_MS }, () => {
-  it.each(['external.test', '192.0.2.1'])('carries the HTTP clients to %s, but not mail or internal requests', async (host) => {
-    const env = { ...trusting(), https_proxy: proxyUrl(), http_proxy: proxyUrl(), NODE_USE_ENV_PROXY: '1', DEBUG: '*' };
-    expect(await runClients(host, env)).toEqual(ALL_OK);
-    expect(proxy.requests).toEqual(HTTP_CLIENTS.map((name) => `CONNECT ${host}:${name === 's3' ? ports.s3 : ports.web}`));
-  });
+  it.each(['external.test', '192.0.2.1'])(
+    'carries the HTTP clients to %s, but not mail or internal requests',
+    async (host) => {
+      const env = {
+        ...trusting(),
+        https_proxy: proxyUrl(),
+        http_proxy: proxyUrl(),
+        NODE_USE_ENV_PROXY: '1',
+        DEBUG: '*',
+      };
+      expect(await runClients(host, env)).toEqual(ALL_OK);
+      expect(proxy.requests).toEqual(
+        HTTP_CLIENTS.map((name) => `CONNECT ${host}:${name === 's3' ? ports.s3 : ports.web}`),
+      );
+    },
+  );
 
   it.each(['other.test', '192.0.2.2'])('does not weaken the check that the certificate is for %s', async (host) => {
     const results = await runClients(host, { ...trusting(), HTTPS_PROXY: proxyUrl() });
-    for (const name of HTTP_CLIENTS) expect(results[name], name).toContain('its TLS certificate does not match the host name');
+    for (const name of HTTP_CLIENTS)
+      expect(results[name], name).toContain('its TLS certificate does not match the host name');
   });
 
   it('can have an https URL', async () => {
@@ -138,6 +166,9 @@ describe('a proxy', { timeout: TIMEOUT_MS }, () => {
 
   it('is named with its variable if it rejects the credentials', async () => {
     const results = await runClients('external.test', { ...trusting(), HTTPS_PROXY: proxyUrl(`eve:${PASSWORD}`) });
-    for (const name of HTTP_CLIENTS) expect(results[name], name).toContain(`the proxy ${proxy.origin} (HTTPS_PROXY) rejected the credentials (status 407)`);
+    for (const name of HTTP_CLIENTS)
+      expect(results[name], name).toContain(
+        `the proxy ${proxy.origin} (HTTPS_PROXY) rejected the credentials (status 407)`,
+      );
   });
 });

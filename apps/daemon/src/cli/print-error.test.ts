@@ -10,7 +10,9 @@ import { describeError, runCommand } from './print-error';
 describe('an error on the terminal', () => {
   it('says what, why and how to fix it', () => {
     const cause = new Error('connection refused', { cause: new Error('127.0.0.1:2379') });
-    expect(describeError(new AppError('ETCD_UNAVAILABLE', { message: 'etcd does not answer', hint: 'Start it.', cause }))).toBe(
+    expect(
+      describeError(new AppError('ETCD_UNAVAILABLE', { message: 'etcd does not answer', hint: 'Start it.', cause })),
+    ).toBe(
       'error ETCD_UNAVAILABLE: etcd does not answer\n  because: connection refused\n  because: 127.0.0.1:2379\n  to fix: Start it.\n',
     );
   });
@@ -24,9 +26,11 @@ describe('an error on the terminal', () => {
   });
 
   it('keeps the inside of a defect to itself: that goes to the log', () => {
-    expect(describeError(new AppError('INTERNAL', { message: 'an unexpected internal error occurred', cause: new Error('a secret') }))).not.toContain(
-      'a secret',
-    );
+    expect(
+      describeError(
+        new AppError('INTERNAL', { message: 'an unexpected internal error occurred', cause: new Error('a secret') }),
+      ),
+    ).not.toContain('a secret');
   });
 });
 
@@ -57,7 +61,10 @@ describe('a command', () => {
   });
 
   it('that may not use a file says so, naming the file, and is no defect', async () => {
-    const denied = Object.assign(new Error("EACCES: permission denied, mkdir '/var/lib/quorate'"), { code: 'EACCES', path: '/var/lib/quorate' });
+    const denied = Object.assign(new Error("EACCES: permission denied, mkdir '/var/lib/quorate'"), {
+      code: 'EACCES',
+      path: '/var/lib/quorate',
+    });
     await runCommand(() => Promise.reject(denied));
     expect(printed).toMatch(/^error FILE_PERMISSION_DENIED: cannot access \/var\/lib\/quorate/);
     expect(process.exitCode).toBe(73);
@@ -79,14 +86,21 @@ describe('the last error of the daemon', () => {
   it('is there for commands that waited for it, until it is cleared', async () => {
     expect(await readLastError(dataDir)).toBeNull();
     await writeLastError(dataDir, new AppError('JOIN_ROLLED_BACK', { message: 'evicted', hint: 'Join again.' }));
-    expect(await readLastError(dataDir)).toEqual({ code: 'JOIN_ROLLED_BACK', message: 'evicted', hint: 'Join again.', pid: process.pid });
+    expect(await readLastError(dataDir)).toEqual({
+      code: 'JOIN_ROLLED_BACK',
+      message: 'evicted',
+      hint: 'Join again.',
+      pid: process.pid,
+    });
     await clearLastError(dataDir);
     await clearLastError(dataDir);
     expect(await readLastError(dataDir)).toBeNull();
   });
 
   it('never fails the failure that it tells of', async () => {
-    await expect(writeLastError(join(dataDir, 'gone'), new AppError('INTERNAL', { message: 'x' }))).resolves.toBeUndefined();
+    await expect(
+      writeLastError(join(dataDir, 'gone'), new AppError('INTERNAL', { message: 'x' })),
+    ).resolves.toBeUndefined();
   });
 
   it('is none when the file holds something else', async () => {

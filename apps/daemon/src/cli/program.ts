@@ -1,18 +1,23 @@
 /** The command line of `quorated`. */
 
 import { resolve } from 'node:path';
-import { FindReplicasOutputSchema, type FoundReplica, type GivenPlace, GivenPlaceSchema } from '@quorate/core/cluster/whereabouts';
+import {
+  FindReplicasOutputSchema,
+  type FoundReplica,
+  type GivenPlace,
+  GivenPlaceSchema,
+} from '@quorate/core/cluster/whereabouts';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { QUORATE_VERSION } from '@quorate/core/version';
-import { Command, CommanderError } from 'commander';
-import { stringify } from 'yaml';
-import { readEnvironment } from '@quorate/kit/environment';
-import { resolvePaths } from '../config/paths';
-import { redactConfig } from '../config/redact-config';
 import { decodeSnapshotFile } from '@quorate/etcd/decode-snapshot';
 import { freeBytes } from '@quorate/host/disk';
+import { readEnvironment } from '@quorate/kit/environment';
 import { requestJson } from '@quorate/kit/http-json';
+import { Command, CommanderError } from 'commander';
+import { stringify } from 'yaml';
+import { resolvePaths } from '../config/paths';
+import { redactConfig } from '../config/redact-config';
 import type { ReleaseOutcome } from '../main/release-address';
 import type { AgentOptions } from './agent';
 import { backupVerifyCommand } from './backup-verify';
@@ -81,14 +86,21 @@ const loadDaemon = (): Promise<typeof import('./serve')> => import('./serve');
 
 const serveCommand = (): Command =>
   withConfigOptions(
-    new Command('serve').description('Run this replica in the foreground. SIGTERM starts a graceful shutdown, and a second SIGTERM exits immediately.'),
+    new Command('serve').description(
+      'Run this replica in the foreground. SIGTERM starts a graceful shutdown, and a second SIGTERM exits immediately.',
+    ),
   ).action((options: ConfigOptions) => runCommand(async () => (await loadDaemon()).serve(options)));
 
 const agentCommand = (): Command =>
   withConfigOptions(
-    new Command('agent').description('Run the node agent, which runs VMs on a host that is not a replica. VMs keep running when the agent stops.'),
+    new Command('agent').description(
+      'Run the node agent, which runs VMs on a host that is not a replica. VMs keep running when the agent stops.',
+    ),
   )
-    .option('--invite <invitation>', 'join the cluster with the invitation from "quorate node token create", then start the systemd unit if it is installed')
+    .option(
+      '--invite <invitation>',
+      'join the cluster with the invitation from "quorate node token create", then start the systemd unit if it is installed',
+    )
     .option('--name <name>', 'name of the new node, used with --invite (default: the hostname)')
     .option('--foreground', 'after joining with --invite, run in the foreground instead of starting the systemd unit')
     .addHelpText('after', '\nExample:\n  sudo quorated agent --invite qri_… --name "$(hostname)"')
@@ -97,9 +109,14 @@ const agentCommand = (): Command =>
 const nodeCommand = (): Command =>
   new Command('node').description('Configure this host as a node that runs VMs.').addCommand(
     new Command('enable')
-      .description('Enable this host to run VMs. Installs QEMU, sets node.enabled, restarts the replica when it is safe, and waits until the node is ready.')
+      .description(
+        'Enable this host to run VMs. Installs QEMU, sets node.enabled, restarts the replica when it is safe, and waits until the node is ready.',
+      )
       .option('--config <file>', 'configuration file (default: $QUORATE_CONFIG or /etc/quorate/quorate.yaml)')
-      .addHelpText('after', '\nThe command skips the steps that are already done, so it is safe to run again.\n\nExample:\n  sudo quorated node enable')
+      .addHelpText(
+        'after',
+        '\nThe command skips the steps that are already done, so it is safe to run again.\n\nExample:\n  sudo quorated node enable',
+      )
       .action((options: ConfigOptions) => runCommand(async () => (await import('./node-enable')).enableNode(options))),
   );
 
@@ -120,7 +137,8 @@ export const runProgram = async (args: readonly string[]): Promise<void> => {
     } catch (thrown) {
       if (!(thrown instanceof CommanderError)) throw thrown;
       if (thrown.exitCode === 0) return;
-      const message = thrown.code === 'commander.help' ? 'a subcommand is required' : thrown.message.replace(/^error: /, '');
+      const message =
+        thrown.code === 'commander.help' ? 'a subcommand is required' : thrown.message.replace(/^error: /, '');
       // biome-ignore lint/style/useErrorCause: commander's error says the same words once more.
       throw new AppError('INVALID_INPUT', { message, hint: 'Use --help to list the available commands and options.' });
     }
@@ -135,7 +153,9 @@ type DecodeOptions = KeyOption & { readonly to: string; readonly json?: boolean 
 const backupDecodeCommand = (): Command =>
   withKeyOption(
     new Command('decode')
-      .description('Decompress and decrypt a cluster backup into a plain etcd snapshot that etcdutl can read. Does not require a running quorated.')
+      .description(
+        'Decompress and decrypt a cluster backup into a plain etcd snapshot that etcdutl can read. Does not require a running quorated.',
+      )
       .argument('<file>', 'cluster backup file to decode')
       .requiredOption('--to <file>', 'output file, created with mode 0600 (must not exist)'),
   )
@@ -154,8 +174,14 @@ Examples:
 const decode = async (file: string, options: DecodeOptions): Promise<void> => {
   const to = resolve(options.to);
   const keys = await keysOf(options);
-  const { sizeBytes, sha256 } = await untilInterrupted((signal) => decodeSnapshotFile({ keys, freeBytes }, { file, to }, signal));
-  process.stdout.write(options.json ? `${JSON.stringify({ file: to, sizeBytes, sha256 })}\n` : `Wrote ${to} (${formatBytes(sizeBytes)}, SHA-256 ${sha256})\n`);
+  const { sizeBytes, sha256 } = await untilInterrupted((signal) =>
+    decodeSnapshotFile({ keys, freeBytes }, { file, to }, signal),
+  );
+  process.stdout.write(
+    options.json
+      ? `${JSON.stringify({ file: to, sizeBytes, sha256 })}\n`
+      : `Wrote ${to} (${formatBytes(sizeBytes)}, SHA-256 ${sha256})\n`,
+  );
 };
 
 const configCommand = (): Command => {
@@ -170,7 +196,9 @@ const configCommand = (): Command => {
       .action((options: ConfigOptions & { json?: boolean }) => runCommand(() => check(options))),
   );
   command.addCommand(
-    withConfigOptions(new Command('show').description('Print the effective configuration, including defaults. Secrets are redacted.'))
+    withConfigOptions(
+      new Command('show').description('Print the effective configuration, including defaults. Secrets are redacted.'),
+    )
       .option('--json', 'print the result as JSON')
       .action((options: ConfigOptions & { json?: boolean }) => runCommand(() => show(options))),
   );
@@ -211,7 +239,9 @@ const TIMEOUT_MS = 15_000;
 
 /** `quorated address`: for a cluster whose replicas have moved and do not find each other. */
 const addressCommand = (): Command => {
-  const command = new Command('address').description('Update replica addresses after all IP addresses have changed, or release the virtual IP.');
+  const command = new Command('address').description(
+    'Update replica addresses after all IP addresses have changed, or release the virtual IP.',
+  );
   command.addCommand(
     withConfigOptions(
       new Command('set').description(
@@ -221,7 +251,9 @@ const addressCommand = (): Command => {
       .argument('<name=address...>', 'replica name and its new IP address, hostname or URL')
       .option('--json', 'print the result as JSON')
       .addHelpText('after', '\nExample:\n  sudo quorated address set quorate-1=10.78.0.12 quorate-2=10.78.0.13')
-      .action((places: string[], options: ConfigOptions & { readonly json?: boolean }) => runCommand(() => set(places, options))),
+      .action((places: string[], options: ConfigOptions & { readonly json?: boolean }) =>
+        runCommand(() => set(places, options)),
+      ),
   );
   command.addCommand(
     withConfigOptions(
@@ -243,17 +275,29 @@ const release = async (options: ConfigOptions): Promise<void> => {
   const { config } = await loadFrom(options);
   if (config.virtual_ip === undefined) return;
   const { releaseAddress } = await import('../main/release-address');
-  const outcome = await releaseAddress({ config, paths: resolvePaths(config), searchPath: readEnvironment().PATH ?? '' });
+  const outcome = await releaseAddress({
+    config,
+    paths: resolvePaths(config),
+    searchPath: readEnvironment().PATH ?? '',
+  });
   process.stdout.write(`released the virtual IP; ${RELEASE_MESSAGES[outcome]}\n`);
 };
 
 const set = async (places: readonly string[], options: ConfigOptions & { readonly json?: boolean }): Promise<void> => {
   const replicas = places.map(parsePlace);
   const socketPath = resolvePaths((await loadFrom(options)).config).adminSocket;
-  const response = await requestJson({ method: 'POST', url: 'http://localhost/local/addresses', body: { replicas }, socketPath, timeoutMs: TIMEOUT_MS });
+  const response = await requestJson({
+    method: 'POST',
+    url: 'http://localhost/local/addresses',
+    body: { replicas },
+    socketPath,
+    timeoutMs: TIMEOUT_MS,
+  });
   if (response.status !== 200) throw refusalFrom(response.json, response.status);
   const found = FindReplicasOutputSchema.parse(response.json).replicas;
-  process.stdout.write(options.json ? `${JSON.stringify({ replicas: found })}\n` : found.map((one) => `${describe(one)}\n`).join(''));
+  process.stdout.write(
+    options.json ? `${JSON.stringify({ replicas: found })}\n` : found.map((one) => `${describe(one)}\n`).join(''),
+  );
   const missing = found.filter(({ name, foundName }) => foundName !== name);
   if (missing.length > 0)
     throw new AppError('DAEMON_UNREACHABLE', {
@@ -267,10 +311,14 @@ const parsePlace = (text: string): GivenPlace => {
   const at = text.indexOf('=');
   const place = GivenPlaceSchema.safeParse({ name: text.slice(0, Math.max(0, at)), address: text.slice(at + 1) });
   if (at > 0 && place.success) return place.data;
-  throw new AppError('INVALID_INPUT', { message: `invalid argument "${text}": expected NAME=ADDRESS, such as quorate-1=10.78.0.12` });
+  throw new AppError('INVALID_INPUT', {
+    message: `invalid argument "${text}": expected NAME=ADDRESS, such as quorate-1=10.78.0.12`,
+  });
 };
 
 const describe = ({ name, url, foundName }: FoundReplica): string => {
   if (foundName === name) return `${name} is reachable at ${url}`;
-  return foundName === null ? `${name} is not reachable at ${url}` : `the replica at ${url} is ${foundName}, not ${name}`;
+  return foundName === null
+    ? `${name} is not reachable at ${url}`
+    : `the replica at ${url} is ${foundName}, not ${name}`;
 };

@@ -41,7 +41,9 @@ export const askYesOrNo = async (question: string): Promise<boolean> => {
   if (process.stdin.isTTY !== true || process.stderr.isTTY !== true) return false;
   const lines = createInterface({ input: process.stdin, output: process.stderr });
   const interrupted = new AbortController();
-  lines.once('SIGINT', () => interrupted.abort(new AppError('CANCELLED', { message: 'the command was canceled, and nothing was changed' })));
+  lines.once('SIGINT', () =>
+    interrupted.abort(new AppError('CANCELLED', { message: 'the command was canceled, and nothing was changed' })),
+  );
   try {
     return /^\s*y(es)?\s*$/i.test(await lines.question(question, { signal: interrupted.signal }));
   } catch (error) {
@@ -57,7 +59,9 @@ const askUnseen = async (question: string): Promise<string> => {
   // Only now, when the terminal has stopped to echo: whoever types ahead of the question must not be shown either.
   process.stderr.write(question);
   const interrupted = new AbortController();
-  lines.once('SIGINT', () => interrupted.abort(new AppError('CANCELLED', { message: 'the command was canceled, and nothing was changed' })));
+  lines.once('SIGINT', () =>
+    interrupted.abort(new AppError('CANCELLED', { message: 'the command was canceled, and nothing was changed' })),
+  );
   try {
     return await lines.question('', { signal: interrupted.signal });
   } catch (error) {

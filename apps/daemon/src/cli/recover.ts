@@ -5,20 +5,25 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { RecoveryPlan } from '@quorate/core/recovery/recovery-plan';
 import type { SurvivorReport } from '@quorate/core/recovery/survivor-report';
 import { formatTime } from '@quorate/core/text/format';
-import { Command } from 'commander';
 import { readEnvironment } from '@quorate/kit/environment';
-import { resolvePaths } from '../config/paths';
 import { createFailpoint } from '@quorate/kit/failpoint';
 import { acquireLock } from '@quorate/kit/file-lock';
+import { RECOVERY_PHASE_TEXT } from '@quorate/kit/terminal/phase-text';
+import { Command } from 'commander';
+import { resolvePaths } from '../config/paths';
 import { keepDone, planHost, type RecoverHost, recoverDeps, reportHost } from '../main/recover-host';
 import { recoverMember, undoRecovery } from '../modules/backup/recovery/recover-member';
 import { type RecoveryState, readRecoveryState } from '../modules/backup/recovery/recovery-state';
-import { RECOVERY_PHASE_TEXT } from '@quorate/kit/terminal/phase-text';
 import { confirmed } from './confirmed';
 import { type ConfigOptions, loadFrom, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
-type Options = ConfigOptions & { readonly json?: boolean; readonly report?: readonly string[]; readonly confirm?: string; readonly acceptLoss?: boolean };
+type Options = ConfigOptions & {
+  readonly json?: boolean;
+  readonly report?: readonly string[];
+  readonly confirm?: string;
+  readonly acceptLoss?: boolean;
+};
 
 const NEVER = new AbortController().signal;
 
@@ -44,25 +49,47 @@ Examples:
       [],
     );
   command.addCommand(
-    verb('report', "Show the latest Raft log position in this host's data. Read-only, and safe while quorated is running.").action((options: Options) =>
-      runCommand(() => report(options)),
-    ),
+    verb(
+      'report',
+      "Show the latest Raft log position in this host's data. Read-only, and safe while quorated is running.",
+    ).action((options: Options) => runCommand(() => report(options))),
   );
   command.addCommand(
-    withReports(verb('plan', 'Check whether the cluster can be recovered from this host, and show possible data loss and blockers. Makes no changes.')).action(
-      (options: Options) => runCommand(() => plan(options)),
-    ),
+    withReports(
+      verb(
+        'plan',
+        'Check whether the cluster can be recovered from this host, and show possible data loss and blockers. Makes no changes.',
+      ),
+    ).action((options: Options) => runCommand(() => plan(options))),
   );
   command.addCommand(
-    withReports(verb('apply', 'Recover the cluster with this host as its only replica. If the command is interrupted, run it again to resume.'))
-      .option('--confirm <text>', 'confirmation text shown by "recover plan", for example n1-g2 (default: prompt for it)')
+    withReports(
+      verb(
+        'apply',
+        'Recover the cluster with this host as its only replica. If the command is interrupted, run it again to resume.',
+      ),
+    )
+      .option(
+        '--confirm <text>',
+        'confirmation text shown by "recover plan", for example n1-g2 (default: prompt for it)',
+      )
       .option('--accept-loss', 'continue even if the plan shows a recovery option that loses less data')
       .action((options: Options) => runCommand(() => apply(options))),
   );
-  command.addCommand(verb('status', 'Show the progress of a quorum recovery on this host.').action((options: Options) => runCommand(() => status(options))));
   command.addCommand(
-    verb('undo', 'Undo a quorum recovery by restoring the previous data. Data written since the recovery is moved to the set-aside directory.')
-      .option('--confirm <text>', 'confirmation text that was used for the recovery, for example n1-g2 (default: prompt for it)')
+    verb('status', 'Show the progress of a quorum recovery on this host.').action((options: Options) =>
+      runCommand(() => status(options)),
+    ),
+  );
+  command.addCommand(
+    verb(
+      'undo',
+      'Undo a quorum recovery by restoring the previous data. Data written since the recovery is moved to the set-aside directory.',
+    )
+      .option(
+        '--confirm <text>',
+        'confirmation text that was used for the recovery, for example n1-g2 (default: prompt for it)',
+      )
       .action((options: Options) => runCommand(() => undo(options))),
   );
   return command;
@@ -73,7 +100,8 @@ const hostOf = async (options: ConfigOptions): Promise<RecoverHost> => {
   return { config, paths: resolvePaths(config), searchPath: readEnvironment().PATH ?? '' };
 };
 
-const print = (options: Options, value: unknown, text: string): void => void process.stdout.write(options.json ? `${JSON.stringify(value)}\n` : text);
+const print = (options: Options, value: unknown, text: string): void =>
+  void process.stdout.write(options.json ? `${JSON.stringify(value)}\n` : text);
 
 const report = async (options: Options): Promise<void> => {
   const own = await reportHost(await hostOf(options));
@@ -111,7 +139,8 @@ const apply = async (options: Options): Promise<void> => {
 };
 
 const pickPlan = (made: RecoveryPlan | null): Pick<RecoveryPlan, 'fromGeneration' | 'toGeneration' | 'losses'> => {
-  if (made === null) throw new AppError('INTERNAL', { message: 'no recovery plan exists and no recovery is in progress' });
+  if (made === null)
+    throw new AppError('INTERNAL', { message: 'no recovery plan exists and no recovery is in progress' });
   return made;
 };
 
@@ -141,7 +170,11 @@ const undo = async (options: Options): Promise<void> => {
 };
 
 const handsOf = (host: RecoverHost, options: Options) =>
-  recoverDeps(host, { failpoint: createFailpoint(readEnvironment().QUORATE_FAILPOINT ?? null), report: (line) => say(options, line), signal: NEVER });
+  recoverDeps(host, {
+    failpoint: createFailpoint(readEnvironment().QUORATE_FAILPOINT ?? null),
+    report: (line) => say(options, line),
+    signal: NEVER,
+  });
 
 const say = (options: Options, line: string): void => {
   if (!options.json) process.stdout.write(`${line}\n`);
@@ -202,16 +235,23 @@ const describePlan = (plan: RecoveryPlan): string =>
     ),
     ...(plan.missing.length === 0 ? [] : [`  no report from: ${plan.missing.join(', ')}`]),
     '',
-    ...(plan.losses.length === 0 ? ['No acknowledged writes will be lost.'] : ['Possible data loss:', ...plan.losses.map((loss) => `  ${loss}`)]),
+    ...(plan.losses.length === 0
+      ? ['No acknowledged writes will be lost.']
+      : ['Possible data loss:', ...plan.losses.map((loss) => `  ${loss}`)]),
     '',
     ...plan.blockers.flatMap(({ text, fix }) => [`blocker  ${text}`, `    fix  ${fix}`]),
-    ...(plan.blockers.length === 0 ? [`To apply this plan, run: quorated recover apply --confirm ${plan.confirmation}`] : []),
+    ...(plan.blockers.length === 0
+      ? [`To apply this plan, run: quorated recover apply --confirm ${plan.confirmation}`]
+      : []),
     '',
   ].join('\n');
 
 const describeState = (state: RecoveryState): string => {
-  const lines = [`recovery    ${state.memberName}, generation ${state.fromGeneration} to ${state.toGeneration}: ${RECOVERY_PHASE_TEXT[state.phase]}`];
-  if (state.proof !== null) lines.push(`data        ${state.proof.keys} keys, replayed to revision ${state.proof.revision}`);
+  const lines = [
+    `recovery    ${state.memberName}, generation ${state.fromGeneration} to ${state.toGeneration}: ${RECOVERY_PHASE_TEXT[state.phase]}`,
+  ];
+  if (state.proof !== null)
+    lines.push(`data        ${state.proof.keys} keys, replayed to revision ${state.proof.revision}`);
   if (state.folder !== null) lines.push(`old data    set-aside/${state.folder}`);
   for (const loss of state.losses) lines.push(`may be lost ${loss}`);
   return `${lines.join('\n')}\n`;

@@ -2,9 +2,9 @@ import { execFileSync } from 'node:child_process';
 import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorRow } from '@quorate/core/errors/codes';
+import { findEtcdTool } from '@quorate/etcd/testing/etcd-binary';
 import { Secret, TOTP } from 'otpauth';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { findEtcdTool } from '@quorate/etcd/testing/etcd-binary';
 import { createHost, type Daemon, type Host, openQuorated, type Quorated } from './testing/quorated';
 
 const ADDRESS = '127.0.107.10';
@@ -33,7 +33,10 @@ const stop = async (daemon: Daemon): Promise<void> => {
   await daemon.ended;
 };
 const post = async (path: string, body: object, token?: string) => {
-  const headers = { 'content-type': 'application/json', ...(token === undefined ? {} : { authorization: `Bearer ${token}` }) };
+  const headers = {
+    'content-type': 'application/json',
+    ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
+  };
   const answer = await fetch(`http://${ADDRESS}:8080${path}`, { method: 'POST', headers, body: JSON.stringify(body) });
   return { status: answer.status, json: (await answer.json()) as Record<string, unknown> };
 };
@@ -42,7 +45,8 @@ const nextCode = (): string => {
   usedStep = Math.max(Math.floor(Date.now() / STEP_MS), usedStep + 1);
   return totp.generate({ timestamp: usedStep * STEP_MS });
 };
-const fingerprintOf = async (host: Host): Promise<string> => (await quorated.run('ca', 'fingerprint', '--config', host.configFile)).stdout.trim();
+const fingerprintOf = async (host: Host): Promise<string> =>
+  (await quorated.run('ca', 'fingerprint', '--config', host.configFile)).stdout.trim();
 const open = (...args: readonly string[]) => quorated.run('recovery-kit', 'open', ...args);
 
 beforeAll(async () => {
@@ -53,7 +57,9 @@ beforeAll(async () => {
   await writeFile(passphraseFile, `${PASSPHRASE}\n`);
   const host = await createHost(quorated.directory, { name: 'n0', address: ADDRESS });
   const daemon = await start(host);
-  expect((await quorated.feed(PASSWORD, 'init', '--user', 'ada', '--password-stdin', '--config', host.configFile)).code).toBe(0);
+  expect(
+    (await quorated.feed(PASSWORD, 'init', '--user', 'ada', '--password-stdin', '--config', host.configFile)).code,
+  ).toBe(0);
   const token = String((await post('/v1/session', { userName: 'ada', password: PASSWORD })).json.accessToken);
   // A secret that lies in etcd sealed with the cluster key.
   const begun = await post('/v1/account/2fa', { password: PASSWORD }, token);
@@ -61,11 +67,18 @@ beforeAll(async () => {
   usedStep = 0;
   expect((await post('/v1/account/2fa/confirm', { code: nextCode() }, token)).status).toBe(200);
 
-  expect((await post('/v1/recovery-kit', { passphrase: PASSPHRASE, password: 'wrong, and long enough' }, token)).status).toBe(401);
+  expect(
+    (await post('/v1/recovery-kit', { passphrase: PASSPHRASE, password: 'wrong, and long enough' }, token)).status,
+  ).toBe(401);
   const made = await post('/v1/recovery-kit', { passphrase: PASSPHRASE, password: PASSWORD }, token);
-  expect(made).toMatchObject({ status: 201, json: { fileName: expect.stringMatching(/^quorate-recovery-kit-[0-9a-f]{16}-\d{8}\.json$/) } });
+  expect(made).toMatchObject({
+    status: 201,
+    json: { fileName: expect.stringMatching(/^quorate-recovery-kit-[0-9a-f]{16}-\d{8}\.json$/) },
+  });
   await writeFile(kitFile, JSON.stringify(made.json.kit, null, 2));
-  const audit = (await host.call('query', 'audit.list', { limit: 50 })) as { entries: { action: string; input: string; result: string }[] };
+  const audit = (await host.call('query', 'audit.list', { limit: 50 })) as {
+    entries: { action: string; input: string; result: string }[];
+  };
   const entries = audit.entries.filter(({ action }) => action === 'recoveryKit.create');
   expect(entries.map(({ result }) => result).sort()).toEqual(['done', 'refused']);
   expect(JSON.stringify(entries)).not.toContain(PASSPHRASE);
@@ -73,7 +86,10 @@ beforeAll(async () => {
   pinned = await fingerprintOf(host);
   const pki = (name: string) => join(host.dataDir, 'pki', name);
   const tls = [`--cacert=${pki('client-ca.crt')}`, `--cert=${pki('client.crt')}`, `--key=${pki('client.key')}`];
-  execFileSync(findEtcdTool('etcdctl'), [`--endpoints=https://${ADDRESS}:2379`, ...tls, 'snapshot', 'save', snapshot], { env: {}, stdio: 'pipe' });
+  execFileSync(findEtcdTool('etcdctl'), [`--endpoints=https://${ADDRESS}:2379`, ...tls, 'snapshot', 'save', snapshot], {
+    env: {},
+    stdio: 'pipe',
+  });
   await stop(daemon);
   // The cluster is lost whole: the kit and the snapshot are all that is left.
   await rm(host.dataDir, { recursive: true, force: true });
@@ -89,8 +105,21 @@ describe('quorated recovery-kit open', () => {
       /cluster +[0-9a-f]{16}\ncreated +\S+ \S+ UTC by ada\ncluster CA +sha256:[0-9a-f]{64}, expires \S+ \S+ UTC\n[\s\S]*replica +n0 {2}http/,
     );
     expect(stdout).toContain(pinned);
-    const json = await quorated.feed(`${PASSPHRASE}\n`, 'recovery-kit', 'open', kitFile, '--passphrase-stdin', '--json');
-    expect(JSON.parse(json.stdout)).toMatchObject({ caFingerprint: pinned, createdBy: 'ada', generation: 1, replicas: [{ name: 'n0' }], written: [] });
+    const json = await quorated.feed(
+      `${PASSPHRASE}\n`,
+      'recovery-kit',
+      'open',
+      kitFile,
+      '--passphrase-stdin',
+      '--json',
+    );
+    expect(JSON.parse(json.stdout)).toMatchObject({
+      caFingerprint: pinned,
+      createdBy: 'ada',
+      generation: 1,
+      replicas: [{ name: 'n0' }],
+      written: [],
+    });
     for (const text of [stdout, json.stdout]) expect(text).not.toMatch(/PRIVATE KEY|quorate-cluster-key/);
   });
 
@@ -103,41 +132,78 @@ describe('quorated recovery-kit open', () => {
   });
 
   it('refuses a wrong passphrase and a changed file with one error, and says of what is no kit that it is none', async () => {
-    const wrong = await quorated.feed('five grey herons and a dog\n', 'recovery-kit', 'open', kitFile, '--passphrase-stdin');
+    const wrong = await quorated.feed(
+      'five grey herons and a dog\n',
+      'recovery-kit',
+      'open',
+      kitFile,
+      '--passphrase-stdin',
+    );
     const kit = JSON.parse(await readFile(kitFile, 'utf8')) as { createdBy: string };
     const changed = join(quorated.directory, 'changed.json');
     await writeFile(changed, JSON.stringify({ ...kit, createdBy: 'eve' }));
     const damaged = await open(changed, '--passphrase-file', passphraseFile);
     expect([wrong.code, wrong.stderr]).toEqual([errorRow('RECOVERY_KIT_REFUSED').exit, damaged.stderr]);
-    expect((await open(passphraseFile, '--passphrase-file', passphraseFile)).code).toBe(errorRow('RECOVERY_KIT_UNREADABLE').exit);
+    expect((await open(passphraseFile, '--passphrase-file', passphraseFile)).code).toBe(
+      errorRow('RECOVERY_KIT_UNREADABLE').exit,
+    );
     expect((await open(kitFile)).stderr).toContain('--passphrase-stdin');
     expect((await open(join(quorated.directory, 'none.json'))).stderr).toContain('cannot read the recovery kit');
   });
 });
 
 describe('a cluster that was lost whole', () => {
-  it('comes back from kit and snapshot under the same CA, opens what was sealed, and grows', { timeout: 180_000 }, async () => {
+  it('comes back from kit and snapshot under the same CA, opens what was sealed, and grows', {
+    timeout: 180_000,
+  }, async () => {
     const host = await createHost(quorated.directory, { name: 'again', address: ADDRESS });
-    const restore = (...args: readonly string[]) => quorated.run('restore', '--from', snapshot, '--config', host.configFile, ...args);
+    const restore = (...args: readonly string[]) =>
+      quorated.run('restore', '--from', snapshot, '--config', host.configFile, ...args);
     expect((await restore()).stderr).toContain('error CA_MISSING');
-    const wrong = await quorated.feed('wrong\n', 'restore', '--from', snapshot, '--kit', kitFile, '--passphrase-stdin', '--config', host.configFile);
+    const wrong = await quorated.feed(
+      'wrong\n',
+      'restore',
+      '--from',
+      snapshot,
+      '--kit',
+      kitFile,
+      '--passphrase-stdin',
+      '--config',
+      host.configFile,
+    );
     expect(wrong.code).toBe(errorRow('RECOVERY_KIT_REFUSED').exit);
     expect(await readdir(host.dataDir)).not.toContain('ca');
 
     const restored = await restore('--kit', kitFile, '--passphrase-file', passphraseFile, '--take-over');
-    expect([restored.code, restored.stderr, restored.stdout]).toEqual([0, '', expect.stringContaining('restored: generation 2')]);
+    expect([restored.code, restored.stderr, restored.stdout]).toEqual([
+      0,
+      '',
+      expect.stringContaining('restored: generation 2'),
+    ]);
     expect(await fingerprintOf(host)).toBe(pinned);
     const daemon = await start(host);
     const signedIn = await post('/v1/session', { userName: 'ada', password: PASSWORD, code: nextCode() });
-    expect([signedIn.status, signedIn.json]).toEqual([expect.any(Number), expect.objectContaining({ accessToken: expect.any(String) })]);
-    expect(await host.call('query', 'recoveryKit.state')).toMatchObject({ last: { createdBy: 'ada', caFingerprint: pinned }, problem: null });
+    expect([signedIn.status, signedIn.json]).toEqual([
+      expect.any(Number),
+      expect.objectContaining({ accessToken: expect.any(String) }),
+    ]);
+    expect(await host.call('query', 'recoveryKit.state')).toMatchObject({
+      last: { createdBy: 'ada', caFingerprint: pinned },
+      problem: null,
+    });
 
     const minted = (await host.call('mutation', 'joinTokens.create', { kind: 'cluster' })) as { plaintext: string };
     const block = `  mode: join\ncluster_join: { cp_url: "https://${ADDRESS}:8443", token: "${minted.plaintext}", ca_fingerprint: "${pinned}" }\n`;
     const joiner = await createHost(quorated.directory, { name: 'more', address: OTHER, etcd: block });
     const second = await start(joiner);
     await expect
-      .poll(async () => ((await host.call('query', 'cluster.status')) as { members: { role: string }[] }).members.map(({ role }) => role), { timeout: 30_000 })
+      .poll(
+        async () =>
+          ((await host.call('query', 'cluster.status')) as { members: { role: string }[] }).members.map(
+            ({ role }) => role,
+          ),
+        { timeout: 30_000 },
+      )
       .toEqual(['voter', 'voter']);
     expect(await joiner.call('query', 'cluster.status')).toMatchObject({ generation: 2, caFingerprint: pinned });
     await Promise.all([daemon, second].map(stop));

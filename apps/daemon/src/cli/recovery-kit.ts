@@ -2,9 +2,9 @@ import { mkdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
-import { Command } from 'commander';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { checkKit } from '@quorate/pki/recovery-kit';
+import { Command } from 'commander';
 import { type OpenedKit, openKitFile, type PassphraseOptions, withPassphrase } from './kit-passphrase';
 import { runCommand } from './print-error';
 
@@ -17,10 +17,15 @@ export const recoveryKitCommand = (): Command => {
   command.addCommand(
     withPassphrase(
       new Command('open')
-        .description('Decrypt and verify a recovery kit, and show which cluster it belongs to. Does not print any secrets.')
+        .description(
+          'Decrypt and verify a recovery kit, and show which cluster it belongs to. Does not print any secrets.',
+        )
         .argument('<file>', 'downloaded recovery kit file'),
     )
-      .option('--to <dir>', 'also extract cluster-ca.crt, cluster-ca.key and cluster.key to this directory (mode 0600; existing files are never overwritten)')
+      .option(
+        '--to <dir>',
+        'also extract cluster-ca.crt, cluster-ca.key and cluster.key to this directory (mode 0600; existing files are never overwritten)',
+      )
       .option('--json', 'print the result as JSON')
       .addHelpText(
         'after',
@@ -94,7 +99,10 @@ const writeFiles = async (directory: string, { content }: OpenedKit): Promise<re
   await mkdir(directory, { recursive: true, mode: 0o700 });
   for (const [name] of texts)
     if ((await readFileIfExists(join(directory, name))) !== null)
-      throw new AppError('CONFLICT', { message: `${join(directory, name)} already exists`, hint: 'Specify an empty directory.' });
+      throw new AppError('CONFLICT', {
+        message: `${join(directory, name)} already exists`,
+        hint: 'Specify an empty directory.',
+      });
   for (const [name, text] of texts) await writeFileAtomic(join(directory, name), text, { mode: 0o600 });
   return texts.map(([name]) => join(directory, name));
 };

@@ -4,10 +4,10 @@ import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { toAppError } from '@quorate/core/errors/app-error';
 import { errorRow } from '@quorate/core/errors/codes';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
 import { createReplicaClient } from '@quorate/host/replica-client';
 import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { z } from 'zod';
 import { createHost, type Daemon, type Host, openQuorated, type Quorated } from './testing/quorated';
 
 const ADDRESS = '127.0.107.20';
@@ -31,7 +31,8 @@ const start = async (host: Host): Promise<Daemon> => {
 };
 const members = async () => ((await first.call('query', 'cluster.status')) as Status).members;
 const voters = async () => (await members()).filter(({ role }) => role === 'voter').map(({ name }) => name);
-const asking = async () => ((await first.call('query', 'cluster.rejoins')) as Asking).rejoins.map(({ name, state }) => `${name} ${state}`);
+const asking = async () =>
+  ((await first.call('query', 'cluster.rejoins')) as Asking).rejoins.map(({ name, state }) => `${name} ${state}`);
 const remove = async (name: string): Promise<void> => {
   const id = (await members()).find((one) => one.name === name)?.id ?? '';
   await first.call('mutation', 'cluster.removeMember', { id, force: true });
@@ -41,7 +42,10 @@ beforeAll(async () => {
   quorated = await openQuorated();
   first = await createHost(quorated.directory, { name: 'n0', address: ADDRESS });
   await start(first);
-  const minted = (await first.call('mutation', 'joinTokens.create', { kind: 'cluster' })) as { plaintext: string; caFingerprint: string };
+  const minted = (await first.call('mutation', 'joinTokens.create', { kind: 'cluster' })) as {
+    plaintext: string;
+    caFingerprint: string;
+  };
   const block = `  mode: join\ncluster_join: { cp_url: "https://${ADDRESS}:8443", token: "${minted.plaintext}", ca_fingerprint: "${minted.caFingerprint}" }\n`;
   second = await createHost(quorated.directory, { name: 'n1', address: OTHER, etcd: block });
   leaver = await start(second);
@@ -66,11 +70,14 @@ const keepCertificates = async () => {
   };
   const askEtcd = (agent: https.Agent) =>
     new Promise<Socket | null>((resolve) => {
-      const request = https.get({ host: ADDRESS, port: 2380, path: '/members', agent, ca, checkServerIdentity: () => undefined, ...peer }, (answer) => {
-        // It gives its socket back to the agent when it ends.
-        const { socket } = answer;
-        answer.resume().once('end', () => resolve(socket));
-      });
+      const request = https.get(
+        { host: ADDRESS, port: 2380, path: '/members', agent, ca, checkServerIdentity: () => undefined, ...peer },
+        (answer) => {
+          // It gives its socket back to the agent when it ends.
+          const { socket } = answer;
+          answer.resume().once('end', () => resolve(socket));
+        },
+      );
       request.once('error', () => resolve(null));
     });
   return {
@@ -99,13 +106,17 @@ describe('a replica that was removed', { timeout: 240_000 }, () => {
     const held = await kept.holdEtcd();
     await remove('n1');
     await expect.poll(held.isOpen, WAIT).toBe(false);
-    await expect.poll(kept.tryReplicaListener, WAIT).toEqual(['CERTIFICATE_REVOKED', 'CERTIFICATE_REVOKED', 'CERTIFICATE_REVOKED']);
+    await expect
+      .poll(kept.tryReplicaListener, WAIT)
+      .toEqual(['CERTIFICATE_REVOKED', 'CERTIFICATE_REVOKED', 'CERTIFICATE_REVOKED']);
     await expect.poll(kept.reachesEtcd, WAIT).toBe(false);
     await expect.poll(asking, WAIT).toEqual(['n1 waiting']);
     expect(leaver.stdout()).toContain('quorate cluster rejoin approve n1');
     await first.call('mutation', 'cluster.approveRejoin', { name: 'n1' });
     await expect.poll(voters, WAIT).toEqual(['n0', 'n1']);
-    await expect.poll(async () => ((await second.call('query', 'cluster.status')) as Status).members.length, WAIT).toBe(2);
+    await expect
+      .poll(async () => ((await second.call('query', 'cluster.status')) as Status).members.length, WAIT)
+      .toBe(2);
     expect((await readdir(join(second.dataDir, 'set-aside'))).length).toBeGreaterThan(0);
   });
 
@@ -122,7 +133,15 @@ describe('a replica that was removed', { timeout: 240_000 }, () => {
     const [running] = daemons;
     running?.signal('SIGTERM');
     await running?.ended;
-    const recovered = await quorated.run('recover', 'apply', '--accept-loss', '--confirm', 'n0-g2', '--config', first.configFile);
+    const recovered = await quorated.run(
+      'recover',
+      'apply',
+      '--accept-loss',
+      '--confirm',
+      'n0-g2',
+      '--config',
+      first.configFile,
+    );
     expect([recovered.code, recovered.stderr]).toEqual([0, '']);
     await start(first);
     await first.call('mutation', 'cluster.approveRejoin', { name: 'n1' });

@@ -2,15 +2,15 @@
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RestoreOperation, RestoreRecord } from '@quorate/core/restore/operation';
-import { Command } from 'commander';
-import { readEnvironment } from '@quorate/kit/environment';
-import { type ReplicaPaths, resolvePaths } from '../config/paths';
 import { systemClock } from '@quorate/kit/clock';
+import { readEnvironment } from '@quorate/kit/environment';
 import { acquireLock } from '@quorate/kit/file-lock';
+import { restorePhaseText } from '@quorate/kit/terminal/phase-text';
+import { Command } from 'commander';
+import { type ReplicaPaths, resolvePaths } from '../config/paths';
 import { lookAtOthers, type RecoverHost } from '../main/recover-host';
 import { openJournal } from '../modules/backup/restore/journal';
 import { planUndoHere, undoHere } from '../modules/backup/restore/undo-here';
-import { restorePhaseText } from '@quorate/kit/terminal/phase-text';
 import { confirmed } from './confirmed';
 import { type ConfigOptions, loadFrom, withConfigOptions } from './options';
 import { runCommand } from './print-error';
@@ -21,19 +21,29 @@ const verb = (name: string, description: string): Command =>
   withConfigOptions(new Command(name).description(description)).option('--json', 'print the result as JSON');
 
 /** Adds both to the command that restores a snapshot on this host, whose own options then stand before them. */
-export const withClusterRestore = (restore: Command): Command => restore.enablePositionalOptions().addCommand(statusCommand()).addCommand(undoCommand());
+export const withClusterRestore = (restore: Command): Command =>
+  restore.enablePositionalOptions().addCommand(statusCommand()).addCommand(undoCommand());
 
 const statusCommand = (): Command =>
-  verb('status', 'Show the progress of the latest full-cluster restore on this host. Read-only, and works whether or not quorated is running.').action(
-    (options: Options) =>
-      runCommand(async () => {
-        const record = (await openHere((await hostOf(options)).paths)).current();
-        print(options, { restore: record }, record === null ? 'no restore has been run on this host\n' : describeRecord(record));
-      }),
+  verb(
+    'status',
+    'Show the progress of the latest full-cluster restore on this host. Read-only, and works whether or not quorated is running.',
+  ).action((options: Options) =>
+    runCommand(async () => {
+      const record = (await openHere((await hostOf(options)).paths)).current();
+      print(
+        options,
+        { restore: record },
+        record === null ? 'no restore has been run on this host\n' : describeRecord(record),
+      );
+    }),
   );
 
 const undoCommand = (): Command =>
-  verb('undo', 'Undo a full-cluster restore on this host. Use this command on every host if the restored cluster cannot reach quorum.')
+  verb(
+    'undo',
+    'Undo a full-cluster restore on this host. Use this command on every host if the restored cluster cannot reach quorum.',
+  )
     .option('--confirm <id>', 'ID of the restore to undo (default: prompt for it)')
     .addHelpText(
       'after',
@@ -52,12 +62,19 @@ const undo = async (options: Options): Promise<void> => {
   const lock = await acquireLock(join(host.paths.dataDir, 'quorated.lock'));
   try {
     const journal = await openHere(host.paths);
-    const operation = await planUndoHere(journal.current(), { etcdDir: host.paths.etcdDataDir, nowMs: systemClock.now() });
+    const operation = await planUndoHere(journal.current(), {
+      etcdDir: host.paths.etcdDataDir,
+      nowMs: systemClock.now(),
+    });
     await refuseBesideOthers(host, operation);
     if (!options.json) process.stdout.write(describeUndo(operation));
     await confirmed(options.confirm, operation.undoes ?? '');
     await undoHere(journal, operation);
-    print(options, { ok: true, operation }, `\nthe previous data will be restored the next time quorated starts; run "systemctl start quorated"\n`);
+    print(
+      options,
+      { ok: true, operation },
+      `\nthe previous data will be restored the next time quorated starts; run "systemctl start quorated"\n`,
+    );
   } finally {
     await lock.release();
   }
@@ -68,11 +85,14 @@ const hostOf = async (options: ConfigOptions): Promise<RecoverHost> => {
   return { config, paths: resolvePaths(config), searchPath: readEnvironment().PATH ?? '' };
 };
 
-const openHere = ({ dataDir }: ReplicaPaths) => openJournal({ dataDir, clock: systemClock, failpoint: () => undefined });
+const openHere = ({ dataDir }: ReplicaPaths) =>
+  openJournal({ dataDir, clock: systemClock, failpoint: () => undefined });
 
 /** Those that did the same are of the generation to come. */
 const refuseBesideOthers = async (host: RecoverHost, { toGeneration, undoes }: RestoreOperation): Promise<void> => {
-  const running = (await lookAtOthers(host, new AbortController().signal)).filter(({ generation }) => generation !== null && generation !== toGeneration);
+  const running = (await lookAtOthers(host, new AbortController().signal)).filter(
+    ({ generation }) => generation !== null && generation !== toGeneration,
+  );
   if (running.length === 0) return;
   throw new AppError('RESTORE_REFUSED', {
     message: `cannot undo the restore on this host alone while other replicas are running: ${running.map(({ name, generation }) => `${name} (generation ${generation})`).join(', ')}`,
@@ -105,4 +125,5 @@ const describeRecord = ({ operation, phase, reason, steps }: RestoreRecord): str
   return `${rows.map(([name = '', value = '']) => `${String(name).padEnd(12)} ${value}`).join('\n')}\n\n${told.join('\n')}\n`;
 };
 
-const print = (options: Options, value: unknown, text: string): void => void process.stdout.write(options.json ? `${JSON.stringify(value)}\n` : text);
+const print = (options: Options, value: unknown, text: string): void =>
+  void process.stdout.write(options.json ? `${JSON.stringify(value)}\n` : text);

@@ -3,8 +3,8 @@ import { copyFile, cp, mkdir, readdir, readFile, rename, rm, writeFile } from 'n
 import { join } from 'node:path';
 import { ClaimJobsOutputSchema, WorkerSchema } from '@quorate/core/api/workers';
 import { errorRow } from '@quorate/core/errors/codes';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { findEtcdTool } from '@quorate/etcd/testing/etcd-binary';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { createHost, type Daemon, type Host, openQuorated, type Quorated } from './testing/quorated';
 import { runInside } from './testing/run-inside';
 
@@ -24,15 +24,24 @@ const stop = async (): Promise<void> => {
   running = null;
 };
 const users = async (host: Host) =>
-  ((await host.call('query', 'access.users.list')) as { users: { userName: string }[] }).users.map(({ userName }) => userName).sort();
-const tokens = async (host: Host) => ((await host.call('query', 'joinTokens.list')) as { tokens: { id: string }[] }).tokens.map(({ id }) => id);
-const mint = async (host: Host) => ((await host.call('mutation', 'joinTokens.create', { kind: 'cluster' })) as { token: { id: string } }).token.id;
+  ((await host.call('query', 'access.users.list')) as { users: { userName: string }[] }).users
+    .map(({ userName }) => userName)
+    .sort();
+const tokens = async (host: Host) =>
+  ((await host.call('query', 'joinTokens.list')) as { tokens: { id: string }[] }).tokens.map(({ id }) => id);
+const mint = async (host: Host) =>
+  ((await host.call('mutation', 'joinTokens.create', { kind: 'cluster' })) as { token: { id: string } }).token.id;
 const saveSnapshot = (host: Host, file: string): void => {
   const pki = (name: string) => join(host.dataDir, 'pki', name);
   const tls = [`--cacert=${pki('client-ca.crt')}`, `--cert=${pki('client.crt')}`, `--key=${pki('client.key')}`];
-  execFileSync(findEtcdTool('etcdctl'), [`--endpoints=https://${host.address}:2379`, ...tls, 'snapshot', 'save', file], { env: {}, stdio: 'pipe' });
+  execFileSync(
+    findEtcdTool('etcdctl'),
+    [`--endpoints=https://${host.address}:2379`, ...tls, 'snapshot', 'save', file],
+    { env: {}, stdio: 'pipe' },
+  );
 };
-const another = async (name: string, etcd = ''): Promise<Host> => createHost(quorated.directory, { name, address: ADDRESS, etcd });
+const another = async (name: string, etcd = ''): Promise<Host> =>
+  createHost(quorated.directory, { name, address: ADDRESS, etcd });
 const keysFrom = (host: Host, to: Host) => cp(join(host.dataDir, 'ca'), join(to.dataDir, 'ca'), { recursive: true });
 
 let token: string;
@@ -64,7 +73,11 @@ describe('quorated backup verify', () => {
       ),
     ]);
     const json = JSON.parse((await runInside('backup', 'verify', snapshot, '--json', '--config', configFile)).stdout);
-    expect(json).toMatchObject({ file: snapshot, verified: true, found: { keys: { access: expect.any(Number), 'join-tokens': 1, ca: 1 } } });
+    expect(json).toMatchObject({
+      file: snapshot,
+      verified: true,
+      found: { keys: { access: expect.any(Number), 'join-tokens': 1, ca: 1 } },
+    });
     expect(await readdir(join(quorated.directory, '.quorate-opened'))).toEqual([]);
   });
 
@@ -74,8 +87,13 @@ describe('quorated backup verify', () => {
     bytes[9_000] = (bytes[9_000] ?? 0) ^ 1;
     await writeFile(broken, bytes);
     const result = await runInside('backup', 'verify', broken);
-    expect([result.code, result.stdout]).toEqual([65, expect.stringContaining('FAILED: the backup did not pass the "footer" check')]);
-    expect((await runInside('backup', 'verify', join(quorated.directory, 'none.db'))).code).toBe(errorRow('NOT_FOUND').exit);
+    expect([result.code, result.stdout]).toEqual([
+      65,
+      expect.stringContaining('FAILED: the backup did not pass the "footer" check'),
+    ]);
+    expect((await runInside('backup', 'verify', join(quorated.directory, 'none.db'))).code).toBe(
+      errorRow('NOT_FOUND').exit,
+    );
   });
 });
 
@@ -83,33 +101,53 @@ describe('quorated restore', () => {
   it('makes a host without data serve what was stored then, as the next generation, and grow from there', async () => {
     const host = await another('n1');
     await keysFrom(first, host);
-    const { code, stdout, stderr } = await runInside('restore', '--from', snapshot, '--take-over', '--config', host.configFile);
+    const { code, stdout, stderr } = await runInside(
+      'restore',
+      '--from',
+      snapshot,
+      '--take-over',
+      '--config',
+      host.configFile,
+    );
     expect([code, stderr, stdout]).toEqual([0, '', expect.stringContaining('restored: generation 2')]);
     await start(host);
     expect(await users(host)).toEqual(['ada']);
     expect(await tokens(host)).toEqual([token]);
     expect(await host.call('query', 'jobs.show', { id: job })).toMatchObject({ id: job, phase: 'scheduled' });
-    expect(await host.call('query', 'cluster.status')).toMatchObject({ generation: 2, members: [{ name: 'n1', role: 'voter' }] });
+    expect(await host.call('query', 'cluster.status')).toMatchObject({
+      generation: 2,
+      members: [{ name: 'n1', role: 'voter' }],
+    });
     expect(await host.call('query', 'access.sessions.list', { all: true })).toMatchObject({ sessions: [] });
     // It works on: jobs run, tokens are made.
-    const done = (await host.call('mutation', 'jobs.enqueue', { kind: 'maintenance.compact', payload: {} })) as { job: { id: string } };
+    const done = (await host.call('mutation', 'jobs.enqueue', { kind: 'maintenance.compact', payload: {} })) as {
+      job: { id: string };
+    };
     await expect
-      .poll(async () => ((await host.call('query', 'jobs.show', { id: done.job.id })) as { phase: string }).phase, { timeout: 15_000 })
+      .poll(async () => ((await host.call('query', 'jobs.show', { id: done.job.id })) as { phase: string }).phase, {
+        timeout: 15_000,
+      })
       .toBe('succeeded');
     await mint(host);
     await stop();
   });
 
-  it('issues higher fencing tokens each time the same snapshot is restored on a new host', { tags: ['extended'], timeout: 120_000 }, async () => {
+  it('issues higher fencing tokens each time the same snapshot is restored on a new host', {
+    tags: ['extended'],
+    timeout: 120_000,
+  }, async () => {
     /** Each job is a write, so more jobs lead to a higher revision. */
     const fenceAfterRestore = async (name: string, jobCount: number): Promise<bigint> => {
       const host = await another(name);
       await keysFrom(first, host);
       await runInside('restore', '--from', snapshot, '--take-over', '--config', host.configFile);
       await start(host);
-      for (let count = 0; count < jobCount; count += 1) await host.call('mutation', 'jobs.enqueue', { kind: 'test.held' });
+      for (let count = 0; count < jobCount; count += 1)
+        await host.call('mutation', 'jobs.enqueue', { kind: 'test.held' });
       const { id } = WorkerSchema.parse(await host.call('mutation', 'workers.register', { name: 'holder' }));
-      const { jobs } = ClaimJobsOutputSchema.parse(await host.call('mutation', 'workers.claim', { id, kinds: ['test.held'] }));
+      const { jobs } = ClaimJobsOutputSchema.parse(
+        await host.call('mutation', 'workers.claim', { id, kinds: ['test.held'] }),
+      );
       await stop();
       return BigInt(jobs[0]?.fence ?? -1);
     };
@@ -121,23 +159,44 @@ describe('quorated restore', () => {
     const host = await another('n5');
     await keysFrom(first, host);
     const { code, stdout } = await quorated.type('y\n', 'restore', '--from', snapshot, '--config', host.configFile);
-    expect([code, stdout]).toEqual([0, expect.stringMatching(/permanently down[\s\S]*\[y\/N\][\s\S]*restored: generation 2/)]);
+    expect([code, stdout]).toEqual([
+      0,
+      expect.stringMatching(/permanently down[\s\S]*\[y\/N\][\s\S]*restored: generation 2/),
+    ]);
     expect(stdout).not.toContain('are suspended until');
   });
 
-  it('refuses a host whose keys are not those of the snapshot, and one that has data', { tags: ['extended'] }, async () => {
+  it('refuses a host whose keys are not those of the snapshot, and one that has data', {
+    tags: ['extended'],
+  }, async () => {
     const host = await another('n2');
     const missing = await runInside('restore', '--from', snapshot, '--config', host.configFile);
-    expect([missing.code, missing.stderr]).toEqual([errorRow('CA_MISSING').exit, expect.stringContaining(join(host.dataDir, 'ca', 'cluster-ca.crt'))]);
+    expect([missing.code, missing.stderr]).toEqual([
+      errorRow('CA_MISSING').exit,
+      expect.stringContaining(join(host.dataDir, 'ca', 'cluster-ca.crt')),
+    ]);
     await runInside('ca', 'init', '--config', host.configFile);
-    expect((await runInside('restore', '--from', snapshot, '--config', host.configFile)).stderr).toContain('error CA_DIVERGED');
+    expect((await runInside('restore', '--from', snapshot, '--config', host.configFile)).stderr).toContain(
+      'error CA_DIVERGED',
+    );
     const full = await runInside('restore', '--from', snapshot, '--config', first.configFile);
     expect(full.stderr).toMatch(/error CONFLICT: .* already contains the data[\s\S]*--force/);
   });
 
   it('with --force sets the data aside and goes back to the snapshot', { tags: ['extended'] }, async () => {
-    const { code, stdout } = await runInside('restore', '--from', snapshot, '--force', '--json', '--config', first.configFile);
-    expect([code, JSON.parse(stdout)]).toEqual([0, { generation: 2, revision: expect.any(String), setAside: expect.stringContaining('set-aside') }]);
+    const { code, stdout } = await runInside(
+      'restore',
+      '--from',
+      snapshot,
+      '--force',
+      '--json',
+      '--config',
+      first.configFile,
+    );
+    expect([code, JSON.parse(stdout)]).toEqual([
+      0,
+      { generation: 2, revision: expect.any(String), setAside: expect.stringContaining('set-aside') },
+    ]);
     await start(first);
     expect(await tokens(first)).toEqual([token]);
     const locked = await runInside('restore', '--from', snapshot, '--force', '--config', first.configFile);

@@ -3,16 +3,16 @@ import { userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime, pluralize } from '@quorate/core/text/format';
-import { Command, Option } from 'commander';
-import { readEnvironment } from '@quorate/kit/environment';
-import { resolvePaths } from '../config/paths';
 import { reapOrphan } from '@quorate/etcd/orphan';
 import { unitState } from '@quorate/host/systemd';
 import { openDataDir } from '@quorate/kit/data-dir';
+import { readEnvironment } from '@quorate/kit/environment';
 import { createFailpoint } from '@quorate/kit/failpoint';
 import { acquireLock } from '@quorate/kit/file-lock';
 import { silentLogger } from '@quorate/kit/logger';
 import { parseProxySettings } from '@quorate/kit/proxy-settings';
+import { Command, Option } from 'commander';
+import { resolvePaths } from '../config/paths';
 import { resolveHost } from '../main/host';
 import { refuseBesideLiving } from '../main/refuse-beside-living';
 import { type RestoreOptions as Restoring, restoreHere } from '../main/restore-fresh';
@@ -51,10 +51,24 @@ export const restoreCommand = (): Command =>
       'restore from the object store (S3) in workers.backup.s3, using the latest backup or the one named by --from, then replay the continuous backup',
     )
     .option('--kit <file>', 'recovery kit that contains the cluster CA and cluster key')
-    .option('--force', 'move existing data to set-aside/ in the data directory before restoring (the latest three copies are kept)')
-    .option('--drop-encrypted', 'restore an unencrypted backup without its cluster key, discarding data encrypted with that key, such as 2FA secrets')
-    .option('--take-over', 'replace the original cluster, which must be permanently down; jobs, schedules and uploads resume immediately')
-    .addOption(new Option('--drill', 'restore as a suspended clone, to test a backup while the original cluster is still running').conflicts('takeOver'))
+    .option(
+      '--force',
+      'move existing data to set-aside/ in the data directory before restoring (the latest three copies are kept)',
+    )
+    .option(
+      '--drop-encrypted',
+      'restore an unencrypted backup without its cluster key, discarding data encrypted with that key, such as 2FA secrets',
+    )
+    .option(
+      '--take-over',
+      'replace the original cluster, which must be permanently down; jobs, schedules and uploads resume immediately',
+    )
+    .addOption(
+      new Option(
+        '--drill',
+        'restore as a suspended clone, to test a backup while the original cluster is still running',
+      ).conflicts('takeOver'),
+    )
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
@@ -102,7 +116,8 @@ const restore = async (options: RestoreOptions): Promise<void> => {
   const lock = await acquireLock(join(paths.dataDir, 'quorated.lock'));
   try {
     if (options.drill !== true) await refuseBesideLiving({ config, paths });
-    const takesOver = options.takeOver ?? (options.drill !== true && options.json !== true && (await askWhetherItTakesOver()));
+    const takesOver =
+      options.takeOver ?? (options.drill !== true && options.json !== true && (await askWhetherItTakesOver()));
     await reapOrphan(paths.etcdDataDir);
     await mkdir(paths.etcdDataDir, { recursive: true, mode: 0o700 });
     const restored = await untilInterrupted(async (signal): Promise<Restored | RestoredFromBucket> => {
@@ -135,7 +150,10 @@ const restore = async (options: RestoreOptions): Promise<void> => {
   }
 };
 
-const replayWords = ({ snapshot, changes: { segments, upToRevision, completeAt, stopped } }: RestoredFromBucket): string =>
+const replayWords = ({
+  snapshot,
+  changes: { segments, upToRevision, completeAt, stopped },
+}: RestoredFromBucket): string =>
   `using ${snapshot} and ${pluralize(segments, 'continuous backup segment')} up to revision ${upToRevision}${completeAt === null ? '' : `, which include all writes acknowledged before ${formatTime(completeAt)}`}` +
   (stopped === null ? '' : `\nwarning: later segments of the continuous backup could not be used: ${stopped}`);
 

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { MemberListSchema } from '@quorate/core/api/cluster';
 import { CreateJoinTokenOutputSchema, ListJoinTokensOutputSchema } from '@quorate/core/api/join-tokens';
 import { errorRow } from '@quorate/core/errors/codes';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { qemuHere } from '@quorate/qemu/testing/installed';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { readLastError } from './last-error';
 import { createHost, type Daemon, type Host, openQuorated, type Quorated } from './testing/quorated';
 
@@ -15,8 +15,10 @@ beforeAll(async () => {
 });
 afterAll(() => quorated?.remove());
 
-const mint = async (host: Host) => CreateJoinTokenOutputSchema.parse(await host.call('mutation', 'joinTokens.create', { kind: 'cluster' }));
-const tokens = async (host: Host) => ListJoinTokensOutputSchema.parse(await host.call('query', 'joinTokens.list')).tokens;
+const mint = async (host: Host) =>
+  CreateJoinTokenOutputSchema.parse(await host.call('mutation', 'joinTokens.create', { kind: 'cluster' }));
+const tokens = async (host: Host) =>
+  ListJoinTokensOutputSchema.parse(await host.call('query', 'joinTokens.list')).tokens;
 const members = async (host: Host) => MemberListSchema.parse(await host.call('query', 'cluster.members')).members;
 
 describe('quorated serve', () => {
@@ -41,7 +43,9 @@ describe('quorated serve', () => {
   it('restarts an etcd that is killed, and serves again by itself', async () => {
     const before = await host.etcdPid();
     process.kill(before, 'SIGKILL');
-    await expect.poll(async () => (await host.etcdPid().catch(() => before)) !== before, { timeout: 20_000 }).toBe(true);
+    await expect
+      .poll(async () => (await host.etcdPid().catch(() => before)) !== before, { timeout: 20_000 })
+      .toBe(true);
     await expect.poll(() => tokens(host).then((list) => list.length), { timeout: 20_000 }).toBe(1);
   });
 
@@ -51,8 +55,13 @@ describe('quorated serve', () => {
       await chmod(host.configFile, 0o640);
       const before = await readFile(host.configFile, 'utf8');
       const first = await quorated.run('node', 'enable', '--config', host.configFile);
-      expect(first, first.stderr).toMatchObject({ code: 0, stdout: expect.stringMatching(/restarting n0.*node n0 is ready/s) });
-      expect(await host.call('query', 'nodes.list')).toMatchObject({ nodes: [{ name: 'n0', state: 'ready', qemuVersion: qemuHere?.version }] });
+      expect(first, first.stderr).toMatchObject({
+        code: 0,
+        stdout: expect.stringMatching(/restarting n0.*node n0 is ready/s),
+      });
+      expect(await host.call('query', 'nodes.list')).toMatchObject({
+        nodes: [{ name: 'n0', state: 'ready', qemuVersion: qemuHere?.version }],
+      });
       const etcdPid = await host.etcdPid();
       const second = await quorated.run('node', 'enable', '--config', host.configFile);
       expect(second, second.stderr).toMatchObject({ code: 0, stdout: expect.not.stringContaining('restarting') });
@@ -86,7 +95,10 @@ describe('quorated serve', () => {
 
   it('leaves why it could not run for commands that wait for it', async () => {
     const refused = await quorated.run('serve', '--config', host.configFile, '--set', 'etcd.name=another');
-    expect(refused).toMatchObject({ code: errorRow('IDENTITY_MISMATCH').exit, stderr: expect.stringContaining('error IDENTITY_MISMATCH') });
+    expect(refused).toMatchObject({
+      code: errorRow('IDENTITY_MISMATCH').exit,
+      stderr: expect.stringContaining('error IDENTITY_MISMATCH'),
+    });
     expect(await readLastError(host.dataDir)).toMatchObject({ code: 'IDENTITY_MISMATCH' });
   });
 });
@@ -99,13 +111,19 @@ describe('mode bootstrap', () => {
 
   it('begins with all members at once, which share the CA of "quorated ca init"', async () => {
     const etcd = `  mode: bootstrap\n  initial_cluster: ${initialCluster}\n`;
-    hosts = await Promise.all(names.map((name, index) => createHost(quorated.directory, { name, address: addressOf(index), etcd })));
+    hosts = await Promise.all(
+      names.map((name, index) => createHost(quorated.directory, { name, address: addressOf(index), etcd })),
+    );
     const [first] = hosts;
     if (!first) throw new Error('there are two hosts');
     const alone = await quorated.run('serve', '--config', first.configFile);
-    expect(alone).toMatchObject({ code: errorRow('CA_MISSING').exit, stderr: expect.stringContaining('error CA_MISSING') });
+    expect(alone).toMatchObject({
+      code: errorRow('CA_MISSING').exit,
+      stderr: expect.stringContaining('error CA_MISSING'),
+    });
     await quorated.run('ca', 'init', '--config', first.configFile);
-    for (const host of hosts.slice(1)) await cp(join(first.dataDir, 'ca'), join(host.dataDir, 'ca'), { recursive: true });
+    for (const host of hosts.slice(1))
+      await cp(join(first.dataDir, 'ca'), join(host.dataDir, 'ca'), { recursive: true });
     const daemons = hosts.map((host) => quorated.serve(host.configFile));
     for (const daemon of daemons) await daemon.ready();
     for (const host of hosts)
@@ -115,7 +133,9 @@ describe('mode bootstrap', () => {
   });
 
   it('has one set-up secret for all', async () => {
-    const found = await Promise.all(hosts.map(({ dataDir }) => readFile(join(dataDir, 'setup-secret'), 'utf8').catch(() => null)));
+    const found = await Promise.all(
+      hosts.map(({ dataDir }) => readFile(join(dataDir, 'setup-secret'), 'utf8').catch(() => null)),
+    );
     expect(found.filter((secret) => secret !== null)).toHaveLength(1);
   });
 
@@ -135,8 +155,13 @@ describe('mode bootstrap', () => {
 
     // At once, with the token that was only looked at, under another id: the look left no reservation behind.
     const joined = await quorated.run(...args);
-    expect(joined, joined.stdout).toMatchObject({ code: 0, stderr: '', stdout: expect.stringContaining('this host joined the cluster as a voter') });
-    for (const line of ['admitted as learner', 'moved the previous local data', 'promoted to voter', 'CA key received']) expect(joined.stdout).toContain(line);
+    expect(joined, joined.stdout).toMatchObject({
+      code: 0,
+      stderr: '',
+      stdout: expect.stringContaining('this host joined the cluster as a voter'),
+    });
+    for (const line of ['admitted as learner', 'moved the previous local data', 'promoted to voter', 'CA key received'])
+      expect(joined.stdout).toContain(line);
     expect((await members(second)).map(({ name, role }) => [name, role])).toEqual([
       ['b0', 'voter'],
       ['b1', 'voter'],

@@ -3,17 +3,17 @@ import { fileURLToPath } from 'node:url';
 import { isWaitingStep, WAITING_FOR_ETCD_STEP } from '@quorate/core/cluster/startup-steps';
 import { type AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { errorRow } from '@quorate/core/errors/codes';
-import { type Environment, readEnvironment } from '@quorate/kit/environment';
-import { resolvePaths } from '../config/paths';
-import { redactConfig } from '../config/redact-config';
 import { findExecve, type OwnProgram, openOwnProgram } from '@quorate/host/own-program';
 import { notifyUnit } from '@quorate/host/systemd';
 import { systemClock } from '@quorate/kit/clock';
+import { type Environment, readEnvironment } from '@quorate/kit/environment';
 import { createFailpoint } from '@quorate/kit/failpoint';
 import { toFileDenied } from '@quorate/kit/file-denied';
 import { createLogTail } from '@quorate/kit/log-tail';
 import { createLogger } from '@quorate/kit/logger';
 import { type ProxySettings, parseProxySettings } from '@quorate/kit/proxy-settings';
+import { resolvePaths } from '../config/paths';
+import { redactConfig } from '../config/redact-config';
 import { createComeback } from '../main/comeback';
 import type { RunOptions, SetupNotice } from '../main/run-options';
 import { runReplica } from '../main/run-replica';
@@ -42,7 +42,10 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
     for (const warning of loaded.warnings) logger.warn({ warning }, 'the configuration uses a deprecated key');
     logProxySettings(logger, around.proxySettings);
     const onJoinFailed = async (error: AppError): Promise<void> => {
-      logger.error({ code: error.code, chain: errorChain(error), hint: error.hint }, 'failed to join the cluster; continuing with the previous local data');
+      logger.error(
+        { code: error.code, chain: errorChain(error), hint: error.hint },
+        'failed to join the cluster; continuing with the previous local data',
+      );
       await writeLastError(paths.dataDir, error);
     };
     try {
@@ -66,12 +69,23 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
       const failure = toFileDenied(error) ?? toAppError(error);
       // Whoever holds the lock is well: the file is about that one.
       if (failure.code !== 'DATA_DIR_LOCKED') await writeLastError(paths.dataDir, failure);
-      const next = await comeBack({ config, paths, logger, failure, isFirstRun, stop: stop.signal, onWait: () => unit.waiting(failure.message) });
+      const next = await comeBack({
+        config,
+        paths,
+        logger,
+        failure,
+        isFirstRun,
+        stop: stop.signal,
+        onWait: () => unit.waiting(failure.message),
+      });
       if (next === 'end') failRun(failure, logger, forJournal);
       if (next !== 'again') return;
     }
     loaded = await loadFrom(options).catch((error: unknown) => {
-      logger.error({ chain: errorChain(error) }, 'failed to reload the configuration; keeping the previous configuration');
+      logger.error(
+        { chain: errorChain(error) },
+        'failed to reload the configuration; keeping the previous configuration',
+      );
       return loaded;
     });
   }
@@ -79,12 +93,16 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
 
 const logProxySettings = (logger: ReturnType<typeof createLogger>, { summary, problems }: ProxySettings): void => {
   if (Object.keys(summary).length > 0) logger.info({ variables: summary }, 'using a proxy for outbound requests');
-  for (const problem of problems) logger.error({ problem }, 'invalid proxy setting; requests that use this proxy will fail');
+  for (const problem of problems)
+    logger.error({ problem }, 'invalid proxy setting; requests that use this proxy will fail');
 };
 
 /** The one place that logs why a run ended; the terminal gets the same in words. */
 const failRun = (failure: AppError, logger: ReturnType<typeof createLogger>, forJournal: boolean): void => {
-  logger.error({ code: failure.code, chain: errorChain(failure), hint: failure.hint, data: failure.data }, 'the replica is exiting because of a fatal error');
+  logger.error(
+    { code: failure.code, chain: errorChain(failure), hint: failure.hint, data: failure.data },
+    'the replica is exiting because of a fatal error',
+  );
   // The journal has it by now, as JSON like everything else.
   if (!forJournal) process.stderr.write(describeError(failure));
   process.exitCode = errorRow(failure.code).exit;
@@ -151,7 +169,12 @@ const createUnitTeller = (notifySocket: string | undefined, stop: AbortSignal): 
 };
 
 /** What a run of the replica is given from the process around it, and how that process becomes another program. */
-type Around = Required<Pick<RunOptions, 'searchPath' | 'proxySettings' | 'dashboardDir' | 'programDir' | 'failpoint' | 'program' | 'onSetupSecret'>>;
+type Around = Required<
+  Pick<
+    RunOptions,
+    'searchPath' | 'proxySettings' | 'dashboardDir' | 'programDir' | 'failpoint' | 'program' | 'onSetupSecret'
+  >
+>;
 
 /** To be called when the process starts: what lies on the disk then is what runs. */
 const describeProcess = async (env: Environment): Promise<Around> => ({
@@ -170,8 +193,14 @@ const STARTED_AGAIN = 75;
 /** Goes on as the program that lies on the disk now: in place, with the same process id, or by ending so that the supervisor starts it. */
 const renewProcess = ({ restarts, executable }: Pick<OwnProgram, 'restarts' | 'executable'>): void => {
   if (restarts === 'itself') {
-    const env = Object.fromEntries(Object.entries(readEnvironment()).flatMap(([name, value]) => (value === undefined ? [] : [[name, value]])));
-    findExecve()?.(process.execPath, [process.execPath, ...process.execArgv, executable(), ...process.argv.slice(2)], env);
+    const env = Object.fromEntries(
+      Object.entries(readEnvironment()).flatMap(([name, value]) => (value === undefined ? [] : [[name, value]])),
+    );
+    findExecve()?.(
+      process.execPath,
+      [process.execPath, ...process.execArgv, executable(), ...process.argv.slice(2)],
+      env,
+    );
   }
   process.exitCode = STARTED_AGAIN;
 };

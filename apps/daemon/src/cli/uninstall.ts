@@ -3,11 +3,11 @@ import { rm } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { AppError } from '@quorate/core/errors/app-error';
-import { Command } from 'commander';
-import { readEnvironment } from '@quorate/kit/environment';
-import { resolvePaths } from '../config/paths';
 import { isLaunched, UPGRADES_DIR } from '@quorate/host/own-program';
+import { readEnvironment } from '@quorate/kit/environment';
 import { exec } from '@quorate/kit/exec';
+import { Command } from 'commander';
+import { resolvePaths } from '../config/paths';
 import { type ConfigOptions, loadFrom, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
@@ -23,8 +23,15 @@ type UninstallOptions = ConfigOptions & { readonly purge?: boolean; readonly yes
 
 /** `quorated uninstall`: undoes what `install.sh` did. */
 export const uninstallCommand = (): Command =>
-  withConfigOptions(new Command('uninstall').description('Stop this replica and remove the files installed by install.sh. Data and configuration are kept.'))
-    .option('--purge', 'also delete the configuration and the data directory, including any backups in it (requires --yes)')
+  withConfigOptions(
+    new Command('uninstall').description(
+      'Stop this replica and remove the files installed by install.sh. Data and configuration are kept.',
+    ),
+  )
+    .option(
+      '--purge',
+      'also delete the configuration and the data directory, including any backups in it (requires --yes)',
+    )
     .option('--yes', 'confirm that --purge deletes the data')
     .addHelpText('after', '\nExample:\n  sudo quorated uninstall --purge --yes')
     .action((options: UninstallOptions) => runCommand(() => uninstall(options)));
@@ -38,7 +45,8 @@ const uninstall = async (options: UninstallOptions): Promise<void> => {
     });
   if (options.purge === true && options.yes !== true)
     throw new AppError('CONFIRMATION_REQUIRED', {
-      message: "--purge deletes this replica's configuration and data directory, including any backups and VM disks stored there",
+      message:
+        "--purge deletes this replica's configuration and data directory, including any backups and VM disks stored there",
       hint: 'Run the command again with --yes to confirm, or omit --purge to keep the data.',
     });
   const { dataDir } = resolvePaths((await loadFrom(options)).config);
@@ -50,7 +58,13 @@ const uninstall = async (options: UninstallOptions): Promise<void> => {
   await systemctl('stop', 'quorate-vm-*', 'quorate-proof-*', 'quorate-helper-*');
   // What a package brought is for the package to take away.
   const runtime = (await isPackage('quorate-runtime')) ? [] : [`${PROGRAM_DIR}-runtime`];
-  const gone = [...FILES, PROGRAM_DIR, UPGRADES_DIR, ...runtime, ...(options.purge === true ? [dataDir, CONFIG_DIR] : [])];
+  const gone = [
+    ...FILES,
+    PROGRAM_DIR,
+    UPGRADES_DIR,
+    ...runtime,
+    ...(options.purge === true ? [dataDir, CONFIG_DIR] : []),
+  ];
   for (const file of gone) await rm(file, { recursive: true, force: true });
   await systemctl('daemon-reload');
   process.stdout.write(
@@ -58,7 +72,8 @@ const uninstall = async (options: UninstallOptions): Promise<void> => {
   );
 };
 
-const run = (file: string, args: readonly string[]) => exec(file, args, { timeoutMs: STOP_MS, env: { PATH: readEnvironment().PATH ?? '' } });
+const run = (file: string, args: readonly string[]) =>
+  exec(file, args, { timeoutMs: STOP_MS, env: { PATH: readEnvironment().PATH ?? '' } });
 
 const isPackage = async (name: string): Promise<boolean> =>
   run('dpkg', ['-s', name]).then(

@@ -1,8 +1,8 @@
 import { CreateUserOutputSchema, ListUsersOutputSchema, type User, UserOutputSchema } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
-import { Command } from 'commander';
 import { deliverSecret, SECRET_STDOUT } from '@quorate/kit/terminal/secret-output';
+import { Command } from 'commander';
 import { type AskLocal, openLocalApi } from './local-api';
 import { type ConfigOptions, withConfigOptions } from './options';
 import { runCommand } from './print-error';
@@ -11,7 +11,9 @@ type UserOptions = ConfigOptions & { readonly json?: boolean; readonly disable2f
 
 /** `quorated user`: help for people who cannot sign in, by whoever is root on a replica. */
 export const userCommand = (): Command => {
-  const command = new Command('user').description('Manage users through the local admin socket, for example when no administrator can sign in.');
+  const command = new Command('user').description(
+    'Manage users through the local admin socket, for example when no administrator can sign in.',
+  );
   const verb = (name: string, description: string): Command =>
     withConfigOptions(new Command(name).description(description)).option('--json', 'print the result as JSON');
   command.addCommand(verb('list', 'List users.').action((options: UserOptions) => runCommand(() => list(options))));
@@ -21,7 +23,10 @@ export const userCommand = (): Command => {
       "Reset a user's password and print the new one. Also unlocks the account, revokes its sessions, and removes its passkeys and single sign-on (SSO) link.",
     )
       .argument('<name>', 'username')
-      .option('--disable-2fa', 'also disable two-factor authentication (2FA), for a user who has lost the authenticator app and recovery codes')
+      .option(
+        '--disable-2fa',
+        'also disable two-factor authentication (2FA), for a user who has lost the authenticator app and recovery codes',
+      )
       .action((name: string, options: UserOptions) => runCommand(() => resetPassword(name, options))),
   );
   command.addCommand(
@@ -43,20 +48,29 @@ const resetPassword = async (name: string, options: UserOptions): Promise<void> 
   const { id } = await findUser(ask, name);
   const input = { id, disableTwoFactor: options.disable2fa === true };
   await deliverSecret(SECRET_STDOUT, {
-    create: () => ask({ kind: 'mutation', procedure: 'access.users.resetPassword', input, answer: CreateUserOutputSchema }),
+    create: () =>
+      ask({ kind: 'mutation', procedure: 'access.users.resetPassword', input, answer: CreateUserOutputSchema }),
     format: (reset) =>
       options.json
         ? `${JSON.stringify(reset)}\n`
         : `user      ${reset.user.userName}\npassword  ${reset.password ?? ''}\n          This password is shown only once and must be changed at next sign-in.\n`,
-    recover: () => `The old password no longer works. To get a new password, run "quorated user reset-password ${name}" again.`,
+    recover: () =>
+      `The old password no longer works. To get a new password, run "quorated user reset-password ${name}" again.`,
   });
 };
 
 const unlock = async (name: string, options: UserOptions): Promise<void> => {
   const ask = await openLocalApi(options);
   const { id } = await findUser(ask, name);
-  const unlocked = await ask({ kind: 'mutation', procedure: 'access.users.unlock', input: { id }, answer: UserOutputSchema });
-  process.stdout.write(options.json ? `${JSON.stringify(unlocked)}\n` : `${unlocked.user.userName} is ${unlocked.user.state}\n`);
+  const unlocked = await ask({
+    kind: 'mutation',
+    procedure: 'access.users.unlock',
+    input: { id },
+    answer: UserOutputSchema,
+  });
+  process.stdout.write(
+    options.json ? `${JSON.stringify(unlocked)}\n` : `${unlocked.user.userName} is ${unlocked.user.state}\n`,
+  );
 };
 
 const allUsers = async (ask: AskLocal): Promise<User[]> => {
@@ -75,7 +89,10 @@ const allUsers = async (ask: AskLocal): Promise<User[]> => {
 const findUser = async (ask: AskLocal, name: string): Promise<User> => {
   const user = (await allUsers(ask)).find(({ userName }) => userName === name);
   if (user) return user;
-  throw new AppError('NOT_FOUND', { message: `user ${name} does not exist`, hint: 'Run "quorated user list" to list the users.' });
+  throw new AppError('NOT_FOUND', {
+    message: `user ${name} does not exist`,
+    hint: 'Run "quorated user list" to list the users.',
+  });
 };
 
 const tableOf = (users: readonly User[]): string => {

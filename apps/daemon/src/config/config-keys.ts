@@ -1,7 +1,7 @@
 /** The keys of the configuration, read off the schema: for environment and flags, redaction, suggestions and the generated reference. */
 import { ConfigSchema } from '@quorate/core/config/schema';
-import { z } from 'zod';
 import { lazy } from '@quorate/kit/lazy';
+import { z } from 'zod';
 
 export type ConfigKeyType = 'text' | 'duration' | 'number' | 'boolean' | 'choice' | 'map';
 
@@ -28,7 +28,9 @@ const NodeSchema = z.looseObject({
   type: z.enum(['object', 'string', 'integer', 'number', 'boolean']),
   properties: z.record(z.string(), z.unknown()).optional(),
   /** Of a map: what its values are. False for a group of keys. */
-  additionalProperties: z.union([z.literal(false), z.looseObject({ enum: z.array(z.string()).default([]) })]).optional(),
+  additionalProperties: z
+    .union([z.literal(false), z.looseObject({ enum: z.array(z.string()).default([]) })])
+    .optional(),
   required: z.array(z.string()).default([]),
   enum: z.array(z.string()).default([]),
   default: z.unknown().optional(),
@@ -41,24 +43,26 @@ const NodeSchema = z.looseObject({
 type Node = z.output<typeof NodeSchema>;
 
 /** All groups ("etcd", "listeners.public") and keys, in the order of the schema. */
-export const listConfigKeys = lazy((): { readonly keys: readonly ConfigKey[]; readonly groups: readonly ConfigGroup[] } => {
-  const keys: ConfigKey[] = [];
-  const groups: ConfigGroup[] = [];
-  const visit = (node: Node, path: string): void => {
-    for (const [name, value] of Object.entries(node.properties ?? {})) {
-      const child = NodeSchema.parse(value);
-      const key = path === '' ? name : `${path}.${name}`;
-      if (child.type !== 'object' || isMap(child)) {
-        keys.push(toConfigKey(key, child, node.required.includes(name)));
-        continue;
+export const listConfigKeys = lazy(
+  (): { readonly keys: readonly ConfigKey[]; readonly groups: readonly ConfigGroup[] } => {
+    const keys: ConfigKey[] = [];
+    const groups: ConfigGroup[] = [];
+    const visit = (node: Node, path: string): void => {
+      for (const [name, value] of Object.entries(node.properties ?? {})) {
+        const child = NodeSchema.parse(value);
+        const key = path === '' ? name : `${path}.${name}`;
+        if (child.type !== 'object' || isMap(child)) {
+          keys.push(toConfigKey(key, child, node.required.includes(name)));
+          continue;
+        }
+        groups.push({ key, description: child.description });
+        visit(child, key);
       }
-      groups.push({ key, description: child.description });
-      visit(child, key);
-    }
-  };
-  visit(NodeSchema.parse(z.toJSONSchema(ConfigSchema, { io: 'input' })), '');
-  return { keys, groups };
-});
+    };
+    visit(NodeSchema.parse(z.toJSONSchema(ConfigSchema, { io: 'input' })), '');
+    return { keys, groups };
+  },
+);
 
 /** Environment variable of a key: etcd.peer_url → QUORATE_ETCD__PEER_URL. */
 export const variableOf = (key: string): string => `QUORATE_${key.toUpperCase().replaceAll('.', '__')}`;

@@ -22,7 +22,12 @@ export type ConfigProblem = {
 
 /** Describes a problem at its origin. `file` is the configuration file that was read, if any: a missing key belongs there. */
 export const describeProblem = (
-  { key, value, rule, isSecret }: { readonly key: string; readonly value: unknown; readonly rule: string; readonly isSecret: boolean },
+  {
+    key,
+    value,
+    rule,
+    isSecret,
+  }: { readonly key: string; readonly value: unknown; readonly rule: string; readonly isSecret: boolean },
   origin: ConfigOrigin,
   file: string | null,
 ): ConfigProblem => {
@@ -40,7 +45,11 @@ export const formatConfigProblem = (problem: ConfigProblem): string => {
 export const configInvalid = (problems: readonly ConfigProblem[], cause?: unknown): AppError => {
   const count = problems.length === 1 ? '1 problem' : `${problems.length} problems`;
   const lines = problems.map((problem) => `  ${formatConfigProblem(problem)}`);
-  return new AppError('CONFIG_INVALID', { message: [`the configuration has ${count}:`, ...lines].join('\n'), data: { problems }, cause });
+  return new AppError('CONFIG_INVALID', {
+    message: [`the configuration has ${count}:`, ...lines].join('\n'),
+    data: { problems },
+    cause,
+  });
 };
 
 /** What is printed of a value: JSON, shortened, and nothing of what is or looks like a secret. */

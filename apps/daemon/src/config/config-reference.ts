@@ -18,7 +18,12 @@ export const describeConfig = (): ConfigRow[] =>
     key: key.key,
     variable: variableOf(key.key),
     type: describeType(key),
-    fallback: key.fallback === undefined ? (key.isRequired ? 'required' : '') : `\`${key.fallback === '' ? '""' : String(key.fallback)}\``,
+    fallback:
+      key.fallback === undefined
+        ? key.isRequired
+          ? 'required'
+          : ''
+        : `\`${key.fallback === '' ? '""' : String(key.fallback)}\``,
     description: key.isSecret ? `${key.description} The value is never displayed or logged.` : key.description,
   }));
 
@@ -66,7 +71,8 @@ ${RENAMED_KEYS.map(([oldKey, newKey]) => `| \`${oldKey}\` | \`${newKey}\` |`).jo
 
 const renderTable = (rows: readonly ConfigRow[]): string => {
   const lines = rows.map(
-    ({ key, type, fallback, description }) => `| \`${key}\` | ${escapeCell(type)} | ${escapeCell(fallback)} | ${escapeCell(description)} |`,
+    ({ key, type, fallback, description }) =>
+      `| \`${key}\` | ${escapeCell(type)} | ${escapeCell(fallback)} | ${escapeCell(description)} |`,
   );
   return ['| Key | Type | Default | Description |', '|---|---|---|---|', ...lines].join('\n');
 };
@@ -81,7 +87,9 @@ const describeType = (key: ConfigKey): string => {
       return '`true` or `false`';
     case 'number':
       if (key.minimum === undefined) return 'integer';
-      return key.maximum === undefined ? `integer, at least ${key.minimum}` : `integer, ${key.minimum} to ${key.maximum}`;
+      return key.maximum === undefined
+        ? `integer, at least ${key.minimum}`
+        : `integer, ${key.minimum} to ${key.maximum}`;
     case 'text':
       return 'string';
     default:

@@ -9,7 +9,12 @@ export const describeSettings = (config: Config): SettingsOutput['settings'] => 
   const shown = redactConfig(config);
   return listConfigKeys().keys.map(({ key, fallback, description }) => {
     const value = getAt(shown, key);
-    return { key, value: value === undefined ? null : textOf(value), isDefault: value === undefined || value === fallback, description };
+    return {
+      key,
+      value: value === undefined ? null : textOf(value),
+      isDefault: value === undefined || value === fallback,
+      description,
+    };
   });
 };
 

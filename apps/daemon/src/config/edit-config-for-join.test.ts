@@ -9,7 +9,8 @@ const edit: JoinEdit = {
   caFingerprint: `sha256:${'ab'.repeat(32)}`,
   tokenPath: '/var/lib/quorate/cluster-join-token',
 };
-const run = (text: string, over: Partial<JoinEdit> = {}): string => editConfigForJoin(text, { ...edit, ...over }, 'quorate.yaml');
+const run = (text: string, over: Partial<JoinEdit> = {}): string =>
+  editConfigForJoin(text, { ...edit, ...over }, 'quorate.yaml');
 
 describe('editConfigForJoin', () => {
   it('keeps comments, order and every other key', () => {
@@ -45,19 +46,28 @@ cluster_join:
 `);
   });
 
-  it.each(['', '# only a comment\n', 'etcd:\n', 'etcd:\ncluster_join:\n'])('fills a file that sets nothing: %j', (text) => {
-    expect(parse(run(text))).toEqual({
-      etcd: { mode: 'join', name: 'quorate-1' },
-      cluster_join: { cp_url: edit.cpUrl, token_path: edit.tokenPath, ca_fingerprint: edit.caFingerprint },
-    });
-    if (text.startsWith('#')) expect(run(text)).toContain('# only a comment');
-  });
+  it.each(['', '# only a comment\n', 'etcd:\n', 'etcd:\ncluster_join:\n'])(
+    'fills a file that sets nothing: %j',
+    (text) => {
+      expect(parse(run(text))).toEqual({
+        etcd: { mode: 'join', name: 'quorate-1' },
+        cluster_join: { cp_url: edit.cpUrl, token_path: edit.tokenPath, ca_fingerprint: edit.caFingerprint },
+      });
+      if (text.startsWith('#')) expect(run(text)).toContain('# only a comment');
+    },
+  );
 
   it('replaces an older join, and with it an inline token and the list of a bootstrap', () => {
-    const before = 'etcd:\n  mode: bootstrap\n  initial_cluster: n0=https://a:1\ncluster_join:\n  cp_url: https://old:8443\n  token: old\n  timeout: 1m\n';
+    const before =
+      'etcd:\n  mode: bootstrap\n  initial_cluster: n0=https://a:1\ncluster_join:\n  cp_url: https://old:8443\n  token: old\n  timeout: 1m\n';
     expect(parse(run(before, { clusterToken: 'blue', peerUrl: 'https://10.0.0.12:2380', timeout: '2m' }))).toEqual({
       etcd: { mode: 'join', name: 'quorate-1', peer_url: 'https://10.0.0.12:2380', cluster_token: 'blue' },
-      cluster_join: { cp_url: edit.cpUrl, token_path: edit.tokenPath, ca_fingerprint: edit.caFingerprint, timeout: '2m' },
+      cluster_join: {
+        cp_url: edit.cpUrl,
+        token_path: edit.tokenPath,
+        ca_fingerprint: edit.caFingerprint,
+        timeout: '2m',
+      },
     });
     expect(parse(run(before)).cluster_join.timeout).toBe('1m');
   });

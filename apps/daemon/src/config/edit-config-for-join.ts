@@ -48,7 +48,12 @@ export const editConfigForJoin = (text: string, edit: JoinEdit, file: string): s
   setAll(etcd, { mode: 'join', name: edit.name, peer_url: edit.peerUrl, cluster_token: edit.clusterToken });
   etcd.delete('initial_cluster');
   const join = groupOf(document, 'cluster_join');
-  setAll(join, { cp_url: edit.cpUrl, token_path: edit.tokenPath, ca_fingerprint: edit.caFingerprint, timeout: edit.timeout });
+  setAll(join, {
+    cp_url: edit.cpUrl,
+    token_path: edit.tokenPath,
+    ca_fingerprint: edit.caFingerprint,
+    timeout: edit.timeout,
+  });
   join.delete('token');
   return document.toString({ lineWidth: 0 });
 };

@@ -8,9 +8,17 @@ describe('enableNodeInConfig', () => {
   it.each([
     ['an empty file', '', 'node:\n  enabled: true\n'],
     ['only a comment, without a final newline', '# defaults', '# defaults\nnode:\n  enabled: true\n'],
-    ['other settings', 'log:\n    level:   debug # noisy\n', 'log:\n    level:   debug # noisy\nnode:\n  enabled: true\n'],
+    [
+      'other settings',
+      'log:\n    level:   debug # noisy\n',
+      'log:\n    level:   debug # noisy\nnode:\n  enabled: true\n',
+    ],
     ['the setting turned off', 'node:\n    enabled: false  # later\n', 'node:\n    enabled: true  # later\n'],
-    ['other node settings', 'node:\n    # no KVM\n    accel: tcg\n', 'node:\n    # no KVM\n    enabled: true\n    accel: tcg\n'],
+    [
+      'other node settings',
+      'node:\n    # no KVM\n    accel: tcg\n',
+      'node:\n    # no KVM\n    enabled: true\n    accel: tcg\n',
+    ],
     ['node settings on one line', 'node: { accel: tcg }\n', 'node: { enabled: true, accel: tcg }\n'],
     ['the setting turned on', 'node: {enabled:  true}', 'node: {enabled:  true}'],
   ])('changes nothing else in a file with %s', (_name, before, after) => {
@@ -28,7 +36,9 @@ describe('enableNodeInConfig', () => {
   });
 
   it('rejects an edit that would change another setting through an anchor', () => {
-    expect(() => enable('node: { enabled: &off false }\nworkers: { enabled: *off }\n')).toThrow('without changing other settings');
+    expect(() => enable('node: { enabled: &off false }\nworkers: { enabled: *off }\n')).toThrow(
+      'without changing other settings',
+    );
   });
 
   it('rejects a file that is not valid YAML', () => {

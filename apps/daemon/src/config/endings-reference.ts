@@ -14,8 +14,17 @@ export const renderEndingsReference = (): string => {
   const sections = SECTIONS.map(({ ends, title }) => {
     const lines = rows
       .filter(([, ending]) => ending.ends === ends)
-      .map(([name, { when, decidedBy, lasts, backBy }]) => `| \`${name}\` | ${[when, decidedBy, lasts, backBy].map(cell).join(' | ')} |`);
-    return [`## ${title}`, '', '| Reason in the log | Cause | Triggered by | Duration | Recovery |', '|---|---|---|---|---|', ...lines].join('\n');
+      .map(
+        ([name, { when, decidedBy, lasts, backBy }]) =>
+          `| \`${name}\` | ${[when, decidedBy, lasts, backBy].map(cell).join(' | ')} |`,
+      );
+    return [
+      `## ${title}`,
+      '',
+      '| Reason in the log | Cause | Triggered by | Duration | Recovery |',
+      '|---|---|---|---|---|',
+      ...lines,
+    ].join('\n');
   });
   return `${[INTRODUCTION, ...sections].join('\n\n')}\n`;
 };

@@ -5,7 +5,13 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { formatJoinToken } from '@quorate/core/join/token';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type ConfigProblem, formatConfigProblem } from './config-problem';
-import { chooseConfigPath, DEFAULT_CONFIG_PATH, type LoadConfigOptions, type LoadedConfig, loadConfig } from './load-config';
+import {
+  chooseConfigPath,
+  DEFAULT_CONFIG_PATH,
+  type LoadConfigOptions,
+  type LoadedConfig,
+  loadConfig,
+} from './load-config';
 
 let dir = '';
 beforeAll(async () => {
@@ -45,7 +51,9 @@ describe('loadConfig', () => {
 
   it('refuses a missing file that somebody named', async () => {
     const path = join(dir, 'nowhere.yaml');
-    await expect(loadConfig({ path, explicitPath: true, env: {}, flags: {} })).rejects.toThrow(`${path}: the file does not exist`);
+    await expect(loadConfig({ path, explicitPath: true, env: {}, flags: {} })).rejects.toThrow(
+      `${path}: the file does not exist`,
+    );
   });
 
   it('refuses a file that cannot be read, with the reason as cause', async () => {
@@ -61,7 +69,12 @@ describe('loadConfig', () => {
       env: { QUORATE_ETCD__NAME: 'of-env', QUORATE_ETCD__CLUSTER_TOKEN: 'of-env', PATH: '/bin' },
       flags: { 'etcd.name': 'of-flag' },
     });
-    expect([config.etcd.name, config.etcd.cluster_token, config.log.level, config.etcd.mode]).toEqual(['of-flag', 'of-env', 'warn', 'single']);
+    expect([config.etcd.name, config.etcd.cluster_token, config.log.level, config.etcd.mode]).toEqual([
+      'of-flag',
+      'of-env',
+      'warn',
+      'single',
+    ]);
     expect(sources).toEqual({
       'etcd.name': { from: 'flag', flag: '--set' },
       'etcd.cluster_token': { from: 'environment', variable: 'QUORATE_ETCD__CLUSTER_TOKEN' },
@@ -85,7 +98,13 @@ describe('loadConfig', () => {
   });
 
   it('leaves the variables of the commands to the commands', async () => {
-    expect((await load({ env: { QUORATE_CONFIG: '/x', QUORATE_ENDPOINTS: 'https://h', QUORATE_TOKEN: 't', QUORATE_FAILPOINT: 'p' } })).sources).toEqual({});
+    expect(
+      (
+        await load({
+          env: { QUORATE_CONFIG: '/x', QUORATE_ENDPOINTS: 'https://h', QUORATE_TOKEN: 't', QUORATE_FAILPOINT: 'p' },
+        })
+      ).sources,
+    ).toEqual({});
   });
 
   it('leaves alone what Kubernetes tells of Services that are called quorate, or begin so', async () => {
@@ -104,7 +123,10 @@ describe('loadConfig', () => {
   });
 
   it('takes an empty variable for one that is not set, as templates mean it', async () => {
-    const { config } = await load({ yaml: 'etcd: { name: of-file }\n', env: { QUORATE_ETCD__NAME: '', QUORATE_ETCD__PEER_URL: '' } });
+    const { config } = await load({
+      yaml: 'etcd: { name: of-file }\n',
+      env: { QUORATE_ETCD__NAME: '', QUORATE_ETCD__PEER_URL: '' },
+    });
     expect([config.etcd.name, config.etcd.peer_url]).toEqual(['of-file', 'auto']);
   });
 
@@ -129,17 +151,31 @@ describe('loadConfig refuses', () => {
     [
       'a wrong value by line, key, value and rule',
       { yaml: '# mine\netcd:\n  peer_url: http://10.0.0.12:2380\n' },
-      ['quorate.yaml:3 etcd.peer_url = "http://10.0.0.12:2380": must use https, because peer traffic always uses mutual TLS'],
+      [
+        'quorate.yaml:3 etcd.peer_url = "http://10.0.0.12:2380": must use https, because peer traffic always uses mutual TLS',
+      ],
     ],
     [
       'an unknown key with the one that was meant',
       { yaml: 'etcd:\n  pear_url: auto\n' },
       ['quorate.yaml:2 etcd.pear_url: unknown key; did you mean etcd.peer_url?'],
     ],
-    ['a key in the wrong group', { yaml: 'peer_url: auto\n' }, ['quorate.yaml:1 peer_url: unknown key; did you mean etcd.peer_url?']],
-    ['an unknown group', { yaml: 'listener:\n  public: {}\n' }, ['quorate.yaml:1 listener: unknown key; did you mean listeners?']],
+    [
+      'a key in the wrong group',
+      { yaml: 'peer_url: auto\n' },
+      ['quorate.yaml:1 peer_url: unknown key; did you mean etcd.peer_url?'],
+    ],
+    [
+      'an unknown group',
+      { yaml: 'listener:\n  public: {}\n' },
+      ['quorate.yaml:1 listener: unknown key; did you mean listeners?'],
+    ],
     ['a key like nothing', { yaml: 'etcd:\n  zzzzzzzzzzz: 1\n' }, ['quorate.yaml:2 etcd.zzzzzzzzzzz: unknown key']],
-    ['a number where text belongs', { yaml: 'etcd:\n  name: 7\n' }, ['quorate.yaml:2 etcd.name = 7: must be a string; put the value in quotes']],
+    [
+      'a number where text belongs',
+      { yaml: 'etcd:\n  name: 7\n' },
+      ['quorate.yaml:2 etcd.name = 7: must be a string; put the value in quotes'],
+    ],
     [
       'text where a number belongs',
       { yaml: 'membership: { promote_max_lag: many }\n' },
@@ -150,7 +186,11 @@ describe('loadConfig refuses', () => {
       { yaml: 'membership:\n  promote_max_lag: 0\n' },
       ['quorate.yaml:2 membership.promote_max_lag = 0: must be between 1 and 1000000'],
     ],
-    ['a fraction', { yaml: 'membership:\n  promote_max_lag: 1.5\n' }, ['quorate.yaml:2 membership.promote_max_lag = 1.5: must be an integer']],
+    [
+      'a fraction',
+      { yaml: 'membership:\n  promote_max_lag: 1.5\n' },
+      ['quorate.yaml:2 membership.promote_max_lag = 1.5: must be an integer'],
+    ],
     [
       'a duration without unit',
       { yaml: 'membership:\n  evict_after: 300\n' },
@@ -161,8 +201,16 @@ describe('loadConfig refuses', () => {
       { yaml: 'workers:\n  backup:\n    interval: -6h\n' },
       ['quorate.yaml:3 workers.backup.interval = "-6h": must be a duration such as 500ms, 30s, 15m, 6h or 7d'],
     ],
-    ['a mode that does not exist', { yaml: 'etcd:\n  mode: multi\n' }, ['quorate.yaml:2 etcd.mode = "multi": must be one of single, bootstrap, join']],
-    ['a yes for true', { yaml: 'workers:\n  backup:\n    enabled: yes\n' }, ['quorate.yaml:3 workers.backup.enabled = "yes": must be true or false']],
+    [
+      'a mode that does not exist',
+      { yaml: 'etcd:\n  mode: multi\n' },
+      ['quorate.yaml:2 etcd.mode = "multi": must be one of single, bootstrap, join'],
+    ],
+    [
+      'a yes for true',
+      { yaml: 'workers:\n  backup:\n    enabled: yes\n' },
+      ['quorate.yaml:3 workers.backup.enabled = "yes": must be true or false'],
+    ],
     [
       'a number and a boolean in quotes',
       { yaml: 'membership: { promote_max_lag: "7" }\nworkers: { enabled: "true" }\n' },
@@ -171,27 +219,47 @@ describe('loadConfig refuses', () => {
         'quorate.yaml:2 workers.enabled = "true": must be true or false; remove the quotes',
       ],
     ],
-    ['text where a group belongs', { yaml: 'etcd: single\n' }, ['quorate.yaml:1 etcd = "single": must be a section with nested keys']],
-    ['a list where a group belongs', { yaml: 'etcd:\n  - mode: single\n' }, ['quorate.yaml:1 etcd = [{"mode":"single"}]: must be a section with nested keys']],
+    [
+      'text where a group belongs',
+      { yaml: 'etcd: single\n' },
+      ['quorate.yaml:1 etcd = "single": must be a section with nested keys'],
+    ],
+    [
+      'a list where a group belongs',
+      { yaml: 'etcd:\n  - mode: single\n' },
+      ['quorate.yaml:1 etcd = [{"mode":"single"}]: must be a section with nested keys'],
+    ],
     ['an empty text', { yaml: 'data_dir: ""\n' }, ['quorate.yaml:1 data_dir = "": must not be empty']],
     [
       'a missing key at the group that lacks it',
       { yaml: 'log: {}\ncluster_join:\n  timeout: 5s\n' },
-      ["quorate.yaml:2 cluster_join.cp_url: is required. Comma-separated URLs of the cluster's replica listeners (https://host:8443)."],
+      [
+        "quorate.yaml:2 cluster_join.cp_url: is required. Comma-separated URLs of the cluster's replica listeners (https://host:8443).",
+      ],
     ],
     [
       'a missing block at the file',
       { yaml: 'etcd:\n  mode: join\n' },
-      ['quorate.yaml cluster_join: is required in join mode. Set cp_url, ca_fingerprint, and either token_path or token'],
+      [
+        'quorate.yaml cluster_join: is required in join mode. Set cp_url, ca_fingerprint, and either token_path or token',
+      ],
     ],
     ['a key given twice', { yaml: 'etcd:\n  name: a\n  name: b\n' }, ['quorate.yaml:3: invalid YAML: duplicate key']],
-    ['a text that is no mapping', { yaml: 'just words\n' }, ['quorate.yaml:1: must be a YAML mapping, such as "etcd:" with "mode: single" indented below it']],
+    [
+      'a text that is no mapping',
+      { yaml: 'just words\n' },
+      ['quorate.yaml:1: must be a YAML mapping, such as "etcd:" with "mode: single" indented below it'],
+    ],
     [
       'a mistyped variable',
       { env: { QUORATE_ETCD__PEERURL: 'auto' } },
       ['QUORATE_ETCD__PEERURL: unknown environment variable; did you mean QUORATE_ETCD__PEER_URL?'],
     ],
-    ['a variable like nothing', { env: { QUORATE_ZZ: '1' } }, ['QUORATE_ZZ: unknown environment variable; unset it, because the prefix QUORATE_ is reserved']],
+    [
+      'a variable like nothing',
+      { env: { QUORATE_ZZ: '1' } },
+      ['QUORATE_ZZ: unknown environment variable; unset it, because the prefix QUORATE_ is reserved'],
+    ],
     [
       'a wrong value in the environment',
       { env: { QUORATE_LOG__LEVEL: 'loud' } },
@@ -206,12 +274,16 @@ describe('loadConfig refuses', () => {
     [
       'a wrong value in a flag',
       { flags: { 'etcd.client_url': 'http://127.0.0.1:2379' } },
-      ['--set etcd.client_url = "http://127.0.0.1:2379": must use https, because the daemon authenticates to etcd with a client certificate'],
+      [
+        '--set etcd.client_url = "http://127.0.0.1:2379": must use https, because the daemon authenticates to etcd with a client certificate',
+      ],
     ],
     [
       'a secret without showing it',
       { env: { QUORATE_CLUSTER_JOIN__CP_URL: 'https://h:8443', QUORATE_CLUSTER_JOIN__TOKEN: 'hunter2' } },
-      ['QUORATE_CLUSTER_JOIN__TOKEN cluster_join.token = (hidden): is not a valid join token (qrt_join_…); check that you copied the whole token correctly'],
+      [
+        'QUORATE_CLUSTER_JOIN__TOKEN cluster_join.token = (hidden): is not a valid join token (qrt_join_…); check that you copied the whole token correctly',
+      ],
     ],
     [
       'a socket path that the system cannot hold',
@@ -254,8 +326,13 @@ describe('loadConfig refuses', () => {
   });
 
   it('aliases that would grow without bound', async () => {
-    const levels = Array.from({ length: 9 }, (_, n) => `k${n}: &a${n} [${Array.from({ length: 9 }, () => (n === 0 ? 'x' : `*a${n - 1}`)).join(', ')}]`);
-    expect((await problemsOf({ yaml: `${levels.join('\n')}\n` })).join('\n')).toMatch(/invalid YAML: the file has more than 32 aliases/);
+    const levels = Array.from(
+      { length: 9 },
+      (_, n) => `k${n}: &a${n} [${Array.from({ length: 9 }, () => (n === 0 ? 'x' : `*a${n - 1}`)).join(', ')}]`,
+    );
+    expect((await problemsOf({ yaml: `${levels.join('\n')}\n` })).join('\n')).toMatch(
+      /invalid YAML: the file has more than 32 aliases/,
+    );
   });
 
   it('and never prints a token, wherever it was put', async () => {

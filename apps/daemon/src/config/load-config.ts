@@ -9,9 +9,9 @@ import { readFile } from 'node:fs/promises';
 import { checkRules } from '@quorate/core/config/rules';
 import { type Config, ConfigSchema } from '@quorate/core/config/schema';
 import { plainErrorMap } from '@quorate/core/text/validation';
+import type { Environment } from '@quorate/kit/environment';
 import { type ConfigGroup, type ConfigKey, listConfigKeys } from './config-keys';
 import { type ConfigOrigin, type ConfigProblem, configInvalid, describeProblem } from './config-problem';
-import type { Environment } from '@quorate/kit/environment';
 import { type Override, overlayEnvironment, overlayFlags } from './overlay';
 import { checkPaths } from './paths';
 import { applyRenamedKeys } from './renamed-keys';
@@ -42,9 +42,14 @@ export type LoadedConfig = {
 };
 
 /** Path of the configuration file: flag, then QUORATE_CONFIG, then the default. */
-export const chooseConfigPath = (flag: string | undefined, env: Environment): Pick<LoadConfigOptions, 'path' | 'explicitPath'> => {
+export const chooseConfigPath = (
+  flag: string | undefined,
+  env: Environment,
+): Pick<LoadConfigOptions, 'path' | 'explicitPath'> => {
   const named = flag ?? env.QUORATE_CONFIG;
-  return named === undefined || named === '' ? { path: DEFAULT_CONFIG_PATH, explicitPath: false } : { path: named, explicitPath: true };
+  return named === undefined || named === ''
+    ? { path: DEFAULT_CONFIG_PATH, explicitPath: false }
+    : { path: named, explicitPath: true };
 };
 
 /**
@@ -55,23 +60,42 @@ export const chooseConfigPath = (flag: string | undefined, env: Environment): Pi
 export const loadConfig = async (options: LoadConfigOptions): Promise<LoadedConfig> => {
   const text = await readConfigFile(options);
   const file = text === null ? null : options.path;
-  const source: YamlSource = text === null ? { values: {}, lines: new Map(), problems: [] } : readYaml(text, options.path);
-  const { yaml, warnings, ...renamed } = applyRenamedKeys({ yaml: source, env: options.env, flags: options.flags }, options.path);
+  const source: YamlSource =
+    text === null ? { values: {}, lines: new Map(), problems: [] } : readYaml(text, options.path);
+  const { yaml, warnings, ...renamed } = applyRenamedKeys(
+    { yaml: source, env: options.env, flags: options.flags },
+    options.path,
+  );
   const known = listConfigKeys();
   const environment = overlayEnvironment(renamed.env, known.keys);
   const flags = overlayFlags(renamed.flags, known.keys);
   const overrides = [...environment.overrides, ...flags.overrides];
-  const input: Input = { values: applyOverrides(withoutNulls(yaml.values, known), overrides), overrides, lines: yaml.lines, file };
+  const input: Input = {
+    values: applyOverrides(withoutNulls(yaml.values, known), overrides),
+    overrides,
+    lines: yaml.lines,
+    file,
+  };
   const problems = [...yaml.problems, ...environment.problems, ...flags.problems];
   // Without its file the rest would be judged against defaults that nobody meant.
   const judged = yaml.problems.length > 0 ? { config: null, problems: [] } : judge(input, known);
   problems.push(...judged.problems);
   if (judged.config === null || problems.length > 0) throw configInvalid(sortByLine(problems));
-  return Object.freeze({ config: deepFreeze(judged.config), sources: Object.freeze(sourcesOf(input, known.keys)), file, warnings });
+  return Object.freeze({
+    config: deepFreeze(judged.config),
+    sources: Object.freeze(sourcesOf(input, known.keys)),
+    file,
+    warnings,
+  });
 };
 
 type Known = { readonly keys: readonly ConfigKey[]; readonly groups: readonly ConfigGroup[] };
-type Input = { readonly values: Tree; readonly overrides: readonly Override[]; readonly lines: ReadonlyMap<string, number>; readonly file: string | null };
+type Input = {
+  readonly values: Tree;
+  readonly overrides: readonly Override[];
+  readonly lines: ReadonlyMap<string, number>;
+  readonly file: string | null;
+};
 
 const readConfigFile = async ({ path, explicitPath }: LoadConfigOptions): Promise<string | null> => {
   try {
@@ -84,17 +108,28 @@ const readConfigFile = async ({ path, explicitPath }: LoadConfigOptions): Promis
   }
 };
 
-const applyOverrides = (values: Tree, overrides: readonly Override[]): Tree => overrides.reduce((tree, { key, value }) => withValue(tree, key, value), values);
+const applyOverrides = (values: Tree, overrides: readonly Override[]): Tree =>
+  overrides.reduce((tree, { key, value }) => withValue(tree, key, value), values);
 
 /** "etcd:" with everything below it commented out is null in YAML, and means "nothing set". Unknown keys stay, to be refused. */
 const withoutNulls = (values: Tree, { keys, groups }: Known): Tree => {
   const known = new Set([...keys, ...groups].map(({ key }) => key));
-  return keysOf(values).reduce((tree, key) => (known.has(key) && getAt(values, key) === null ? without(tree, key) : tree), values);
+  return keysOf(values).reduce(
+    (tree, key) => (known.has(key) && getAt(values, key) === null ? without(tree, key) : tree),
+    values,
+  );
 };
 
 /** Judges shape and rules. What has the wrong shape is left out before the rules are asked, and rules about it are not applied. */
-const judge = (input: Input, known: Known): { readonly config: Config | null; readonly problems: readonly ConfigProblem[] } => {
-  const describe = (problem: { readonly key: string; readonly value: unknown; readonly rule: string }): ConfigProblem => {
+const judge = (
+  input: Input,
+  known: Known,
+): { readonly config: Config | null; readonly problems: readonly ConfigProblem[] } => {
+  const describe = (problem: {
+    readonly key: string;
+    readonly value: unknown;
+    readonly rule: string;
+  }): ConfigProblem => {
     const isSecret = known.keys.find(({ key }) => key === problem.key)?.isSecret ?? false;
     return describeProblem({ ...problem, isSecret }, originOf(problem.key, input), input.file);
   };
@@ -103,8 +138,11 @@ const judge = (input: Input, known: Known): { readonly config: Config | null; re
   const pruned = shape.map(({ prune }) => prune);
   const second = first.success ? first : ConfigSchema.safeParse(pruned.reduce(without, input.values));
   if (!second.success) return { config: null, problems: shape.map(describe) };
-  const isPruned = (key: string): boolean => pruned.some((gone) => key === gone || key.startsWith(`${gone}.`) || gone.startsWith(`${key}.`));
-  const rules = [...checkRules(second.data), ...checkPaths(second.data)].filter(({ key, related }) => ![key, ...related].some(isPruned));
+  const isPruned = (key: string): boolean =>
+    pruned.some((gone) => key === gone || key.startsWith(`${gone}.`) || gone.startsWith(`${key}.`));
+  const rules = [...checkRules(second.data), ...checkPaths(second.data)].filter(
+    ({ key, related }) => ![key, ...related].some(isPruned),
+  );
   // The text as it was written says more than the value it became.
   const broken = rules.map((problem) => ({ ...problem, value: getAt(input.values, problem.key) ?? problem.value }));
   return { config: second.data, problems: [...shape, ...broken].map(describe) };
@@ -123,7 +161,9 @@ const originOf = (key: string, { overrides, lines, file }: Input): ConfigOrigin 
 };
 
 const sourcesOf = (input: Input, keys: readonly ConfigKey[]): Record<string, ConfigOrigin> =>
-  Object.fromEntries(keys.filter(({ key }) => getAt(input.values, key) !== undefined).map(({ key }) => [key, originOf(key, input)]));
+  Object.fromEntries(
+    keys.filter(({ key }) => getAt(input.values, key) !== undefined).map(({ key }) => [key, originOf(key, input)]),
+  );
 
 const sortByLine = (problems: readonly ConfigProblem[]): ConfigProblem[] =>
   [...problems].sort((a, b) => (a.line ?? Number.MAX_SAFE_INTEGER) - (b.line ?? Number.MAX_SAFE_INTEGER));

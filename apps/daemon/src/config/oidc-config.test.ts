@@ -1,8 +1,8 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Environment } from '@quorate/kit/environment';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { loadConfig } from './load-config';
 import { redactConfig } from './redact-config';
 
@@ -23,11 +23,14 @@ const refusal = (yaml: string, env: Environment = {}): Promise<string> =>
     (error: unknown) => String(error).replaceAll(`${dir}/`, ''),
   );
 
-const OIDC = 'access:\n  oidc:\n    issuer: https://id.example.com\n    client_id: quorate\n    client_secret: hunter2\n';
+const OIDC =
+  'access:\n  oidc:\n    issuer: https://id.example.com\n    client_id: quorate\n    client_secret: hunter2\n';
 
 describe('the configuration of the identity provider', () => {
   it('takes a map from the file, with names of any form, and hides the secret', async () => {
-    const { config, sources } = await load(`${OIDC}    role_map:\n      "https://id.example.com/admins": admin\n      cn=ops,dc=example: operator\n`);
+    const { config, sources } = await load(
+      `${OIDC}    role_map:\n      "https://id.example.com/admins": admin\n      cn=ops,dc=example: operator\n`,
+    );
     expect(config.access.oidc).toMatchObject({
       label: 'single sign-on',
       scopes: 'openid profile email',
@@ -56,13 +59,19 @@ describe('the configuration of the identity provider', () => {
   });
 
   it('refuses both forms of the secret and an issuer without TLS, and shows no secret', async () => {
-    const text = await refusal(`${OIDC.replace('https:', 'http:')}    client_secret_path: /etc/secret\n    default_role: viewer\n`);
+    const text = await refusal(
+      `${OIDC.replace('https:', 'http:')}    client_secret_path: /etc/secret\n    default_role: viewer\n`,
+    );
     expect(text).toContain('quorate.yaml:3 access.oidc.issuer = "http://id.example.com": must use https');
-    expect(text).toContain('quorate.yaml:5 access.oidc.client_secret = (hidden): cannot be set together with access.oidc.client_secret_path');
+    expect(text).toContain(
+      'quorate.yaml:5 access.oidc.client_secret = (hidden): cannot be set together with access.oidc.client_secret_path',
+    );
     expect(text).not.toContain('hunter2');
   });
 
   it('names what is missing', async () => {
-    expect(await refusal('access:\n  oidc:\n    client_id: quorate\n')).toContain('quorate.yaml:2 access.oidc.issuer: is required');
+    expect(await refusal('access:\n  oidc:\n    client_id: quorate\n')).toContain(
+      'quorate.yaml:2 access.oidc.issuer: is required',
+    );
   });
 });

@@ -1,9 +1,9 @@
 /** Values that arrive as text, from the environment and from flags, brought into the type of their key. */
 import { isTooDeep } from '@quorate/core/api/depth';
-import { type ConfigKey, variableOf } from './config-keys';
-import { type ConfigOrigin, type ConfigProblem, describeProblem } from './config-problem';
 import type { Environment } from '@quorate/kit/environment';
 import { nearest } from '@quorate/kit/nearest';
+import { type ConfigKey, variableOf } from './config-keys';
+import { type ConfigOrigin, type ConfigProblem, describeProblem } from './config-problem';
 
 export type Override = { readonly key: string; readonly value: unknown; readonly origin: ConfigOrigin };
 export type Overlay = { readonly overrides: readonly Override[]; readonly problems: readonly ConfigProblem[] };
@@ -77,12 +77,15 @@ const isServiceVariable = (variable: string, text: string): boolean =>
   /_SERVICE_(HOST|PORT(_[A-Z0-9_]+)?)$|_PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?$/.test(variable) ||
   (variable.endsWith('_PORT') && /^(tcp|udp|sctp):\/\//.test(text));
 
-const isCommandVariable = (variable: string): boolean => [...COMMAND_VARIABLES, ...TESTING_VARIABLES].includes(variable);
+const isCommandVariable = (variable: string): boolean =>
+  [...COMMAND_VARIABLES, ...TESTING_VARIABLES].includes(variable);
 
 const unknown = (variable: string, candidates: readonly string[]): ConfigProblem => {
   const guess = nearest(variable, candidates);
   const rule =
-    guess === null ? 'unknown environment variable; unset it, because the prefix QUORATE_ is reserved' : `unknown environment variable; did you mean ${guess}?`;
+    guess === null
+      ? 'unknown environment variable; unset it, because the prefix QUORATE_ is reserved'
+      : `unknown environment variable; did you mean ${guess}?`;
   return describeProblem({ key: '', value: undefined, rule, isSecret: false }, { from: 'environment', variable }, null);
 };
 

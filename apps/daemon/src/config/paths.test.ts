@@ -28,7 +28,13 @@ describe('resolvePaths', () => {
       cluster_ca: { cert_file: '/c', key_file: '/k' },
       listeners: { admin_socket: { path: '/s' } },
     });
-    expect(resolvePaths(config)).toMatchObject({ etcdDataDir: '/e', caCertFile: '/c', caKeyFile: '/k', clusterKeyFile: '/cluster.key', adminSocket: '/s' });
+    expect(resolvePaths(config)).toMatchObject({
+      etcdDataDir: '/e',
+      caCertFile: '/c',
+      caKeyFile: '/k',
+      clusterKeyFile: '/cluster.key',
+      adminSocket: '/s',
+    });
   });
 
   it('makes relative paths absolute', () => {
@@ -41,7 +47,10 @@ describe('redactConfig', () => {
     const config = ConfigSchema.parse({ cluster_join: { cp_url: 'https://h:8443', token: 'secret' } });
     const shown = redactConfig(config);
     expect(JSON.stringify(shown)).not.toContain('"secret"');
-    expect(shown).toMatchObject({ cluster_join: { token: '(hidden)', timeout: '30s' }, membership: { evict_after: '5m' } });
+    expect(shown).toMatchObject({
+      cluster_join: { token: '(hidden)', timeout: '30s' },
+      membership: { evict_after: '5m' },
+    });
     expect(config.cluster_join?.token).toBe('secret');
   });
 

@@ -26,7 +26,10 @@ const SOCKET_PATH_MAX = 107;
  *
  * The admin socket lies in /run/quorate only for root with the default data directory: two replicas on one host must not share it.
  */
-export const resolvePaths = (config: Config, { isRoot = process.getuid?.() === 0 }: { readonly isRoot?: boolean } = {}): ReplicaPaths => {
+export const resolvePaths = (
+  config: Config,
+  { isRoot = process.getuid?.() === 0 }: { readonly isRoot?: boolean } = {},
+): ReplicaPaths => {
   const dataDir = resolve(config.data_dir);
   const isInstalled = isRoot && dataDir === ConfigSchema.parse({}).data_dir;
   const caKeyFile = resolve(config.cluster_ca.key_file ?? join(dataDir, 'ca', 'cluster-ca.key'));
@@ -36,7 +39,9 @@ export const resolvePaths = (config: Config, { isRoot = process.getuid?.() === 0
     caCertFile: resolve(config.cluster_ca.cert_file ?? join(dataDir, 'ca', 'cluster-ca.crt')),
     caKeyFile,
     clusterKeyFile: join(dirname(caKeyFile), 'cluster.key'),
-    adminSocket: resolve(config.listeners.admin_socket.path ?? (isInstalled ? '/run/quorate/admin.sock' : join(dataDir, 'admin.sock'))),
+    adminSocket: resolve(
+      config.listeners.admin_socket.path ?? (isInstalled ? '/run/quorate/admin.sock' : join(dataDir, 'admin.sock')),
+    ),
     scans: join(dataDir, 'scans'),
     backups: join(dataDir, 'backups'),
   };

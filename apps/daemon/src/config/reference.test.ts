@@ -1,10 +1,10 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import { ConfigSchema } from '@quorate/core/config/schema';
+import { readEnvironment } from '@quorate/kit/environment';
 import { describe, expect, it } from 'vitest';
 import { describeConfig, renderConfigReference } from './config-reference';
 import { renderEndingsReference } from './endings-reference';
-import { readEnvironment } from '@quorate/kit/environment';
 import { renderErrorReference } from './error-reference';
 import { getAt } from './tree';
 
@@ -27,7 +27,12 @@ describe('the generated reference', () => {
     const defaults = ConfigSchema.parse({});
     for (const { key, type, fallback, description } of rows) {
       expect(description, key).not.toBe('');
-      if (fallback === '' || fallback === 'required' || type === 'duration' || /^(cluster_join|virtual_ip|access\.oidc|workers\.backup\.s3)\./.test(key))
+      if (
+        fallback === '' ||
+        fallback === 'required' ||
+        type === 'duration' ||
+        /^(cluster_join|virtual_ip|access\.oidc|workers\.backup\.s3)\./.test(key)
+      )
         continue;
       expect(`\`${JSON.stringify(getAt(defaults, key)).replace(/^"(.+)"$/, '$1')}\``).toBe(fallback);
     }
@@ -35,7 +40,11 @@ describe('the generated reference', () => {
 
   it('knows durations, choices, bounds and secrets', () => {
     const byKey = new Map(describeConfig().map((row) => [row.key, row]));
-    expect(byKey.get('membership.evict_after')).toMatchObject({ type: 'duration', fallback: '`5m`', variable: 'QUORATE_MEMBERSHIP__EVICT_AFTER' });
+    expect(byKey.get('membership.evict_after')).toMatchObject({
+      type: 'duration',
+      fallback: '`5m`',
+      variable: 'QUORATE_MEMBERSHIP__EVICT_AFTER',
+    });
     expect(byKey.get('etcd.heartbeat_interval')).toMatchObject({ type: 'duration', fallback: '' });
     expect(byKey.get('etcd.mode')?.type).toBe('one of `single`, `bootstrap`, `join`');
     expect(byKey.get('membership.promote_max_lag')?.type).toBe('integer, 1 to 1000000');

@@ -19,7 +19,9 @@ const load = async (yaml: string, overrides: Partial<LoadConfigOptions> = {}) =>
 
 describe('renamed configuration keys', () => {
   it('load from the file, with a warning that names the line and the new key', async () => {
-    const { config, warnings, sources } = await load('virtual:\n  address: 192.0.2.7\n  load_balanced: true\nworkers:\n  backup:\n    each: true\n');
+    const { config, warnings, sources } = await load(
+      'virtual:\n  address: 192.0.2.7\n  load_balanced: true\nworkers:\n  backup:\n    each: true\n',
+    );
     expect(config.virtual_ip).toEqual({ address: '192.0.2.7', load_balanced: true });
     expect(config.workers.backup.per_replica).toBe(true);
     expect(sources['workers.backup.per_replica']).toMatchObject({ from: 'file', line: 6 });
@@ -45,7 +47,9 @@ describe('renamed configuration keys', () => {
   it('are ignored if the same source sets the new key', async () => {
     const { config, warnings } = await load('membership:\n  admitted_by: operator\n  admission_role: admin\n');
     expect(config.membership.admission_role).toBe('admin');
-    expect(warnings).toEqual(['quorate.yaml:2: membership.admitted_by is deprecated and is ignored because membership.admission_role is also set']);
+    expect(warnings).toEqual([
+      'quorate.yaml:2: membership.admitted_by is deprecated and is ignored because membership.admission_role is also set',
+    ]);
   });
 
   it('accept an empty old section, and reject an unknown key in it', async () => {

@@ -1,6 +1,7 @@
 /** Configuration keys that were renamed in 0.4.0. The old names still load, with a warning. */
-import { variableOf } from './config-keys';
+
 import type { Environment } from '@quorate/kit/environment';
+import { variableOf } from './config-keys';
 import { getAt, without, withValue } from './tree';
 import type { YamlSource } from './yaml-source';
 
@@ -14,7 +15,10 @@ export const RENAMED_KEYS = Object.entries({
   'membership.admitted_by': 'membership.admission_role',
   'workers.backup.each': 'workers.backup.per_replica',
 });
-const RENAMED_VARIABLES = RENAMED_KEYS.map(([oldKey, newKey]): [string, string] => [variableOf(oldKey), variableOf(newKey)]);
+const RENAMED_VARIABLES = RENAMED_KEYS.map(([oldKey, newKey]): [string, string] => [
+  variableOf(oldKey),
+  variableOf(newKey),
+]);
 
 type Sources = {
   readonly yaml: YamlSource;
@@ -29,7 +33,10 @@ type Sources = {
  * @param file - The path of the configuration file, for the warnings.
  * @returns The sources with current names only, and one warning for each old name that was used.
  */
-export const applyRenamedKeys = (sources: Sources, file: string): Sources & { readonly warnings: readonly string[] } => {
+export const applyRenamedKeys = (
+  sources: Sources,
+  file: string,
+): Sources & { readonly warnings: readonly string[] } => {
   const warnings: string[] = [];
   const yaml = renameInFile(sources.yaml, file, warnings);
   const env = renameEntries(sources.env, RENAMED_VARIABLES, warnings);
@@ -38,7 +45,9 @@ export const applyRenamedKeys = (sources: Sources, file: string): Sources & { re
 };
 
 const warningOf = (oldName: string, newName: string, isIgnored: boolean): string =>
-  isIgnored ? `${oldName} is deprecated and is ignored because ${newName} is also set` : `${oldName} is deprecated; rename it to ${newName}`;
+  isIgnored
+    ? `${oldName} is deprecated and is ignored because ${newName} is also set`
+    : `${oldName} is deprecated; rename it to ${newName}`;
 
 const renameInFile = (yaml: YamlSource, file: string, warnings: string[]): YamlSource => {
   const lines = new Map(yaml.lines);

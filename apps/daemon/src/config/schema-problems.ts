@@ -1,7 +1,8 @@
 /** What the schema complains about, in the words of the configuration file: key, value, rule. */
+
+import { nearest } from '@quorate/kit/nearest';
 import type { z } from 'zod';
 import type { ConfigGroup, ConfigKey } from './config-keys';
-import { nearest } from '@quorate/kit/nearest';
 import { getAt, isTree, type Tree } from './tree';
 
 export type SchemaProblem = {
@@ -25,11 +26,27 @@ export const toSchemaProblems = (issues: readonly z.core.$ZodIssue[], values: Tr
       });
     const map = known.keys.find((candidate) => candidate.type === 'map' && path.startsWith(`${candidate.key}.`));
     // Names in a map may hold dots: its entry is what follows the map's own key.
-    if (map) return [{ key: path, value: entryOf(getAt(values, map.key), path.slice(map.key.length + 1)), rule: entryRule(map), prune: map.key }];
+    if (map)
+      return [
+        {
+          key: path,
+          value: entryOf(getAt(values, map.key), path.slice(map.key.length + 1)),
+          rule: entryRule(map),
+          prune: map.key,
+        },
+      ];
     const value = path === '' ? undefined : getAt(values, path);
     const key = known.keys.find((candidate) => candidate.key === path);
-    if (value === undefined) return [{ key: path, value, rule: `is required${key ? `. ${key.description}` : ''}`, prune: parentOf(path) }];
-    return [{ key: path, value, rule: isQuoted(value, key) ? `${ruleOf(issue, key)}; remove the quotes` : ruleOf(issue, key), prune: path }];
+    if (value === undefined)
+      return [{ key: path, value, rule: `is required${key ? `. ${key.description}` : ''}`, prune: parentOf(path) }];
+    return [
+      {
+        key: path,
+        value,
+        rule: isQuoted(value, key) ? `${ruleOf(issue, key)}; remove the quotes` : ruleOf(issue, key),
+        prune: path,
+      },
+    ];
   });
 
 /** Suggests a key of the same group first, then one with the same name elsewhere, then the most similar of all. */
@@ -62,7 +79,8 @@ const ruleOf = (issue: z.core.$ZodIssue, key: ConfigKey | undefined): string => 
 
 /** The right value, written as a text; in the environment and in flags that is the only way. */
 const isQuoted = (value: unknown, key: ConfigKey | undefined): boolean =>
-  typeof value === 'string' && ((key?.type === 'number' && /^\d+$/.test(value)) || (key?.type === 'boolean' && /^(true|false)$/.test(value)));
+  typeof value === 'string' &&
+  ((key?.type === 'number' && /^\d+$/.test(value)) || (key?.type === 'boolean' && /^(true|false)$/.test(value)));
 
 const entryOf = (map: unknown, name: string): unknown => (isTree(map) ? map[name] : undefined);
 

@@ -1,7 +1,8 @@
 /** Nested values under dotted keys: what a configuration is before the schema has seen it. */
 export type Tree = Record<string, unknown>;
 
-export const isTree = (value: unknown): value is Tree => typeof value === 'object' && value !== null && !Array.isArray(value);
+export const isTree = (value: unknown): value is Tree =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /** The value at a dotted key; undefined when it or a group above it is missing. */
 export const getAt = (tree: Tree, key: string): unknown => {

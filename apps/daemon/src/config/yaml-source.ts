@@ -29,16 +29,23 @@ export const readYaml = (text: string, file: string): YamlSource => {
   const document = parseDocument(text, { lineCounter, prettyErrors: false, uniqueKeys: true });
   const complaints = [...document.errors, ...document.warnings];
   if (complaints.length > 0)
-    return empty(complaints.map(({ pos: [offset], message }) => refuse(lineCounter.linePos(offset).line, `invalid YAML: ${explain(message)}`)));
+    return empty(
+      complaints.map(({ pos: [offset], message }) =>
+        refuse(lineCounter.linePos(offset).line, `invalid YAML: ${explain(message)}`),
+      ),
+    );
   if (document.contents === null || (isScalar(document.contents) && document.contents.value === null)) return empty([]);
   const rootLine = lineCounter.linePos(document.contents.range?.[0] ?? 0).line;
-  if (!isMap(document.contents)) return empty([refuse(rootLine, 'must be a YAML mapping, such as "etcd:" with "mode: single" indented below it')]);
+  if (!isMap(document.contents))
+    return empty([refuse(rootLine, 'must be a YAML mapping, such as "etcd:" with "mode: single" indented below it')]);
   let values: unknown;
   try {
     values = document.toJS({ maxAliasCount: MAX_ALIASES });
   } catch (error) {
     if (error instanceof RangeError) return empty([refuse(null, TOO_DEEP)]);
-    return empty([refuse(null, `invalid YAML: the file has more than ${MAX_ALIASES} aliases, or an alias without an anchor`)]);
+    return empty([
+      refuse(null, `invalid YAML: the file has more than ${MAX_ALIASES} aliases, or an alias without an anchor`),
+    ]);
   }
   if (isTooDeep(values)) return empty([refuse(null, TOO_DEEP)]);
   const lines = new Map<string, number>();
@@ -63,9 +70,14 @@ const isFarTooDeep = (text: string): boolean => {
 
 const empty = (problems: readonly ConfigProblem[]): YamlSource => ({ values: {}, lines: new Map(), problems });
 
-const explain = (message: string): string => (message.startsWith('Map keys must be unique') ? 'duplicate key' : message);
+const explain = (message: string): string =>
+  message.startsWith('Map keys must be unique') ? 'duplicate key' : message;
 
-const collectLines = (node: unknown, prefix: string, into: { readonly lines: Map<string, number>; readonly lineCounter: LineCounter }): void => {
+const collectLines = (
+  node: unknown,
+  prefix: string,
+  into: { readonly lines: Map<string, number>; readonly lineCounter: LineCounter },
+): void => {
   if (!isMap(node)) return;
   for (const { key: name, value } of node.items) {
     if (!isNode(name)) continue;

@@ -6,11 +6,6 @@ import { roleAllows } from '@quorate/core/access/role-allows';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import { toAppError } from '@quorate/core/errors/app-error';
 import { ProblemSchema } from '@quorate/core/errors/problem';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { z } from 'zod';
-import { type PublicRow, publicRows, type ReplicaRow, replicaRows } from '../api/access-matrix';
-import { REPLICA_RULES } from '../api/replica-access';
-import { idleReplicaServer } from '../api/testing/idle-replica-server';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { createEtcdClient } from '@quorate/etcd/client';
 import { createReplicaClient } from '@quorate/host/replica-client';
@@ -20,6 +15,11 @@ import { readClusterCa } from '@quorate/pki/ca-files';
 import { createLeaf } from '@quorate/pki/leaf';
 import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 import { serialOf } from '@quorate/pki/revocation-list';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { z } from 'zod';
+import { type PublicRow, publicRows, type ReplicaRow, replicaRows } from '../api/access-matrix';
+import { REPLICA_RULES } from '../api/replica-access';
+import { idleReplicaServer } from '../api/testing/idle-replica-server';
 import { createEndedCertificatesStore } from '../modules/cluster/certificates/ended-certificates-store';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
@@ -38,7 +38,10 @@ beforeAll(async () => {
     certPem: await pki('client.crt'),
     keyPem: await pki('client.key'),
   });
-  const found = await readClusterCa({ certFile: join(replica.dataDir, 'ca/cluster-ca.crt'), keyFile: join(replica.dataDir, 'ca/cluster-ca.key') });
+  const found = await readClusterCa({
+    certFile: join(replica.dataDir, 'ca/cluster-ca.crt'),
+    keyFile: join(replica.dataDir, 'ca/cluster-ca.key'),
+  });
   if (found === null) throw new Error('there is no CA');
   ca = found;
 }, 60_000);
@@ -61,7 +64,8 @@ const CALLERS: readonly Caller[] = [
 const expected = ({ access, scope, operation }: PublicRow, { role, scopes }: Caller): boolean | null => {
   if (role === null) return access === 'open';
   if (access === 'open' || access === 'self') return null;
-  const isAllowed = roleAllows(role, access satisfies AccessRule) && (scopes === null || scope === null || scopes.includes(scope));
+  const isAllowed =
+    roleAllows(role, access satisfies AccessRule) && (scopes === null || scope === null || scopes.includes(scope));
   return isAllowed && operation?.type === 'mutation' && operation.input === null ? null : isAllowed;
 };
 
@@ -77,8 +81,14 @@ const isLetThrough = async ({ route, operation }: PublicRow, token: string | nul
   };
   const stop = new AbortController();
   const body = isInBody ? { body: takesInput ? '{"unheardOf":1}' : '' } : {};
-  const answer = await fetch(`${url}${takesInput && !isInBody ? '?unheardOf=1' : ''}`, { method, headers, signal: stop.signal, ...body });
-  const isRefused = answer.status === 401 || (answer.status === 403 && ProblemSchema.parse(await answer.json()).code === 'FORBIDDEN');
+  const answer = await fetch(`${url}${takesInput && !isInBody ? '?unheardOf=1' : ''}`, {
+    method,
+    headers,
+    signal: stop.signal,
+    ...body,
+  });
+  const isRefused =
+    answer.status === 401 || (answer.status === 403 && ProblemSchema.parse(await answer.json()).code === 'FORBIDDEN');
   stop.abort();
   return !isRefused;
 };
@@ -88,7 +98,11 @@ describe('a running replica lets through whom the reference says, and nobody els
     const { paths } = z
       .object({ paths: z.record(z.string(), z.record(z.string(), z.unknown())) })
       .parse(await (await fetch(`http://${ADDRESS}:8080/openapi.json`)).json());
-    const rows = publicRows(Object.entries(paths).flatMap(([url, methods]) => Object.keys(methods).map((method) => ({ method: method.toUpperCase(), url }))));
+    const rows = publicRows(
+      Object.entries(paths).flatMap(([url, methods]) =>
+        Object.keys(methods).map((method) => ({ method: method.toUpperCase(), url })),
+      ),
+    );
     expect(rows.length).toBeGreaterThan(100);
     for (const caller of CALLERS) {
       const made =
@@ -125,9 +139,17 @@ describe('a running replica lets through whom the reference says, and nobody els
         pair: await leaf('replica', 'n0', 7),
         passes: ({ rule }: ReplicaRow) => REPLICA_RULES[rule]?.anyGeneration ?? rule !== 'joiner',
       },
-      { name: 'learner', pair: await leaf('replica', 'n8'), passes: ({ rule }: ReplicaRow) => rule !== 'voter' && rule !== 'standby' },
+      {
+        name: 'learner',
+        pair: await leaf('replica', 'n8'),
+        passes: ({ rule }: ReplicaRow) => rule !== 'voter' && rule !== 'standby',
+      },
       { name: 'voter', pair: await leaf('replica', 'n0'), passes: ({ rule }: ReplicaRow) => rule !== 'standby' },
-      { name: 'peer', pair: await leaf('peer', 'n0'), passes: ({ rule }: ReplicaRow) => REPLICA_RULES[rule] === null && rule !== 'joiner' },
+      {
+        name: 'peer',
+        pair: await leaf('peer', 'n0'),
+        passes: ({ rule }: ReplicaRow) => REPLICA_RULES[rule] === null && rule !== 'joiner',
+      },
     ];
     const idle = await idleReplicaServer();
     const rows = replicaRows(idle.routes);
@@ -152,7 +174,10 @@ const BODIES: Readonly<Record<string, object>> = {
 
 const replicaLetsThrough = async ({ route }: ReplicaRow, pair: KeyAndCert | null): Promise<boolean> => {
   const [method, path = ''] = route.split(' ');
-  const client = createReplicaClient({ ...pinnedTlsOptions(ca.certPem), ...(pair === null ? {} : { cert: pair.certPem, key: pair.keyPem }) });
+  const client = createReplicaClient({
+    ...pinnedTlsOptions(ca.certPem),
+    ...(pair === null ? {} : { cert: pair.certPem, key: pair.keyPem }),
+  });
   const call = {
     url: `https://${ADDRESS}:8443`,
     method: method === 'GET' ? ('GET' as const) : ('POST' as const),
@@ -172,7 +197,16 @@ const replicaLetsThrough = async ({ route }: ReplicaRow, pair: KeyAndCert | null
 const etcdAnswers = ({ certPem, keyPem }: KeyAndCert): Promise<boolean> =>
   new Promise((resolve) => {
     const request = https.get(
-      { host: ADDRESS, port: 2380, path: '/version', agent: false, ca: ca.certPem, checkServerIdentity: () => undefined, cert: certPem, key: keyPem },
+      {
+        host: ADDRESS,
+        port: 2380,
+        path: '/version',
+        agent: false,
+        ca: ca.certPem,
+        checkServerIdentity: () => undefined,
+        cert: certPem,
+        key: keyPem,
+      },
       (answer) => {
         answer.resume();
         resolve(answer.statusCode === 200);

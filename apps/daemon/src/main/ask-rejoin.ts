@@ -64,16 +64,28 @@ export type FormerPeers = {
 };
 
 /** The other replicas that this host remembers, and a client that shows the certificate it has. Null: there is nobody, or nothing to show. */
-export const openFormerPeers = async ({ config, paths }: Pick<Seeker, 'config' | 'paths'>, first: readonly string[] = []): Promise<FormerPeers | null> => {
+export const openFormerPeers = async (
+  { config, paths }: Pick<Seeker, 'config' | 'paths'>,
+  first: readonly string[] = [],
+): Promise<FormerPeers | null> => {
   const identity = await knownIdentity(paths.dataDir);
   const ca = await readClusterCa({ certFile: paths.caCertFile, keyFile: paths.caKeyFile }).catch(() => null);
   const self = identity?.memberName ?? config.etcd.name;
   const members = await readMemberCache(paths.dataDir);
-  const remembered = members.flatMap(({ name, replicaUrl }) => (name === self || replicaUrl === null ? [] : [replicaUrl]));
+  const remembered = members.flatMap(({ name, replicaUrl }) =>
+    name === self || replicaUrl === null ? [] : [replicaUrl],
+  );
   const urls = [...new Set([...first, ...remembered])];
   if (ca === null || urls.length === 0) return null;
-  const client = openReplicaClient(toInstallPaths(paths).pkiDir, { certPem: (await readTrust(paths.caCertFile, ca)).pem });
-  return { client, urls, clusterId: ca.clusterId, standby: members.some(({ name, role }) => name === self && role === 'standby') };
+  const client = openReplicaClient(toInstallPaths(paths).pkiDir, {
+    certPem: (await readTrust(paths.caCertFile, ca)).pem,
+  });
+  return {
+    client,
+    urls,
+    clusterId: ca.clusterId,
+    standby: members.some(({ name, role }) => name === self && role === 'standby'),
+  };
 };
 
 /** Null: there is none, or it is damaged itself. */
@@ -87,9 +99,13 @@ export const joinWithTicket = async ({ config, paths }: Seeker, ticket: RejoinTi
     if ((await readJoinerState(dataDir)) !== null) return;
     const identity = await knownIdentity(dataDir);
     // One that nobody can read would keep the next start from joining.
-    if (identity === null) await setAside({ dataDir, items: [join(dataDir, 'identity.json')] }, nameSetAside(systemClock.now()));
+    if (identity === null)
+      await setAside({ dataDir, items: [join(dataDir, 'identity.json')] }, nameSetAside(systemClock.now()));
     const { name: formerName } = config.etcd;
-    await takeTicket({ dataDir, name: identity?.memberName ?? formerName, formerName, nowMs: systemClock.now() }, ticket);
+    await takeTicket(
+      { dataDir, name: identity?.memberName ?? formerName, formerName, nowMs: systemClock.now() },
+      ticket,
+    );
   } finally {
     await lock.release();
   }

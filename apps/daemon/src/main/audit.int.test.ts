@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { ListAuditOutputSchema, VerifyAuditOutputSchema } from '@quorate/core/api/audit';
 import { CreateJoinTokenOutputSchema, ListJoinTokensOutputSchema } from '@quorate/core/api/join-tokens';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { requestJson } from '@quorate/kit/http-json';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 let replica: LocalReplica;
@@ -43,7 +43,12 @@ describe('a replica that fails between a change and its record', () => {
     const { tokens } = ListJoinTokensOutputSchema.parse(await replica.call('query', 'joinTokens.list', {}));
     expect(tokens.map(({ id }) => id)).toEqual([token.id]);
     const { entries } = ListAuditOutputSchema.parse(await replica.call('query', 'audit.list', {}));
-    expect(entries).toMatchObject([{ seq: 1, action: 'joinTokens.create', target: token.id, result: 'done', replica: 'n0', from: 'admin-socket' }]);
-    expect(VerifyAuditOutputSchema.parse(await replica.call('mutation', 'audit.verify'))).toMatchObject({ ok: true, entries: 1 });
+    expect(entries).toMatchObject([
+      { seq: 1, action: 'joinTokens.create', target: token.id, result: 'done', replica: 'n0', from: 'admin-socket' },
+    ]);
+    expect(VerifyAuditOutputSchema.parse(await replica.call('mutation', 'audit.verify'))).toMatchObject({
+      ok: true,
+      entries: 1,
+    });
   });
 });

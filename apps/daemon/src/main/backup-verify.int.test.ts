@@ -19,8 +19,10 @@ const ended = async (id: string): Promise<Job> => {
   await expect.poll(async () => (await show(id)).phase, PATIENCE).toMatch(/succeeded|failed|quarantined/);
   return show(id);
 };
-const stateOf = async () => ((await replica.call('query', 'backups.get', { name })) as { snapshot: { state: string } }).snapshot.state;
-const verificationBeside = async () => VerificationSchema.parse(JSON.parse(await readFile(join(dir, verificationNameOf(name)), 'utf8')));
+const stateOf = async () =>
+  ((await replica.call('query', 'backups.get', { name })) as { snapshot: { state: string } }).snapshot.state;
+const verificationBeside = async () =>
+  VerificationSchema.parse(JSON.parse(await readFile(join(dir, verificationNameOf(name)), 'utf8')));
 
 beforeAll(async () => {
   dir = await mkdtemp(join(tmpdir(), 'quorate-backups-'));
@@ -51,14 +53,30 @@ describe('a replica that takes backups', () => {
     bytes[10_000] = (bytes[10_000] ?? 0) ^ 4;
     await writeFile(join(dir, name), bytes);
     const { jobId } = (await replica.call('mutation', 'backups.verify', { name })) as { jobId: string };
-    expect(await ended(jobId)).toMatchObject({ phase: 'succeeded', result: { name, verified: false, failed: 'footer', restoreMs: null } });
+    expect(await ended(jobId)).toMatchObject({
+      phase: 'succeeded',
+      result: { name, verified: false, failed: 'footer', restoreMs: null },
+    });
     expect(isVerified(await verificationBeside())).toBe(false);
     expect(await stateOf()).toBe('failed');
-    const events = async () => ((await replica.call('query', 'events.list', { limit: 50 })) as { events: { type: string; subject: string }[] }).events;
+    const events = async () =>
+      ((await replica.call('query', 'events.list', { limit: 50 })) as { events: { type: string; subject: string }[] })
+        .events;
     await expect
-      .poll(async () => (await events()).filter(({ type }) => type === 'backup.verification-failed').map(({ subject }) => subject), PATIENCE)
+      .poll(
+        async () =>
+          (await events()).filter(({ type }) => type === 'backup.verification-failed').map(({ subject }) => subject),
+        PATIENCE,
+      )
       .toEqual([name]);
-    const conditions = async () => ((await replica.call('query', 'cluster.status')) as { healthChecks: { code: string; subject: string }[] }).healthChecks;
-    await expect.poll(async () => (await conditions()).filter(({ code }) => code === 'BACKUP_CORRUPT').map(({ subject }) => subject), PATIENCE).toEqual(['n0']);
+    const conditions = async () =>
+      ((await replica.call('query', 'cluster.status')) as { healthChecks: { code: string; subject: string }[] })
+        .healthChecks;
+    await expect
+      .poll(
+        async () => (await conditions()).filter(({ code }) => code === 'BACKUP_CORRUPT').map(({ subject }) => subject),
+        PATIENCE,
+      )
+      .toEqual(['n0']);
   });
 });

@@ -20,13 +20,18 @@ let token: string;
 
 /** Bounds of waiting, on machines that are not quiet. */
 const PATIENCE = { timeout: 20_000, interval: 100 };
-const snapshots = async (): Promise<string[]> => (await readdir(dir)).filter((name) => snapshotTimeOf(name) !== null).sort();
+const snapshots = async (): Promise<string[]> =>
+  (await readdir(dir)).filter((name) => snapshotTimeOf(name) !== null).sort();
 const conditions = async () => {
-  const { healthChecks: found } = (await replica.call('query', 'cluster.status')) as { healthChecks: { code: string; subject: string | null }[] };
+  const { healthChecks: found } = (await replica.call('query', 'cluster.status')) as {
+    healthChecks: { code: string; subject: string | null }[];
+  };
   return found.filter(({ code }) => code.startsWith('BACKUP_')).map(({ code, subject }) => `${code} ${subject}`);
 };
 const metric = async (name: string): Promise<string | undefined> => {
-  const text = await (await fetch(`http://127.0.81.8:8080${METRICS_PATH}`, { headers: { authorization: `Bearer ${token}` } })).text();
+  const text = await (
+    await fetch(`http://127.0.81.8:8080${METRICS_PATH}`, { headers: { authorization: `Bearer ${token}` } })
+  ).text();
   return text.split('\n').find((line) => line.startsWith(`${name} `));
 };
 
@@ -43,10 +48,16 @@ describe('a replica with backups enabled', () => {
   it('takes the first by itself, and shows it proven', async () => {
     await prepareSnapshotDir(dir);
     running = await replica.serve({ workers: { backup: { enabled: true, dir, interval: '2s', retention: 5 } } });
-    const found = async () => ((await replica.call('query', 'backups.list', {})) as { snapshots: { state: string; origin: string }[] }).snapshots;
-    await expect.poll(async () => (await found()).map(({ state, origin }) => `${state} ${origin}`), PATIENCE).toContain('verified scheduled');
+    const found = async () =>
+      ((await replica.call('query', 'backups.list', {})) as { snapshots: { state: string; origin: string }[] })
+        .snapshots;
+    await expect
+      .poll(async () => (await found()).map(({ state, origin }) => `${state} ${origin}`), PATIENCE)
+      .toContain('verified scheduled');
     const user = { userName: 'ada', displayName: 'Ada', password: 'quartz-lantern-forty-two' };
-    const made = InitOutputSchema.parse(await replica.call('mutation', 'access.init', { ...user, apiToken: { name: 'ci', role: 'viewer' } }));
+    const made = InitOutputSchema.parse(
+      await replica.call('mutation', 'access.init', { ...user, apiToken: { name: 'ci', role: 'viewer' } }),
+    );
     token = made.apiToken?.plaintext ?? '';
     await expect.poll(() => metric('quorate_backup_last_success_timestamp_seconds'), PATIENCE).toBeDefined();
     expect(await metric('quorate_backup_failures_total')).toBe('quorate_backup_failures_total 0');
@@ -67,15 +78,28 @@ describe('a replica with backups enabled', () => {
     tags: ['extended'],
   }, async () => {
     const status = async () => {
-      const { replicas } = ((await replica.call('query', 'backups.status')) as { status: { replicas: Record<string, unknown>[] } }).status;
+      const { replicas } = (
+        (await replica.call('query', 'backups.status')) as { status: { replicas: Record<string, unknown>[] } }
+      ).status;
       return replicas.map(({ enabled, intervalMs, nextAt }) => ({ enabled, intervalMs, isPlanned: nextAt !== null }));
     };
     const { policy } = BackupPolicyOutputSchema.parse(await replica.call('query', 'backups.policy.get'));
-    expect(policy).toMatchObject({ source: 'files', rules: { enabled: true, interval: '2s', retention: 5 }, replicas: [{ replica: 'n0', dir }] });
-    await replica.call('mutation', 'backups.policy.set', { ...policy.rules, enabled: false, interval: '1h', ifMatch: policy.etag });
+    expect(policy).toMatchObject({
+      source: 'files',
+      rules: { enabled: true, interval: '2s', retention: 5 },
+      replicas: [{ replica: 'n0', dir }],
+    });
+    await replica.call('mutation', 'backups.policy.set', {
+      ...policy.rules,
+      enabled: false,
+      interval: '1h',
+      ifMatch: policy.etag,
+    });
     await expect.poll(status, PATIENCE).toEqual([{ enabled: false, intervalMs: 3_600_000, isPlanned: false }]);
     await replica.call('mutation', 'backups.policy.reset', {});
-    const { entries } = ListAuditOutputSchema.parse(await replica.call('query', 'audit.list', { action: 'backups.policy.reset' }));
+    const { entries } = ListAuditOutputSchema.parse(
+      await replica.call('query', 'audit.list', { action: 'backups.policy.reset' }),
+    );
     expect(JSON.parse(entries[0]?.before ?? '')).toMatchObject({ enabled: false, interval: '1h', retention: 5 });
     await expect.poll(status, PATIENCE).toEqual([{ enabled: true, intervalMs: 2_000, isPlanned: true }]);
   });
@@ -88,10 +112,16 @@ describe('a replica whose files were copied without their modes', { tags: ['exte
     await running.stop();
     await writeFile(secretFile, 'secret');
     for (const path of [keyFile, secretFile]) await chmod(path, 0o644);
-    await replica.serve({ access: { oidc: { issuer: 'https://127.0.81.8:9', client_id: 'quorate', client_secret_path: secretFile } } });
+    await replica.serve({
+      access: { oidc: { issuer: 'https://127.0.81.8:9', client_id: 'quorate', client_secret_path: secretFile } },
+    });
     expect((await stat(keyFile)).mode & 0o777).toBe(0o600);
-    const status = async () => ((await replica.call('query', 'cluster.status')) as { healthChecks: unknown[] }).healthChecks;
-    const condition = { code: 'FILE_PERMISSIONS_UNSAFE', remedy: expect.stringContaining(`"chmod 0640 ${secretFile}"`) };
+    const status = async () =>
+      ((await replica.call('query', 'cluster.status')) as { healthChecks: unknown[] }).healthChecks;
+    const condition = {
+      code: 'FILE_PERMISSIONS_UNSAFE',
+      remedy: expect.stringContaining(`"chmod 0640 ${secretFile}"`),
+    };
     await expect.poll(status, PATIENCE).toContainEqual(expect.objectContaining(condition));
   });
 });
@@ -100,7 +130,9 @@ describe('a replica with a separate backup disk', { tags: ['extended'] }, () => 
   const run = (...command: string[]): boolean => spawnSync(command[0] ?? '', command.slice(1)).status === 0;
   type Status = { healthChecks: { code: string; remedy: string }[] };
 
-  it('writes nothing below the mount point while the disk is unmounted, and names a command when the disk is too small', async ({ skip }) => {
+  it('writes nothing below the mount point while the disk is unmounted, and names a command when the disk is too small', async ({
+    skip,
+  }) => {
     const base = await mkdtemp(join(tmpdir(), 'quorate-backup-disk-'));
     const disk = join(base, 'disk');
     const mountPoint = join(base, 'mnt');
@@ -113,13 +145,19 @@ describe('a replica with a separate backup disk', { tags: ['extended'] }, () => 
     for (const path of [disk, mountPoint]) await mkdir(path);
     // The first mount keeps the contents of the tmpfs while the second one comes and goes.
     const mount = () => run('mount', '--bind', disk, mountPoint);
-    if (!run('mount', '-t', 'tmpfs', '-o', 'size=80m', 'tmpfs', disk) || !mount()) skip('mounting a file system requires root');
+    if (!run('mount', '-t', 'tmpfs', '-o', 'size=80m', 'tmpfs', disk) || !mount())
+      skip('mounting a file system requires root');
     const config = { workers: { backup: { enabled: true, dir: mountPoint, interval: '1h', retention: 9 } } };
-    const remedy = async () => ((await host.call('query', 'cluster.status')) as Status).healthChecks.find(({ code }) => code === 'BACKUP_FAILING')?.remedy;
+    const remedy = async () =>
+      ((await host.call('query', 'cluster.status')) as Status).healthChecks.find(
+        ({ code }) => code === 'BACKUP_FAILING',
+      )?.remedy;
     const backUp = async () => {
       const { jobId: id } = SnapshotJobOutputSchema.parse(await host.call('mutation', 'backups.create', {}));
       const show = async () => JobSchema.parse(await host.call('query', 'jobs.show', { id }));
-      await expect.poll(() => show().then(({ error, phase }) => error !== null || phase === 'succeeded'), PATIENCE).toBe(true);
+      await expect
+        .poll(() => show().then(({ error, phase }) => error !== null || phase === 'succeeded'), PATIENCE)
+        .toBe(true);
       const { error } = await show();
       if (error !== null) await host.call('mutation', 'jobs.cancel', { id });
       return error?.code ?? 'ok';
@@ -134,7 +172,9 @@ describe('a replica with a separate backup disk', { tags: ['extended'] }, () => 
     await host.serve(config);
     await expect.poll(remedy, PATIENCE).toContain(`mount ${mountPoint}`);
     expect(await backUp()).toBe('BACKUP_DIR_UNUSABLE');
-    await expect(host.call('mutation', 'backups.upload', { name: 'quorate-20200101T000000Z.db' })).rejects.toThrow('is not mounted');
+    await expect(host.call('mutation', 'backups.upload', { name: 'quorate-20200101T000000Z.db' })).rejects.toThrow(
+      'is not mounted',
+    );
     expect(await readdir(mountPoint)).toEqual([]);
 
     expect(mount()).toBe(true);

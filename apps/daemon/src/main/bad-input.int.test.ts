@@ -17,7 +17,13 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => replica?.remove());
 
-type Call = { readonly method?: string; readonly token?: string; readonly headers?: Record<string, string>; readonly body?: unknown; readonly text?: string };
+type Call = {
+  readonly method?: string;
+  readonly token?: string;
+  readonly headers?: Record<string, string>;
+  readonly body?: unknown;
+  readonly text?: string;
+};
 const call = (path: string, { method = 'POST', token, headers = {}, body, text }: Call = {}) =>
   fetch(url + path, {
     method,
@@ -39,19 +45,33 @@ const signIn = async (userName = 'ada', password = PASSWORD): Promise<{ session:
   expect(response.status).toBe(201);
   return { session: SessionAnswerSchema.parse(await response.json()), cookie: cookieOf(response) };
 };
-const users = async (token: string) => ListUsersOutputSchema.parse(await (await call('/v1/users', { method: 'GET', token })).json()).users;
+const users = async (token: string) =>
+  ListUsersOutputSchema.parse(await (await call('/v1/users', { method: 'GET', token })).json()).users;
 
 describe('set-up', () => {
   it('is what everything else waits for, and takes the one secret alone', async () => {
     expect(await refusal(await call('/v1/cluster', { method: 'GET' }))).toEqual([409, 'SETUP_NEEDED']);
     const wish = { userName: 'ada', displayName: 'Ada <b>Lovelace</b>', password: PASSWORD };
-    expect(await refusal(await call('/v1/session/setup', { body: { ...wish, secret: 'qrt_setup_guess' } }))).toEqual([401, 'SETUP_SECRET_INVALID']);
+    expect(await refusal(await call('/v1/session/setup', { body: { ...wish, secret: 'qrt_setup_guess' } }))).toEqual([
+      401,
+      'SETUP_SECRET_INVALID',
+    ]);
     const secret = (await readFile(join(replica.dataDir, 'setup-secret'), 'utf8')).trim();
-    expect(await refusal(await call('/v1/session/setup', { body: { ...wish, password: 'short', secret } }))).toEqual([400, 'PASSWORD_REFUSED']);
+    expect(await refusal(await call('/v1/session/setup', { body: { ...wish, password: 'short', secret } }))).toEqual([
+      400,
+      'PASSWORD_REFUSED',
+    ]);
     const done = await call('/v1/session/setup', { body: { ...wish, secret } });
     expect(done.status).toBe(201);
-    expect(SessionAnswerSchema.parse(await done.json()).user).toMatchObject({ userName: 'ada', displayName: 'Ada <b>Lovelace</b>', role: 'admin' });
-    expect(await refusal(await call('/v1/session/setup', { body: { ...wish, userName: 'eve', secret } }))).toEqual([409, 'SETUP_DONE']);
+    expect(SessionAnswerSchema.parse(await done.json()).user).toMatchObject({
+      userName: 'ada',
+      displayName: 'Ada <b>Lovelace</b>',
+      role: 'admin',
+    });
+    expect(await refusal(await call('/v1/session/setup', { body: { ...wish, userName: 'eve', secret } }))).toEqual([
+      409,
+      'SETUP_DONE',
+    ]);
     expect(await refusal(await call('/v1/cluster', { method: 'GET' }))).toEqual([401, 'UNAUTHENTICATED']);
   });
 });
@@ -61,31 +81,67 @@ describe('cookies and access tokens', () => {
     const { session, cookie } = await signIn();
     const refreshed = await call('/v1/session/refresh', { headers: { cookie, origin: url } });
     expect([refreshed.status, cookieOf(refreshed)]).toEqual([200, cookie]);
-    const stream = await fetch(`${url}/v1/events/watch`, { headers: { authorization: `Bearer ${session.accessToken}` } });
+    const stream = await fetch(`${url}/v1/events/watch`, {
+      headers: { authorization: `Bearer ${session.accessToken}` },
+    });
     expect((await call('/v1/session/end', { headers: { cookie }, body: {} })).status).toBe(200);
     expect(await refusal(await call('/v1/session/refresh', { headers: { cookie } }))).toEqual([401, 'UNAUTHENTICATED']);
-    expect(await refusal(await call('/v1/cluster', { method: 'GET', token: session.accessToken }))).toEqual([401, 'SESSION_EXPIRED']);
-    expect(await refusal(await call('/v1/session/transfer', { body: { code: session.transferCode } }))).toEqual([401, 'SESSION_EXPIRED']);
+    expect(await refusal(await call('/v1/cluster', { method: 'GET', token: session.accessToken }))).toEqual([
+      401,
+      'SESSION_EXPIRED',
+    ]);
+    expect(await refusal(await call('/v1/session/transfer', { body: { code: session.transferCode } }))).toEqual([
+      401,
+      'SESSION_EXPIRED',
+    ]);
     expect(await stream.text()).toContain('SESSION_EXPIRED');
   });
 
   it('do not stand in for each other', async () => {
     const { session, cookie } = await signIn();
     const secret = cookie.slice(cookie.indexOf('=') + 1);
-    expect(await refusal(await call('/v1/cluster', { method: 'GET', token: secret }))).toEqual([401, 'UNAUTHENTICATED']);
-    expect(await refusal(await call('/v1/cluster', { method: 'GET', token: session.transferCode }))).toEqual([401, 'UNAUTHENTICATED']);
-    expect(await refusal(await call('/v1/session/refresh', { headers: { cookie: `quorate-session=${session.accessToken}` } }))).toEqual([
+    expect(await refusal(await call('/v1/cluster', { method: 'GET', token: secret }))).toEqual([
       401,
       'UNAUTHENTICATED',
     ]);
-    expect(await refusal(await call('/v1/users', { headers: { cookie }, body: { userName: 'eve', role: 'admin' } }))).toEqual([401, 'UNAUTHENTICATED']);
+    expect(await refusal(await call('/v1/cluster', { method: 'GET', token: session.transferCode }))).toEqual([
+      401,
+      'UNAUTHENTICATED',
+    ]);
+    expect(
+      await refusal(
+        await call('/v1/session/refresh', { headers: { cookie: `quorate-session=${session.accessToken}` } }),
+      ),
+    ).toEqual([401, 'UNAUTHENTICATED']);
+    expect(
+      await refusal(await call('/v1/users', { headers: { cookie }, body: { userName: 'eve', role: 'admin' } })),
+    ).toEqual([401, 'UNAUTHENTICATED']);
   });
 
   it('may be anything at all without harm', async () => {
-    for (const cookie of ['quorate-session', 'quorate-session=;;;=', 'quorate-session=%ff%00', `quorate-session=${'x'.repeat(4_000)}`, '=', '\u00e9=1'])
-      expect(await refusal(await call('/v1/session/refresh', { headers: { cookie } }))).toEqual([401, 'UNAUTHENTICATED']);
-    for (const authorization of ['Bearer', 'Basic YTpi', 'Bearer a b', `Bearer ${'x'.repeat(4_000)}`, 'bearer qrt_api_aaaaaaaaaa_'])
-      expect(await refusal(await call('/v1/cluster', { method: 'GET', headers: { authorization } }))).toEqual([401, 'UNAUTHENTICATED']);
+    for (const cookie of [
+      'quorate-session',
+      'quorate-session=;;;=',
+      'quorate-session=%ff%00',
+      `quorate-session=${'x'.repeat(4_000)}`,
+      '=',
+      '\u00e9=1',
+    ])
+      expect(await refusal(await call('/v1/session/refresh', { headers: { cookie } }))).toEqual([
+        401,
+        'UNAUTHENTICATED',
+      ]);
+    for (const authorization of [
+      'Bearer',
+      'Basic YTpi',
+      'Bearer a b',
+      `Bearer ${'x'.repeat(4_000)}`,
+      'bearer qrt_api_aaaaaaaaaa_',
+    ])
+      expect(await refusal(await call('/v1/cluster', { method: 'GET', headers: { authorization } }))).toEqual([
+        401,
+        'UNAUTHENTICATED',
+      ]);
   });
 });
 
@@ -99,12 +155,18 @@ describe('forms of other sites', () => {
       'multipart/form-data; boundary=x',
       'application/json; charset=utf-16',
     ])
-      for (const path of ['/v1/users', '/trpc/access.users.create', '/trpc/access.users.create?batch=1', '/v1/session/end']) {
+      for (const path of [
+        '/v1/users',
+        '/trpc/access.users.create',
+        '/trpc/access.users.create?batch=1',
+        '/v1/session/end',
+      ]) {
         const headers = { origin: 'https://evil.example', cookie, 'content-type': type };
-        expect(await refusal(await call(path, { token: session.accessToken, headers, text: '{"userName":"eve","role":"admin"}' }))).toEqual([
-          403,
-          'CROSS_SITE',
-        ]);
+        expect(
+          await refusal(
+            await call(path, { token: session.accessToken, headers, text: '{"userName":"eve","role":"admin"}' }),
+          ),
+        ).toEqual([403, 'CROSS_SITE']);
       }
     expect((await users(session.accessToken)).map(({ userName }) => userName)).toEqual(['ada']);
   });
@@ -122,7 +184,18 @@ describe('names', () => {
     '../../etc/passwd',
     '%00%0a',
   ];
-  const REFUSED = ['', '   ', 'a\nb', 'a\u0000b', 'a\u202Eb', 'a\u200Bb', 'a\uFEFFb', 'a\u2028b', '\uD800', 'x'.repeat(81)];
+  const REFUSED = [
+    '',
+    '   ',
+    'a\nb',
+    'a\u0000b',
+    'a\u202Eb',
+    'a\u200Bb',
+    'a\uFEFFb',
+    'a\u2028b',
+    '\uD800',
+    'x'.repeat(81),
+  ];
 
   it('of people, tokens and invitations come back exactly as they were given, as data and never as a page', async () => {
     const { accessToken: token } = (await signIn()).session;
@@ -133,11 +206,11 @@ describe('names', () => {
         await call('/v1/nodes/join-tokens', { token, body: { kind: 'cluster', name } }),
       ];
       for (const answer of answers) {
-        expect([answer.status, answer.headers.get('content-type'), answer.headers.get('x-content-type-options')]).toEqual([
-          201,
-          'application/json; charset=utf-8',
-          'nosniff',
-        ]);
+        expect([
+          answer.status,
+          answer.headers.get('content-type'),
+          answer.headers.get('x-content-type-options'),
+        ]).toEqual([201, 'application/json; charset=utf-8', 'nosniff']);
         expect(JSON.stringify(await answer.json())).toContain(JSON.stringify(name).slice(1, -1));
       }
     }
@@ -159,7 +232,10 @@ describe('names', () => {
         if (name.trim().length > 2) expect(text).not.toContain(JSON.stringify(name).slice(1, -1));
       }
     for (const userName of ['Ada', 'ада', 'a b', '-a', 'a/../b', '<b>', '__proto__', 'x'.repeat(65)])
-      expect(await refusal(await call('/v1/users', { token, body: { userName, role: 'viewer' } }))).toEqual([400, 'INVALID_INPUT']);
+      expect(await refusal(await call('/v1/users', { token, body: { userName, role: 'viewer' } }))).toEqual([
+        400,
+        'INVALID_INPUT',
+      ]);
     expect((await users(token)).length).toBe(before);
   });
 });
@@ -170,11 +246,23 @@ describe('bodies', () => {
     ['cut off', { text: '{"userName":"eve",' }, [400, 'INVALID_INPUT']],
     ['no object', { text: '[]' }, [400, 'INVALID_INPUT']],
     ['nested beyond reason', { text: `${'['.repeat(30_000)}${']'.repeat(30_000)}` }, [400, 'INPUT_TOO_DEEP']],
-    ['that reach for the prototype', { text: '{"userName":"eve","role":"viewer","__proto__":{"role":"admin"}}' }, [400, 'INVALID_INPUT']],
-    ['with keys nobody asked for', { body: { userName: 'eve', role: 'viewer', isAdmin: true } }, [400, 'INVALID_INPUT']],
+    [
+      'that reach for the prototype',
+      { text: '{"userName":"eve","role":"viewer","__proto__":{"role":"admin"}}' },
+      [400, 'INVALID_INPUT'],
+    ],
+    [
+      'with keys nobody asked for',
+      { body: { userName: 'eve', role: 'viewer', isAdmin: true } },
+      [400, 'INVALID_INPUT'],
+    ],
     ['with another type', { body: { userName: ['eve'], role: 'viewer' } }, [400, 'INVALID_INPUT']],
     ['that are no UTF-8', { text: '{"userName":"\\ud800","role":"viewer"}' }, [400, 'INVALID_INPUT']],
-    ['declared as a form', { text: 'userName=eve', headers: { 'content-type': 'application/x-www-form-urlencoded' } }, [415, 'UNSUPPORTED_MEDIA_TYPE']],
+    [
+      'declared as a form',
+      { text: 'userName=eve', headers: { 'content-type': 'application/x-www-form-urlencoded' } },
+      [415, 'UNSUPPORTED_MEDIA_TYPE'],
+    ],
   ] as const)('that are %s are refused, over REST and tRPC alike', async (_name, given, expected) => {
     const { accessToken: token } = (await signIn()).session;
     expect(await refusal(await call('/v1/users', { token, ...given }))).toEqual(expected);
@@ -192,17 +280,29 @@ describe('bodies', () => {
 describe('stale forms', () => {
   it('do not overwrite what somebody else saved meanwhile', async () => {
     const { accessToken: token } = (await signIn()).session;
-    const made = UserSchema.parse(((await (await call('/v1/users', { token, body: { userName: 'linus', role: 'viewer' } })).json()) as { user: unknown }).user);
+    const made = UserSchema.parse(
+      (
+        (await (await call('/v1/users', { token, body: { userName: 'linus', role: 'viewer' } })).json()) as {
+          user: unknown;
+        }
+      ).user,
+    );
     const path = `/v1/users/${made.id}`;
     const shown = await call(path, { method: 'GET', token });
     const etag = shown.headers.get('etag') ?? '';
-    const save = (role: string, ifMatch: string) => call(path, { method: 'PATCH', token, headers: { 'if-match': ifMatch }, body: { role } });
+    const save = (role: string, ifMatch: string) =>
+      call(path, { method: 'PATCH', token, headers: { 'if-match': ifMatch }, body: { role } });
     expect((await save('operator', etag)).status).toBe(200);
     expect(await refusal(await save('admin', etag))).toEqual([412, 'STALE_EDIT']);
-    expect(await refusal(await call(path, { method: 'DELETE', token, headers: { 'if-match': etag } }))).toEqual([412, 'STALE_EDIT']);
+    expect(await refusal(await call(path, { method: 'DELETE', token, headers: { 'if-match': etag } }))).toEqual([
+      412,
+      'STALE_EDIT',
+    ]);
     const now = await call(path, { method: 'GET', token });
     expect(UserSchema.parse(((await now.json()) as { user: unknown }).user).role).toBe('operator');
-    expect((await call(path, { method: 'DELETE', token, headers: { 'if-match': now.headers.get('etag') ?? '' } })).status).toBe(200);
+    expect(
+      (await call(path, { method: 'DELETE', token, headers: { 'if-match': now.headers.get('etag') ?? '' } })).status,
+    ).toBe(200);
     expect(await refusal(await call(path, { method: 'GET', token }))).toEqual([404, 'NOT_FOUND']);
   });
 });
@@ -211,14 +311,28 @@ describe('API tokens', () => {
   it('give nobody more than they hold, and nothing once they are revoked', async () => {
     const { accessToken: token } = (await signIn()).session;
     const mint = async (by: string, body: object) =>
-      (await (await call('/v1/api-tokens', { token: by, body })).json()) as { plaintext: string; token: { id: string } };
+      (await (await call('/v1/api-tokens', { token: by, body })).json()) as {
+        plaintext: string;
+        token: { id: string };
+      };
     const viewer = await mint(token, { name: 'reader', role: 'viewer', scopes: ['cluster', 'access'] });
-    expect(await refusal(await call('/v1/api-tokens', { token: viewer.plaintext, body: { name: 'more', role: 'admin' } }))).toEqual([403, 'FORBIDDEN']);
-    expect(await refusal(await call('/v1/events', { method: 'GET', token: viewer.plaintext }))).toEqual([403, 'FORBIDDEN']);
-    expect(await refusal(await call('/v1/users', { method: 'GET', token: viewer.plaintext }))).toEqual([403, 'FORBIDDEN']);
+    expect(
+      await refusal(await call('/v1/api-tokens', { token: viewer.plaintext, body: { name: 'more', role: 'admin' } })),
+    ).toEqual([403, 'FORBIDDEN']);
+    expect(await refusal(await call('/v1/events', { method: 'GET', token: viewer.plaintext }))).toEqual([
+      403,
+      'FORBIDDEN',
+    ]);
+    expect(await refusal(await call('/v1/users', { method: 'GET', token: viewer.plaintext }))).toEqual([
+      403,
+      'FORBIDDEN',
+    ]);
     expect((await call('/v1/cluster', { method: 'GET', token: viewer.plaintext })).status).toBe(200);
     expect((await call(`/v1/api-tokens/${viewer.token.id}`, { method: 'DELETE', token })).status).toBe(200);
-    expect(await refusal(await call('/v1/cluster', { method: 'GET', token: viewer.plaintext }))).toEqual([401, 'UNAUTHENTICATED']);
+    expect(await refusal(await call('/v1/cluster', { method: 'GET', token: viewer.plaintext }))).toEqual([
+      401,
+      'UNAUTHENTICATED',
+    ]);
   });
 });
 

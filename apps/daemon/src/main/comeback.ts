@@ -5,9 +5,9 @@
 import { type EndingName, endingOf, endings } from '@quorate/core/endings/endings';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import type { RejoinReason } from '@quorate/core/join/rejoin';
-import { createAdminSocket } from '../api/admin-socket';
 import { createBackoff } from '@quorate/kit/backoff';
 import { systemClock } from '@quorate/kit/clock';
+import { createAdminSocket } from '../api/admin-socket';
 import { readJoinerState } from '../modules/cluster/join/joiner-state';
 import { joinWithTicket, knownIdentity, openRejoinAsker, type Seeker } from './ask-rejoin';
 import { dataMark } from './data-mark';
@@ -46,8 +46,14 @@ export const createComeback = (): ((failed: Failed) => Promise<Comeback>) => {
   return async (failed) => {
     const { config, paths, logger, failure, stop } = failed;
     const hasServed = (await knownIdentity(paths.dataDir))?.hasServed ?? false;
-    const ending = endingOf({ code: failure.code, reason: failure.data.reason, hasServed, isFirstRun: failed.isFirstRun });
-    if (endings[ending].ends === 'process' || (ending === 'removed' && config.membership.rejoin === 'never')) return 'end';
+    const ending = endingOf({
+      code: failure.code,
+      reason: failure.data.reason,
+      hasServed,
+      isFirstRun: failed.isFirstRun,
+    });
+    if (endings[ending].ends === 'process' || (ending === 'removed' && config.membership.rejoin === 'never'))
+      return 'end';
     if (last?.ending !== ending) {
       last = { ending, sinceMs: systemClock.monotonic() };
       pauses.reset();
@@ -66,14 +72,24 @@ export const createComeback = (): ((failed: Failed) => Promise<Comeback>) => {
     failed.onWait?.();
     const room = await openWaitingRoom(failed, failure);
     try {
-      return await untilAgain(failed, { ending, pauseMs, sinceMs: last.sinceMs, signal: AbortSignal.any([stop, room.woken]) });
+      return await untilAgain(failed, {
+        ending,
+        pauseMs,
+        sinceMs: last.sinceMs,
+        signal: AbortSignal.any([stop, room.woken]),
+      });
     } finally {
       await room.close();
     }
   };
 };
 
-type Waiting = { readonly ending: EndingName; readonly pauseMs: number; readonly sinceMs: number; readonly signal: AbortSignal };
+type Waiting = {
+  readonly ending: EndingName;
+  readonly pauseMs: number;
+  readonly sinceMs: number;
+  readonly signal: AbortSignal;
+};
 
 const untilAgain = async (failed: Failed, { ending, pauseMs, sinceMs, signal }: Waiting): Promise<Comeback> => {
   const { paths, logger, stop } = failed;
@@ -131,7 +147,10 @@ type WaitingRoom = {
 };
 
 /** Never throws: what cannot be listened on now may be why this replica waits. */
-const openWaitingRoom = async ({ config, paths, logger }: Pick<RunOptions, 'config' | 'paths' | 'logger'>, failure: AppError): Promise<WaitingRoom> => {
+const openWaitingRoom = async (
+  { config, paths, logger }: Pick<RunOptions, 'config' | 'paths' | 'logger'>,
+  failure: AppError,
+): Promise<WaitingRoom> => {
   const { code, message, hint } = failure;
   const woken = new AbortController();
   const state = () => ({
@@ -142,9 +161,19 @@ const openWaitingRoom = async ({ config, paths, logger }: Pick<RunOptions, 'conf
     log: [],
     error: { code, message, hint },
   });
-  const obstacle = new AppError('STARTING', { message: `this replica failed to start and is retrying automatically: ${message}`, hint });
+  const obstacle = new AppError('STARTING', {
+    message: `this replica failed to start and is retrying automatically: ${message}`,
+    hint,
+  });
   const local = { state, restart: () => woken.abort() };
-  const socket = await createAdminSocket({ services: () => null, local, obstacle, logger: logger.child({ component: 'admin-socket' }) });
-  await socket.listen(paths.adminSocket).catch((error: unknown) => logger.debug({ err: error }, 'failed to open the admin socket while waiting to retry'));
+  const socket = await createAdminSocket({
+    services: () => null,
+    local,
+    obstacle,
+    logger: logger.child({ component: 'admin-socket' }),
+  });
+  await socket
+    .listen(paths.adminSocket)
+    .catch((error: unknown) => logger.debug({ err: error }, 'failed to open the admin socket while waiting to retry'));
   return { woken: woken.signal, close: () => socket.close() };
 };

@@ -1,10 +1,10 @@
 /** By which the data of etcd are known again: whether they have changed since somebody looked, or since etcd closed them. */
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { z } from 'zod';
-import type { ReplicaPaths } from '../config/paths';
 import type { EtcdExit } from '@quorate/etcd/api';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { z } from 'zod';
+import type { ReplicaPaths } from '../config/paths';
 
 const ClosedSchema = z.object({ v: z.literal(1), mark: z.string(), atMs: z.number() });
 type Paths = Pick<ReplicaPaths, 'dataDir' | 'etcdDataDir'>;
@@ -18,7 +18,9 @@ const closedFile = ({ dataDir }: Paths): string => join(dataDir, 'etcd-closed.js
 export const dataMark = async (etcdDir: string): Promise<string> => {
   const marks = ['wal', 'snap'].map(async (folder) => {
     const directory = join(etcdDir, 'member', folder);
-    const files = (await readdir(directory).catch(() => [])).filter((file) => /\.(wal|snap|db)$|^db$/.test(file)).sort();
+    const files = (await readdir(directory).catch(() => []))
+      .filter((file) => /\.(wal|snap|db)$|^db$/.test(file))
+      .sort();
     return Promise.all(
       files.map((file) =>
         stat(join(directory, file)).then(
@@ -35,7 +37,9 @@ export const dataMark = async (etcdDir: string): Promise<string> => {
 export const noteClosed = async (paths: Paths, exit: EtcdExit | undefined): Promise<void> => {
   // It ends itself by the signal that it was asked with.
   if (exit?.signal !== 'SIGTERM') return;
-  const closed = { v: 1, mark: await dataMark(paths.etcdDataDir), atMs: Date.now() } satisfies z.output<typeof ClosedSchema>;
+  const closed = { v: 1, mark: await dataMark(paths.etcdDataDir), atMs: Date.now() } satisfies z.output<
+    typeof ClosedSchema
+  >;
   await writeFileAtomic(closedFile(paths), `${JSON.stringify(closed)}\n`).catch(() => undefined);
 };
 

@@ -32,7 +32,10 @@ describe.runIf(hasDisk)('data on a disk of their own', () => {
     await refuseAwayVolume(options());
     await rememberVolume(options());
     await unmount();
-    await expect(refuseAwayVolume(options())).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT', hint: expect.stringContaining('quorate.yaml.volume.json') });
+    await expect(refuseAwayVolume(options())).rejects.toMatchObject({
+      code: 'DATA_DIR_CORRUPT',
+      hint: expect.stringContaining('quorate.yaml.volume.json'),
+    });
     await rm(dataDir(), { recursive: true });
     await symlink(disk, dataDir());
     await refuseAwayVolume(options());

@@ -5,9 +5,9 @@
 import { join } from 'node:path';
 import { DATA_AWAY } from '@quorate/core/endings/endings';
 import { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
-import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { isOnOwnDisk } from '@quorate/host/disk';
+import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { z } from 'zod';
 
 const VolumeSchema = z.object({ v: z.literal(1), dataDir: z.string() });
 
@@ -20,7 +20,8 @@ export const refuseAwayVolume = async ({ configFile, paths: { dataDir } }: Place
   if (configFile === null) return;
   const text = await readFileIfExists(noteOf(configFile)).catch(() => null);
   if (text === null || VolumeSchema.safeParse(parse(text)).data?.dataDir !== dataDir) return;
-  if ((await isOnOwn(dataDir)) || (await readFileIfExists(join(dataDir, 'identity.json')).catch(() => '')) !== null) return;
+  if ((await isOnOwn(dataDir)) || (await readFileIfExists(join(dataDir, 'identity.json')).catch(() => '')) !== null)
+    return;
   throw new AppError('DATA_DIR_CORRUPT', {
     message: `${dataDir} is empty and is on the system disk, but this replica stored its data on a separate volume that is not mounted`,
     hint: `Mount the volume. The replica will then start automatically. To start over without that data, delete ${noteOf(configFile)}.`,
@@ -35,7 +36,10 @@ export const rememberVolume = async ({ configFile, paths: { dataDir } }: Place):
   const isKnown = (await readFileIfExists(file).catch(() => null)) !== null;
   const isOwn = await isOnOwn(dataDir);
   if (isOwn === isKnown) return;
-  if (isOwn) await writeFileAtomic(file, `${JSON.stringify({ v: 1, dataDir } satisfies z.output<typeof VolumeSchema>)}\n`).catch(() => undefined);
+  if (isOwn)
+    await writeFileAtomic(file, `${JSON.stringify({ v: 1, dataDir } satisfies z.output<typeof VolumeSchema>)}\n`).catch(
+      () => undefined,
+    );
   else await removeFile(file).catch(() => undefined);
 };
 

@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { ListAuditOutputSchema } from '@quorate/core/api/audit';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { DatabaseUsageSchema, type DefragmentStatus, DefragmentStatusSchema } from '@quorate/core/api/database';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { createEtcdClient } from '@quorate/etcd/client';
 import { bytes } from '@quorate/etcd/testing/bytes';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createLocalReplica, type LocalReplica, type Run } from './testing/local-replica';
 
 const QUOTA = 16_777_216;
@@ -36,10 +36,12 @@ const BY_HAND = { auto_defragment: false };
 /** Writes until etcd refuses. One key over and over: nearly all of it is history. */
 const fillUp = async (key: () => string): Promise<void> => {
   for (;;) {
-    const refused = await etcd.txn({ compares: [], then: [{ kind: 'put', key: key(), value: bytes('x'.repeat(900_000)) }] }).then(
-      () => null,
-      (error: unknown) => error,
-    );
+    const refused = await etcd
+      .txn({ compares: [], then: [{ kind: 'put', key: key(), value: bytes('x'.repeat(900_000)) }] })
+      .then(
+        () => null,
+        (error: unknown) => error,
+      );
     if (refused === null) continue;
     expect(refused).toMatchObject({ code: 'NO_SPACE' });
     return;
@@ -59,9 +61,15 @@ describe('a full database', () => {
   it('refuses writes by name, and goes on reading, telling and showing what fills it', async () => {
     await fillUp(() => 'filler/one');
     await expect(write('late')).rejects.toThrow('NO_SPACE');
-    await expect.poll(async () => (await status()).healthChecks.map(({ code }) => code), { timeout: 10_000 }).toContain('ALARM_NOSPACE');
-    expect((await status()).healthChecks.find(({ code }) => code === 'ALARM_NOSPACE')?.remedy).toContain('quorate cluster defrag');
-    await expect(replica.call('query', 'events.list', { limit: 5 })).resolves.toMatchObject({ events: expect.any(Array) });
+    await expect
+      .poll(async () => (await status()).healthChecks.map(({ code }) => code), { timeout: 10_000 })
+      .toContain('ALARM_NOSPACE');
+    expect((await status()).healthChecks.find(({ code }) => code === 'ALARM_NOSPACE')?.remedy).toContain(
+      'quorate cluster defrag',
+    );
+    await expect(replica.call('query', 'events.list', { limit: 5 })).resolves.toMatchObject({
+      events: expect.any(Array),
+    });
     const usage = DatabaseUsageSchema.parse(await replica.call('query', 'database.usage'));
     expect(usage).toMatchObject({ isFull: true, isComplete: true, quotaBytes: QUOTA });
     expect(usage.families[0]).toEqual({ name: '/filler/', keys: 1, bytes: 900_010 });
@@ -85,11 +93,14 @@ describe('a full database', () => {
     expect(defragmented?.bytesBefore).toBeGreaterThan(QUOTA / 2);
     expect(defragmented?.bytesAfter).toBeLessThan(QUOTA / 4);
     await expect(write('in time')).resolves.toBeDefined();
-    await expect.poll(async () => (await status()).healthChecks.map(({ code }) => code), { timeout: 10_000 }).not.toContain('ALARM_NOSPACE');
+    await expect
+      .poll(async () => (await status()).healthChecks.map(({ code }) => code), { timeout: 10_000 })
+      .not.toContain('ALARM_NOSPACE');
   });
 
   it('leaves an entry of the audit log and an event behind', async () => {
-    const audit = async () => ListAuditOutputSchema.parse(await replica.call('query', 'audit.list', { limit: 20 })).entries;
+    const audit = async () =>
+      ListAuditOutputSchema.parse(await replica.call('query', 'audit.list', { limit: 20 })).entries;
     await expect
       .poll(async () => (await audit()).map(({ action, result }) => `${action} ${result}`), { timeout: 10_000 })
       .toContain('database.defragment done');
@@ -123,7 +134,10 @@ describe('a full database', () => {
       await expect(end()).resolves.toBeDefined();
     }
     // As soon as this replica has looked at the etcd that began anew.
-    const enqueue = () => replica.call('mutation', 'jobs.enqueue', { kind: 'backup.snapshot', payload: {}, runAt }).then(() => 'taken', String);
+    const enqueue = () =>
+      replica
+        .call('mutation', 'jobs.enqueue', { kind: 'backup.snapshot', payload: {}, runAt })
+        .then(() => 'taken', String);
     await expect.poll(enqueue).toContain('new jobs are rejected');
     const { steps } = DefragmentStatusSchema.parse(await replica.call('query', 'database.defragmentStatus'));
     expect(steps.at(-1)?.message).toContain('delete unneeded data');

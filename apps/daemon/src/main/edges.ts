@@ -1,20 +1,20 @@
 import { itemsIn } from '@quorate/core/config/address';
-import { createAdminSocket } from '../api/admin-socket';
-import type { TcpServer } from '../api/http/tcp-server';
-import { createPublicServer } from '../api/http-server';
-import type { PeerCheck } from '../api/replica-access';
-import type { CarePorts } from '../api/replica-care-routes';
-import { createReplicaServer } from '../api/replica-server';
-import type { ApiServices } from '../platform/rpc/services';
-import type { LocalPort, NodesPort, RecoveryReplicaPort, ReplicaPort, RestoreReplicaPort } from '../api/ports';
 import { bindableHost, canListen } from '@quorate/host/bindable';
 import type { Closer } from '@quorate/kit/closer';
 import type { ClusterCa } from '@quorate/pki/api';
 import { identifyByAny } from '@quorate/pki/ca-trust';
+import { createAdminSocket } from '../api/admin-socket';
+import type { TcpServer } from '../api/http/tcp-server';
+import { createPublicServer } from '../api/http-server';
+import type { LocalPort, NodesPort, RecoveryReplicaPort, ReplicaPort, RestoreReplicaPort } from '../api/ports';
+import type { PeerCheck } from '../api/replica-access';
+import type { CarePorts } from '../api/replica-care-routes';
+import { createReplicaServer } from '../api/replica-server';
 import type { AddressesRoom } from '../modules/cluster/addresses/service';
 import { type PublicTls, readServerCertificate } from '../modules/cluster/certificates/public-tls';
 import type { PreparedMember } from '../modules/cluster/supervisor/prepare-member';
 import { parseListenAddress } from '../modules/cluster/supervisor/urls';
+import type { ApiServices } from '../platform/rpc/services';
 import type { ReplicaContext } from './replica-context';
 import type { RunOptions } from './run-options';
 
@@ -38,8 +38,15 @@ export type Door = {
 };
 
 /** Opens the admin socket: first of all, so that commands on this host can watch a start that takes long or fails. */
-export const openAdminSocket = async ({ options, edges, closer }: Omit<Door, 'signal'>, local: LocalPort): Promise<void> => {
-  const socket = await createAdminSocket({ services: () => edges.services, local, logger: options.logger.child({ component: 'admin-socket' }) });
+export const openAdminSocket = async (
+  { options, edges, closer }: Omit<Door, 'signal'>,
+  local: LocalPort,
+): Promise<void> => {
+  const socket = await createAdminSocket({
+    services: () => edges.services,
+    local,
+    logger: options.logger.child({ component: 'admin-socket' }),
+  });
   closer.push('admin socket', () => socket.close());
   await socket.listen(options.paths.adminSocket);
 };
@@ -51,7 +58,10 @@ type Listening = Pick<CarePorts, 'describeGeneration' | 'known'> & {
 };
 
 /** Opens what others reach over the network: the public listener and the replica listener. */
-export const openListeners = async (door: Door, { publicTls, prepared, context, ...care }: Listening): Promise<readonly TcpServer[]> => {
+export const openListeners = async (
+  door: Door,
+  { publicTls, prepared, context, ...care }: Listening,
+): Promise<readonly TcpServer[]> => {
   const publicServer = await openPublicListener(door, { tls: publicTls, publicUrls: context.publicUrls });
   publicTls.follow(context.signal, () => publicServer.reloadTls());
   const replicaServer = await openReplicaListener(door, {

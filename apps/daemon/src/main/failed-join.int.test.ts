@@ -4,9 +4,9 @@ import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { MemberListSchema } from '@quorate/core/api/cluster';
 import { CreateJoinTokenOutputSchema, ListJoinTokensOutputSchema } from '@quorate/core/api/join-tokens';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { startTcpProxy, type TcpProxy } from '@quorate/etcd/testing/tcp-proxy';
 import type { Failpoint } from '@quorate/kit/failpoint';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { newJoinerState, writeJoinerState } from '../modules/cluster/join/joiner-state';
 import { createLocalReplica, type LocalReplica, type Run } from './testing/local-replica';
 
@@ -38,8 +38,10 @@ afterEach(() => {
   for (const blocker of blockers.splice(0)) blocker.close();
 });
 
-const members = async (replica: LocalReplica) => MemberListSchema.parse(await replica.call('query', 'cluster.members')).members;
-const mint = async (): Promise<Minted> => CreateJoinTokenOutputSchema.parse(await first.call('mutation', 'joinTokens.create', { kind: 'cluster' }));
+const members = async (replica: LocalReplica) =>
+  MemberListSchema.parse(await replica.call('query', 'cluster.members')).members;
+const mint = async (): Promise<Minted> =>
+  CreateJoinTokenOutputSchema.parse(await first.call('mutation', 'joinTokens.create', { kind: 'cluster' }));
 const usesOf = async ({ token }: Minted) => {
   const { tokens } = ListJoinTokensOutputSchema.parse(await first.call('query', 'joinTokens.list'));
   return tokens.find(({ id }) => id === token.id)?.uses;
@@ -52,7 +54,10 @@ const ask = async (minted: Minted) => {
 const configFor = async (minted: Minted) => {
   const path = join(second.dataDir, 'join-token');
   await writeFile(path, minted.plaintext);
-  return { etcd: { mode: 'join' }, cluster_join: { cp_url: wire.url, token_path: path, ca_fingerprint: minted.caFingerprint, timeout: '5s' } };
+  return {
+    etcd: { mode: 'join' },
+    cluster_join: { cp_url: wire.url, token_path: path, ca_fingerprint: minted.caFingerprint, timeout: '5s' },
+  };
 };
 const hasSidecar = () =>
   access(join(second.dataDir, 'join', 'state.json')).then(
@@ -65,7 +70,8 @@ const expectNothingLeft = async (minted: Minted): Promise<void> => {
   await expect.poll(async () => (await members(first)).map(({ name }) => name)).toEqual(['n0']);
 };
 /** Once it is shown with its join: a learner that etcd lists a moment earlier would be removed alone, and its use come back with the next look of the loop. */
-const learnerOf = async () => (await members(first)).find(({ role, join: joining }) => role === 'learner' && joining !== null)?.id;
+const learnerOf = async () =>
+  (await members(first)).find(({ role, join: joining }) => role === 'learner' && joining !== null)?.id;
 const removeLearner = async (): Promise<void> => {
   await expect.poll(learnerOf).toBeDefined();
   await first.call('mutation', 'cluster.removeMember', { id: await learnerOf() });
@@ -75,7 +81,8 @@ const failAt =
   (point) => {
     if (point === wanted) throw new Error(`the disk broke at ${point}`);
   };
-const clusterIdOf = async ({ dataDir }: LocalReplica): Promise<string> => JSON.parse(await readFile(join(dataDir, 'identity.json'), 'utf8')).clusterId;
+const clusterIdOf = async ({ dataDir }: LocalReplica): Promise<string> =>
+  JSON.parse(await readFile(join(dataDir, 'identity.json'), 'utf8')).clusterId;
 const expectOwnDataAgain = async (): Promise<void> => {
   expect(await hasSidecar()).toBe(false);
   expect(await clusterIdOf(second)).toBe(ownClusterId);
@@ -98,14 +105,17 @@ const undoneWhileAway = async (minted: Minted): Promise<void> => {
 };
 
 describe('a join that fails for good after its admission, on a host with data of its own,', () => {
-  it.each(['joiner:learner-added', 'joiner:cleared', 'joiner:installed'])('at %s is undone on both sides at once', async (point) => {
-    const minted = await mint();
-    const run = second.start(await ask(minted), { failpoint: failAt(point) });
-    expect(await run.end).toBe('restart');
-    expect(run.joinFailures).toMatchObject([{ code: 'INTERNAL', cause: { message: `the disk broke at ${point}` } }]);
-    await expectNothingLeft(minted);
-    await expectOwnDataAgain();
-  });
+  it.each(['joiner:learner-added', 'joiner:cleared', 'joiner:installed'])(
+    'at %s is undone on both sides at once',
+    async (point) => {
+      const minted = await mint();
+      const run = second.start(await ask(minted), { failpoint: failAt(point) });
+      expect(await run.end).toBe('restart');
+      expect(run.joinFailures).toMatchObject([{ code: 'INTERNAL', cause: { message: `the disk broke at ${point}` } }]);
+      await expectNothingLeft(minted);
+      await expectOwnDataAgain();
+    },
+  );
 
   it('because its port was taken meanwhile is undone on both sides, without its token', async () => {
     const minted = await mint();
@@ -159,7 +169,9 @@ describe('a join that was undone while its host was away', () => {
     expect(await found.end).toBe('restart');
     expect(found.joinFailures).toEqual([]);
     await second.serve(config);
-    expect((await second.state())?.log).toEqual(expect.arrayContaining([expect.stringMatching(/^pass token/), 'promoted to voter']));
+    expect((await second.state())?.log).toEqual(
+      expect.arrayContaining([expect.stringMatching(/^pass token/), 'promoted to voter']),
+    );
     expect((await members(first)).map(({ name, role }) => [name, role])).toEqual([
       ['n0', 'voter'],
       ['n1', 'voter'],

@@ -25,7 +25,10 @@ const modeOf = async (path: string): Promise<string> => ((await stat(join(base, 
 const check = (settings: object = {}, configFile: string | null = null) => {
   const config = ConfigSchema.parse({ data_dir: join(base, 'data'), ...settings });
   const logger = { warn: (fields: unknown) => void warnings.push(fields) };
-  return checkFilePermissions({ config, paths: resolvePaths(config), configFile, backupDir: join(base, 'backups') }, logger);
+  return checkFilePermissions(
+    { config, paths: resolvePaths(config), configFile, backupDir: join(base, 'backups') },
+    logger,
+  );
 };
 
 describe('the check of file permissions', () => {
@@ -57,7 +60,12 @@ describe('the check of file permissions', () => {
       await chmod(join(base, parent, 'vm'), 0o711);
     }
     expect(await check()).toEqual([]);
-    expect(await Promise.all(parents.flatMap((parent) => [modeOf(parent), modeOf(`${parent}/vm`)]))).toEqual(['700', '711', '700', '711']);
+    expect(await Promise.all(parents.flatMap((parent) => [modeOf(parent), modeOf(`${parent}/vm`)]))).toEqual([
+      '700',
+      '711',
+      '700',
+      '711',
+    ]);
   });
 
   it('does not change a data directory that is shared with something else, but protects its own part', async () => {
@@ -73,7 +81,10 @@ describe('the check of file permissions', () => {
     const configFile = await create('etc/quorate.yaml', 0o666);
     await mkdir(join(base, 'data/ca'), { recursive: true, mode: 0o700 });
     await symlink(await create('etc/ca.key', 0o644), join(base, 'data/ca/cluster-ca.key'));
-    const problems = await check({ listeners: { public: { tls: 'files', cert_file: keyFile, key_file: keyFile } } }, configFile);
+    const problems = await check(
+      { listeners: { public: { tls: 'files', cert_file: keyFile, key_file: keyFile } } },
+      configFile,
+    );
     expect(problems.map(({ command }) => command)).toEqual([
       `chmod 0600 ${base}/data/ca/cluster-ca.key`,
       `chmod 0664 ${configFile}`,
@@ -82,23 +93,33 @@ describe('the check of file permissions', () => {
     expect(await Promise.all(['etc/tls key.pem', 'etc/ca.key'].map(modeOf))).toEqual(['644', '644']);
   });
 
-  it.runIf(process.getuid?.() === 0)('keeps the access of a daemon that is not root to keys that root provides (requires root)', async () => {
-    await mkdir(join(base, 'data/ca'), { recursive: true, mode: 0o700 });
-    await symlink(await create('etc/cluster.key', 0o640), join(base, 'data/ca/cluster.key'));
-    const key = join(base, 'data/ca/cluster-ca.key');
-    await symlink(await create('etc/ca.key', 0o644), key);
-    onTestFinished(() => void vi.restoreAllMocks());
-    vi.spyOn(process, 'getuid').mockReturnValue(4321);
-    vi.spyOn(process, 'getgid').mockReturnValue(4322);
-    expect((await check()).map(({ command }) => command)).toEqual([`chgrp 4322 ${key} && chmod 0640 ${key}`]);
-  });
+  it.runIf(process.getuid?.() === 0)(
+    'keeps the access of a daemon that is not root to keys that root provides (requires root)',
+    async () => {
+      await mkdir(join(base, 'data/ca'), { recursive: true, mode: 0o700 });
+      await symlink(await create('etc/cluster.key', 0o640), join(base, 'data/ca/cluster.key'));
+      const key = join(base, 'data/ca/cluster-ca.key');
+      await symlink(await create('etc/ca.key', 0o644), key);
+      onTestFinished(() => void vi.restoreAllMocks());
+      vi.spyOn(process, 'getuid').mockReturnValue(4321);
+      vi.spyOn(process, 'getgid').mockReturnValue(4322);
+      expect((await check()).map(({ command }) => command)).toEqual([`chgrp 4322 ${key} && chmod 0640 ${key}`]);
+    },
+  );
 
-  it.runIf(process.getuid?.() === 0)('reports a directory of another user once, with the command that fixes it (requires root)', async () => {
-    const key = await create('data/pki/peer.key', 0o600);
-    for (const path of [key, dirname(key)]) await chown(path, 4321, 4321);
-    expect(await check()).toEqual([
-      { path: dirname(key), problem: 'belongs to user 4321, but Quorate runs as user 0', command: `chown -R 0:0 ${dirname(key)}` },
-    ]);
-    expect((await stat(key)).uid).toBe(4321);
-  });
+  it.runIf(process.getuid?.() === 0)(
+    'reports a directory of another user once, with the command that fixes it (requires root)',
+    async () => {
+      const key = await create('data/pki/peer.key', 0o600);
+      for (const path of [key, dirname(key)]) await chown(path, 4321, 4321);
+      expect(await check()).toEqual([
+        {
+          path: dirname(key),
+          problem: 'belongs to user 4321, but Quorate runs as user 0',
+          command: `chown -R 0:0 ${dirname(key)}`,
+        },
+      ]);
+      expect((await stat(key)).uid).toBe(4321);
+    },
+  );
 });

@@ -26,9 +26,17 @@ const STICKY = 0o1000;
 
 /** A data directory with any other subdirectory is shared with something else, so its own mode is not changed. */
 const OWN_DIRECTORIES = new Set(
-  'backups ca config etcd etcd-kept files from-bucket join lost+found node opened pki program quorated.lock recovery scans set-aside'.split(' '),
+  'backups ca config etcd etcd-kept files from-bucket join lost+found node opened pki program quorated.lock recovery scans set-aside'.split(
+    ' ',
+  ),
 );
-const SECRET_FILES = new Set(['access-cache.json', 'cluster-join-token', 'pushed-join.json', 'restoring.json', 'setup-secret']);
+const SECRET_FILES = new Set([
+  'access-cache.json',
+  'cluster-join-token',
+  'pushed-join.json',
+  'restoring.json',
+  'setup-secret',
+]);
 
 type Rule = {
   readonly path: string;
@@ -51,7 +59,10 @@ export type CheckedFiles = {
  * @returns The problems that remain, each with the command that fixes it.
  * @throws AppError `FILE_PERMISSION_DENIED` if the daemon cannot read its own keys or data because another user owns them.
  */
-export const checkFilePermissions = async (files: CheckedFiles, logger: Pick<Logger, 'warn'>): Promise<readonly PermissionProblem[]> => {
+export const checkFilePermissions = async (
+  files: CheckedFiles,
+  logger: Pick<Logger, 'warn'>,
+): Promise<readonly PermissionProblem[]> => {
   const problems: PermissionProblem[] = [];
   const repaired: string[] = [];
   /** The fix for a wrong owner is recursive, so the paths below such a directory are not reported again. */
@@ -59,7 +70,10 @@ export const checkFilePermissions = async (files: CheckedFiles, logger: Pick<Log
   for (const rule of [...(await ownRules(files)), ...suppliedRules(files)]) {
     const found = await stat(rule.path).catch(() => null);
     if (found === null) continue;
-    const ownerProblem = rule.kind === 'own' && !foreign.some((dir) => rule.path.startsWith(`${dir}/`)) ? await checkOwner(rule.path, found) : null;
+    const ownerProblem =
+      rule.kind === 'own' && !foreign.some((dir) => rule.path.startsWith(`${dir}/`))
+        ? await checkOwner(rule.path, found)
+        : null;
     if (ownerProblem !== null) {
       problems.push(ownerProblem);
       foreign.push(rule.path);
@@ -70,11 +84,20 @@ export const checkFilePermissions = async (files: CheckedFiles, logger: Pick<Log
     if ((found.mode & forbidden) === 0) continue;
     const wanted = found.mode & 0o7777 & ~forbidden;
     const chgrp = isProvidedByRoot ? `chgrp ${process.getgid?.() ?? 0} ${quote(rule.path)} && ` : '';
-    if (rule.kind === 'own' && (await repairMode(rule.path, wanted))) repaired.push(`${rule.path} (${octal(found.mode)} to ${octal(wanted)})`);
-    else problems.push({ path: rule.path, problem: `has mode ${octal(found.mode)}`, command: `${chgrp}chmod ${octal(wanted)} ${quote(rule.path)}` });
+    if (rule.kind === 'own' && (await repairMode(rule.path, wanted)))
+      repaired.push(`${rule.path} (${octal(found.mode)} to ${octal(wanted)})`);
+    else
+      problems.push({
+        path: rule.path,
+        problem: `has mode ${octal(found.mode)}`,
+        command: `${chgrp}chmod ${octal(wanted)} ${quote(rule.path)}`,
+      });
   }
   if (repaired.length > 0)
-    logger.warn({ count: repaired.length, repaired: repaired.slice(0, 20) }, 'fixed file permissions that gave other users access to keys or data');
+    logger.warn(
+      { count: repaired.length, repaired: repaired.slice(0, 20) },
+      'fixed file permissions that gave other users access to keys or data',
+    );
   return problems;
 };
 
@@ -117,11 +140,17 @@ const ownRules = async ({ paths, backupDir }: CheckedFiles): Promise<readonly Ru
   const own = (path: string, forbidden = NO_ACCESS): Rule => ({ path, forbidden, kind: 'own' });
   const etcdDir = await resolved(paths.etcdDataDir);
   const backups =
-    backupDir === undefined ? [] : (await list(backupDir)).filter(({ name }) => snapshotTimeOf(name) !== null).map(({ name }) => join(backupDir, name));
+    backupDir === undefined
+      ? []
+      : (await list(backupDir))
+          .filter(({ name }) => snapshotTimeOf(name) !== null)
+          .map(({ name }) => join(backupDir, name));
   const rules: readonly Rule[] = [
     ...(isShared ? [] : [own(dataDir)]),
     ...(isShared && !isSticky ? [{ path: dataDir, forbidden: NO_WRITE, kind: 'supplied' } as const] : []),
-    ...directories.filter((name) => OWN_DIRECTORIES.has(name) && name !== 'lost+found').map((name) => own(join(dataDir, name))),
+    ...directories
+      .filter((name) => OWN_DIRECTORIES.has(name) && name !== 'lost+found')
+      .map((name) => own(join(dataDir, name))),
     ...entries.filter(({ name }) => SECRET_FILES.has(name)).map(({ name }) => own(join(dataDir, name))),
     own(join(dataDir, 'identity.json'), NO_WRITE),
     own(join(dataDir, 'node', 'node.json')),
@@ -130,7 +159,9 @@ const ownRules = async ({ paths, backupDir }: CheckedFiles): Promise<readonly Ru
     own(paths.caCertFile, NO_WRITE),
     own(paths.caKeyFile),
     own(paths.clusterKeyFile),
-    ...(await listTree(join(dataDir, 'pki'))).map((path) => own(path, /\.(crt|crl)$/.test(path) ? NO_WRITE : NO_ACCESS)),
+    ...(await listTree(join(dataDir, 'pki'))).map((path) =>
+      own(path, /\.(crt|crl)$/.test(path) ? NO_WRITE : NO_ACCESS),
+    ),
     own(etcdDir),
     ...(await listTree(join(etcdDir, 'member'))).map((path) => own(path)),
     // Another program may read the backups through their group.
@@ -142,11 +173,17 @@ const ownRules = async ({ paths, backupDir }: CheckedFiles): Promise<readonly Ru
 const suppliedRules = ({ config, configFile }: CheckedFiles): readonly Rule[] => {
   const { s3 } = config.workers.backup;
   const { oidc } = config.access;
-  const hasSecret = [s3?.secret_access_key, oidc?.client_secret, config.cluster_join?.token].some((secret) => secret !== undefined);
+  const hasSecret = [s3?.secret_access_key, oidc?.client_secret, config.cluster_join?.token].some(
+    (secret) => secret !== undefined,
+  );
   const secretFiles = [config.listeners.public.key_file, s3?.secret_access_key_path, oidc?.client_secret_path];
   return [
-    ...(configFile === null ? [] : [{ path: configFile, forbidden: hasSecret ? NO_WORLD_ACCESS : 0o002, kind: 'supplied' } as const]),
-    ...secretFiles.flatMap((path) => (path === undefined ? [] : [{ path, forbidden: NO_WORLD_ACCESS, kind: 'supplied' } as const])),
+    ...(configFile === null
+      ? []
+      : [{ path: configFile, forbidden: hasSecret ? NO_WORLD_ACCESS : 0o002, kind: 'supplied' } as const]),
+    ...secretFiles.flatMap((path) =>
+      path === undefined ? [] : [{ path, forbidden: NO_WORLD_ACCESS, kind: 'supplied' } as const],
+    ),
   ];
 };
 

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { requestJson } from '@quorate/kit/http-json';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 let replica: LocalReplica;
@@ -31,7 +31,10 @@ describe('the health of a replica', () => {
     await etcd('SIGSTOP');
     try {
       const ready = await ask('/readyz');
-      expect(ready).toMatchObject({ status: 503, json: { reason: expect.stringContaining('etcd on this replica is too slow') } });
+      expect(ready).toMatchObject({
+        status: 503,
+        json: { reason: expect.stringContaining('etcd on this replica is too slow') },
+      });
       expect((await ask('/healthz')).status).toBe(200);
       expect((await ask('/v1/health/leader')).status).not.toBe(200);
     } finally {

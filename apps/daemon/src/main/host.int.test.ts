@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Config, ConfigSchema } from '@quorate/core/config/schema';
 import { QUORATE_VERSION } from '@quorate/core/version';
+import { testPath } from '@quorate/etcd/testing/etcd-binary';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type ReplicaPaths, resolvePaths } from '../config/paths';
-import { testPath } from '@quorate/etcd/testing/etcd-binary';
 import type { CachedMember } from '../modules/cluster/health/member-cache';
 import { writeIdentity } from '../modules/cluster/supervisor/identity';
 import { resolveHost, toInstallPaths, toJoinHost, toJoinRequest } from './host';
@@ -32,10 +32,22 @@ afterAll(async () => {
 });
 
 const config = (part: { etcd?: object; cluster_join?: object; cluster_ca?: object } = {}): Config =>
-  ConfigSchema.parse({ data_dir: dataDir, ...part, etcd: { name: 'n1', peer_url: 'https://127.0.24.172:2380', ...part.etcd } });
+  ConfigSchema.parse({
+    data_dir: dataDir,
+    ...part,
+    etcd: { name: 'n1', peer_url: 'https://127.0.24.172:2380', ...part.etcd },
+  });
 const paths = (of: Config): ReplicaPaths => resolvePaths(of, { isRoot: false });
-const resolve = (of: Config, peers: readonly CachedMember[] = [], searchPath = testPath()) => resolveHost(of, { paths: paths(of), searchPath, peers }, NEVER);
-const peer = (name: string, url: string): CachedMember => ({ id: 'b', name, peerUrls: [url], role: 'voter', replicaUrl: null, publicUrl: null });
+const resolve = (of: Config, peers: readonly CachedMember[] = [], searchPath = testPath()) =>
+  resolveHost(of, { paths: paths(of), searchPath, peers }, NEVER);
+const peer = (name: string, url: string): CachedMember => ({
+  id: 'b',
+  name,
+  peerUrls: [url],
+  role: 'voter',
+  replicaUrl: null,
+  publicUrl: null,
+});
 
 describe('this host', () => {
   it('is its addresses, its etcd and its timers', async () => {
@@ -71,24 +83,43 @@ describe('timers', () => {
 
   it('that cannot be safe are refused, and nothing is started with them', async () => {
     const etcd = { heartbeat_interval: '300ms', election_timeout: '1s' };
-    await expect(resolve(config({ etcd }))).rejects.toMatchObject({ code: 'TIMER_PROFILE_UNSAFE', message: expect.stringContaining('300 ms') });
+    await expect(resolve(config({ etcd }))).rejects.toMatchObject({
+      code: 'TIMER_PROFILE_UNSAFE',
+      message: expect.stringContaining('300 ms'),
+    });
   });
 
   it('are kept by a member that has served, whatever is measured now', async () => {
-    const identity = { v: 1 as const, clusterId: 'a'.repeat(16), memberName: 'n1', generation: 1, peerUrl: 'https://n1:2380', joinId: null, hasServed: true };
+    const identity = {
+      v: 1 as const,
+      clusterId: 'a'.repeat(16),
+      memberName: 'n1',
+      generation: 1,
+      peerUrl: 'https://n1:2380',
+      joinId: null,
+      hasServed: true,
+    };
     await writeIdentity(dataDir, identity);
-    const { timers, timersDoubt } = await resolve(config({ etcd: { heartbeat_interval: '1ms', election_timeout: '10ms' } }));
+    const { timers, timersDoubt } = await resolve(
+      config({ etcd: { heartbeat_interval: '1ms', election_timeout: '10ms' } }),
+    );
     await rm(join(dataDir, 'identity.json'));
     expect(timers).toEqual({ heartbeatMs: 1, electionMs: 10 });
     expect(timersDoubt === null || timersDoubt.includes('fsync latency')).toBe(true);
   });
 
   it('that are to be chosen are those of etcd while nobody knows how far the others are', async () => {
-    expect((await resolve(config({ etcd: { timer_profile: 'auto' } }))).timers).toEqual({ heartbeatMs: 100, electionMs: 1_000 });
+    expect((await resolve(config({ etcd: { timer_profile: 'auto' } }))).timers).toEqual({
+      heartbeatMs: 100,
+      electionMs: 1_000,
+    });
   });
 
   it('are not held up by a member that does not answer, nor measured against this one', async () => {
-    const { timers } = await resolve(config({ etcd: patient }), [peer('n2', 'https://127.0.24.173:9'), peer('n1', 'https://127.0.24.173:9')]);
+    const { timers } = await resolve(config({ etcd: patient }), [
+      peer('n2', 'https://127.0.24.173:9'),
+      peer('n1', 'https://127.0.24.173:9'),
+    ]);
     expect(timers.heartbeatMs).toBe(2_000);
   });
 });
@@ -96,13 +127,19 @@ describe('timers', () => {
 describe('the disk that timers are judged by', () => {
   it("is that of etcd's data", async () => {
     const etcd = { heartbeat_interval: '200ms', election_timeout: '2s', data_dir: '/proc/quorate' };
-    await expect(resolve(config({ etcd }), [peer('n2', neighbourUrl)])).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT', data: { dir: '/proc' } });
+    await expect(resolve(config({ etcd }), [peer('n2', neighbourUrl)])).rejects.toMatchObject({
+      code: 'DATA_DIR_CORRUPT',
+      data: { dir: '/proc' },
+    });
   });
 });
 
 describe('this host as a joiner', () => {
   it('is what it is, and where its things lie', async () => {
-    const of = config({ etcd: { cluster_token: 'blue', data_dir: '/srv/etcd' }, cluster_ca: { cert_file: '/etc/quorate/ca.crt' } });
+    const of = config({
+      etcd: { cluster_token: 'blue', data_dir: '/srv/etcd' },
+      cluster_ca: { cert_file: '/etc/quorate/ca.crt' },
+    });
     const host = toJoinHost(of, paths(of), { ...(await resolve(of)), etcdVersion: '3.5.16' });
     expect(host).toMatchObject({
       name: 'n1',
@@ -129,7 +166,9 @@ describe('this host as a joiner', () => {
       token: { path: '/etc/quorate/token' },
       patienceMs: 5_000,
     });
-    expect(toJoinRequest(config({ cluster_join: { ...block, token: 'qrt_join_x' } })).token).toEqual({ text: 'qrt_join_x' });
+    expect(toJoinRequest(config({ cluster_join: { ...block, token: 'qrt_join_x' } })).token).toEqual({
+      text: 'qrt_join_x',
+    });
   });
 
   it('cannot ask without knowing where, and whom to believe', () => {

@@ -3,12 +3,12 @@ import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Timers } from '@quorate/core/join/wire';
 import { QUORATE_VERSION } from '@quorate/core/version';
-import type { ReplicaPaths } from '../config/paths';
 import { etcdVersion } from '@quorate/etcd/version';
 import { measureFsync, nearestDirectory } from '@quorate/host/disk';
 import { findEtcd } from '@quorate/host/executable';
 import { measureTcpRtt } from '@quorate/host/rtt';
 import { onceForEach } from '@quorate/kit/file-mark';
+import type { ReplicaPaths } from '../config/paths';
 import type { CachedMember } from '../modules/cluster/health/member-cache';
 import type { InstallPaths } from '../modules/cluster/join/install';
 import type { JoinRequest } from '../modules/cluster/join/join-host';
@@ -47,7 +47,10 @@ export const resolveHost = async (
   const place = await openOwnPlace(config, listedPeerUrl);
   const { binary, etcdChoice } = await findOwnEtcd({ config, ...given });
   const versionOf = onceForEach(etcdVersion);
-  const [version, { timers, doubt }] = await Promise.all([versionOf(binary, { signal }), decideTimers(config, given, signal)]);
+  const [version, { timers, doubt }] = await Promise.all([
+    versionOf(binary, { signal }),
+    decideTimers(config, given, signal),
+  ]);
   return {
     get urls() {
       return place.urls();
@@ -67,31 +70,48 @@ export const resolveHost = async (
 type Here = { readonly config: Config; readonly paths: Pick<ReplicaPaths, 'dataDir'>; readonly searchPath: string };
 
 /** The etcd that this replica starts: that of its configuration, unless an upgrade chose another that is still there. Throws ETCD_NOT_FOUND. */
-export const findOwnEtcd = async ({ config, paths, searchPath }: Here): Promise<{ readonly binary: string; readonly etcdChoice: EtcdChoice }> => {
+export const findOwnEtcd = async ({
+  config,
+  paths,
+  searchPath,
+}: Here): Promise<{ readonly binary: string; readonly etcdChoice: EtcdChoice }> => {
   const { binary: configured } = config.etcd;
   const etcdChoice = await readEtcdChoice(paths.dataDir);
-  const binary = await findEtcd(etcdToStart(etcdChoice, configured), searchPath).catch(() => findEtcd(configured, searchPath));
+  const binary = await findEtcd(etcdToStart(etcdChoice, configured), searchPath).catch(() =>
+    findEtcd(configured, searchPath),
+  );
   return { binary, etcdChoice };
 };
 
 type ChosenTimers = { readonly timers: Timers; readonly doubt: string | null };
 
 /** The configured timers, refused when what is measured here makes them unsafe. The default profile needs no measuring; the others are judged by the disk that etcd's log lies on. */
-const decideTimers = async (config: Config, given: { paths: ReplicaPaths; peers: readonly CachedMember[] }, signal: AbortSignal): Promise<ChosenTimers> => {
+const decideTimers = async (
+  config: Config,
+  given: { paths: ReplicaPaths; peers: readonly CachedMember[] },
+  signal: AbortSignal,
+): Promise<ChosenTimers> => {
   const { timer_profile: profile, heartbeat_interval: heartbeatMs, election_timeout: electionMs } = config.etcd;
   const isPlain = profile === 'default' && heartbeatMs === undefined;
-  const fsyncP99Ms = isPlain ? null : (await measureFsync(await nearestDirectory(given.paths.etcdDataDir), { signal })).p99Ms;
+  const fsyncP99Ms = isPlain
+    ? null
+    : (await measureFsync(await nearestDirectory(given.paths.etcdDataDir), { signal })).p99Ms;
   const rttMs = isPlain ? null : await largestRtt(given.peers, config.etcd.name, signal);
   const choice = chooseTimers({ profile, heartbeatMs, electionMs, rttMs, fsyncP99Ms });
   if (choice.ok) return { timers: choice.timers, doubt: null };
   // A member that has served keeps the timers that its cluster runs with: after a power cut every disk is slow for a minute, and it is needed now.
   const asConfigured = chooseTimers({ profile, heartbeatMs, electionMs, rttMs: null, fsyncP99Ms: null });
-  if (asConfigured.ok && (await readIdentity(given.paths.dataDir))?.hasServed) return { timers: asConfigured.timers, doubt: choice.reason };
+  if (asConfigured.ok && (await readIdentity(given.paths.dataDir))?.hasServed)
+    return { timers: asConfigured.timers, doubt: choice.reason };
   throw new AppError('TIMER_PROFILE_UNSAFE', { message: choice.reason });
 };
 
 /** Round trip to the farthest member that answers; null when there is none. */
-const largestRtt = async (peers: readonly CachedMember[], ownName: string, signal: AbortSignal): Promise<number | null> => {
+const largestRtt = async (
+  peers: readonly CachedMember[],
+  ownName: string,
+  signal: AbortSignal,
+): Promise<number | null> => {
   const others = peers.filter((peer) => peer.name !== ownName && peer.peerUrls[0] !== undefined);
   const measured = await Promise.all(
     others.map(async (peer) => {
@@ -131,7 +151,9 @@ export const toJoinHost = (config: Config, paths: ReplicaPaths, host: Host): Joi
 export const toJoinRequest = (config: Config): JoinRequest => {
   const block = config.cluster_join;
   if (!block?.ca_fingerprint)
-    throw new AppError('CONFIG_INVALID', { message: 'etcd.mode "join" requires a cluster_join section with cp_url, token_path and ca_fingerprint' });
+    throw new AppError('CONFIG_INVALID', {
+      message: 'etcd.mode "join" requires a cluster_join section with cp_url, token_path and ca_fingerprint',
+    });
   return {
     urls: block.cp_url.split(',').map((url) => url.trim()),
     caFingerprint: block.ca_fingerprint,

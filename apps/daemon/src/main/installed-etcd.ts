@@ -21,22 +21,39 @@ import type { RunOptions } from './run-options';
 const LOOK_EVERY_MS = 5_000;
 
 type Here = Pick<RunOptions, 'config' | 'paths' | 'searchPath'> & Partial<Pick<Host, 'versionOf'>>;
-type Installed = { readonly binary: string; readonly version: string; readonly data: EtcdData | null; readonly verdict: EtcdVerdict };
+type Installed = {
+  readonly binary: string;
+  readonly version: string;
+  readonly data: EtcdData | null;
+  readonly verdict: EtcdVerdict;
+};
 
 /** The etcd that this host would start now, and what it would do with the data of this replica. Throws ETCD_NOT_FOUND, ETCD_VERSION_UNSUPPORTED. */
 const judgeInstalled = async ({ config, paths, searchPath, versionOf = etcdVersion }: Here): Promise<Installed> => {
   const { binary } = await findOwnEtcd({ config, paths, searchPath });
   // Of damaged data etcd itself says what is wrong.
-  const [{ text: version }, data] = await Promise.all([versionOf(binary), readEtcdData(paths.etcdDataDir).catch(() => null)]);
+  const [{ text: version }, data] = await Promise.all([
+    versionOf(binary),
+    readEtcdData(paths.etcdDataDir).catch(() => null),
+  ]);
   if (data === null) return { binary, version, data, verdict: { kind: 'serves' } };
-  return { binary, version, data, verdict: judgeEtcdChange({ servedBy: (await knownIdentity(paths.dataDir))?.servedBy ?? null, next: version, data }) };
+  return {
+    binary,
+    version,
+    data,
+    verdict: judgeEtcdChange({ servedBy: (await knownIdentity(paths.dataDir))?.servedBy ?? null, next: version, data }),
+  };
 };
 
 /** For each start of etcd. Throws ETCD_CHANGE_REFUSED, before anything is touched. */
 export const flagsOfInstalled = async (here: Here): Promise<Pick<EtcdFlags, 'binary' | 'version'>> => {
   const { binary, version, verdict } = await judgeInstalled(here);
   if (verdict.kind === 'serves') return { binary, version };
-  throw new AppError('ETCD_CHANGE_REFUSED', { message: verdict.why, hint: verdict.fix, data: { reason: verdict.reason, version } });
+  throw new AppError('ETCD_CHANGE_REFUSED', {
+    message: verdict.why,
+    hint: verdict.fix,
+    data: { reason: verdict.reason, version },
+  });
 };
 
 /** While a replica serves: its database is kept fit for newer versions, and one that was installed and is not fit for it is a condition. */
@@ -47,7 +64,10 @@ export const watchEtcdVersions = (context: ReplicaContext, { versionOf }: Pick<H
   const look = async (signal: AbortSignal): Promise<void> => {
     const { binary, version, data, verdict } = await judgeInstalled(here);
     if (judged?.binary !== binary) judged = { binary, mark: null };
-    context.setEtcdVersions({ etcdUnfit: verdict.kind === 'refused' ? { version, why: verdict.why, fix: verdict.fix } : null, etcdData: data });
+    context.setEtcdVersions({
+      etcdUnfit: verdict.kind === 'refused' ? { version, why: verdict.why, fix: verdict.fix } : null,
+      etcdData: data,
+    });
     await mendMemberRecords({ etcd: context.etcd, logger }, data?.flaws ?? [], signal);
   };
   const common = { everyMs: LOOK_EVERY_MS, signal: context.signal, logger };

@@ -12,7 +12,9 @@ let replica: LocalReplica;
 let token: string;
 
 const tokenFor = async (scope: string): Promise<string> =>
-  CreateApiTokenOutputSchema.parse(await replica.call('mutation', 'access.tokens.create', { name: scope, role: 'operator', scopes: [scope] })).plaintext;
+  CreateApiTokenOutputSchema.parse(
+    await replica.call('mutation', 'access.tokens.create', { name: scope, role: 'operator', scopes: [scope] }),
+  ).plaintext;
 
 beforeAll(async () => {
   replica = await createLocalReplica(ADDRESS, 'n0');
@@ -22,7 +24,11 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => replica?.remove());
 
-const send = (method: string, path: string, { body, headers, signal }: { body?: object; headers?: object; signal?: AbortSignal } = {}) =>
+const send = (
+  method: string,
+  path: string,
+  { body, headers, signal }: { body?: object; headers?: object; signal?: AbortSignal } = {},
+) =>
   fetch(`http://${ADDRESS}:8080/v1/kv/${path}`, {
     method,
     headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json', ...headers },
@@ -42,7 +48,11 @@ const watch = async (query: string, count: number, headers: object = {}) => {
   const over = new AbortController();
   const { body } = await send('GET', `watch${query}`, { headers, signal: over.signal });
   let text = '';
-  const messages = () => [...text.matchAll(/^id: (\S+)\ndata: (.*)\n/gm)].map(([, id = '', data = '']) => ({ id, ...(JSON.parse(data) as object) }));
+  const messages = () =>
+    [...text.matchAll(/^id: (\S+)\ndata: (.*)\n/gm)].map(([, id = '', data = '']) => ({
+      id,
+      ...(JSON.parse(data) as object),
+    }));
   for await (const chunk of body ?? []) {
     text += Buffer.from(chunk).toString();
     if (messages().length >= count) break;
@@ -57,18 +67,29 @@ describe('keys of one’s own', () => {
     const stale = { status: 412, json: { code: 'STALE_EDIT', data: { version: first } } };
     expect(await ask('PUT', 'keys/db/main/master', { body: { value: 'b', ifVersion: 0 } })).toMatchObject(stale);
     expect(await ask('DELETE', `keys/db/main/master?ifVersion=${first + 1}`)).toMatchObject(stale);
-    expect(await ask('GET', 'keys/db/main/master')).toMatchObject({ status: 200, json: { value: 'a', version: first, updatedBy: 'kv' } });
+    expect(await ask('GET', 'keys/db/main/master')).toMatchObject({
+      status: 200,
+      json: { value: 'a', version: first, updatedBy: 'kv' },
+    });
     expect((await ask('DELETE', `keys/db/main/master?ifVersion=${first}`)).status).toBe(200);
-    expect([(await ask('GET', 'keys/db/main/master')).status, (await ask('DELETE', 'keys/db/main/master')).status]).toEqual([404, 404]);
+    expect([
+      (await ask('GET', 'keys/db/main/master')).status,
+      (await ask('DELETE', 'keys/db/main/master')).status,
+    ]).toEqual([404, 404]);
     expect(await put('db/main/master', 'c')).toBeGreaterThan(first);
     const { entries } = ListAuditOutputSchema.parse(await replica.call('query', 'audit.list', { limit: 1 }));
     expect(entries).toMatchObject([{ action: 'kv.put', target: 'db/main/master' }]);
   });
 
   it('are written once for a call that is repeated, and by one of those that race', async () => {
-    const again = () => ask('PUT', 'keys/once', { body: { value: 'a', ifVersion: 0 }, headers: { 'idempotency-key': 'the-same' } });
+    const again = () =>
+      ask('PUT', 'keys/once', { body: { value: 'a', ifVersion: 0 }, headers: { 'idempotency-key': 'the-same' } });
     expect([await again(), await again()]).toEqual([await again(), { status: 200, json: expect.anything() }]);
-    const raced = await Promise.all(Array.from({ length: 8 }, (_, index) => ask('PUT', 'keys/raced', { body: { value: String(index), ifVersion: 0 } })));
+    const raced = await Promise.all(
+      Array.from({ length: 8 }, (_, index) =>
+        ask('PUT', 'keys/raced', { body: { value: String(index), ifVersion: 0 } }),
+      ),
+    );
     expect(raced.map(({ status }) => status).sort()).toEqual([200, ...Array(7).fill(412)]);
   });
 
@@ -76,8 +97,14 @@ describe('keys of one’s own', () => {
     for (const key of ['db/a', 'db/b', 'dba']) await put(key, '');
     const first = await list('?prefix=db/&limit=2');
     expect(first).toMatchObject({ entries: [{ key: 'db/a' }, { key: 'db/b' }], count: 3, quotaBytes: QUOTA });
-    expect(await list(`?prefix=db/&cursor=${first.nextCursor}`)).toMatchObject({ entries: [{ key: 'db/main/master' }], nextCursor: null });
-    expect([(await list()).maxAgeMs, (await list('?consistency=local')).maxAgeMs]).toEqual([undefined, expect.any(Number)]);
+    expect(await list(`?prefix=db/&cursor=${first.nextCursor}`)).toMatchObject({
+      entries: [{ key: 'db/main/master' }],
+      nextCursor: null,
+    });
+    expect([(await list()).maxAgeMs, (await list('?consistency=local')).maxAgeMs]).toEqual([
+      undefined,
+      expect.any(Number),
+    ]);
   });
 
   it('are watched from where the reader was; anew when that is no longer known', async () => {
@@ -100,7 +127,10 @@ describe('keys of one’s own', () => {
     const { usedBytes } = await list();
     await etcdctlAt(replica, 'put', keys.kvUsage, 'damaged');
     expect((await list()).usedBytes).toBe(usedBytes);
-    expect(await ask('PUT', 'keys/large', { body: { value: 'x'.repeat(QUOTA - usedBytes) } })).toMatchObject({ status: 422, json: { code: 'QUOTA_EXCEEDED' } });
+    expect(await ask('PUT', 'keys/large', { body: { value: 'x'.repeat(QUOTA - usedBytes) } })).toMatchObject({
+      status: 422,
+      json: { code: 'QUOTA_EXCEEDED' },
+    });
     await etcdctlAt(replica, 'put', keysIn('kv/keys').keyOf('damaged'), 'x'.repeat(QUOTA));
     await etcdctlAt(replica, 'del', keys.kvUsage);
     await put('db/main/master', 'd');
@@ -116,18 +146,27 @@ describe('keys of one’s own', () => {
       status: 400,
       json: { detail: expect.stringContaining('at most 32 KiB') },
     });
-    expect((await ask('GET', 'keys', { headers: { authorization: `Bearer ${await tokenFor('jobs')}` } })).status).toBe(403);
+    expect((await ask('GET', 'keys', { headers: { authorization: `Bearer ${await tokenFor('jobs')}` } })).status).toBe(
+      403,
+    );
   });
 });
 
 it('a debug bundle is not for a token that may not read its parts', async () => {
-  const made = await replica.call('mutation', 'access.tokens.create', { name: 'narrow', role: 'admin', scopes: ['cluster'] });
+  const made = await replica.call('mutation', 'access.tokens.create', {
+    name: 'narrow',
+    role: 'admin',
+    scopes: ['cluster'],
+  });
   const headers = { authorization: `Bearer ${CreateApiTokenOutputSchema.parse(made).plaintext}` };
-  const statusOf = async (what: string) => (await fetch(`http://${ADDRESS}:8080/v1/diagnostics/${what}`, { headers })).status;
+  const statusOf = async (what: string) =>
+    (await fetch(`http://${ADDRESS}:8080/v1/diagnostics/${what}`, { headers })).status;
   expect([await statusOf('hosts'), await statusOf('bundle')]).toEqual([200, 403]);
 });
 
 it.each([2379, 2380, 8443])('port %i speaks nothing older than TLS 1.3', async (port) => {
-  const refusal = await new Promise((resolve) => connect({ host: ADDRESS, port, maxVersion: 'TLSv1.2', rejectUnauthorized: false }).once('error', resolve));
+  const refusal = await new Promise((resolve) =>
+    connect({ host: ADDRESS, port, maxVersion: 'TLSv1.2', rejectUnauthorized: false }).once('error', resolve),
+  );
   expect(refusal).toMatchObject({ code: 'ERR_SSL_TLSV1_ALERT_PROTOCOL_VERSION' });
 });

@@ -1,10 +1,10 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createClusterCa } from '@quorate/pki/ca';
 import { writeClusterCa } from '@quorate/pki/ca-files';
 import { ensureLeaves } from '@quorate/pki/leaf-files';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { newJoinerState, writeJoinerState } from '../modules/cluster/join/joiner-state';
 import { requireComeback } from './may-restart';
 
@@ -16,7 +16,14 @@ beforeEach(async () => {
   paths = { dataDir, caCertFile: join(dataDir, 'ca.crt'), caKeyFile: join(dataDir, 'ca.key') };
   const ca = await createClusterCa({ now: Date.now });
   await writeClusterCa({ certFile: paths.caCertFile, keyFile: paths.caKeyFile }, ca);
-  await ensureLeaves({ dir: join(dataDir, 'pki'), ca, clusterId: ca.clusterId, generation: 1, memberName: 'n1', hosts: ['127.0.0.1'] });
+  await ensureLeaves({
+    dir: join(dataDir, 'pki'),
+    ca,
+    clusterId: ca.clusterId,
+    generation: 1,
+    memberName: 'n1',
+    hosts: ['127.0.0.1'],
+  });
 });
 afterEach(() => rm(dataDir, { recursive: true, force: true }));
 

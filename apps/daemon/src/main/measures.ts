@@ -7,12 +7,12 @@ import { throughLeader } from '@quorate/etcd/through-leader';
 import { systemClock } from '@quorate/kit/clock';
 import type { Closer } from '@quorate/kit/closer';
 import { createClusterClock } from '@quorate/kit/cluster-clock';
+import { createCaStore } from '../modules/cluster/certificates/ca-store';
 import { createExposition } from '../modules/cluster/metrics/exposition';
 import { createRecorder, timeWrites } from '../modules/cluster/metrics/recorder';
-import { createWriteWindow } from '../platform/backpressure/write-window';
 import type { PreparedMember } from '../modules/cluster/supervisor/prepare-member';
-import { createCaStore } from '../modules/cluster/certificates/ca-store';
 import { createQueuesReader, sumClasses } from '../modules/jobs/store/read-store';
+import { createWriteWindow } from '../platform/backpressure/write-window';
 import { noteConfirmed } from '../platform/store/local-reads';
 
 type Looks = {
@@ -43,12 +43,16 @@ export const openMeasured = (
   const queuesNow = createQueuesReader(etcd);
   const exposition: ReturnType<typeof createExposition> = createExposition(looks.status, {
     clock: systemClock,
-    queues: async (signal) => sumClasses(await queuesNow(signal)).map(({ record, counts }) => ({ queue: record.name, counts })),
+    queues: async (signal) =>
+      sumClasses(await queuesNow(signal)).map(({ record, counts }) => ({ queue: record.name, counts })),
     backups: looks.backups,
     window: () => writeWindow,
     fullInMs: () => recorder.fullInMs(),
   });
-  const writeWindow = createWriteWindow({ clock: systemClock, random: Math.random, notes: exposition.window }, { max: options.windowMax });
+  const writeWindow = createWriteWindow(
+    { clock: systemClock, random: Math.random, notes: exposition.window },
+    { max: options.windowMax },
+  );
   const recorder = createRecorder({
     clock: systemClock,
     readMetrics: metrics.read,

@@ -3,29 +3,29 @@
  * `startModules` creates the rest, once the replica can authenticate callers. Shutdown steps run in reverse order.
  */
 import type { EtcdEnding } from '@quorate/core/endings/endings';
-import { canHandOn } from '../api/install-routes';
-import type { ApiServices } from '../platform/rpc/services';
-import type { ReplicaPort } from '../api/ports';
-import { secretFieldsByProcedure } from '../api/secret-fields';
 import { lookAtWal } from '@quorate/etcd/wal';
 import { systemClock } from '@quorate/kit/clock';
+import { canHandOn } from '../api/install-routes';
+import type { ReplicaPort } from '../api/ports';
+import { secretFieldsByProcedure } from '../api/secret-fields';
+import { openBackupModule, startBackupModule } from '../modules/backup/module';
 import type { AddressesRoom } from '../modules/cluster/addresses/service';
+import { createClusterReplicaApi, openClusterModule, startClusterModule } from '../modules/cluster/module';
 import type { EtcdKeeper } from '../modules/cluster/supervisor/etcd-keeper';
 import type { RunLog } from '../modules/cluster/supervisor/run-log';
-import type { Edges } from './edges';
-import { type Host, toJoinHost } from './host';
-import { refuseLocalData } from './local-data';
-import { requireComeback } from './may-restart';
-import { lookAt, recoverDeps, recoveredHere, reportHost } from './recover-host';
-import type { ReplicaContext } from './replica-context';
-import { openBackupModule, startBackupModule } from '../modules/backup/module';
-import { createClusterReplicaApi, openClusterModule, startClusterModule } from '../modules/cluster/module';
 import { startComputeModule } from '../modules/compute/module';
 import { imagesUsingFile } from '../modules/compute/pools/store';
 import { openDataModule, startDataModule } from '../modules/data/module';
 import { startJobsModule } from '../modules/jobs/module';
 import { startPlatform } from '../platform/module';
+import type { ApiServices } from '../platform/rpc/services';
+import type { Edges } from './edges';
+import { type Host, toJoinHost } from './host';
+import { refuseLocalData } from './local-data';
+import { requireComeback } from './may-restart';
 import { formProblemOf } from './records';
+import { lookAt, recoverDeps, recoveredHere, reportHost } from './recover-host';
+import type { ReplicaContext } from './replica-context';
 
 type OpenDeps = {
   readonly host: Host;
@@ -70,13 +70,20 @@ export const openModules = (context: ReplicaContext, deps: OpenDeps) => {
       hands: (report) => recoverDeps(context, { failpoint: context.failpoint, report, signal }),
     },
   });
-  const data = openDataModule(context, { isRestoring: backup.restore.isUnderWay, imagesOf: (file, at) => imagesUsingFile(context.etcd, file, at) });
+  const data = openDataModule(context, {
+    isRestoring: backup.restore.isUnderWay,
+    imagesOf: (file, at) => imagesUsingFile(context.etcd, file, at),
+  });
   return { cluster, backup, data };
 };
 export type Modules = ReturnType<typeof openModules>;
 
 /** Returns the handlers that the replica listener serves. */
-export const createReplicaApi = (context: ReplicaContext, { cluster, data, backup }: Modules, addresses: Pick<AddressesRoom, 'hear'>): ReplicaPort => ({
+export const createReplicaApi = (
+  context: ReplicaContext,
+  { cluster, data, backup }: Modules,
+  addresses: Pick<AddressesRoom, 'hear'>,
+): ReplicaPort => ({
   ...createClusterReplicaApi(context, cluster, addresses),
   ...data.replicaApi,
   ...backup.replicaApi,
@@ -85,11 +92,20 @@ export const createReplicaApi = (context: ReplicaContext, { cluster, data, backu
 type StartDeps = Pick<OpenDeps, 'host' | 'isStopping'> & { readonly edges: Pick<Edges, 'nodes'> };
 
 /** Starts the background work of all modules and returns the services of the API. */
-export const startModules = (context: ReplicaContext, opened: Modules, { host, isStopping, edges }: StartDeps): ApiServices => {
+export const startModules = (
+  context: ReplicaContext,
+  opened: Modules,
+  { host, isStopping, edges }: StartDeps,
+): ApiServices => {
   const jobs = startJobsModule(context);
   const { queue } = jobs;
   const backup = startBackupModule(context, opened.backup, { queue, formProblemOf });
-  const compute = startComputeModule(context, { jobs, cluster: opened.cluster, data: opened.data, snapshots: backup.snapshots });
+  const compute = startComputeModule(context, {
+    jobs,
+    cluster: opened.cluster,
+    data: opened.data,
+    snapshots: backup.snapshots,
+  });
   const cluster = startClusterModule(context, opened.cluster, {
     host,
     isStopping,
@@ -97,7 +113,10 @@ export const startModules = (context: ReplicaContext, opened: Modules, { host, i
     upgradeSnapshots: backup.upgradeSnapshots,
     moduleMetrics: compute.metricsText,
   });
-  const platform = startPlatform(context, { isFinalizingRestore: opened.backup.restore.isSettling, secrets: secretFieldsByProcedure() });
+  const platform = startPlatform(context, {
+    isFinalizingRestore: opened.backup.restore.isSettling,
+    secrets: secretFieldsByProcedure(),
+  });
   const data = startDataModule({ ...context, historyId: platform.historyId }, opened.data);
   queue.start([...jobs.jobKinds, ...cluster.jobKinds, ...backup.jobKinds, ...compute.jobKinds]);
   edges.nodes = compute.nodeApi;

@@ -1,7 +1,19 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { setMaxListeners } from 'node:events';
-import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
+import { type Joined, joinAsNode, ownMembership } from '@quorate/agent/own-membership';
+import { agentDirOf, startAgent } from '@quorate/agent/run-agent';
+import { killQemusBelow, qemusBelow } from '@quorate/agent/testing/machines';
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
 import { JobSchema } from '@quorate/core/api/jobs';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
@@ -12,11 +24,6 @@ import { ConfigSchema } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isJobOver } from '@quorate/core/jobs/phase';
 import { parseInvitation } from '@quorate/core/join/invitation';
-import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { z } from 'zod';
-import { type Joined, joinAsNode, ownMembership } from '@quorate/agent/own-membership';
-import { agentDirOf, startAgent } from '@quorate/agent/run-agent';
-import { killQemusBelow, qemusBelow } from '@quorate/agent/testing/machines';
 import { testPath } from '@quorate/etcd/testing/etcd-binary';
 import { systemClock } from '@quorate/kit/clock';
 import { createCloser } from '@quorate/kit/closer';
@@ -24,14 +31,24 @@ import { silentLogger } from '@quorate/kit/logger';
 import { memoryBytesOf } from '@quorate/qemu/process';
 import { openQmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
-import { captureAnnouncements, countDifferentPages, installMemoryWriter, MEMORY_WRITER_READY } from '@quorate/qemu/testing/inspect-vm';
+import {
+  captureAnnouncements,
+  countDifferentPages,
+  installMemoryWriter,
+  MEMORY_WRITER_READY,
+} from '@quorate/qemu/testing/inspect-vm';
 import { qemuHere } from '@quorate/qemu/testing/installed';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { z } from 'zod';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 const MIB = 2 ** 20;
 const WRITER_BYTES = 256 * MIB;
 const CAN_MOUNT = spawnSync('unshare', ['--mount', 'true']).status === 0;
-const MigrationSchema = z.object({ status: z.string().optional(), ram: z.object({ 'dirty-sync-count': z.number() }).optional() });
+const MigrationSchema = z.object({
+  status: z.string().optional(),
+  ram: z.object({ 'dirty-sync-count': z.number() }).optional(),
+});
 const NODE = { enabled: true, accel: 'tcg' };
 const PATIENT = { timeout: 45_000, interval: 30 };
 let replica: LocalReplica;
@@ -52,7 +69,9 @@ const run = async (procedure: string, input: object = {}) =>
   outcome(VmTaskSchema.parse(await replica.call('mutation', `vms.${procedure}`, { name: 'web', ...input })).jobId);
 const done = async (procedure: string, input: object = {}) => expect(await run(procedure, input)).toBe('succeeded');
 const lastMove = async () =>
-  ListEventsOutputSchema.parse(await replica.call('query', 'events.list', { subject: 'web' })).events.find(({ type }) => type === 'vm.migrated')?.detail;
+  ListEventsOutputSchema.parse(await replica.call('query', 'events.list', { subject: 'web' })).events.find(
+    ({ type }) => type === 'vm.migrated',
+  )?.detail;
 
 /** Types at the one process that there is, and waits for the answer. */
 const type = async (keys: string, answer: string): Promise<void> => {
@@ -72,7 +91,8 @@ const untilBooted = async (boots: number): Promise<void> => {
 };
 /** Where there is anything of the machine. */
 const traces = (): string[] => {
-  const having = (dir: string, what: RegExp, name: string) => (existsSync(dir) ? readdirSync(dir) : []).flatMap((one) => (what.test(one) ? [name] : []));
+  const having = (dir: string, what: RegExp, name: string) =>
+    (existsSync(dir) ? readdirSync(dir) : []).flatMap((one) => (what.test(one) ? [name] : []));
   return [
     ...['r0', 'h1'].flatMap((node) => [
       ...having(join(dirOf(node), 'machines'), /^[0-9a-f-]{36}$/, `kept by ${node}`),
@@ -90,8 +110,17 @@ const startH1 = async (searchPath = testPath()): Promise<void> => {
     await closer.close();
   };
   setMaxListeners(0, ending.signal);
-  const here = { dir: dirOf('h1'), searchPath, logger: silentLogger, clock: systemClock, closer, signal: ending.signal };
-  (await startAgent(here, { config: ConfigSchema.parse({ node: NODE }).node, membership: ownMembership(here, joined) }))(joined.replicaUrls);
+  const here = {
+    dir: dirOf('h1'),
+    searchPath,
+    logger: silentLogger,
+    clock: systemClock,
+    closer,
+    signal: ending.signal,
+  };
+  (
+    await startAgent(here, { config: ConfigSchema.parse({ node: NODE }).node, membership: ownMembership(here, joined) })
+  )(joined.replicaUrls);
 };
 const restartH1 = async (searchPath?: string): Promise<void> => {
   await stopH1();
@@ -131,12 +160,23 @@ beforeAll(async () => {
   await replica.serve({ node: NODE }, { failpoint });
   for (const name of ['h1', 'shared']) mkdirSync(dirOf(name));
   if (CAN_MOUNT) execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=100m', 'tmpfs', dirOf('h1')]);
-  const { invitation } = CreateJoinTokenOutputSchema.parse(await replica.call('mutation', 'joinTokens.create', { kind: 'node' }));
-  joined = await joinAsNode({ dir: dirOf('h1'), name: 'h1', invitation: parseInvitation(invitation) }, new AbortController().signal);
+  const { invitation } = CreateJoinTokenOutputSchema.parse(
+    await replica.call('mutation', 'joinTokens.create', { kind: 'node' }),
+  );
+  joined = await joinAsNode(
+    { dir: dirOf('h1'), name: 'h1', invitation: parseInvitation(invitation) },
+    new AbortController().signal,
+  );
   await startH1();
-  const states = async () => ListNodesOutputSchema.parse(await replica.call('query', 'nodes.list')).nodes.map(({ state }) => state);
+  const states = async () =>
+    ListNodesOutputSchema.parse(await replica.call('query', 'nodes.list')).nodes.map(({ state }) => state);
   await vi.waitFor(async () => expect(await states()).toEqual(['ready', 'ready']), PATIENT);
-  await replica.call('mutation', 'pools.create', { name: 'shared', path: dirOf('shared'), nodes: ['r0', 'h1'], shared: true });
+  await replica.call('mutation', 'pools.create', {
+    name: 'shared',
+    path: dirOf('shared'),
+    nodes: ['r0', 'h1'],
+    shared: true,
+  });
   await done('create', { image: 'tiny', memoryBytes: 16 * MIB, node: 'r0', cloudInit: { user: 'ada' } });
   await untilBooted(1);
 }, 100_000);
@@ -156,7 +196,10 @@ describe.skipIf(qemuHere === null)('a machine that is moved', { timeout: 90_000 
     await done('migrate');
     expect(await show()).toMatchObject({ node: 'h1', state: 'running' });
     await type('DC', 'disk 1\r\ncount 3');
-    expect([traces(), await lastMove()]).toEqual([['kept by h1', 'volume on h1', 'volume on h1'], 'VM web was migrated from r0 to h1 (live migration)']);
+    expect([traces(), await lastMove()]).toEqual([
+      ['kept by h1', 'volume on h1', 'volume on h1'],
+      'VM web was migrated from r0 to h1 (live migration)',
+    ]);
   });
 
   it('goes on where it was when the move fails after all was sent, and arrives when that is tried again', async () => {
@@ -166,7 +209,10 @@ describe.skipIf(qemuHere === null)('a machine that is moved', { timeout: 90_000 
     };
     traps.set('move.brought', trap('QEMU_FAILED'));
     expect(await run('migrate', { pool: 'shared' })).toBe('failed: a trap');
-    expect([await show(), traces()]).toMatchObject([{ node: 'h1', state: 'running', pid }, ['kept by h1', 'volume on h1', 'volume on h1']]);
+    expect([await show(), traces()]).toMatchObject([
+      { node: 'h1', state: 'running', pid },
+      ['kept by h1', 'volume on h1', 'volume on h1'],
+    ]);
     await type('CW', 'disk 4');
     traps.set('move.mirrored', trap('NODE_UNREACHABLE'));
     await done('migrate', { pool: 'shared' });
@@ -185,9 +231,13 @@ describe.skipIf(qemuHere === null)('a machine that is moved', { timeout: 90_000 
     expect(traces()).toEqual(['kept by h1', 'shared volume', 'shared volume']);
   });
 
-  it('is shut down and started again where a copy would lose its snapshots, and says so', { tags: ['extended'] }, async () => {
+  it('is shut down and started again where a copy would lose its snapshots, and says so', {
+    tags: ['extended'],
+  }, async () => {
     await done('migrate', { pool: 'local', node: 'r0' });
-    expect(await lastMove()).toMatch(/from h1 to r0 and now uses storage pool local \(offline migration with a restart: .*snapshots/);
+    expect(await lastMove()).toMatch(
+      /from h1 to r0 and now uses storage pool local \(offline migration with a restart: .*snapshots/,
+    );
     await untilBooted(2);
     await type('DC', 'disk 6\r\ncount 1');
     await done('revert', { snapshot: 'five' });
@@ -204,7 +254,10 @@ describe.skipIf(qemuHere === null)('a machine that is moved', { timeout: 90_000 
     };
     await done('stop', { force: true });
     await done('migrate', { pool: 'shared' });
-    expect([await show(), traces()]).toMatchObject([{ node: 'r0', state: 'stopped' }, ['kept by r0', 'shared volume', 'shared volume']]);
+    expect([await show(), traces()]).toMatchObject([
+      { node: 'r0', state: 'stopped' },
+      ['kept by r0', 'shared volume', 'shared volume'],
+    ]);
     await drain('r0');
     expect(await show()).toMatchObject({ node: 'h1', state: 'stopped' });
     await done('start');
@@ -261,9 +314,15 @@ describe.skipIf(qemuHere === null)('a migrated VM', { tags: ['extended'], timeou
   };
   const bootMemoryWriter = async (node: string): Promise<void> => {
     await recreate({ node, pool: 'shared', memoryBytes: WRITER_BYTES, start: false });
-    installMemoryWriter(join(dirOf('shared'), readdirSync(dirOf('shared')).find((name) => name.startsWith('web-')) ?? ''), replica.dataDir);
+    installMemoryWriter(
+      join(dirOf('shared'), readdirSync(dirOf('shared')).find((name) => name.startsWith('web-')) ?? ''),
+      replica.dataDir,
+    );
     await done('start');
-    await vi.waitFor(() => expect(readFileSync(join(vmDirOn(node), 'console.log'), 'utf8')).toBe(MEMORY_WRITER_READY), PATIENT);
+    await vi.waitFor(
+      () => expect(readFileSync(join(vmDirOn(node), 'console.log'), 'utf8')).toBe(MEMORY_WRITER_READY),
+      PATIENT,
+    );
   };
 
   it('has all memory writes of its guest, and keeps its memory size through migrations and a restart of the agent', async () => {
@@ -273,104 +332,124 @@ describe.skipIf(qemuHere === null)('a migrated VM', { tags: ['extended'], timeou
     await restartH1();
     await untilState('running');
     expect(await migrateInRounds()).toBe(0);
-    expect([await processMemoryBytes(), await lastMove()]).toEqual([size, 'VM web was migrated from h1 to r0 (live migration)']);
+    expect([await processMemoryBytes(), await lastMove()]).toEqual([
+      size,
+      'VM web was migrated from h1 to r0 (live migration)',
+    ]);
     expect(await show()).toMatchObject({ memoryBytes: WRITER_BYTES, isRestartNeeded: false });
   });
 
-  it.runIf(isAffected)('is paused while its memory is copied if 0.3.2 started it, also after a revert to a snapshot of that time', async () => {
-    await recreate({ node: 'h1' });
-    await withoutPaddingOnH1(() => bootMemoryWriter('h1'));
-    failAt('move.brought');
-    expect([await run('migrate'), (await show()).state]).toEqual(['failed: a trap', 'running']);
-    await done('snapshot', { snapshot: 'old' });
-    await done('revert', { snapshot: 'old' });
-    for (const node of ['r0', 'h1']) {
-      expect(await migrateInRounds()).toBe(0);
-      expect([await show(), await processMemoryBytes()]).toMatchObject([{ node, state: 'running' }, WRITER_BYTES]);
-      expect(await lastMove()).toContain('paused while its memory was copied');
-    }
-    await done('stop', { force: true });
-    await done('start');
-    expect(await processMemoryBytes()).toBe(WRITER_BYTES + 8_192);
-  });
+  it.runIf(isAffected)(
+    'is paused while its memory is copied if 0.3.2 started it, also after a revert to a snapshot of that time',
+    async () => {
+      await recreate({ node: 'h1' });
+      await withoutPaddingOnH1(() => bootMemoryWriter('h1'));
+      failAt('move.brought');
+      expect([await run('migrate'), (await show()).state]).toEqual(['failed: a trap', 'running']);
+      await done('snapshot', { snapshot: 'old' });
+      await done('revert', { snapshot: 'old' });
+      for (const node of ['r0', 'h1']) {
+        expect(await migrateInRounds()).toBe(0);
+        expect([await show(), await processMemoryBytes()]).toMatchObject([{ node, state: 'running' }, WRITER_BYTES]);
+        expect(await lastMove()).toContain('paused while its memory was copied');
+      }
+      await done('stop', { force: true });
+      await done('start');
+      expect(await processMemoryBytes()).toBe(WRITER_BYTES + 8_192);
+    },
+  );
 
   // QEMU's own announcements start before the capture does, so fewer than five of them can be captured.
-  it.each(['at once', 'after a restart of the agent', 'after a pause'])('is announced five times when it resumes %s', async (when) => {
-    await recreate({ node: 'r0', pool: 'shared' });
-    let announcements = (): number => 0;
-    traps.set('move.brought', () => {
-      announcements = captureAnnouncements(vmDirOn('h1'));
+  it.each(['at once', 'after a restart of the agent', 'after a pause'])(
+    'is announced five times when it resumes %s',
+    async (when) => {
+      await recreate({ node: 'r0', pool: 'shared' });
+      let announcements = (): number => 0;
+      traps.set('move.brought', () => {
+        announcements = captureAnnouncements(vmDirOn('h1'));
+      });
+      if (when === 'after a restart of the agent') restartH1At('move.decided');
+      if (when === 'after a pause') await done('pause');
+      await done('migrate');
+      if (when === 'after a pause') await done('resume');
+      await expect.poll(() => announcements(), PATIENT).toBeGreaterThanOrEqual(5);
+    },
+  );
+});
+
+describe.skipIf(qemuHere === null || !CAN_MOUNT)(
+  'a VM that a full pool has paused',
+  { tags: ['extended'], timeout: 120_000 },
+  () => {
+    const ballast = (): string => join(dirOf('h1'), 'ballast');
+    afterEach(() => rmSync(ballast(), { force: true }));
+    /** Fills the file system that holds both the pool `local` and the records of h1. */
+    const fillH1 = (): void => expect(() => appendFileSync(ballast(), Buffer.alloc(100 * MIB))).toThrow(/ENOSPC/);
+    const pauseByFullPool = async (): Promise<void> => {
+      await type('C', 'count');
+      await vi.waitUntil(() => existsSync(join(vmDirOn('h1'), 'reserve')), PATIENT);
+      fillH1();
+      await type('W', '');
+      await untilState('out-of-space');
+      fillH1();
+    };
+    const expectNothingLost = async (node: string): Promise<void> => {
+      expect(await show()).toMatchObject({ node, state: 'running' });
+      await type('DC', 'disk 1\r\ncount 2');
+      expect(await lastMove()).toContain('including its memory and pending disk writes');
+    };
+
+    it('reports POOL_FULL with the remedy, and migrates to another node with its snapshots', async () => {
+      await recreate({ node: 'h1' });
+      await untilBooted(1);
+      await done('snapshot', { snapshot: 'before' });
+      fillH1();
+      expect(await run('snapshot', { snapshot: 'full' })).toMatch(/^failed: storage pool local is full/);
+      await pauseByFullPool();
+      expect(await run('snapshot', { snapshot: 'full' })).toMatch(/storage pool local is full/);
+      const { jobId } = z
+        .object({ jobId: z.string() })
+        .parse(await replica.call('mutation', 'vmBackups.create', { vm: 'web' }));
+      await outcome(jobId);
+      expect(JobSchema.parse(await replica.call('query', 'jobs.show', { id: jobId })).error).toMatchObject({
+        code: 'POOL_FULL',
+      });
+      await done('migrate');
+      await expectNothingLost('r0');
+      expect(traces()).toEqual(['kept by r0', 'volume on r0']);
+      await done('revert', { snapshot: 'before' });
+      await type('C', 'count 1');
     });
-    if (when === 'after a restart of the agent') restartH1At('move.decided');
-    if (when === 'after a pause') await done('pause');
-    await done('migrate');
-    if (when === 'after a pause') await done('resume');
-    await expect.poll(() => announcements(), PATIENT).toBeGreaterThanOrEqual(5);
-  });
-});
 
-describe.skipIf(qemuHere === null || !CAN_MOUNT)('a VM that a full pool has paused', { tags: ['extended'], timeout: 120_000 }, () => {
-  const ballast = (): string => join(dirOf('h1'), 'ballast');
-  afterEach(() => rmSync(ballast(), { force: true }));
-  /** Fills the file system that holds both the pool `local` and the records of h1. */
-  const fillH1 = (): void => expect(() => appendFileSync(ballast(), Buffer.alloc(100 * MIB))).toThrow(/ENOSPC/);
-  const pauseByFullPool = async (): Promise<void> => {
-    await type('C', 'count');
-    await vi.waitUntil(() => existsSync(join(vmDirOn('h1'), 'reserve')), PATIENT);
-    fillH1();
-    await type('W', '');
-    await untilState('out-of-space');
-    fillH1();
-  };
-  const expectNothingLost = async (node: string): Promise<void> => {
-    expect(await show()).toMatchObject({ node, state: 'running' });
-    await type('DC', 'disk 1\r\ncount 2');
-    expect(await lastMove()).toContain('including its memory and pending disk writes');
-  };
+    it('stays paused when the migration fails, and migrates to another pool of its node while the agent restarts', async () => {
+      await recreate({ node: 'h1' });
+      await untilBooted(1);
+      await pauseByFullPool();
+      failAt('move.brought');
+      expect(await run('migrate', { node: 'h1', pool: 'shared' })).toBe('failed: a trap');
+      await vi.waitFor(
+        async () => expect([(await show()).state, traces()]).toEqual(['out-of-space', ['kept by h1', 'volume on h1']]),
+        PATIENT,
+      );
+      restartH1At('move.decided');
+      await done('migrate', { node: 'h1', pool: 'shared' });
+      await expectNothingLost('h1');
+      expect(traces()).toEqual(['kept by h1', 'shared volume']);
+    });
 
-  it('reports POOL_FULL with the remedy, and migrates to another node with its snapshots', async () => {
-    await recreate({ node: 'h1' });
-    await untilBooted(1);
-    await done('snapshot', { snapshot: 'before' });
-    fillH1();
-    expect(await run('snapshot', { snapshot: 'full' })).toMatch(/^failed: storage pool local is full/);
-    await pauseByFullPool();
-    expect(await run('snapshot', { snapshot: 'full' })).toMatch(/storage pool local is full/);
-    const { jobId } = z.object({ jobId: z.string() }).parse(await replica.call('mutation', 'vmBackups.create', { vm: 'web' }));
-    await outcome(jobId);
-    expect(JobSchema.parse(await replica.call('query', 'jobs.show', { id: jobId })).error).toMatchObject({ code: 'POOL_FULL' });
-    await done('migrate');
-    await expectNothingLost('r0');
-    expect(traces()).toEqual(['kept by r0', 'volume on r0']);
-    await done('revert', { snapshot: 'before' });
-    await type('C', 'count 1');
-  });
-
-  it('stays paused when the migration fails, and migrates to another pool of its node while the agent restarts', async () => {
-    await recreate({ node: 'h1' });
-    await untilBooted(1);
-    await pauseByFullPool();
-    failAt('move.brought');
-    expect(await run('migrate', { node: 'h1', pool: 'shared' })).toBe('failed: a trap');
-    await vi.waitFor(async () => expect([(await show()).state, traces()]).toEqual(['out-of-space', ['kept by h1', 'volume on h1']]), PATIENT);
-    restartH1At('move.decided');
-    await done('migrate', { node: 'h1', pool: 'shared' });
-    await expectNothingLost('h1');
-    expect(traces()).toEqual(['kept by h1', 'shared volume']);
-  });
-
-  it('migrates out of a pool with its own file system, when the failed write was the first one to its disk', async () => {
-    const path = dirOf('small');
-    mkdirSync(path);
-    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=40m', 'tmpfs', path]);
-    onTestFinished(() => void execFileSync('umount', ['--lazy', path]));
-    await replica.call('mutation', 'pools.create', { name: 'small', path, nodes: ['r0'] });
-    await recreate({ node: 'r0', pool: 'small' });
-    await untilBooted(1);
-    expect(() => writeFileSync(join(path, 'ballast'), Buffer.alloc(40 * MIB))).toThrow(/ENOSPC/);
-    await type('CW', 'count 1');
-    await untilState('out-of-space');
-    await done('migrate', { node: 'r0', pool: 'local' });
-    await expectNothingLost('r0');
-  });
-});
+    it('migrates out of a pool with its own file system, when the failed write was the first one to its disk', async () => {
+      const path = dirOf('small');
+      mkdirSync(path);
+      execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=40m', 'tmpfs', path]);
+      onTestFinished(() => void execFileSync('umount', ['--lazy', path]));
+      await replica.call('mutation', 'pools.create', { name: 'small', path, nodes: ['r0'] });
+      await recreate({ node: 'r0', pool: 'small' });
+      await untilBooted(1);
+      expect(() => writeFileSync(join(path, 'ballast'), Buffer.alloc(40 * MIB))).toThrow(/ENOSPC/);
+      await type('CW', 'count 1');
+      await untilState('out-of-space');
+      await done('migrate', { node: 'r0', pool: 'local' });
+      await expectNothingLost('r0');
+    });
+  },
+);

@@ -17,7 +17,12 @@ const list = async () => ListNetworksOutputSchema.parse(await replica.call('quer
 describe('networks', () => {
   it('that are made at once get blocks of their own', async () => {
     await Promise.all(['a', 'b', 'c'].map((name) => create({ name })));
-    expect((await list()).map(({ cidr }) => cidr).sort()).toEqual(['10.92.0.0/16', '10.93.0.0/24', '10.93.1.0/24', '10.93.2.0/24']);
+    expect((await list()).map(({ cidr }) => cidr).sort()).toEqual([
+      '10.92.0.0/16',
+      '10.93.0.0/24',
+      '10.93.1.0/24',
+      '10.93.2.0/24',
+    ]);
     await Promise.all(['a', 'b', 'c'].map(remove));
   });
 
@@ -29,18 +34,32 @@ describe('networks', () => {
     [{ cidr: '10.1.1.0/31' }, 'between'],
     [{ type: 'bridge' }, 'requires the name of a bridge'],
     [{ type: 'bridge', bridge: 'br0', cidr: '192.168.7.0/24' }, 'specify the range of addresses'],
-    [{ type: 'bridge', bridge: 'br0', cidr: '192.168.7.0/24', range: { first: '192.168.7.9', last: '192.168.8.9' } }, 'not a valid host address'],
+    [
+      { type: 'bridge', bridge: 'br0', cidr: '192.168.7.0/24', range: { first: '192.168.7.9', last: '192.168.8.9' } },
+      'not a valid host address',
+    ],
   ])('are refused, and leave nothing: %j', async (input, words) => {
     await expect(create({ name: 'bad', ...input })).rejects.toThrow(words);
     expect(await list()).toHaveLength(1);
   });
 
   it('have rules that are validated, audited and deleted with the network', async () => {
-    const setRules = (name: string, rules: object) => replica.call('mutation', 'networks.setRules', { name, allow: [], deny: [], ...rules });
+    const setRules = (name: string, rules: object) =>
+      replica.call('mutation', 'networks.setRules', { name, allow: [], deny: [], ...rules });
     const rules = { allow: ['api', '192.0.2.5:8000-8099'], deny: ['192.0.2.0/24'] };
     await Promise.all([create({ name: 'ci' }), create({ name: 'lan', type: 'bridge', bridge: 'br0' })]);
     expect(await setRules('ci', rules)).toMatchObject({ rules });
-    for (const bad of ['api', 'example.com', '192.0.2.5/24', '192.0.2.0/33', '192.0.2.5:0', '192.0.2.5:9-8', '192.0.2.5:65536', '192.0.02.5', '::1'])
+    for (const bad of [
+      'api',
+      'example.com',
+      '192.0.2.5/24',
+      '192.0.2.0/33',
+      '192.0.2.5:0',
+      '192.0.2.5:9-8',
+      '192.0.2.5:65536',
+      '192.0.02.5',
+      '::1',
+    ])
       await expect(setRules('ci', { deny: [bad] })).rejects.toThrow('a destination must be');
     await expect(setRules('lan', rules)).rejects.toThrow('does not filter traffic on a bridge');
     await expect(setRules('missing', rules)).rejects.toThrow('network missing does not exist');
@@ -56,10 +75,21 @@ describe('networks', () => {
     const network = { name: 'office', type: 'bridge', bridge: 'br0', cidr: null, gateway: null };
     const card = { mac: '52:54:00:00:00:01', address: null, forwards: [] };
     const hardware = { cpus: 1, memoryBytes: 2 ** 24, disks: [], iso: null, seed: null, nics: [{ network, ...card }] };
-    const spec = { id: crypto.randomUUID(), name: 'db', ...hardware, ha: false, startOrder: 1, snapshots: [], createdAt: '', createdBy: '' };
+    const spec = {
+      id: crypto.randomUUID(),
+      name: 'db',
+      ...hardware,
+      ha: false,
+      startOrder: 1,
+      snapshots: [],
+      createdAt: '',
+      createdBy: '',
+    };
     const key = keysIn('compute/vms').keyOf('db');
     await etcdctlAt(replica, 'put', key, JSON.stringify({ v: 1, spec, node: 'n7', wanted: 'stopped', task: null }));
-    expect(await replica.call('query', 'networks.get', { name: 'office' })).toMatchObject({ vms: [{ name: 'db', node: 'n7', ...card }] });
+    expect(await replica.call('query', 'networks.get', { name: 'office' })).toMatchObject({
+      vms: [{ name: 'db', node: 'n7', ...card }],
+    });
     await expect(remove('office')).rejects.toThrow('is in use by these VMs: db');
     await etcdctlAt(replica, 'del', key);
     await remove('office');

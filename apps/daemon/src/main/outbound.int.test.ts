@@ -6,9 +6,9 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import type { Job } from '@quorate/core/api/jobs';
-import { afterAll, beforeAll, expect, it } from 'vitest';
 import { parseProxySettings } from '@quorate/kit/proxy-settings';
 import { startTestProxy, type TestProxy } from '@quorate/kit/testing/test-proxy';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 const PATIENCE = { timeout: 60_000, interval: 100 };
@@ -48,14 +48,21 @@ it('schedules the retries of a webhook and an image download as Retry-After asks
   await replica.call('mutation', 'images.add', { name: 'debian', url: `${origin}/image`, sha256: 'a'.repeat(64) });
   const postponedKinds = async (): Promise<string[]> => {
     const { jobs } = (await replica.call('query', 'jobs.list', {})) as { jobs: Job[] };
-    return jobs.filter(({ phase, runAt }) => phase === 'retrying' && Date.parse(runAt ?? '') > earliestRetryMs).map(({ kind }) => kind);
+    return jobs
+      .filter(({ phase, runAt }) => phase === 'retrying' && Date.parse(runAt ?? '') > earliestRetryMs)
+      .map(({ kind }) => kind);
   };
   await expect.poll(postponedKinds, PATIENCE).toEqual(expect.arrayContaining(['http.request', 'image.import']));
   expect(proxy.requests.toSorted()).toEqual([`GET ${origin}/image`, `POST ${origin}/hook`]);
 });
 
 it('does not resend an alert before Retry-After allows it', async () => {
-  await replica.call('mutation', 'alerts.putChannel', { name: 'pager', kind: 'webhook', url: `${origin}/alert`, severity: 'info' });
+  await replica.call('mutation', 'alerts.putChannel', {
+    name: 'pager',
+    kind: 'webhook',
+    url: `${origin}/alert`,
+    severity: 'info',
+  });
   await expect.poll(() => alertTimesMs.length, PATIENCE).toBeGreaterThan(1);
   const [firstMs = 0, secondMs = 0] = alertTimesMs;
   expect(secondMs - firstMs).toBeGreaterThanOrEqual(ALERT_DELAY_SECONDS * 1_000);

@@ -1,9 +1,9 @@
 /** The agent within a replica. It begins before etcd and needs none; it dials this replica like any other, with the replica's own certificate. */
 import { setMaxListeners } from 'node:events';
 import { readFile } from 'node:fs/promises';
-import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import type { Membership } from '@quorate/agent/dial';
 import { agentDirOf, lockAgentDir, startAgent } from '@quorate/agent/run-agent';
+import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import { createLatch, untilAborted } from '@quorate/kit/abort';
 import { systemClock as clock } from '@quorate/kit/clock';
 import { type Closer, createCloser } from '@quorate/kit/closer';
@@ -24,7 +24,10 @@ const AGAIN_MS = 5_000;
 const CLOSE_MS = 55_000;
 
 /** Never holds up the replica, nor fails it: what goes wrong is tried again. Gives what tells it that the replica has its certificates. */
-export const openOwnNode = (options: RunOptions, run: { readonly closer: Closer; readonly signal: AbortSignal }): ((prepared: Prepared) => void) => {
+export const openOwnNode = (
+  options: RunOptions,
+  run: { readonly closer: Closer; readonly signal: AbortSignal },
+): ((prepared: Prepared) => void) => {
   const { config, paths, searchPath } = options;
   const logger = options.logger.child({ component: 'agent' });
   const prepared = createLatch<Prepared>();
@@ -32,8 +35,16 @@ export const openOwnNode = (options: RunOptions, run: { readonly closer: Closer;
     credentials: async () => {
       const { pkiDir, identity } = await prepared.wait(run.signal);
       const { certFile, keyFile } = leafFiles(pkiDir).replica;
-      const trust = await readTrust(paths.caCertFile, parseClusterCa({ certPem: await readFile(paths.caCertFile, 'utf8'), keyPem: null }));
-      return { certPem: await readFile(certFile, 'utf8'), keyPem: await readFile(keyFile, 'utf8'), trustPem: trust.pem, generation: identity.generation };
+      const trust = await readTrust(
+        paths.caCertFile,
+        parseClusterCa({ certPem: await readFile(paths.caCertFile, 'utf8'), keyPem: null }),
+      );
+      return {
+        certPem: await readFile(certFile, 'utf8'),
+        keyPem: await readFile(keyFile, 'utf8'),
+        trustPem: trust.pem,
+        generation: identity.generation,
+      };
     },
     // The replica keeps all that, and its certificate opens no other generation.
     obey: async () => undefined,
@@ -55,7 +66,8 @@ export const openOwnNode = (options: RunOptions, run: { readonly closer: Closer;
     } finally {
       outer.removeEventListener('abort', end);
       end();
-      for (const { name, error } of await closer.close()) logger.warn({ step: name, chain: errorChain(error) }, 'a shutdown step failed');
+      for (const { name, error } of await closer.close())
+        logger.warn({ step: name, chain: errorChain(error) }, 'a shutdown step failed');
     }
   };
   const loop = runLoop({ name: 'agent', everyMs: AGAIN_MS, signal: run.signal, logger, run: live });

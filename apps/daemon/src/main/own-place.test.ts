@@ -3,12 +3,18 @@ import { ConfigSchema } from '@quorate/core/config/schema';
 import { describe, expect, it } from 'vitest';
 import { openOwnPlace } from './own-place';
 
-const peerOf = async (etcd: object, listed: string | null = null) => (await openOwnPlace(ConfigSchema.parse({ etcd }), listed)).urls().peer;
+const peerOf = async (etcd: object, listed: string | null = null) =>
+  (await openOwnPlace(ConfigSchema.parse({ etcd }), listed)).urls().peer;
 
 describe('where this replica is', () => {
   it('is what the configuration says, whatever the host has', async () => {
     const place = await openOwnPlace(ConfigSchema.parse({ etcd: { peer_url: 'https://192.0.2.9:12380' } }), null);
-    expect([place.urls().peer, place.isThere(), await place.look(), place.note()]).toEqual(['https://192.0.2.9:12380', true, false, null]);
+    expect([place.urls().peer, place.isThere(), await place.look(), place.note()]).toEqual([
+      'https://192.0.2.9:12380',
+      true,
+      false,
+      null,
+    ]);
   });
 
   it('is where the others look for it, until it is clear that it has moved', async () => {
@@ -18,7 +24,9 @@ describe('where this replica is', () => {
   });
 
   it('is never the loopback address that an earlier start had to take, once there is another', async () => {
-    const hasOther = Object.values(networkInterfaces()).some((entries) => entries?.some(({ internal, family }) => !internal && family === 'IPv4'));
+    const hasOther = Object.values(networkInterfaces()).some((entries) =>
+      entries?.some(({ internal, family }) => !internal && family === 'IPv4'),
+    );
     expect((await peerOf({}, 'https://127.0.0.1:2380')) === 'https://127.0.0.1:2380').toBe(!hasOther);
   });
 });

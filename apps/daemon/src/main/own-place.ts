@@ -32,8 +32,12 @@ export const openOwnPlace = async (config: Config, formerUrl: string | null): Pr
   const everyAddress = await bindableHost('::');
   const see = async (before: readonly HostAddress[] = []): Promise<SeenAddresses> => {
     const now = await seeAddresses();
-    const absent = before.filter(({ address }) => !now.addresses.some((one) => one.address === canonicalAddress(address)));
-    const unplugged = (await Promise.all(absent.map(async (one) => ((await isOwnAddress(one.address)) ? [one] : [])))).flat();
+    const absent = before.filter(
+      ({ address }) => !now.addresses.some((one) => one.address === canonicalAddress(address)),
+    );
+    const unplugged = (
+      await Promise.all(absent.map(async (one) => ((await isOwnAddress(one.address)) ? [one] : [])))
+    ).flat();
     const addresses = [...now.addresses, ...unplugged];
     return { ...now, addresses: listensOnIpv6(config) ? addresses : addresses.filter(({ family }) => family === 4) };
   };
@@ -59,7 +63,8 @@ export const openOwnPlace = async (config: Config, formerUrl: string | null): Pr
     note: () => (isAuto ? describeAddress(own, seen) : null),
     look: async () => {
       const now = { interfaces: JSON.stringify(networkInterfaces()), atMs: systemClock.monotonic() };
-      const isSettled = (!isAuto || (own.goneSinceMs === null && own.former === null)) && now.interfaces === last.interfaces;
+      const isSettled =
+        (!isAuto || (own.goneSinceMs === null && own.former === null)) && now.interfaces === last.interfaces;
       if (isSettled && now.atMs - last.atMs < ROUTES_EVERY_MS) return false;
       last = now;
       seen = await see(seen.addresses);
@@ -75,7 +80,10 @@ export const openOwnPlace = async (config: Config, formerUrl: string | null): Pr
 const LOOK_EVERY_MS = 1_000;
 
 /** Resolves when this host has an address that others can reach: nobody can let in a host that cannot be reached. */
-export const untilReachable = async (place: OwnPlace, { report, signal }: { readonly report: (line: string) => void; readonly signal: AbortSignal }) => {
+export const untilReachable = async (
+  place: OwnPlace,
+  { report, signal }: { readonly report: (line: string) => void; readonly signal: AbortSignal },
+) => {
   if (place.isThere()) return;
   report('the join is waiting for this host to get an IP address');
   while (!place.isThere()) {
@@ -86,7 +94,9 @@ export const untilReachable = async (place: OwnPlace, { report, signal }: { read
 
 /** Mode bootstrap: what the common list says of this member. */
 const firstUrl = ({ etcd }: Config): string | null =>
-  (etcd.initial_cluster === undefined ? null : parseInitialCluster(etcd.initial_cluster))?.find(({ name }) => name === etcd.name)?.peerUrl ?? null;
+  (etcd.initial_cluster === undefined ? null : parseInitialCluster(etcd.initial_cluster))?.find(
+    ({ name }) => name === etcd.name,
+  )?.peerUrl ?? null;
 
 /** One that others can reach. What an earlier start made of "no address" is none. */
 const formerAddress = (url: string | null): string | null => {

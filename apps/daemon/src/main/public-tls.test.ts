@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { TLSSocket } from 'node:tls';
 import { ConfigSchema } from '@quorate/core/config/schema';
-import { afterEach, beforeEach, expect, it } from 'vitest';
-import { createPublicServer } from '../api/http-server';
 import { silentLogger } from '@quorate/kit/logger';
 import { createClusterCa } from '@quorate/pki/ca';
 import { createLeaf } from '@quorate/pki/leaf';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { createPublicServer } from '../api/http-server';
 import { openPublicTls } from '../modules/cluster/certificates/public-tls';
 
 let directory: string;
@@ -23,9 +23,19 @@ afterEach(async () => {
 
 const makePair = async (name: string) => {
   const ca = await createClusterCa({ now: Date.now });
-  return createLeaf(ca, { kind: 'server', clusterId: ca.clusterId, generation: 1, memberName: name, hosts: ['127.0.33.2'] });
+  return createLeaf(ca, {
+    kind: 'server',
+    clusterId: ca.clusterId,
+    generation: 1,
+    memberName: name,
+    hosts: ['127.0.33.2'],
+  });
 };
-const put = async (dir: string, names: readonly [string, string], pair: { certPem: string; keyPem: string }): Promise<void> => {
+const put = async (
+  dir: string,
+  names: readonly [string, string],
+  pair: { certPem: string; keyPem: string },
+): Promise<void> => {
   await writeFile(path.join(dir, names[0]), pair.certPem);
   await writeFile(path.join(dir, names[1]), pair.keyPem);
 };
@@ -43,7 +53,9 @@ it('shows the cluster certificate until own files are there, then each new pair,
   const own = ['own.pem', 'own.key'] as const;
   await put(directory, ['server.crt', 'server.key'], await makePair('stand-in'));
   const config = ConfigSchema.parse({
-    listeners: { public: { tls: 'files', cert_file: path.join(directory, own[0]), key_file: path.join(directory, own[1]) } },
+    listeners: {
+      public: { tls: 'files', cert_file: path.join(directory, own[0]), key_file: path.join(directory, own[1]) },
+    },
   });
   const tls = await openPublicTls({ config, logger: silentLogger }, directory);
   expect(tls.problem()).toMatch(/cannot read .*own\.pem/);

@@ -14,7 +14,12 @@ export const withPush = async (given: RunOptions, runLog: Pick<RunLog, 'lines'>)
   // An undo that was interrupted is finished first: it decides whose data are here.
   const sidecar = await readPendingJoin(toInstallPaths(paths));
   const ca = await readClusterCa({ certFile: paths.caCertFile, keyFile: paths.caKeyFile }).catch(() => null);
-  const facts = { nowMs: systemClock.now(), dataDir: paths.dataDir, hasSidecar: sidecar !== null, caFingerprint: ca?.fingerprint ?? null };
+  const facts = {
+    nowMs: systemClock.now(),
+    dataDir: paths.dataDir,
+    hasSidecar: sidecar !== null,
+    caFingerprint: ca?.fingerprint ?? null,
+  };
   const config = await withPushedJoin(given.config, facts);
   return {
     ...given,
@@ -38,5 +43,10 @@ const MAX_TEXT = 2_000;
 const keepFailure = async ({ paths }: RunOptions, error: AppError, lines: readonly string[]): Promise<void> => {
   const message = errorChain(error).join(': ').slice(0, MAX_TEXT);
   const kept = lines.map((line) => line.slice(0, MAX_TEXT));
-  await endPushedJoin(paths.dataDir, { phase: 'failed', nowMs: systemClock.now(), error: { code: error.code, message, hint: error.hint }, lines: kept });
+  await endPushedJoin(paths.dataDir, {
+    phase: 'failed',
+    nowMs: systemClock.now(),
+    error: { code: error.code, message, hint: error.hint },
+    lines: kept,
+  });
 };

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { adminsCodec } from '../modules/access/users/store';
 import { keys } from '../platform/store/keys';
 import { formProblemOf } from './records';
-import { adminsCodec } from '../modules/access/users/store';
 
 const kv = (key: string, value: string | Uint8Array) => ({
   key,

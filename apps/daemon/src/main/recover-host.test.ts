@@ -1,8 +1,8 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
 import { systemClock } from '@quorate/kit/clock';
+import { expect, it, onTestFinished } from 'vitest';
 import { openJournal } from '../modules/backup/restore/journal';
 import { restoreOperation } from '../modules/backup/restore/testing/records';
 import { reachedHere } from './recover-host';

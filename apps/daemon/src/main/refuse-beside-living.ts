@@ -7,7 +7,9 @@ export const refuseBesideLiving = async (host: Pick<Seeker, 'config' | 'paths'>)
   const peers = await openFormerPeers(host);
   if (peers === null) return;
   try {
-    const answers = await Promise.all(peers.urls.map(async (url) => ({ url, answer: await askGeneration(peers, url, new AbortController().signal) })));
+    const answers = await Promise.all(
+      peers.urls.map(async (url) => ({ url, answer: await askGeneration(peers, url, new AbortController().signal) })),
+    );
     const living = answers.filter(({ answer }) => answer?.hasQuorum === true).map(({ url }) => url);
     if (living.length === 0) return;
     throw new AppError('RESTORE_REFUSED', {

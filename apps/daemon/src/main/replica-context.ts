@@ -4,43 +4,43 @@ import type { EtcdClient } from '@quorate/etcd/api';
 import { connectFor } from '@quorate/etcd/grpc-transport';
 import { createSnapshotGate } from '@quorate/etcd/snapshot-gate';
 import { createSnapshotStream, type SnapshotSource } from '@quorate/etcd/snapshot-stream';
-import type { Here } from '../platform/context';
 import { releaseNodeVersion } from '@quorate/host/release-node-version';
 import { createLatch } from '@quorate/kit/abort';
 import type { Closer } from '@quorate/kit/closer';
 import { createOutwardGate } from '@quorate/kit/outward-gate';
 import { openAccessModule } from '../modules/access/module';
-import { createAddressBook } from '../modules/cluster/addresses/address-book';
-import { createAuditLog } from '../platform/audit/audit-log';
+import type { AskedJournal } from '../modules/backup/recovery/asked';
+import type { Journal } from '../modules/backup/restore/journal';
+import { dataSince, restoreUnderWay } from '../modules/backup/restore/under-way';
 import { createBackupsNow, createBrokenSnapshots } from '../modules/backup/snapshots/backups-now';
 import { snapshotsHere } from '../modules/backup/snapshots/here';
 import { type BackupMemory, openPolicyHere } from '../modules/backup/snapshots/policy-here';
+import { createAddressBook } from '../modules/cluster/addresses/address-book';
 import { createEndedCertificates } from '../modules/cluster/certificates/ended-certificates';
 import { createKeyring, type Keyring } from '../modules/cluster/certificates/keyring';
 import type { PublicTls } from '../modules/cluster/certificates/public-tls';
 import type { Fence } from '../modules/cluster/corruption/fence';
 import { createKnownCorrupt } from '../modules/cluster/corruption/known-corrupt';
-import { createEventLog } from '../platform/events/event-log';
-import { createNewestEvent } from '../platform/events/newest-event';
-import { shareEvents } from '../platform/events/share-events';
 import type { ClusterFacts } from '../modules/cluster/health/facts';
 import type { CachedMember } from '../modules/cluster/health/member-cache';
 import { createObserver, type Observer } from '../modules/cluster/health/observer';
 import { openOwnDisks } from '../modules/cluster/health/own-disks';
 import { openWaits } from '../modules/cluster/health/waits';
-import { openOutwardRoom } from '../modules/cluster/suspension/service';
-import type { AskedJournal } from '../modules/backup/recovery/asked';
-import type { Journal } from '../modules/backup/restore/journal';
-import { dataSince, restoreUnderWay } from '../modules/backup/restore/under-way';
+import { withMemberNames } from '../modules/cluster/membership/member-names';
 import type { KeeperState } from '../modules/cluster/supervisor/etcd-keeper';
 import type { PreparedMember } from '../modules/cluster/supervisor/prepare-member';
 import type { RunLog } from '../modules/cluster/supervisor/run-log';
+import { openOutwardRoom } from '../modules/cluster/suspension/service';
+import { createAuditLog } from '../platform/audit/audit-log';
+import type { Here } from '../platform/context';
+import { createEventLog } from '../platform/events/event-log';
+import { createNewestEvent } from '../platform/events/newest-event';
+import { shareEvents } from '../platform/events/share-events';
 import { createAuditIndex, createEventsIndex } from '../platform/store/log-indexes';
-import { withMemberNames } from '../modules/cluster/membership/member-names';
-import { createStores } from './stores';
 import type { Host } from './host';
 import { openMeasured } from './measures';
 import type { RunOptions } from './run-options';
+import { createStores } from './stores';
 
 /**
  * What is known of one running replica, built once its member is prepared; nothing here needs etcd to answer yet. Rooms that are opened later pick what they
@@ -58,7 +58,12 @@ export const createReplicaContext = (options: RunOptions, given: Given) => {
   const { clock, etcd, generation, self, stores } = own;
   const { exposition, recorder, writeWindow } = measured;
   const cluster = () => ({ clusterId: own.ca().clusterId, generation });
-  const backupPolicy = openPolicyHere({ ...own, cluster, memory: given.backupMemory, sources: options.configSources ?? {} });
+  const backupPolicy = openPolicyHere({
+    ...own,
+    cluster,
+    memory: given.backupMemory,
+    sources: options.configSources ?? {},
+  });
   const disks = openOwnDisks(own, () => backupPolicy.now().dir);
   const corrupt = createKnownCorrupt(given.fence);
   const brokenSnapshots = createBrokenSnapshots(stores.backups);
@@ -112,7 +117,18 @@ export const createReplicaContext = (options: RunOptions, given: Given) => {
     hasher: options.hasher,
   });
   const ended = createEndedCertificates({ ...own, store: stores.ended, found: given.prepared.ended, logger });
-  const known = { backupPolicy, backupsNow, brokenSnapshots, corrupt, disks, ended, newestEvent, outward, sharedEvents, waits };
+  const known = {
+    backupPolicy,
+    backupsNow,
+    brokenSnapshots,
+    corrupt,
+    disks,
+    ended,
+    newestEvent,
+    outward,
+    sharedEvents,
+    waits,
+  };
   return {
     ...here,
     ...known,
@@ -121,7 +137,12 @@ export const createReplicaContext = (options: RunOptions, given: Given) => {
     /** What this replica knows of the newest recovery of its host, and of the newest restore. */
     asked: given.asked,
     journal: given.journal,
-    auditLog: createAuditLog({ store: stores.audit, index: createAuditIndex({ etcd: own.etcd, logger, signal: own.signal }), clock, replica: self().name }),
+    auditLog: createAuditLog({
+      store: stores.audit,
+      index: createAuditIndex({ etcd: own.etcd, logger, signal: own.signal }),
+      clock,
+      replica: self().name,
+    }),
     exposition,
     fullInMs: recorder.fullInMs,
     jobNotes: exposition.jobs,
@@ -178,7 +199,10 @@ const createBasis = (options: RunOptions, given: Given, looks: Looks) => {
   const measured = openMeasured(prepared, limits, { ...looks, backups: () => backupsNow.figures() });
   const { clock } = measured;
   const backupsNow = createBackupsNow(clock);
-  const { etcd, streamSnapshot } = withSnapshots(withMemberNames(measured.etcd), { member: prepared.client, etcdDir: paths.etcdDataDir });
+  const { etcd, streamSnapshot } = withSnapshots(withMemberNames(measured.etcd), {
+    member: prepared.client,
+    etcdDir: paths.etcdDataDir,
+  });
   const stores = createStores(etcd);
   const keyring = createKeyring(prepared);
   closer.push('replica client', () => keyring.client().close());
@@ -341,7 +365,10 @@ const knownUrls = ({ feed, formerUrls }: Observer, host: Host) => ({
 /** The client, and the stream of snapshots, which keep out of each other's way. */
 const withSnapshots = (etcd: EtcdClient, source: SnapshotSource) => {
   const gate = createSnapshotGate();
-  return { etcd: { ...etcd, defragment: gate.defragment(etcd.defragment) }, streamSnapshot: gate.snapshot(createSnapshotStream(source)) };
+  return {
+    etcd: { ...etcd, defragment: gate.defragment(etcd.defragment) },
+    streamSnapshot: gate.snapshot(createSnapshotStream(source)),
+  };
 };
 
 const describeRestart = (state: KeeperState | null): ClusterFacts['etcdRestarting'] =>

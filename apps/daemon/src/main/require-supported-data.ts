@@ -1,11 +1,11 @@
 /** Rejects a start on a data directory that has skipped the oldest supported release. */
 import { type ReplicaVersion, unsupportedUpgradeError } from '@quorate/core/versions/oldest-supported';
-import type { ReplicaPaths } from '../config/paths';
 import { readBuckets, readNewestFirst } from '@quorate/etcd/database-file';
 import { databaseFileOf } from '@quorate/etcd/etcd-data';
+import type { ReplicaPaths } from '../config/paths';
+import { ReplicaRowSchema } from '../modules/cluster/membership/replicas-store';
 import { readIdentity } from '../modules/cluster/supervisor/identity';
 import { keys } from '../platform/store/keys';
-import { ReplicaRowSchema } from '../modules/cluster/membership/replicas-store';
 
 /**
  * Checks the Quorate versions that the cluster's members last recorded. The check only reads files.

@@ -28,9 +28,9 @@ import {
 import { readIdentity, writeIdentity } from '../modules/cluster/supervisor/identity';
 import { otherKit } from '../modules/cluster/supervisor/kit-keys';
 import { type Host, toInstallPaths } from './host';
+import { formProblemOf } from './records';
 import { reachedHere } from './recover-host';
 import type { RunOptions } from './run-options';
-import { formProblemOf } from './records';
 
 export type RestoreOptions = Pick<RunOptions, 'config' | 'paths' | 'searchPath' | 'logger' | 'failpoint'> & {
   readonly host: Pick<Host, 'binary' | 'urls'>;
@@ -78,7 +78,11 @@ export const restoreHere = async (options: RestoreOptions, signal: AbortSignal):
     name: config.etcd.name,
     peerUrl: host.urls.peer,
     clusterToken: config.etcd.cluster_token,
-    generation: Math.max(beside.kind === 'found' ? (beside.manifest.cluster?.generation ?? 0) : 0, kit?.generation ?? 0, options.later?.generation ?? 0),
+    generation: Math.max(
+      beside.kind === 'found' ? (beside.manifest.cluster?.generation ?? 0) : 0,
+      kit?.generation ?? 0,
+      options.later?.generation ?? 0,
+    ),
     replacesData: options.force,
     keys: kit,
     dropsSealed: options.dropsSealed === true,
@@ -97,12 +101,18 @@ export const restoreHere = async (options: RestoreOptions, signal: AbortSignal):
 };
 
 /** Ends a restore that was decided and interrupted; on a host without data, restores the snapshot that the configuration names. */
-export const restoreAtBoot = async (options: Omit<RestoreOptions, 'file' | 'force' | 'kit' | 'takesOverBy'>, signal: AbortSignal): Promise<void> => {
+export const restoreAtBoot = async (
+  options: Omit<RestoreOptions, 'file' | 'force' | 'kit' | 'takesOverBy'>,
+  signal: AbortSignal,
+): Promise<void> => {
   const places = restorePlaces(options.paths);
   await finishRestore({ places, failpoint: options.failpoint, report: options.report });
   const file = options.config.etcd.restore_from;
   if (file === undefined || (await hasData(places))) return;
-  const { generation, revision } = await restoreHere({ ...options, file, force: false, kit: null, takesOverBy: null }, signal);
+  const { generation, revision } = await restoreHere(
+    { ...options, file, force: false, kit: null, takesOverBy: null },
+    signal,
+  );
   options.report(
     `restored ${file} (generation ${generation}, revision ${revision}); jobs, schedules, alerts and S3 uploads are suspended until you run "quorate cluster take-over"`,
   );
@@ -117,7 +127,14 @@ const requireKeyOf = async ({ file, kit, paths }: RestoreOptions, takenAt: strin
   if (held.some((key) => idsOf(key).includes(needs))) return;
   const [first] = held;
   if (kit !== null && first !== undefined)
-    throw otherKit('CLUSTER_KEY_DIVERGED', { what: 'cluster key', has: first.key.keyId, needs, createdAt: kit.createdAt, takenAt, canDrop: false });
+    throw otherKit('CLUSTER_KEY_DIVERGED', {
+      what: 'cluster key',
+      has: first.key.keyId,
+      needs,
+      createdAt: kit.createdAt,
+      takenAt,
+      canDrop: false,
+    });
   const later = takenAt === null ? '' : ` created after ${formatTime(takenAt)}`;
   throw new AppError(first === undefined ? 'CLUSTER_KEY_MISSING' : 'CLUSTER_KEY_DIVERGED', {
     message: `the backup is encrypted with cluster key ${needs}, but ${paths.clusterKeyFile} ${first === undefined ? 'does not exist' : `contains a different key (${first.key.keyId})`}`,
@@ -135,14 +152,26 @@ const tellClusterToken = ({ config, kit, report }: RestoreOptions): void => {
 };
 
 /** Which key a recovery kit brings: it is not on disk yet. */
-const keyOf = (kit: RestoreOptions['kit']): StoredClusterKey | null => (kit === null ? null : parseClusterKey(kit.clusterKey, 'the recovery kit'));
+const keyOf = (kit: RestoreOptions['kit']): StoredClusterKey | null =>
+  kit === null ? null : parseClusterKey(kit.clusterKey, 'the recovery kit');
 
 const prove = async (options: RestoreOptions, signal: AbortSignal): Promise<Verification> => {
   const brought = keyOf(options.kit);
   const { keys, openWhole: open } = snapshotsHere({ ...options, binary: options.host.binary }, brought);
   const clusterKey = brought ?? (await readClusterKey(options.paths.clusterKeyFile));
-  const deps = { formProblemOf, open, keys, clock: systemClock, clusterKey: clusterKey?.key ?? null, clusterId: null, by: options.config.etcd.name };
-  return verifySnapshot(deps, options.file, { signal, ...(options.onCheck === undefined ? {} : { onCheck: options.onCheck }) });
+  const deps = {
+    formProblemOf,
+    open,
+    keys,
+    clock: systemClock,
+    clusterKey: clusterKey?.key ?? null,
+    clusterId: null,
+    by: options.config.etcd.name,
+  };
+  return verifySnapshot(deps, options.file, {
+    signal,
+    ...(options.onCheck === undefined ? {} : { onCheck: options.onCheck }),
+  });
 };
 
 const requireProven = (verification: Verification, file: string): void => {
@@ -155,7 +184,11 @@ const requireProven = (verification: Verification, file: string): void => {
 };
 
 /** A restore has put data of another generation in place. */
-export const setGeneration = async (dataDir: string, [generation, generationSinceMs]: [number, number | null]): Promise<void> => {
+export const setGeneration = async (
+  dataDir: string,
+  [generation, generationSinceMs]: [number, number | null],
+): Promise<void> => {
   const identity = await readIdentity(dataDir);
-  if (identity !== null && identity.generation !== generation) await writeIdentity(dataDir, { ...identity, generation, generationSinceMs });
+  if (identity !== null && identity.generation !== generation)
+    await writeIdentity(dataDir, { ...identity, generation, generationSinceMs });
 };

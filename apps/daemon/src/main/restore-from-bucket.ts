@@ -19,7 +19,12 @@ import type { RunOptions } from './run-options';
 type Options = Omit<RestoreOptions, 'file' | 'later'> &
   Pick<RunOptions, 'proxySettings'> & { /** Of a snapshot there; null: the newest. */ readonly name: string | null };
 export type RestoredFromBucket = Restored & { readonly snapshot: string; readonly changes: Replayed };
-type Candidate = { readonly folder: string; readonly name: string; readonly manifest: Manifest; readonly generation: number };
+type Candidate = {
+  readonly folder: string;
+  readonly name: string;
+  readonly manifest: Manifest;
+  readonly generation: number;
+};
 
 /** Under the lock of the data directory. Only reads there. Throws INVALID_INPUT, NOT_FOUND, what the object store refuses, and what `restoreHere` throws. */
 export const restoreFromBucket = async (options: Options, signal: AbortSignal): Promise<RestoredFromBucket> => {
@@ -42,13 +47,19 @@ export const restoreFromBucket = async (options: Options, signal: AbortSignal): 
       hint: 'Check that the bucket and prefix match the backup policy, and that the recovery kit belongs to that cluster.',
     });
     if (options.name === null) requireOneLatest(candidates);
-    const tries = candidates.filter(({ name }) => (options.name ?? name) === name).map((one) => ({ ...one, keepsKeys: false }));
+    const tries = candidates
+      .filter(({ name }) => (options.name ?? name) === name)
+      .map((one) => ({ ...one, keepsKeys: false }));
     for (let one = tries.shift(); one !== undefined; one = tries.shift()) {
       const { folder, generation, keepsKeys } = one;
       let changes: Replayed = { segments: 0, upToRevision: '0', completeAt: null, stopped: null };
       const replay: FreshRestore['replay'] = async (onto, at) => {
         report('replaying the continuous backup');
-        changes = await replaySegments({ objects, key, folder: changesFolderOf(folder, root), generation, keepsKeys }, onto, at);
+        changes = await replaySegments(
+          { objects, key, folder: changesFolderOf(folder, root), generation, keepsKeys },
+          onto,
+          at,
+        );
       };
       try {
         report(`downloading ${one.folder}${one.name}`);
@@ -57,9 +68,15 @@ export const restoreFromBucket = async (options: Options, signal: AbortSignal): 
           signal,
         );
         const later =
-          one.generation < known.generation ? `the cluster reached generation ${known.generation}, but this backup is from generation ${one.generation}` : null;
+          one.generation < known.generation
+            ? `the cluster reached generation ${known.generation}, but this backup is from generation ${one.generation}`
+            : null;
         const completeAt = changes.completeAt ?? new Date(one.manifest.takenAtMs).toISOString();
-        return { ...restored, snapshot: one.name, changes: { ...changes, completeAt, stopped: changes.stopped ?? later } };
+        return {
+          ...restored,
+          snapshot: one.name,
+          changes: { ...changes, completeAt, stopped: changes.stopped ?? later },
+        };
       } catch (error) {
         if (isOfOtherKeys(error) && changes.segments > 0 && !keepsKeys) {
           tries.unshift({ ...one, keepsKeys: true });
@@ -77,7 +94,8 @@ export const restoreFromBucket = async (options: Options, signal: AbortSignal): 
   }
 };
 
-const isOfOtherKeys = (error: unknown): boolean => isAppError(error, 'CA_DIVERGED') || isAppError(error, 'CLUSTER_KEY_DIVERGED');
+const isOfOtherKeys = (error: unknown): boolean =>
+  isAppError(error, 'CA_DIVERGED') || isAppError(error, 'CLUSTER_KEY_DIVERGED');
 
 /** Generations put the states of one lineage in order, and no two lineages: a rehearsal, or one that was lost long ago, may have the higher one. */
 export const requireOneLatest = (
@@ -95,13 +113,20 @@ export const requireOneLatest = (
 /** Snapshots of all lineages, the latest state first; and how far the cluster has come, by all that lies there. */
 const lookInto = async (objects: ObjectStore, root: string, signal: AbortSignal) => {
   const candidates = (await listLyingSnapshots(objects, root, signal))
-    .flatMap(({ manifest, ...one }): Candidate[] => (manifest?.cluster ? [{ ...one, manifest, generation: manifest.cluster.generation }] : []))
+    .flatMap(({ manifest, ...one }): Candidate[] =>
+      manifest?.cluster ? [{ ...one, manifest, generation: manifest.cluster.generation }] : [],
+    )
     .sort((one, other) => other.generation - one.generation || other.manifest.takenAtMs - one.manifest.takenAtMs);
-  const segments = (await objects.list(changesFolderOf(root, root), signal)).flatMap(({ key }) => parseSegmentName(basename(key)) ?? []);
+  const segments = (await objects.list(changesFolderOf(root, root), signal)).flatMap(
+    ({ key }) => parseSegmentName(basename(key)) ?? [],
+  );
   return {
     candidates,
     generation: [...candidates, ...segments].reduce((most, { generation }) => Math.max(most, generation), 0),
-    reached: highest([...candidates.map(({ manifest }) => BigInt(manifest.revision ?? 0)), ...segments.map(({ last }) => last)]),
+    reached: highest([
+      ...candidates.map(({ manifest }) => BigInt(manifest.revision ?? 0)),
+      ...segments.map(({ last }) => last),
+    ]),
   };
 };
 
@@ -113,6 +138,7 @@ const fetchSnapshot = async (
 ): Promise<string> => {
   await rm(scratch, { recursive: true, force: true });
   await mkdir(scratch, { mode: 0o700 });
-  for (const one of [name, manifestNameOf(name)]) await writeFile(join(scratch, one), objects.get(folder + one, signal), { mode: 0o600 });
+  for (const one of [name, manifestNameOf(name)])
+    await writeFile(join(scratch, one), objects.get(folder + one, signal), { mode: 0o600 });
   return join(scratch, name);
 };

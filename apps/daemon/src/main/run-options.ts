@@ -1,12 +1,12 @@
 import type { Config } from '@quorate/core/config/schema';
 import type { AppError } from '@quorate/core/errors/app-error';
-import type { ConfigOrigin } from '../config/config-problem';
-import type { ReplicaPaths } from '../config/paths';
 import type { OwnProgram } from '@quorate/host/own-program';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import type { LogTail } from '@quorate/kit/log-tail';
 import type { Logger } from '@quorate/kit/logger';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
+import type { ConfigOrigin } from '../config/config-problem';
+import type { ReplicaPaths } from '../config/paths';
 import type { PasswordHasher } from '../modules/access/users/password-hash';
 import type { Stage } from '../modules/cluster/supervisor/run-log';
 

@@ -3,7 +3,6 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { ClusterStatusSchema, MemberListSchema } from '@quorate/core/api/cluster';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startTcpProxy, type TcpProxy } from '@quorate/etcd/testing/tcp-proxy';
 import { requestJson } from '@quorate/kit/http-json';
 import { isProcessAlive } from '@quorate/kit/process-info';
@@ -11,6 +10,7 @@ import { createClusterCa } from '@quorate/pki/ca';
 import { writeClusterCa } from '@quorate/pki/ca-files';
 import { createClusterKey, saveClusterKey } from '@quorate/pki/cluster-key';
 import { revocationFile } from '@quorate/pki/revocation-list';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { newJoinerState, writeJoinerState } from '../modules/cluster/join/joiner-state';
 import { keys } from '../platform/store/keys';
 import { createLocalReplica, etcdctlAt, type LocalReplica, type Run } from './testing/local-replica';
@@ -24,11 +24,14 @@ const create = async (address: string, name = 'n0'): Promise<LocalReplica> => {
 afterAll(async () => {
   for (const replica of replicas.splice(0)) await replica.remove();
 });
-const members = async (replica: LocalReplica) => MemberListSchema.parse(await replica.call('query', 'cluster.members')).members;
+const members = async (replica: LocalReplica) =>
+  MemberListSchema.parse(await replica.call('query', 'cluster.members')).members;
 const keyFileOf = (replica: LocalReplica): string => join(replica.dataDir, 'ca', 'cluster.key');
 const conditionsOf = async (replica: LocalReplica) => (await status(replica)).healthChecks.map(({ code }) => code);
-const etcdPid = async (replica: LocalReplica): Promise<number> => JSON.parse(await readFile(join(replica.dataDir, 'etcd.pid'), 'utf8')).pid as number;
-const status = async (replica: LocalReplica) => ClusterStatusSchema.parse(await replica.call('query', 'cluster.status'));
+const etcdPid = async (replica: LocalReplica): Promise<number> =>
+  JSON.parse(await readFile(join(replica.dataDir, 'etcd.pid'), 'utf8')).pid as number;
+const status = async (replica: LocalReplica) =>
+  ClusterStatusSchema.parse(await replica.call('query', 'cluster.status'));
 
 describe('a single replica', () => {
   let replica: LocalReplica;
@@ -61,7 +64,9 @@ describe('a single replica', () => {
     expect(await readdir(replica.dataDir)).not.toContain('quorated.lock');
   });
 
-  it('resumes whatever the mode says, and tells the others when its peer URL changed', { tags: ['extended'] }, async () => {
+  it('resumes whatever the mode says, and tells the others when its peer URL changed', {
+    tags: ['extended'],
+  }, async () => {
     const url = 'https://127.0.24.142:2380';
     const cluster_join = { cp_url: 'https://127.0.24.199:8443', token: 'x', ca_fingerprint: 'y' };
     run = await replica.serve({ etcd: { mode: 'join', peer_url: url }, cluster_join });
@@ -79,17 +84,26 @@ describe('a single replica', () => {
   });
 
   it('does not start under another name, and names both', async () => {
-    expect(await replica.start({ etcd: { name: 'n9' } }).end).toMatchObject({ code: 'IDENTITY_MISMATCH', message: expect.stringMatching(/n0.*n9/) });
+    expect(await replica.start({ etcd: { name: 'n9' } }).end).toMatchObject({
+      code: 'IDENTITY_MISMATCH',
+      message: expect.stringMatching(/n0.*n9/),
+    });
   });
 
   it('does not start with the CA of another cluster, and names both sides', async () => {
-    const files = { certFile: join(replica.dataDir, 'ca', 'cluster-ca.crt'), keyFile: join(replica.dataDir, 'ca', 'cluster-ca.key') };
+    const files = {
+      certFile: join(replica.dataDir, 'ca', 'cluster-ca.crt'),
+      keyFile: join(replica.dataDir, 'ca', 'cluster-ca.key'),
+    };
     const certPem = await readFile(files.certFile, 'utf8');
     const keyPem = await readFile(files.keyFile, 'utf8');
     const { clusterId } = JSON.parse(await readFile(join(replica.dataDir, 'identity.json'), 'utf8'));
     const stranger = await createClusterCa({ now: Date.now });
     await writeClusterCa(files, stranger);
-    expect(await replica.start().end).toMatchObject({ code: 'CA_DIVERGED', message: expect.stringMatching(new RegExp(`${clusterId}.*${stranger.clusterId}`)) });
+    expect(await replica.start().end).toMatchObject({
+      code: 'CA_DIVERGED',
+      message: expect.stringMatching(new RegExp(`${clusterId}.*${stranger.clusterId}`)),
+    });
     // Even with an identity to match: the row in etcd knows better.
     const identity = join(replica.dataDir, 'identity.json');
     const text = await readFile(identity, 'utf8');
@@ -133,7 +147,10 @@ describe('the cluster key of a single replica', { tags: ['extended'] }, () => {
 
   it('that is damaged keeps it from starting, and names the file', async () => {
     await writeFile(keyFileOf(replica), text.replace('v1.', 'v1.x'));
-    expect(await replica.start().end).toMatchObject({ code: 'CLUSTER_KEY_INVALID', message: expect.stringContaining(keyFileOf(replica)) });
+    expect(await replica.start().end).toMatchObject({
+      code: 'CLUSTER_KEY_INVALID',
+      message: expect.stringContaining(keyFileOf(replica)),
+    });
   });
 
   it('that is lost is a condition, not the end: it serves, makes no other, and takes the old one when that is put back', async () => {
@@ -172,11 +189,16 @@ describe('a first start that fails', { tags: ['extended'] }, () => {
   it('because the others are not there yet can be stopped at any time', async () => {
     const replica = await create('127.0.24.144');
     await writeClusterCa(
-      { certFile: join(replica.dataDir, 'ca', 'cluster-ca.crt'), keyFile: join(replica.dataDir, 'ca', 'cluster-ca.key') },
+      {
+        certFile: join(replica.dataDir, 'ca', 'cluster-ca.crt'),
+        keyFile: join(replica.dataDir, 'ca', 'cluster-ca.key'),
+      },
       await createClusterCa({ now: Date.now }),
     );
     await saveClusterKey(keyFileOf(replica), createClusterKey());
-    const run = replica.start({ etcd: { mode: 'bootstrap', initial_cluster: 'n0=https://127.0.24.144:2380,n1=https://127.0.24.145:2380' } });
+    const run = replica.start({
+      etcd: { mode: 'bootstrap', initial_cluster: 'n0=https://127.0.24.144:2380,n1=https://127.0.24.145:2380' },
+    });
     await expect.poll(async () => (await replica.state())?.log, { timeout: 20_000 }).toContain('waiting for etcd');
     const { status: ready, json } = await requestJson({ method: 'GET', url: `http://${replica.address}:8080/readyz` });
     expect([ready, json]).toMatchObject([503, { reason: expect.stringMatching(/etcd|starting/) }]);
@@ -202,7 +224,8 @@ describe('a second replica', { tags: ['extended'] }, () => {
     await first.serve({ membership: { promote_interval: '1h' }, replica: { advertise_url: wire.url } });
   });
   afterAll(() => wire?.close());
-  const mint = async () => CreateJoinTokenOutputSchema.parse(await first.call('mutation', 'joinTokens.create', { kind: 'cluster' }));
+  const mint = async () =>
+    CreateJoinTokenOutputSchema.parse(await first.call('mutation', 'joinTokens.create', { kind: 'cluster' }));
   /** What `quorated join` leaves for the daemon: token, configuration, and the wish to replace local data. */
   const joinConfig = async (minted: Awaited<ReturnType<typeof mint>>) => {
     await writeJoinerState(second.dataDir, newJoinerState('n1', true));
@@ -210,7 +233,12 @@ describe('a second replica', { tags: ['extended'] }, () => {
     await writeFile(path, minted.plaintext);
     return {
       etcd: { mode: 'join' },
-      cluster_join: { cp_url: `https://${first.address}:8443`, token_path: path, ca_fingerprint: minted.caFingerprint, timeout: '5s' },
+      cluster_join: {
+        cp_url: `https://${first.address}:8443`,
+        token_path: path,
+        ca_fingerprint: minted.caFingerprint,
+        timeout: '5s',
+      },
     };
   };
   const sidecar = () =>
@@ -292,14 +320,18 @@ describe('a second replica', { tags: ['extended'] }, () => {
   it('becomes a voter with CA key and cluster key, and keeps nothing of its token', async () => {
     const config = await joinConfig(await mint());
     const run = await second.serve(config);
-    expect((await second.state())?.log).toEqual(expect.arrayContaining(['promoted to voter', 'CA key received', 'cluster key received', 'ready']));
+    expect((await second.state())?.log).toEqual(
+      expect.arrayContaining(['promoted to voter', 'CA key received', 'cluster key received', 'ready']),
+    );
     expect((await members(second)).map(({ name, role }) => [name, role])).toEqual([
       ['n0', 'voter'],
       ['n1', 'voter'],
     ]);
     expect(await sidecar()).toBe(false);
     await expect(access(config.cluster_join.token_path)).rejects.toThrow();
-    expect(await readFile(join(second.dataDir, 'ca', 'cluster-ca.key'), 'utf8')).toBe(await readFile(join(first.dataDir, 'ca', 'cluster-ca.key'), 'utf8'));
+    expect(await readFile(join(second.dataDir, 'ca', 'cluster-ca.key'), 'utf8')).toBe(
+      await readFile(join(first.dataDir, 'ca', 'cluster-ca.key'), 'utf8'),
+    );
     expect(await readFile(keyFileOf(second), 'utf8')).toBe(await readFile(keyFileOf(first), 'utf8'));
     expect((await stat(keyFileOf(second))).mode & 0o777).toBe(0o600);
     expect(await conditionsOf(second)).not.toContain('CLUSTER_KEY_MISSING');
@@ -308,9 +340,14 @@ describe('a second replica', { tags: ['extended'] }, () => {
 
   it('resumes as what it became, without its token, and fetches a cluster key that it lost', async () => {
     await rm(keyFileOf(second));
-    await second.serve({ etcd: { mode: 'join' }, cluster_join: { cp_url: `https://${first.address}:8443`, token_path: '/nonexistent', ca_fingerprint: 'x' } });
+    await second.serve({
+      etcd: { mode: 'join' },
+      cluster_join: { cp_url: `https://${first.address}:8443`, token_path: '/nonexistent', ca_fingerprint: 'x' },
+    });
     expect((await members(second)).map(({ role }) => role)).toEqual(['voter', 'voter']);
     expect((await status(second)).healthChecks.map(({ code }) => code)).not.toContain('MODE_IGNORED');
-    await expect.poll(() => readFile(keyFileOf(second), 'utf8').catch(() => null), { timeout: 20_000 }).toBe(await readFile(keyFileOf(first), 'utf8'));
+    await expect
+      .poll(() => readFile(keyFileOf(second), 'utf8').catch(() => null), { timeout: 20_000 })
+      .toBe(await readFile(keyFileOf(first), 'utf8'));
   });
 });

@@ -11,14 +11,20 @@ import { endings } from '@quorate/core/endings/endings';
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import type { EtcdFlags } from '@quorate/etcd/api';
 import { reapOrphan } from '@quorate/etcd/orphan';
-import type { Here } from '../platform/context';
-import { refuseAwayVolume } from './data-volume';
 import { createLatch, untilAborted } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
 import { type Closer, createCloser } from '@quorate/kit/closer';
 import { openDataDir } from '@quorate/kit/data-dir';
 import { acquireLock } from '@quorate/kit/file-lock';
 import { lazy } from '@quorate/kit/lazy';
+import { type AskedJournal, openAskedJournal } from '../modules/backup/recovery/asked';
+import type { Others } from '../modules/backup/recovery/fence';
+import { type Generations, openGenerations } from '../modules/backup/recovery/generations';
+import { refuseUnfinishedRecovery } from '../modules/backup/recovery/recovery-state';
+import { recoveredSince } from '../modules/backup/recovery/service';
+import type { Journal } from '../modules/backup/restore/journal';
+import { beginWithRestore } from '../modules/backup/restore/service';
+import { isChangingPlaces, restoreUnderWay } from '../modules/backup/restore/under-way';
 import { readBackupMemory } from '../modules/backup/snapshots/policy-here';
 import { openPublicTls } from '../modules/cluster/certificates/public-tls';
 import { describeFence, type Fence, readFence, removeFence } from '../modules/cluster/corruption/fence';
@@ -26,15 +32,6 @@ import { type CachedMember, readMemberCache, writeMemberCache } from '../modules
 import { createFailedJoin, type FailedJoin } from '../modules/cluster/join/failed-join';
 import { type JoinedIdentity, readPendingJoin, runJoin } from '../modules/cluster/join/join-host';
 import { readJoinerState } from '../modules/cluster/join/joiner-state';
-import { heedTwin } from '../modules/cluster/suspension/service';
-import { type AskedJournal, openAskedJournal } from '../modules/backup/recovery/asked';
-import type { Others } from '../modules/backup/recovery/fence';
-import { type Generations, openGenerations } from '../modules/backup/recovery/generations';
-import { recoveredSince } from '../modules/backup/recovery/service';
-import { refuseUnfinishedRecovery } from '../modules/backup/recovery/recovery-state';
-import type { Journal } from '../modules/backup/restore/journal';
-import { beginWithRestore } from '../modules/backup/restore/service';
-import { isChangingPlaces, restoreUnderWay } from '../modules/backup/restore/under-way';
 import { holdsWal, observeBoot } from '../modules/cluster/supervisor/boot-facts';
 import { planBoot } from '../modules/cluster/supervisor/boot-plan';
 import type { EtcdKeeper } from '../modules/cluster/supervisor/etcd-keeper';
@@ -42,8 +39,11 @@ import { readIdentity, writeIdentity } from '../modules/cluster/supervisor/ident
 import { openOlderData } from '../modules/cluster/supervisor/older-data';
 import { type PreparedMember, prepareMember } from '../modules/cluster/supervisor/prepare-member';
 import { createRunLog, type RunLog } from '../modules/cluster/supervisor/run-log';
+import { heedTwin } from '../modules/cluster/suspension/service';
 import { takeBackTrial } from '../modules/cluster/upgrade/etcd-choice';
+import type { Here } from '../platform/context';
 import { isAsClosed, noteClosed } from './data-mark';
+import { refuseAwayVolume } from './data-volume';
 import { arePortsFree, type Edges, openAdminSocket, openListeners } from './edges';
 import { type Host, resolveHost, toInstallPaths, toJoinHost, toJoinRequest } from './host';
 import { localPort } from './local-port';
@@ -81,7 +81,11 @@ export const runReplica = async (options: RunOptions): Promise<RunEnd> => {
   const onStop = () => ending.abort(new AppError('STOPPING', { message: 'this replica is shutting down' }));
   const first: (() => Promise<void>)[] = [];
   const onAsked = (): void => {
-    if (first.length > 0) void Promise.race([Promise.allSettled(first.map((step) => step())), systemClock.sleep(FIRST_MS, ending.signal)]).then(onStop, onStop);
+    if (first.length > 0)
+      void Promise.race([
+        Promise.allSettled(first.map((step) => step())),
+        systemClock.sleep(FIRST_MS, ending.signal),
+      ]).then(onStop, onStop);
     else onStop();
   };
   options.stop.addEventListener('abort', onAsked, { once: true });
@@ -97,7 +101,13 @@ export const runReplica = async (options: RunOptions): Promise<RunEnd> => {
     else void systemClock.sleep(afterMs, ending.signal).then(begin, () => undefined);
   };
   try {
-    await startAndServe(options, { closer, runLog, signal: ending.signal, restart, beforeStop: (step) => void first.push(step) });
+    await startAndServe(options, {
+      closer,
+      runLog,
+      signal: ending.signal,
+      restart,
+      beforeStop: (step) => void first.push(step),
+    });
     return end;
   } catch (error) {
     if (ending.signal.aborted) return end;
@@ -116,11 +126,15 @@ export const runReplica = async (options: RunOptions): Promise<RunEnd> => {
     // Also after a failure: what still asks other replicas in the background ends with this run.
     if (!ending.signal.aborted) onStop();
     runLog.setStage(runLog.stage() === 'failed' ? 'failed' : 'stopping');
-    for (const failed of await closer.close()) options.logger.warn({ step: failed.name, chain: errorChain(failed.error) }, 'a shutdown step failed');
+    for (const failed of await closer.close())
+      options.logger.warn({ step: failed.name, chain: errorChain(failed.error) }, 'a shutdown step failed');
   }
 };
 
-type Run = { readonly closer: Closer; readonly runLog: RunLog; readonly signal: AbortSignal } & Pick<Here, 'beforeStop' | 'restart'>;
+type Run = { readonly closer: Closer; readonly runLog: RunLog; readonly signal: AbortSignal } & Pick<
+  Here,
+  'beforeStop' | 'restart'
+>;
 
 const startAndServe = async (given: RunOptions, run: Run): Promise<void> => {
   const { paths } = given;
@@ -135,7 +149,10 @@ const startAndServe = async (given: RunOptions, run: Run): Promise<void> => {
   // What a command began is left to it; what was asked of this replica goes on below.
   if (asked.current()?.outcome !== 'open') await refuseUnfinishedRecovery(paths.dataDir);
   const edges: Edges = { services: null, replica: null, restore: null, recovery: null, addresses: null };
-  await openAdminSocket({ options: given, edges, closer }, { ...localPort(given, run), addresses: () => edges.addresses });
+  await openAdminSocket(
+    { options: given, edges, closer },
+    { ...localPort(given, run), addresses: () => edges.addresses },
+  );
   const tellNode = given.config.node.enabled ? (await import('./own-node')).openOwnNode(given, run) : null;
   // An etcd of a killed run holds ports and data: it goes before anything looks at them.
   const orphan = await reapOrphan(paths.etcdDataDir);
@@ -143,7 +160,11 @@ const startAndServe = async (given: RunOptions, run: Run): Promise<void> => {
   const options = await withPush(given, run.runLog);
   const report = run.runLog.step;
   await settleRecovery(options, asked, { failpoint: options.failpoint, report, signal });
-  const journal = await beginWithRestore({ ...options, report, setGeneration: (...of) => setGeneration(paths.dataDir, of) });
+  const journal = await beginWithRestore({
+    ...options,
+    report,
+    setGeneration: (...of) => setGeneration(paths.dataDir, of),
+  });
   const remembered = await readMemberCache(paths.dataDir);
   const host = await resolveHost(options.config, { paths, searchPath: options.searchPath, peers: remembered }, signal);
   if (host.timersDoubt !== null)
@@ -155,14 +176,29 @@ const startAndServe = async (given: RunOptions, run: Run): Promise<void> => {
   const failedJoin = createFailedJoin({
     ...options,
     paths: toInstallPaths(paths),
-    request: () => (options.config.cluster_join === undefined ? { urls: [], caFingerprint: '', token: { text: '' } } : toJoinRequest(options.config)),
+    request: () =>
+      options.config.cluster_join === undefined
+        ? { urls: [], caFingerprint: '', token: { text: '' } }
+        : toJoinRequest(options.config),
     identity: () => readIdentity(paths.dataDir),
     holdsLog: () => holdsWal(paths.etcdDataDir),
     report,
     restart: run.restart,
     stopEtcd: async () => opened.keeper?.stop('replica-stopping'),
   });
-  const opened: Opened = { host, edges, journal, asked, failedJoin, tellNode, permissionProblems, keeper: null, fence: null, relay: null, defragments: false };
+  const opened: Opened = {
+    host,
+    edges,
+    journal,
+    asked,
+    failedJoin,
+    tellNode,
+    permissionProblems,
+    keeper: null,
+    fence: null,
+    relay: null,
+    defragments: false,
+  };
   try {
     await joinAndServe(options, run, opened);
   } catch (error) {
@@ -208,22 +244,30 @@ const joinAndServe = async (options: RunOptions, run: Run, opened: Opened): Prom
     ...run,
     keeperState: () => opened.keeper?.state.get() ?? null,
     fence: () => opened.fence,
-    lineage: () => ({ recovered: recoveredSince(opened.asked, prepared.identity.generation), rivals: generations?.rivals() ?? [] }),
+    lineage: () => ({
+      recovered: recoveredSince(opened.asked, prepared.identity.generation),
+      rivals: generations?.rivals() ?? [],
+    }),
   });
   generations = await openGenerations({
     ...context,
     remembered,
     isEtcdRunning: () => opened.keeper?.state.get().phase === 'running',
-    isMember: async () => (await readJoinerState(paths.dataDir).catch(() => null)) === null && context.corrupt.fence() === null,
+    isMember: async () =>
+      (await readJoinerState(paths.dataDir).catch(() => null)) === null && context.corrupt.fence() === null,
   });
   const { refuseFenced, untilFenced, describe } = generations;
   if (joinedAs !== null) context.setMemberId(joinedAs);
   if (modeIgnored) context.setModeIgnored();
   await context.reloadPki(prepared.ca);
   const etcdFirst = createLatch<true>();
-  await context.accessRoom.loadCache(() => Promise.race([etcdFirst.wait(signal), systemClock.sleep(ETCD_FIRST_MS, signal)]));
+  await context.accessRoom.loadCache(() =>
+    Promise.race([etcdFirst.wait(signal), systemClock.sleep(ETCD_FIRST_MS, signal)]),
+  );
   const olderData = await openOlderData({ ...context, remembered });
-  const listen = lazy(() => openListeners(door, { publicTls, prepared, context, describeGeneration: describe, known: olderData.known }));
+  const listen = lazy(() =>
+    openListeners(door, { publicTls, prepared, context, describeGeneration: describe, known: olderData.known }),
+  );
   // A new member takes a while, one that is alone up to an election time-out: the listeners are built meanwhile. Not where a port is taken: such a start must
   // leave no data of etcd, so that a join can be taken back, and name and addresses may still be changed.
   const isEtcdFirst = isFirstStart && (await arePortsFree(options.config));
@@ -250,7 +294,11 @@ const joinAndServe = async (options: RunOptions, run: Run, opened: Opened): Prom
       others = null;
       // After a restore all have the same data, and all start at once. Else each of the others would hash its whole database, and take no write meanwhile.
       const isKnown = restoreUnderWay(opened.journal.current()) !== null || (await isAsClosed(paths));
-      return { comparesFirst: asked?.areRunning === true && !isKnown, relay: opened.relay ?? null, defragmentsFirst: opened.defragments };
+      return {
+        comparesFirst: asked?.areRunning === true && !isKnown,
+        relay: opened.relay ?? null,
+        defragmentsFirst: opened.defragments,
+      };
     },
   });
   opened.keeper = keeper;
@@ -366,7 +414,8 @@ const joinCluster = async (options: RunOptions, run: Run, host: Host) => {
     failpoint: options.failpoint,
     report: run.runLog.step,
     rememberMembers: (members: readonly CachedMember[]) => writeMemberCache(paths.dataDir, members),
-    writeIdentity: async (identity: JoinedIdentity) => writeIdentity(paths.dataDir, { v: 1, ...identity, peerUrl: host.urls.peer, hasServed: false }),
+    writeIdentity: async (identity: JoinedIdentity) =>
+      writeIdentity(paths.dataDir, { v: 1, ...identity, peerUrl: host.urls.peer, hasServed: false }),
   };
   return runJoin(deps, { host: toJoinHost(config, paths, host), request: toJoinRequest(config) }, run.signal);
 };

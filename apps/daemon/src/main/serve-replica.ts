@@ -4,9 +4,7 @@ import { reluctanceOf } from '@quorate/core/cluster/member-actions';
 import { JOINED_STEPS, WAITING_FOR_ETCD_STEP } from '@quorate/core/cluster/startup-steps';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
-import type { TcpServer } from '../api/http/tcp-server';
 import { parsePeerUrl } from '@quorate/host/addresses';
-import { rememberVolume } from './data-volume';
 import { removeFile } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { coalesce } from '@quorate/kit/coalesce';
@@ -14,33 +12,35 @@ import { type Loop, runLoop } from '@quorate/kit/loop';
 import { saveCaKey } from '@quorate/pki/ca-files';
 import { ensureLeaves } from '@quorate/pki/leaf-files';
 import { leafHosts } from '@quorate/pki/leaf-hosts';
+import type { TcpServer } from '../api/http/tcp-server';
+import { recoveredSince, tellOfRecovery } from '../modules/backup/recovery/service';
+import { endRestore, isRestoredInPlace, leavePresentData, settleRestoredData } from '../modules/backup/restore/service';
 import { openAddresses } from '../modules/cluster/addresses/service';
 import { tellOfIssuer } from '../modules/cluster/certificates/certificates';
+import { watchEndedCertificates } from '../modules/cluster/certificates/ended-certificates-store';
 import type { Fence } from '../modules/cluster/corruption/fence';
 import { type FailedJoin, isLocalFailure } from '../modules/cluster/join/failed-join';
 import { type FollowDeps, fetchCaKey, fetchClusterKey, followJoin } from '../modules/cluster/join/follow';
 import { readJoinerState, removeJoinerState, writeJoinerState } from '../modules/cluster/join/joiner-state';
 import { cutFormerMembers } from '../modules/cluster/membership/former-members';
-import { watchDepartures } from '../modules/cluster/membership/service';
 import { tellCertificates, writeOwnRow } from '../modules/cluster/membership/own-row';
-import { settleOutward } from '../modules/cluster/suspension/service';
-import { recoveredSince, tellOfRecovery } from '../modules/backup/recovery/service';
-import { settleUndoneRecovery } from '../modules/compute/recovery/undone';
-import { endRestore, isRestoredInPlace, leavePresentData, settleRestoredData } from '../modules/backup/restore/service';
+import { watchDepartures } from '../modules/cluster/membership/service';
 import type { EtcdKeeper } from '../modules/cluster/supervisor/etcd-keeper';
 import { handOverLeadership } from '../modules/cluster/supervisor/hand-over';
 import { writeIdentity } from '../modules/cluster/supervisor/identity';
 import type { PreparedMember } from '../modules/cluster/supervisor/prepare-member';
 import type { RunLog } from '../modules/cluster/supervisor/run-log';
-import { watchEndedCertificates } from '../modules/cluster/certificates/ended-certificates-store';
+import { settleOutward } from '../modules/cluster/suspension/service';
+import { settleUndoneRecovery } from '../modules/compute/recovery/undone';
+import { rememberVolume } from './data-volume';
 import type { Edges } from './edges';
 import type { Host } from './host';
 import { watchEtcdVersions } from './installed-etcd';
 import { requireComeback } from './may-restart';
+import { createReplicaApi, type Modules, openModules, startModules } from './modules';
 import { createPatience } from './patience';
 import { pushJoined } from './pushed-run';
 import type { ReplicaContext } from './replica-context';
-import { createReplicaApi, type Modules, openModules, startModules } from './modules';
 import { keepReceivedKey, settleCa, startClusterKey } from './settle-keys';
 
 export type Serving = {
@@ -125,7 +125,10 @@ export const serveReplica = async (serving: Serving): Promise<void> => {
   const over = untilOver(keeper, signal);
   try {
     const up = bringUp(serving);
-    await Promise.race([up, over.catch((error: unknown) => hearLastWord(serving, { up, error: toAppError(error) }))]).catch(async (error: unknown) => {
+    await Promise.race([
+      up,
+      over.catch((error: unknown) => hearLastWord(serving, { up, error: toAppError(error) })),
+    ]).catch(async (error: unknown) => {
       throw await restore.verdictOn(toAppError(error), signal);
     });
     if (signal.aborted) return;
@@ -133,25 +136,45 @@ export const serveReplica = async (serving: Serving): Promise<void> => {
     await accessRoom.catchUp(signal);
     start();
     const { promote_interval: everyMs } = config.membership;
-    loops.membership = runLoop({ name: 'membership', everyMs, calm: context.observer.calm, signal: life, logger, run: modules.cluster.membership.turn });
+    loops.membership = runLoop({
+      name: 'membership',
+      everyMs,
+      calm: context.observer.calm,
+      signal: life,
+      logger,
+      run: modules.cluster.membership.turn,
+    });
     await beginServing(serving, modules.cluster);
     void watchDepartures(context, wakeMembership);
     await over;
   } finally {
     // First of all on the way down: the leader gives leadership away while everything still works, unless all replicas end together.
     if (signal.aborted && restore.isSwitching())
-      context.closer.push('archive data before restore', () => leavePresentData(context, () => keeper.stop('replica-stopping', { graceMs: 0 })));
+      context.closer.push('archive data before restore', () =>
+        leavePresentData(context, () => keeper.stop('replica-stopping', { graceMs: 0 })),
+      );
     else if (signal.aborted && !recovery.isSwitching())
-      context.closer.push('leadership transfer', () => handOverLeadership({ etcd: context.etcd, logger }, successors(context)));
+      context.closer.push('leadership transfer', () =>
+        handOverLeadership({ etcd: context.etcd, logger }, successors(context)),
+      );
   }
 };
 
 /** What a replica does from the moment that it serves, and that it does. */
-const beginServing = async (serving: Serving, { active, alerts, certs, corruption, duties }: Modules['cluster']): Promise<void> => {
+const beginServing = async (
+  serving: Serving,
+  { active, alerts, certs, corruption, duties }: Modules['cluster'],
+): Promise<void> => {
   const { context, runLog } = serving;
   const { logger, signal } = context;
   const redraw = (at: AbortSignal) => coalesce(context.observer.redraw, { everyMs: REDRAW_EVERY_MS, signal: at });
-  runLoop({ name: 'newest-event', everyMs: LOOK_EVERY_MS, signal, logger, run: (at) => context.newestEvent.follow(redraw(at), at) });
+  runLoop({
+    name: 'newest-event',
+    everyMs: LOOK_EVERY_MS,
+    signal,
+    logger,
+    run: (at) => context.newestEvent.follow(redraw(at), at),
+  });
   watchEtcdVersions(context, serving.host);
   corruption.watch(serving.fenceOff);
   followEnded(serving);
@@ -208,12 +231,21 @@ const bringUp = async (serving: Serving): Promise<void> => {
   const { until, untilOrLater } = createPatience({ signal, background: context.signal, logger, report: runLog.step });
   const status = await until('read the etcd status', () => context.etcd.status({ signal }));
   context.setMemberId(status.memberId.toString(16));
-  await writeIdentity(paths.dataDir, { ...prepared.identity, hasServed: true, servedBy: status.version, quorateVersion: QUORATE_VERSION });
+  await writeIdentity(paths.dataDir, {
+    ...prepared.identity,
+    hasServed: true,
+    servedBy: status.version,
+    quorateVersion: QUORATE_VERSION,
+  });
   if (status.isLearner) await standBy(context, signal);
   if (context.ca().keyPem === null) await until('download the CA key', () => takeCaKey(serving));
   const isNewCluster = await untilOrLater('register the cluster CA', () => settleCa(context, signal));
   if (isNewCluster === true)
-    context.events.record({ type: 'cluster.created', subject: context.ca().clusterId, detail: `Created by replica ${context.self().name}` });
+    context.events.record({
+      type: 'cluster.created',
+      subject: context.ca().clusterId,
+      detail: `Created by replica ${context.self().name}`,
+    });
   await startClusterKey(context, (keyId, at) => fetchClusterKey(followDeps(serving, []), keyId, at), signal);
   const isRecovered = recoveredSince(asked, generation) !== null;
   await untilOrLater('check whether the cluster is a clone', async () =>
@@ -231,18 +263,31 @@ const bringUp = async (serving: Serving): Promise<void> => {
 };
 
 /** A learner that has no join to follow is a standby: from now on it goes through the leader. Throws PARTIAL_JOIN for any other. */
-const standBy = async ({ client, etcd, longWay, observer, self, stores }: ReplicaContext, signal: AbortSignal): Promise<void> => {
-  const isKept = async () => (await stores.duties.known(signal)).duties.standbys?.some(({ memberId }) => memberId === self().memberId) ?? false;
+const standBy = async (
+  { client, etcd, longWay, observer, self, stores }: ReplicaContext,
+  signal: AbortSignal,
+): Promise<void> => {
+  const isKept = async () =>
+    (await stores.duties.known(signal)).duties.standbys?.some(({ memberId }) => memberId === self().memberId) ?? false;
   // It has heard of the end of its join from another replica, perhaps before its own member has.
-  for (const untilMs = systemClock.monotonic() + LAST_WORD_MS; !(await isKept()); await systemClock.sleep(KEPT_LOOK_MS, signal)) {
+  for (
+    const untilMs = systemClock.monotonic() + LAST_WORD_MS;
+    !(await isKept());
+    await systemClock.sleep(KEPT_LOOK_MS, signal)
+  ) {
     if (!(await etcd.status({ signal })).isLearner) return;
     if (systemClock.monotonic() > untilMs)
-      throw new AppError('PARTIAL_JOIN', { message: 'this replica is a learner, but its join record is missing', hint: 'Run "quorated join …" again.' });
+      throw new AppError('PARTIAL_JOIN', {
+        message: 'this replica is a learner, but its join record is missing',
+        hint: 'Run "quorated join …" again.',
+      });
   }
   longWay.begin(async (leaderId) => {
     const known = observer.members().find(({ id }) => id === leaderId)?.replicaUrl;
     // The leader may have joined, or moved, while this standby was away.
-    const written = (await stores.replicas.list({ serializable: true })).find(({ memberId }) => memberId === leaderId)?.replicaUrl;
+    const written = (await stores.replicas.list({ serializable: true })).find(
+      ({ memberId }) => memberId === leaderId,
+    )?.replicaUrl;
     const [first = '', second] = new Set([known ?? [], written ?? []].flat());
     return client()
       .tunnel(first)
@@ -264,7 +309,8 @@ const finishJoin = async (serving: Serving, joinId: string): Promise<void> => {
   try {
     runLog.step((await followJoin(deps, joinId, signal)) === 'voter' ? JOINED_STEPS.voter : JOINED_STEPS.standby);
   } catch (error) {
-    if (isAppError(error, 'JOIN_ROLLED_BACK')) await serving.failedJoin.takeBack({ error, isFromEarlierRun: serving.resumesJoin });
+    if (isAppError(error, 'JOIN_ROLLED_BACK'))
+      await serving.failedJoin.takeBack({ error, isFromEarlierRun: serving.resumesJoin });
     throw error;
   }
   failpoint('joiner:promoted');
@@ -325,7 +371,15 @@ const renewLeaves = async ({ prepared, context, host, servers }: Serving): Promi
 const followEnded = ({ context, keeper, prepared, renewEtcd }: Serving): void => {
   const { etcd, logger, signal } = context;
   const wake = watchEndedCertificates(etcd, signal);
-  runLoop({ name: 'revoked certificates', everyMs: LOOK_AT_ENDED_MS, calm: context.observer.calm, wake, signal, logger, run: context.ended.follow });
+  runLoop({
+    name: 'revoked certificates',
+    everyMs: LOOK_AT_ENDED_MS,
+    calm: context.observer.calm,
+    wake,
+    signal,
+    logger,
+    run: context.ended.follow,
+  });
   runLoop({ name: 'certificate revocation list', everyMs: LOOK_AT_ENDED_MS, signal, logger, run: context.ended.mend });
   void cutFormerMembers({
     ...context,
@@ -336,7 +390,8 @@ const followEnded = ({ context, keeper, prepared, renewEtcd }: Serving): void =>
       await handOverLeadership({ etcd, logger }, successors(context));
       const before = keeper.process()?.pid;
       renewEtcd(why);
-      for await (const state of keeper.state.watch(signal)) if (state.phase === 'running' && state.pid !== before) return;
+      for await (const state of keeper.state.watch(signal))
+        if (state.phase === 'running' && state.pid !== before) return;
     },
   });
 };
@@ -345,4 +400,9 @@ const successors = (context: ReplicaContext) =>
   context.observer.feed
     .get()
     .members.filter((member) => member.role === 'voter' && !member.isSelf && member.phase === 'ready')
-    .map((member) => ({ id: member.id, name: member.name, appliedIndex: BigInt(member.raftAppliedIndex ?? '0'), reluctance: reluctanceOf(member) }));
+    .map((member) => ({
+      id: member.id,
+      name: member.name,
+      appliedIndex: BigInt(member.raftAppliedIndex ?? '0'),
+      reluctance: reluctanceOf(member),
+    }));

@@ -1,10 +1,11 @@
 /** A session through what happens to it: its access token runs out under an open stream, and answers about the own account are lost on the way. */
 // @module-tag extended
-import { ListAuditOutputSchema } from '@quorate/core/api/audit';
-import type { SessionAnswer } from '@quorate/core/api/session';
+
 import { type AccessTokenKeeper, createAccessTokenKeeper } from '@quorate/client/access-token';
 import { platformPorts } from '@quorate/client/ports';
 import { createQuorateClient, type QuorateClient } from '@quorate/client/quorate-client';
+import { ListAuditOutputSchema } from '@quorate/core/api/audit';
+import type { SessionAnswer } from '@quorate/core/api/session';
 import { Secret, TOTP } from 'otpauth';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import type { AppRouter } from '../api/router';
@@ -31,7 +32,10 @@ beforeAll(async () => {
 afterAll(() => replica?.remove());
 
 /** The keeper believes in no life below half a minute: its time runs faster here, as that of the token does. */
-const ports = { ...platformPorts, sleep: (ms: number, signal?: AbortSignal) => platformPorts.sleep((ms * LIFE_MS) / 30_000, signal) };
+const ports = {
+  ...platformPorts,
+  sleep: (ms: number, signal?: AbortSignal) => platformPorts.sleep((ms * LIFE_MS) / 30_000, signal),
+};
 
 /** A client that is signed in, and renews as the page does. */
 const signIn = async (password: string) => {
@@ -72,7 +76,9 @@ describe('a stream', () => {
     await vi.waitFor(() => expect(opened).toBeGreaterThanOrEqual(3), { timeout: 20_000 });
     const minted: string[] = [];
     while (opened < 4) {
-      const made = (await replica.call('mutation', 'joinTokens.create', { kind: 'cluster' })) as { token: { id: string } };
+      const made = (await replica.call('mutation', 'joinTokens.create', { kind: 'cluster' })) as {
+        token: { id: string };
+      };
       minted.push(made.token.id);
       expect(ended).not.toHaveBeenCalled();
     }
@@ -89,9 +95,13 @@ describe('a stream', () => {
 describe('a change of the own account whose answer is lost', () => {
   it('is answered to the same key as if nothing had been lost, and happens once', { timeout: 40_000 }, async () => {
     const { api, stop } = await signIn(FIRST_PASSWORD);
-    const codeAt = (base32: string) => new TOTP({ secret: Secret.fromBase32(base32.replaceAll(' ', '').toUpperCase()) }).generate();
+    const codeAt = (base32: string) =>
+      new TOTP({ secret: Secret.fromBase32(base32.replaceAll(' ', '').toUpperCase()) }).generate();
     /** Loses the first answer, and asks twice more with the same key. */
-    const askThrice = async <T>(ask: (once: { context: { idempotencyKey: string } }) => Promise<T>, key: string): Promise<T> => {
+    const askThrice = async <T>(
+      ask: (once: { context: { idempotencyKey: string } }) => Promise<T>,
+      key: string,
+    ): Promise<T> => {
       const once = { context: { idempotencyKey: key } };
       losesAnswer = true;
       await expect(ask(once)).rejects.toMatchObject({ message: 'an unexpected internal error occurred' });
@@ -100,7 +110,12 @@ describe('a change of the own account whose answer is lost', () => {
       return answer;
     };
     const { account } = api;
-    expect(await askThrice((once) => account.changePassword.mutate({ current: FIRST_PASSWORD, next: NEXT_PASSWORD }, once), 'change')).toEqual({ revoked: 0 });
+    expect(
+      await askThrice(
+        (once) => account.changePassword.mutate({ current: FIRST_PASSWORD, next: NEXT_PASSWORD }, once),
+        'change',
+      ),
+    ).toEqual({ revoked: 0 });
     const password = NEXT_PASSWORD;
     const { secret } = await askThrice((once) => account.enableTwoFactor.mutate({ password }, once), 'begin');
     const code = codeAt(secret);
@@ -110,7 +125,9 @@ describe('a change of the own account whose answer is lost', () => {
     expect(second.recoveryCodes).not.toEqual(first.recoveryCodes);
     expect(await askThrice((once) => account.disableTwoFactor.mutate({ password }, once), 'remove')).toEqual({});
     const { entries } = ListAuditOutputSchema.parse(await replica.call('query', 'audit.list', { limit: 200 }));
-    const done = entries.filter(({ action, result }) => action.startsWith('account.') && result === 'done').map(({ action }) => action);
+    const done = entries
+      .filter(({ action, result }) => action.startsWith('account.') && result === 'done')
+      .map(({ action }) => action);
     expect(done.toReversed()).toEqual([
       'account.changePassword',
       'account.enableTwoFactor',

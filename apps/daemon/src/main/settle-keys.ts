@@ -30,10 +30,20 @@ export const keepReceivedKey = async (file: string, text: string): Promise<boole
  * Settles which cluster key this voter uses. A voter that cannot get it now goes on without, as a condition, and asks again until it has it: serving must not
  * depend on the others. Throws CLUSTER_KEY_DIVERGED.
  */
-export const startClusterKey = async (context: ReplicaContext, fetch: SettleClusterKeyDeps['fetch'], signal: AbortSignal): Promise<void> => {
+export const startClusterKey = async (
+  context: ReplicaContext,
+  fetch: SettleClusterKeyDeps['fetch'],
+  signal: AbortSignal,
+): Promise<void> => {
   const { logger } = context;
   const { clusterKeyFile: file } = context.paths;
-  const deps: SettleClusterKeyDeps = { store: context.stores.clusterKey, file, clock: context.clock, memberName: context.self().name, fetch };
+  const deps: SettleClusterKeyDeps = {
+    store: context.stores.clusterKey,
+    file,
+    clock: context.clock,
+    memberName: context.self().name,
+    fetch,
+  };
   const settle = async (at: AbortSignal): Promise<boolean> => {
     const local = await readClusterKey(file);
     const settled = await settleClusterKey(deps, local, at);

@@ -20,7 +20,10 @@ type Keeping = {
 const READY_PATIENCE_MS = 2 ** 31 - 1;
 
 /** Starts the keeper of this replica's etcd. `spawned` resolves when its first try to start the process is over, whatever came of it. */
-export const startKeeper = (options: RunOptions, { prepared, host, etcd, wait }: Keeping): { readonly keeper: EtcdKeeper; readonly spawned: Promise<void> } => {
+export const startKeeper = (
+  options: RunOptions,
+  { prepared, host, etcd, wait }: Keeping,
+): { readonly keeper: EtcdKeeper; readonly spawned: Promise<void> } => {
   const logger = options.logger.child({ component: 'supervisor' });
   let tried = (): void => undefined;
   const spawned = new Promise<void>((resolve) => {
@@ -28,7 +31,11 @@ export const startKeeper = (options: RunOptions, { prepared, host, etcd, wait }:
   });
   // Stopping is the keeper's: a signal of its own would end etcd before leadership is handed over.
   const spawn = async () => {
-    const how = { ...(await wait()), ...(await flagsOfInstalled({ ...options, versionOf: host.versionOf })), quotaBackendBytes: await quotaHere(options) };
+    const how = {
+      ...(await wait()),
+      ...(await flagsOfInstalled({ ...options, versionOf: host.versionOf })),
+      quotaBackendBytes: await quotaHere(options),
+    };
     return startEtcdProcess({
       flags: { ...prepared.flags, ...how },
       path: options.searchPath,

@@ -9,9 +9,9 @@ import { join } from 'node:path';
 import { FileUploadSchema, ListFilesOutputSchema } from '@quorate/core/api/files';
 import { ListImagesOutputSchema } from '@quorate/core/api/images';
 import { GetPoolOutputSchema } from '@quorate/core/api/pools';
+import { qemuHere } from '@quorate/qemu/testing/installed';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { qemuHere } from '@quorate/qemu/testing/installed';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 import { askingOf, PATIENT } from './testing/node-replica';
 
@@ -34,13 +34,20 @@ const qcow2 = (...args: string[]): Buffer => {
   return readFileSync(join(dir, 'made'));
 };
 const upload = async (name: string, body: Buffer): Promise<string> => {
-  const { content } = FileUploadSchema.parse(await tell('files.upload', { name, sizeBytes: body.length, sha256: sumOf(body) }));
-  const answer = await fetch(`http://${ADDRESS}:8080${content}&offset=0`, { method: 'PUT', headers: { 'content-type': 'application/octet-stream' }, body });
+  const { content } = FileUploadSchema.parse(
+    await tell('files.upload', { name, sizeBytes: body.length, sha256: sumOf(body) }),
+  );
+  const answer = await fetch(`http://${ADDRESS}:8080${content}&offset=0`, {
+    method: 'PUT',
+    headers: { 'content-type': 'application/octet-stream' },
+    body,
+  });
   expect(answer.status).toBe(201);
   return name;
 };
 const files = async () => (await ask(ListFilesOutputSchema, 'files.list')).files.map(({ name }) => name);
-const images = async () => (await ask(ListImagesOutputSchema, 'images.list')).images.map(({ name, phase }) => `${name} ${phase}`);
+const images = async () =>
+  (await ask(ListImagesOutputSchema, 'images.list')).images.map(({ name, phase }) => `${name} ${phase}`);
 const volumes = async () =>
   (await ask(GetPoolOutputSchema, 'pools.get', { name: 'fast' })).volumes.map(
     ({ name, owner, state }) => `${owner ? `${owner.kind} ${owner.name}` : name} ${state}`,
@@ -68,9 +75,14 @@ describe.skipIf(qemuHere === null)('pools and images of a replica that is a node
     await expect(tell('pools.create', { ...wish, path: `${path}-not` })).rejects.toThrow(/POOL_UNUSABLE/);
     await expect(tell('pools.create', { ...wish, path: `${path}/..` })).rejects.toThrow(/INVALID_INPUT/);
     await expect(tell('pools.create', { ...wish, nodes: ['n9'] })).rejects.toThrow(/NOT_FOUND/);
-    expect(await tell('pools.create', wish)).toMatchObject({ isShared: false, nodes: [{ node: 'n1', state: 'ready', volumes: 0 }] });
+    expect(await tell('pools.create', wish)).toMatchObject({
+      isShared: false,
+      nodes: [{ node: 'n1', state: 'ready', volumes: 0 }],
+    });
     await expect(tell('pools.create', wish)).rejects.toThrow(/CONFLICT/);
-    await expect(tell('pools.create', { ...wish, name: 'other' })).rejects.toThrow(/is already used by storage pool fast/);
+    await expect(tell('pools.create', { ...wish, name: 'other' })).rejects.toThrow(
+      /is already used by storage pool fast/,
+    );
   });
 
   it('finds by a scan what was put there by hand and what is gone, and tells of each once', async () => {
@@ -82,21 +94,31 @@ describe.skipIf(qemuHere === null)('pools and images of a replica that is a node
     expect(await scan()).toMatchObject({ volumes: 0, first: { missing: ['by hand.qcow2'] } });
     expect(await volumes()).toEqual(['by hand.qcow2 missing']);
     expect(await scan()).toMatchObject({ missing: 0 });
-    await expect.poll(() => eventsOf('fast'), PATIENT).toEqual(['pool.created', 'pool.volumes-appeared', 'pool.volumes-missing']);
+    await expect
+      .poll(() => eventsOf('fast'), PATIENT)
+      .toEqual(['pool.created', 'pool.volumes-appeared', 'pool.volumes-missing']);
   });
 
   it('still scans a directory of workers.pools by its path', async () => {
     const { job: asked } = z
       .object({ job: z.object({ id: z.string() }) })
       .parse(await tell('jobs.enqueue', { kind: 'storage-pool.scan', payload: { pool: path } }));
-    await expect.poll(() => replica.call('query', 'jobs.show', asked), PATIENT).toMatchObject({ phase: 'succeeded', result: { pool: path, isFirst: true } });
+    await expect
+      .poll(() => replica.call('query', 'jobs.show', asked), PATIENT)
+      .toMatchObject({ phase: 'succeeded', result: { pool: path, isFirst: true } });
   });
 
   it('calls nothing missing when the mount is away', async () => {
     renameSync(path, `${path}-away`);
     mkdirSync(path);
-    expect(await ask(GetPoolOutputSchema, 'pools.get', { name: 'fast' })).toMatchObject({ pool: { nodes: [{ state: 'unusable' }] }, isComplete: false });
-    expect(await job('pools.scan', { name: 'fast' })).toMatchObject({ phase: 'failed', error: { code: 'POOL_UNUSABLE' } });
+    expect(await ask(GetPoolOutputSchema, 'pools.get', { name: 'fast' })).toMatchObject({
+      pool: { nodes: [{ state: 'unusable' }] },
+      isComplete: false,
+    });
+    expect(await job('pools.scan', { name: 'fast' })).toMatchObject({
+      phase: 'failed',
+      error: { code: 'POOL_UNUSABLE' },
+    });
     await expect(tell('pools.edit', { name: 'fast', nodes: ['n1'] })).rejects.toThrow(/POOL_UNUSABLE/);
     expect(readdirSync(path)).toEqual([]);
     renameSync(`${path}-away`, path);
@@ -114,22 +136,31 @@ describe.skipIf(qemuHere === null)('pools and images of a replica that is a node
   });
 
   it('makes no image of a file for a token that may not read files', async () => {
-    const { plaintext } = z.object({ plaintext: z.string() }).parse(await tell('access.tokens.create', { name: 'vms', role: 'operator', scopes: ['vms'] }));
+    const { plaintext } = z
+      .object({ plaintext: z.string() })
+      .parse(await tell('access.tokens.create', { name: 'vms', role: 'operator', scopes: ['vms'] }));
     const headers = { authorization: `Bearer ${plaintext}`, 'content-type': 'application/json' };
     const answer = await fetch(`http://${ADDRESS}:8080/v1/images`, {
       method: 'POST',
       headers,
       body: JSON.stringify({ name: 'x', file: 'any', format: 'raw' }),
     });
-    expect([answer.status, await answer.text()]).toEqual([403, expect.stringContaining('does not have the files scope')]);
+    expect([answer.status, await answer.text()]).toEqual([
+      403,
+      expect.stringContaining('does not have the files scope'),
+    ]);
   });
 
   it('fetches one by its URL when the SHA-256 is right, and shows nobody what opens it', async () => {
     const bytes = qcow2();
     served.set('/there', bytes);
     const wish = { name: 'base', url: `http://${ADDRESS}:8099/moved?key=sesame`, sha256: sumOf(bytes) };
-    expect((await job('images.add', { ...wish, sha256: '0'.repeat(64) })).error).toMatchObject({ code: 'FILE_CORRUPT' });
-    expect((await job('images.add', { ...wish, url: `http://${ADDRESS}:8099/none` })).error).toMatchObject({ code: 'HOST_REFUSED' });
+    expect((await job('images.add', { ...wish, sha256: '0'.repeat(64) })).error).toMatchObject({
+      code: 'FILE_CORRUPT',
+    });
+    expect((await job('images.add', { ...wish, url: `http://${ADDRESS}:8099/none` })).error).toMatchObject({
+      code: 'HOST_REFUSED',
+    });
     expect([await images(), await files()]).toEqual([['tiny ready'], []]);
     expect(await done('images.add', wish)).toMatchObject({ format: 'qcow2', virtualBytes: 4 * 2 ** 20 });
     await expect(tell('images.add', wish)).rejects.toThrow(/CONFLICT/);
@@ -144,7 +175,12 @@ describe.skipIf(qemuHere === null)('pools and images of a replica that is a node
     await expect(tell('images.delete', { name: 'base', confirm: 'base' })).rejects.toThrow(/IN_USE/);
     await expect(tell('pools.delete', { name: 'fast', confirm: 'fast' })).rejects.toThrow(/IN_USE/);
     renameSync(join(path, readdirSync(path).find((name) => /^web1.*disk0/.test(name)) ?? ''), join(path, 'kept.qcow2'));
-    expect(await volumes()).toEqual(['image base present', 'kept.qcow2 appeared', 'vm web1 present', 'vm web1 missing']);
+    expect(await volumes()).toEqual([
+      'image base present',
+      'kept.qcow2 appeared',
+      'vm web1 present',
+      'vm web1 missing',
+    ]);
     await done('vms.delete', { name: 'web1', confirm: 'web1' });
   });
 

@@ -7,5 +7,10 @@ import { createPlatformStores } from '../platform/stores';
 /** Creates the shared stores of all modules, once for each run. */
 export const createStores = (etcd: EtcdClient) => {
   const platform = createPlatformStores(etcd);
-  return { ...platform, ...createJobsStores(etcd), ...createClusterStores(etcd, platform), ...createBackupStores(etcd) };
+  return {
+    ...platform,
+    ...createJobsStores(etcd),
+    ...createClusterStores(etcd, platform),
+    ...createBackupStores(etcd),
+  };
 };

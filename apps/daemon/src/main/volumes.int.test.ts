@@ -1,19 +1,29 @@
 /** The pools of agents, asked over the real wire: real directories, real mounts, and QEMU's own tools. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
+import type { NodeLinks } from '@quorate/agent/client/links';
+import { openPools } from '@quorate/agent/pools/open';
+import { linkInMemory } from '@quorate/agent/testing/link-in-memory';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import { poolCalls, volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { PoolPlace, Volume } from '@quorate/core/compute/vm';
-import { describe, expect, it, onTestFinished } from 'vitest';
-import { openPools } from '@quorate/agent/pools/open';
-import { linkInMemory } from '@quorate/agent/testing/link-in-memory';
-import type { NodeLinks } from '@quorate/agent/client/links';
 import { systemClock } from '@quorate/kit/clock';
 import { qemuHere } from '@quorate/qemu/testing/installed';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { carryVolume, writeVolume } from '../modules/compute/pools/carry';
 import { sampleImage } from '../modules/compute/pools/image-jobs';
 import { provePool } from '../modules/compute/pools/trial';
@@ -50,13 +60,35 @@ const twoNodes = () => {
 const withPool = async (path = newDir()) => {
   const { links, ...rest } = twoNodes();
   const pool: PoolPlace = { name: 'fast', type: 'dir', path };
-  const call: <I extends Parameters<NodeLinks['call']>[0]['call']>(call: I, input: unknown) => Promise<unknown> = (one, input) =>
-    links.call({ node: 'n1', call: one }, input as never, { signal });
+  const call: <I extends Parameters<NodeLinks['call']>[0]['call']>(call: I, input: unknown) => Promise<unknown> = (
+    one,
+    input,
+  ) => links.call({ node: 'n1', call: one }, input as never, { signal });
   await call(poolCalls.mark, { pool });
   const volume = (name: string): Volume => ({ pool, name, format: name.endsWith('.qcow2') ? 'qcow2' : 'raw' });
   const write = (name: string, bytes: Buffer, sha256 = createHash('sha256').update(bytes).digest('hex')) =>
-    writeVolume(links, { node: 'n1', volume: volume(name), as: 'image', sizeBytes: bytes.length, content: Readable.from([bytes]), sha256: () => sha256 }, run);
-  return { ...rest, links, path, pool, call, volume, write, inPool: () => readdirSync(path).filter((name) => name !== '.quorate-pool') };
+    writeVolume(
+      links,
+      {
+        node: 'n1',
+        volume: volume(name),
+        as: 'image',
+        sizeBytes: bytes.length,
+        content: Readable.from([bytes]),
+        sha256: () => sha256,
+      },
+      run,
+    );
+  return {
+    ...rest,
+    links,
+    path,
+    pool,
+    call,
+    volume,
+    write,
+    inPool: () => readdirSync(path).filter((name) => name !== '.quorate-pool'),
+  };
 };
 
 describe.skipIf(qemuHere === null)('volumes', () => {
@@ -70,7 +102,15 @@ describe.skipIf(qemuHere === null)('volumes', () => {
     await make();
     await call(volumeCalls.copy, { from: volume('a.qcow2'), to: volume('b.qcow2') });
 
-    execFileSync('qemu-io', ['-f', 'qcow2', '-c', 'read -P 9 0 512', '-c', 'read -P 7 512k 512', join(path, 'b.qcow2')]);
+    execFileSync('qemu-io', [
+      '-f',
+      'qcow2',
+      '-c',
+      'read -P 9 0 512',
+      '-c',
+      'read -P 7 512k 512',
+      join(path, 'b.qcow2'),
+    ]);
     expect(await call(volumeCalls.clones, { volume: volume(BASE) })).toEqual({ names: ['a.qcow2', 'b.qcow2'] });
     expect(inPool()).toEqual(['a.qcow2', 'b.qcow2', BASE]);
   });
@@ -84,8 +124,14 @@ describe.skipIf(qemuHere === null)('volumes', () => {
     const { released } = await pools.tool.hold(pools.pathOf(one), over.signal);
 
     await expect(call(volumeCalls.remove, { volume: one })).rejects.toMatchObject({ code: 'IN_USE' });
-    await expect(call(volumeCalls.copy, { from: one, to: volume('b.qcow2') })).rejects.toMatchObject({ code: 'IN_USE' });
-    const carried = carryVolume(links, { from: { node: 'n1', volume: one }, to: { node: 'n2', volume: volume('c.qcow2') } }, run);
+    await expect(call(volumeCalls.copy, { from: one, to: volume('b.qcow2') })).rejects.toMatchObject({
+      code: 'IN_USE',
+    });
+    const carried = carryVolume(
+      links,
+      { from: { node: 'n1', volume: one }, to: { node: 'n2', volume: volume('c.qcow2') } },
+      run,
+    );
     await expect(carried).rejects.toMatchObject({ code: 'IN_USE' });
     over.abort();
     await released;
@@ -134,7 +180,11 @@ describe.skipIf(qemuHere === null)('volumes', () => {
     const secret = join(newDir(), 'secret');
     const local: PoolPlace = { name: 'local', type: 'dir', path: null };
     const carry = (name: string, pool = local) =>
-      carryVolume(links, { from: { node: 'n1', volume: volume(name) }, to: { node: 'n2', volume: { ...volume(`new-${name}`), pool } } }, run);
+      carryVolume(
+        links,
+        { from: { node: 'n1', volume: volume(name) }, to: { node: 'n2', volume: { ...volume(`new-${name}`), pool } } },
+        run,
+      );
     writeFileSync(secret, Buffer.alloc(MIB, 1));
     await write(BASE, Buffer.alloc(MIB, 7));
     img('create', '-q', '-f', 'qcow2', '-b', secret, '-F', 'raw', join(path, 'backing.qcow2'));
@@ -142,7 +192,9 @@ describe.skipIf(qemuHere === null)('volumes', () => {
     img('create', '-q', '-f', 'qcow2', '-u', '-b', BASE, '-F', 'vmdk', join(path, 'format.qcow2'), '1M');
     for (const name of ['backing.qcow2', 'data.qcow2', 'format.qcow2']) {
       await expect(carry(name)).rejects.toMatchObject({ code: 'IMAGE_INVALID' });
-      await expect(call(volumeCalls.copy, { from: volume(name), to: volume('copy.qcow2') })).rejects.toMatchObject({ code: 'IMAGE_INVALID' });
+      await expect(call(volumeCalls.copy, { from: volume(name), to: volume('copy.qcow2') })).rejects.toMatchObject({
+        code: 'IMAGE_INVALID',
+      });
     }
     symlinkSync(secret, join(path, 'link.raw'));
     await expect(carry('link.raw')).rejects.toMatchObject({ code: 'POOL_UNUSABLE' });
@@ -170,9 +222,13 @@ describe.skipIf(qemuHere === null)('volumes', () => {
     rmSync(path, { recursive: true });
     mkdirSync(path);
 
-    await expect(call(volumeCalls.create, { volume: volume('a.qcow2'), sizeBytes: MIB, base: null })).rejects.toMatchObject({ code: 'POOL_UNUSABLE' });
+    await expect(
+      call(volumeCalls.create, { volume: volume('a.qcow2'), sizeBytes: MIB, base: null }),
+    ).rejects.toMatchObject({ code: 'POOL_UNUSABLE' });
     await expect(write('a.raw', Buffer.alloc(MIB, 1))).rejects.toMatchObject({ code: 'POOL_UNUSABLE' });
-    await expect(call(volumeCalls.remove, { volume: volume('a.qcow2') })).rejects.toMatchObject({ code: 'POOL_UNUSABLE' });
+    await expect(call(volumeCalls.remove, { volume: volume('a.qcow2') })).rejects.toMatchObject({
+      code: 'POOL_UNUSABLE',
+    });
     expect(readdirSync(path)).toEqual([]);
   });
 
@@ -188,7 +244,9 @@ describe.skipIf(qemuHere === null)('volumes', () => {
       yield Buffer.alloc(2 * MIB, 1);
     };
     const bytes = { sizeBytes: 2 * MIB, content: content(), sha256: () => '0'.repeat(64) };
-    await expect(writeVolume(links, { node: 'n1', volume: volume('a.raw'), as: 'disk', ...bytes }, run)).rejects.toMatchObject({ code: 'POOL_FULL' });
+    await expect(
+      writeVolume(links, { node: 'n1', volume: volume('a.raw'), as: 'disk', ...bytes }, run),
+    ).rejects.toMatchObject({ code: 'POOL_FULL' });
     expect(inPool()).toEqual(['other']);
   });
 });
@@ -213,8 +271,15 @@ describe.skipIf(qemuHere === null)('an image that is added', () => {
     } as const;
     const bytes = () => ({ sizeBytes: good.length, content: Readable.from([good]), sha256: () => image.sha256 });
     const sample = (states: Readonly<Record<string, 'ready' | 'maintenance'>>) => {
-      const nodes = async () => Object.entries(states).map(([name, state]) => ({ name, state, isReplica: false }) as NodeInfo);
-      return sampleImage({ links, nodes, bytes }, image, { ...run, id: 'job', fence: '1', attempt: 1, log: () => undefined });
+      const nodes = async () =>
+        Object.entries(states).map(([name, state]) => ({ name, state, isReplica: false }) as NodeInfo);
+      return sampleImage({ links, nodes, bytes }, image, {
+        ...run,
+        id: 'job',
+        fence: '1',
+        attempt: 1,
+        log: () => undefined,
+      });
     };
 
     await expect(sample({ liar: 'ready' })).rejects.toMatchObject({ code: 'IMAGE_INVALID' });
@@ -225,9 +290,13 @@ describe.skipIf(qemuHere === null)('an image that is added', () => {
 
 describe.skipIf(qemuHere === null)('the trial of a pool', () => {
   /** Each node finds something of its own at the pool's path, as two hosts do. */
-  const trial = async (paths: Readonly<Record<string, string>>, isShared: boolean): Promise<boolean | null | undefined> => {
+  const trial = async (
+    paths: Readonly<Record<string, string>>,
+    isShared: boolean,
+  ): Promise<boolean | null | undefined> => {
     const { links } = twoNodes();
-    const there = (node: string, input: unknown) => ({ ...(input as object), pool: { name: 'fast', type: 'dir', path: paths[node] } }) as never;
+    const there = (node: string, input: unknown) =>
+      ({ ...(input as object), pool: { name: 'fast', type: 'dir', path: paths[node] } }) as never;
     const apart: NodeLinks = {
       ...links,
       call: (to, input, how) => links.call(to, there(to.node, input), how),
@@ -266,7 +335,10 @@ describe.skipIf(qemuHere === null)('the trial of a pool', () => {
       code: 'POOL_UNUSABLE',
       message: expect.stringContaining('is not shared between'),
     });
-    await expect(trial({ n1: one, n2: one }, false)).rejects.toMatchObject({ code: 'POOL_UNUSABLE', hint: expect.stringContaining('--shared') });
+    await expect(trial({ n1: one, n2: one }, false)).rejects.toMatchObject({
+      code: 'POOL_UNUSABLE',
+      hint: expect.stringContaining('--shared'),
+    });
     await expect.poll(() => [...readdirSync(one), ...readdirSync(other)]).toEqual([]);
     expect(await trial({ n1: one, n2: other }, false)).toBeNull();
   });

@@ -1,7 +1,8 @@
 /** Checks the permissions of keys and data when a replica starts, and keeps the health check up to date afterwards. */
-import { checkFilePermissions, type PermissionProblem } from './file-permissions';
+
 import { runLoop } from '@quorate/kit/loop';
 import { readBackupMemory } from '../modules/backup/snapshots/policy-here';
+import { checkFilePermissions, type PermissionProblem } from './file-permissions';
 import type { RunOptions } from './run-options';
 
 const RECHECK_MS = 15_000;
@@ -13,7 +14,10 @@ const RECHECK_MS = 15_000;
  * @returns A function that gives the current problems.
  * @throws AppError `FILE_PERMISSION_DENIED` if the replica cannot read its own keys or data.
  */
-export const watchFilePermissions = async (options: RunOptions, signal: AbortSignal): Promise<() => readonly PermissionProblem[]> => {
+export const watchFilePermissions = async (
+  options: RunOptions,
+  signal: AbortSignal,
+): Promise<() => readonly PermissionProblem[]> => {
   const { logger } = options;
   const check = async () => {
     const memory = await readBackupMemory(options.paths.dataDir).catch(() => null);

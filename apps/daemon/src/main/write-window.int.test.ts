@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { InitOutputSchema } from '@quorate/core/api/access';
 import { ProblemSchema } from '@quorate/core/errors/problem';
 import { WINDOW_START } from '@quorate/core/pressure/adaptive-window';
+import { freeze, thaw } from '@quorate/etcd/testing/freeze';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { METRICS_PATH } from '../api/rest/metrics-exposition';
-import { freeze, thaw } from '@quorate/etcd/testing/freeze';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 const URL = 'http://127.0.49.31:8080';
@@ -19,7 +19,9 @@ beforeAll(async () => {
   replica = await createLocalReplica('127.0.49.31', 'n0');
   await replica.serve();
   const user = { userName: 'ada', displayName: 'Ada', password: 'quartz-lantern-forty-two' };
-  const made = InitOutputSchema.parse(await replica.call('mutation', 'access.init', { ...user, apiToken: { name: 'ci', role: 'operator' } }));
+  const made = InitOutputSchema.parse(
+    await replica.call('mutation', 'access.init', { ...user, apiToken: { name: 'ci', role: 'operator' } }),
+  );
   token = made.apiToken?.plaintext ?? '';
   etcdPid = JSON.parse(await readFile(join(replica.dataDir, 'etcd.pid'), 'utf8')).pid;
 }, 60_000);
@@ -43,7 +45,10 @@ const metric = async (name: string): Promise<number> => {
 
 it('over the window answers at once with TOO_MANY_UPDATES, keeps the lane of administrators open, and recovers', async () => {
   expect((await enqueue()).status).toBe(202);
-  expect([await metric('quorate_write_window_size'), await metric('quorate_write_queue_size')]).toEqual([WINDOW_START, 0]);
+  expect([await metric('quorate_write_window_size'), await metric('quorate_write_queue_size')]).toEqual([
+    WINDOW_START,
+    0,
+  ]);
 
   await freeze(etcdPid);
   const order: string[] = [];
@@ -54,7 +59,9 @@ it('over the window answers at once with TOO_MANY_UPDATES, keeps the lane of adm
   });
   // Those who are refused do not wait for those who were let in, whose writes take seconds to fail.
   await expect.poll(() => order, { timeout: 15_000 }).toContain('TOO_MANY_UPDATES');
-  const byAdministrator = await replica.call('mutation', 'queues.change', { name: 'mail', cluster: 3 }).catch((error: unknown) => String(error));
+  const byAdministrator = await replica
+    .call('mutation', 'queues.change', { name: 'mail', cluster: 3 })
+    .catch((error: unknown) => String(error));
   expect(byAdministrator).not.toContain('TOO_MANY_UPDATES');
 
   const all = await Promise.all(answers);
@@ -80,6 +87,7 @@ it('changes a queue over REST, and writes down who did', async () => {
   expect(await post('/v1/queues/nowhere/pause', {})).toMatchObject({ status: 404, code: 'NOT_FOUND' });
   expect(await post('/v1/queues/mail', { cluster: 0 }, 'PATCH')).toMatchObject({ status: 400, code: 'INVALID_INPUT' });
   const audit = JSON.stringify(await replica.call('query', 'audit.list', {}));
-  for (const action of ['queues.change', 'queues.pause', 'queues.drain', 'queues.resume']) expect(audit).toContain(action);
+  for (const action of ['queues.change', 'queues.pause', 'queues.drain', 'queues.resume'])
+    expect(audit).toContain(action);
   expect(audit).toContain('\\"cluster\\":5');
 });

@@ -6,25 +6,25 @@ import { join } from 'node:path';
 import { ListJobsInputSchema } from '@quorate/core/api/jobs';
 import { manifestNameOf, snapshotNameAt } from '@quorate/core/backup/snapshot-name';
 import { makeJobId } from '@quorate/core/jobs/job-id';
-import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { inspectSnapshotFile } from '@quorate/etcd/stored-snapshot';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock as clock } from '@quorate/kit/clock';
 import { createEventId } from '@quorate/kit/ids';
 import { silentLogger as logger } from '@quorate/kit/logger';
-import { createAuditLog } from '../platform/audit/audit-log';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { createRestoreStore } from '../modules/backup/restore/store';
 import { createSnapshotsLook } from '../modules/backup/snapshots/backups';
 import { refreshCatalogue } from '../modules/backup/snapshots/catalogue';
-import { createEventLog } from '../platform/events/event-log';
-import { listJobs } from '../modules/jobs/queue/list-jobs';
-import { createAuditStore } from '../platform/audit/store';
 import { createBackupsStore } from '../modules/backup/snapshots/store';
-import { createEventsStore } from '../platform/events/store';
+import { makeCatalogueRecord, makeManifest } from '../modules/backup/snapshots/testing/backup-fixtures';
+import { listJobs } from '../modules/jobs/queue/list-jobs';
 import { ensureQueue } from '../modules/jobs/store/queues-store';
 import { createQueuesReader } from '../modules/jobs/store/read-store';
+import { createAuditLog } from '../platform/audit/audit-log';
+import { createAuditStore } from '../platform/audit/store';
+import { createEventLog } from '../platform/events/event-log';
+import { createEventsStore } from '../platform/events/store';
 import { keys } from '../platform/store/keys';
-import { createRestoreStore } from '../modules/backup/restore/store';
-import { makeCatalogueRecord, makeManifest } from '../modules/backup/snapshots/testing/backup-fixtures';
 import { countingEtcd, putAll } from '../platform/store/testing/counting-etcd';
 
 let server: TestEtcd;
@@ -42,9 +42,31 @@ describe('a long audit log', () => {
   const setUp = async () => {
     const hash = '0'.repeat(64);
     const actor = { kind: 'anonymous', name: '', id: null, role: null };
-    const entry = { v: 1, at: new Date(T0).toISOString(), actor, from: '', replica: '', action: 'a', input: '', before: null, after: null, result: 'done' };
-    const rows = many(3_000, (at) => ({ ...entry, seq: at + 1, target: at === 1_500 ? 'Say "Hi"' : '', code: null, requestId: '', prevHash: hash, hash }));
-    await putAll(server.client, [...rows.map((row) => [keys.auditEntry(row.seq), row] as const), [keys.auditHead, { v: 1, seq: rows.length, hash }]]);
+    const entry = {
+      v: 1,
+      at: new Date(T0).toISOString(),
+      actor,
+      from: '',
+      replica: '',
+      action: 'a',
+      input: '',
+      before: null,
+      after: null,
+      result: 'done',
+    };
+    const rows = many(3_000, (at) => ({
+      ...entry,
+      seq: at + 1,
+      target: at === 1_500 ? 'Say "Hi"' : '',
+      code: null,
+      requestId: '',
+      prevHash: hash,
+      hash,
+    }));
+    await putAll(server.client, [
+      ...rows.map((row) => [keys.auditEntry(row.seq), row] as const),
+      [keys.auditHead, { v: 1, seq: rows.length, hash }],
+    ]);
     const { etcd, costOf } = countingEtcd(server.client);
     const store = createAuditStore(etcd);
     return { costOf, store, log: createAuditLog({ store, clock, replica: 'n1' }) };
@@ -58,13 +80,20 @@ describe('a long audit log', () => {
 
   it('is read on behind a gap, so that a copy shows it', async () => {
     const { store } = await setUp();
-    await server.client.txn({ compares: [], then: [{ kind: 'delete', key: keys.auditEntry(2), through: keys.auditEntry(900) }] });
+    await server.client.txn({
+      compares: [],
+      then: [{ kind: 'delete', key: keys.auditEntry(2), through: keys.auditEntry(900) }],
+    });
     expect((await store.range(1, 2)).entries.map(({ seq }) => seq)).toEqual([1, 901]);
   });
 
   it('finds what JSON writes otherwise than it was asked for', async () => {
     const { log } = await setUp();
-    expect(await log.list({ limit: 50, target: 'Say "Hi"' }, signal)).toMatchObject({ entries: [{ seq: 1_501 }], nextCursor: '1001', searched: 2_000 });
+    expect(await log.list({ limit: 50, target: 'Say "Hi"' }, signal)).toMatchObject({
+      entries: [{ seq: 1_501 }],
+      nextCursor: '1001',
+      searched: 2_000,
+    });
   });
 });
 
@@ -73,7 +102,15 @@ describe('many events', () => {
     const { etcd, costOf } = countingEtcd(server.client);
     const store = createEventsStore(etcd);
     const event = (at: number) =>
-      ({ v: 1, id: createEventId(T0 + at * 9_000), type: 'token.created', event_src_id: 'n1', at: '', subject: `s${at}.`, detail: 'X' }) as const;
+      ({
+        v: 1,
+        id: createEventId(T0 + at * 9_000),
+        type: 'token.created',
+        event_src_id: 'n1',
+        at: '',
+        subject: `s${at}.`,
+        detail: 'X',
+      }) as const;
     const puts = await Promise.all(many(3_000, (at) => store.toPut(event(at))));
     for (const at of [0, 1_000, 2_000]) await etcd.txn({ compares: [], then: puts.slice(at, at + 1_000) });
     const log = createEventLog({ store, clock, logger, memberName: 'n1', signal });
@@ -95,7 +132,9 @@ describe('the plan of a restore', () => {
       many(30_000, (at) => [keys.auditEntry(at), 0]),
     );
     const { etcd, costOf } = countingEtcd(server.client);
-    const { walked } = await costOf(async () => expect(await createRestoreStore(etcd).kindsSince(0n, signal)).toMatchObject({ audit: { total: 30_000 } }));
+    const { walked } = await costOf(async () =>
+      expect(await createRestoreStore(etcd).kindsSince(0n, signal)).toMatchObject({ audit: { total: 30_000 } }),
+    );
     expect(walked).toBeLessThan(200_000);
   });
 });
@@ -105,9 +144,22 @@ describe('many jobs', () => {
     const { etcd, costOf } = countingEtcd(server.client);
     const queueId = await ensureQueue(etcd, { queue: 'default', kind: null, replica: null }, signal);
     const retry = { attempts: 1, first: 1, factor: 1, cap: 1 };
-    const record = { v: 1, kind: 'a', queue: 'default', payload: {}, createdAtMs: T0, createdBy: '', attempts: 0, retry, runAtMs: T0 };
+    const record = {
+      v: 1,
+      kind: 'a',
+      queue: 'default',
+      payload: {},
+      createdAtMs: T0,
+      createdBy: '',
+      attempts: 0,
+      retry,
+      runAtMs: T0,
+    };
     const ids = many(3_000, (at) => makeJobId({ queueId, shard: '00', priority: 5, nowMs: T0 + at, tail: '00000000' }));
-    await putAll(etcd, [...ids.map((id) => [keys.jobs.waiting(id), record] as const), [keys.jobs.count('l', queueId, 'live'), { scheduled: ids.length }]]);
+    await putAll(etcd, [
+      ...ids.map((id) => [keys.jobs.waiting(id), record] as const),
+      [keys.jobs.count('l', queueId, 'live'), { scheduled: ids.length }],
+    ]);
     const list = () => listJobs({ etcd, counts: createQueuesReader(etcd) }, ListJobsInputSchema.parse({}), signal);
     expect((await list()).jobs.map(({ id }) => id)).toEqual(ids.slice(0, 50));
     expect((await costOf(list)).sent).toBeLessThan(150);
@@ -137,7 +189,11 @@ describe('many snapshots', () => {
       names.map((name) => [keys.snapshot('n1', name), makeCatalogueRecord({ name })]),
     );
     const member = { name: 'n1', isReachable: true, isLeader: true };
-    const look = createSnapshotsLook({ store: createBackupsStore(server.client), view: () => ({ clusterId: 'c1', generation: 1 }), replicas: () => [member] });
+    const look = createSnapshotsLook({
+      store: createBackupsStore(server.client),
+      view: () => ({ clusterId: 'c1', generation: 1 }),
+      replicas: () => [member],
+    });
     expect(await look(signal)).toBe(await look(signal));
     member.isReachable = false;
     expect((await look(signal))[0]?.copies).toMatchObject([{ isReachable: false }]);
@@ -147,7 +203,11 @@ describe('many snapshots', () => {
     const dir = await mkdtemp(join(tmpdir(), 'quorate-years-'));
     onTestFinished(() => rm(dir, { recursive: true, force: true }));
     const describeAll = (durationMs: number) =>
-      Promise.all(names.map((name) => writeFile(join(dir, manifestNameOf(name)), JSON.stringify(makeManifest({ name, durationMs })))));
+      Promise.all(
+        names.map((name) =>
+          writeFile(join(dir, manifestNameOf(name)), JSON.stringify(makeManifest({ name, durationMs }))),
+        ),
+      );
     await Promise.all([describeAll(1), ...names.map((name) => writeFile(join(dir, name), ''))]);
     const store = createBackupsStore(server.client);
     const deps = { store, dir, inspect: inspectSnapshotFile, replica: 'n1', clock, logger, agreed: new Set<string>() };

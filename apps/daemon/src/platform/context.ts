@@ -11,7 +11,6 @@ import type { RunEnding } from '@quorate/core/endings/endings';
 import type { QuorateEvent, RecordEvent } from '@quorate/core/events/event';
 import type { KnownMember } from '@quorate/core/join/known-member';
 import type { ReplicaStatus } from '@quorate/core/join/wire';
-import type { ReplicaPaths } from '../config/paths';
 import type { EtcdClient, EtcdStatus, Op } from '@quorate/etcd/api';
 import type { SnapshotOpener } from '@quorate/etcd/open-snapshot';
 import type { PlainDeps } from '@quorate/etcd/stored-snapshot';
@@ -26,6 +25,7 @@ import type { ProxySettings } from '@quorate/kit/proxy-settings';
 import type { ClusterCa } from '@quorate/pki/api';
 import type { ClusterKey } from '@quorate/pki/seal';
 import type { SnapshotKeys } from '@quorate/pki/snapshot-keys';
+import type { ReplicaPaths } from '../config/paths';
 import type { PlatformStores } from './stores';
 
 export type Here = {
@@ -46,7 +46,12 @@ export type Here = {
   readonly stores: PlatformStores;
   /** Reads and opens snapshots on this host. */
   readonly snapshots: SnapshotOpener & PlainDeps & { readonly keys: SnapshotKeys };
-  readonly self: () => { readonly memberId: string; readonly name: string; readonly replicaUrl: string; readonly publicUrl: string | null };
+  readonly self: () => {
+    readonly memberId: string;
+    readonly name: string;
+    readonly replicaUrl: string;
+    readonly publicUrl: string | null;
+  };
   readonly clusterId: string;
   readonly generation: number;
   /** Null: it is the first. */
@@ -83,7 +88,10 @@ export type Here = {
     /** For a transaction that writes it together with something else. */
     readonly compose: (event: Parameters<RecordEvent>[0]) => QuorateEvent;
     readonly toPut: (event: Parameters<RecordEvent>[0], signal: AbortSignal) => Promise<Op>;
-    readonly list: (input: { readonly limit: number; readonly subject?: string }, signal: AbortSignal) => Promise<ListEventsOutput>;
+    readonly list: (
+      input: { readonly limit: number; readonly subject?: string },
+      signal: AbortSignal,
+    ) => Promise<ListEventsOutput>;
   };
   /** True once everything of the start is done, until this replica stops. */
   readonly isServing: () => boolean;

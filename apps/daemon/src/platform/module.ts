@@ -1,13 +1,13 @@
 /** Creates the platform's API services: the audit log, idempotent mutations and events. */
 import { AppError } from '@quorate/core/errors/app-error';
+import type { AuditLog } from './audit/audit-log';
 import { openAuditRoom } from './audit/service';
+import type { WriteWindow } from './backpressure/write-window';
+import type { ContextOf, Here } from './context';
 import { resumeEvents } from './events/follow-events';
+import type { shareEvents } from './events/share-events';
 import { openOnceRoom } from './idempotency/service';
 import { createHistoryId } from './store/history-id';
-import type { ContextOf, Here } from './context';
-import type { AuditLog } from './audit/audit-log';
-import type { WriteWindow } from './backpressure/write-window';
-import type { shareEvents } from './events/share-events';
 
 type PlatformContext = Here &
   ContextOf<typeof openOnceRoom | typeof createHistoryId> & {
@@ -18,7 +18,9 @@ type PlatformContext = Here &
   };
 
 /** These come from higher layers, so `main` passes them in. */
-type PlatformHooks = Pick<Parameters<typeof openAuditRoom>[1], 'secrets'> & { readonly isFinalizingRestore: () => boolean };
+type PlatformHooks = Pick<Parameters<typeof openAuditRoom>[1], 'secrets'> & {
+  readonly isFinalizingRestore: () => boolean;
+};
 
 export const startPlatform = (context: PlatformContext, { isFinalizingRestore, secrets }: PlatformHooks) => {
   const mayWrite = () => context.observer.feed.get().servedBy.role !== 'learner' && !isFinalizingRestore();
@@ -26,8 +28,10 @@ export const startPlatform = (context: PlatformContext, { isFinalizingRestore, s
   const once = openOnceRoom(context, audit);
   audit.keep(once.sweep);
   const historyId = createHistoryId(context);
-  const refusal = () => (isFinalizingRestore() ? new AppError('STARTING', { message: 'this replica is still finalizing a restore' }) : null);
-  const follow = (lastEventId: string | null, signal: AbortSignal) => resumeEvents({ store: context.sharedEvents, historyId }, lastEventId, signal);
+  const refusal = () =>
+    isFinalizingRestore() ? new AppError('STARTING', { message: 'this replica is still finalizing a restore' }) : null;
+  const follow = (lastEventId: string | null, signal: AbortSignal) =>
+    resumeEvents({ store: context.sharedEvents, historyId }, lastEventId, signal);
   return {
     historyId,
     services: {

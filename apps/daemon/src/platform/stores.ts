@@ -3,5 +3,8 @@ import { createAuditStore } from './audit/store';
 import { createEventsStore } from './events/store';
 
 /** Creates the stores that several features share. A feature creates a store that only it uses. */
-export const createPlatformStores = (etcd: EtcdClient) => ({ audit: createAuditStore(etcd), events: createEventsStore(etcd) });
+export const createPlatformStores = (etcd: EtcdClient) => ({
+  audit: createAuditStore(etcd),
+  events: createEventsStore(etcd),
+});
 export type PlatformStores = ReturnType<typeof createPlatformStores>;

@@ -75,6 +75,9 @@ export const AppFrame = ({ title, description, actions, ownHeading = false, chil
 const roleRefusal = (reader: Reader, rule: AccessRule, admissionRole: Role): string | null => {
   if (roleAllows(reader.role, rule, admissionRole)) return null;
   const needsAdmin = (rule === 'admission' ? admissionRole : rule) === 'admin';
-  const why = rule === 'admission' && needsAdmin ? ', because control of a cluster host is equivalent to administrator access' : '';
+  const why =
+    rule === 'admission' && needsAdmin
+      ? ', because control of a cluster host is equivalent to administrator access'
+      : '';
   return `Your role is ${reader.role}. This action requires the ${needsAdmin ? 'admin' : 'operator'} role${why}.`;
 };

@@ -14,7 +14,8 @@ import { findRoute, routes } from './routes';
 import { AppShell } from './shell/app-shell';
 
 /** Whoever is signed in and comes to /sign-in sees the overview; with an answer of the identity provider, the page that links the account. */
-const routeOf = (path: string) => findRoute(path === '/sign-in' ? (globalThis.location?.search ? '/account' : '/') : path);
+const routeOf = (path: string) =>
+  findRoute(path === '/sign-in' ? (globalThis.location?.search ? '/account' : '/') : path);
 
 // Before React has woken the exported HTML: who is signed in and the code of the page are asked for at once, not one after the other.
 if (typeof window !== 'undefined') {
@@ -48,7 +49,9 @@ export const AppRoot = ({ children }: { readonly children: ReactNode }) => {
   );
 };
 
-const LiveCluster = ({ children }: { readonly children: ReactNode }) => <LiveProvider onFailure={useSession().heed}>{children}</LiveProvider>;
+const LiveCluster = ({ children }: { readonly children: ReactNode }) => (
+  <LiveProvider onFailure={useSession().heed}>{children}</LiveProvider>
+);
 
 const allPages = {
   preload: async (): Promise<void> => {

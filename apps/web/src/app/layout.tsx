@@ -27,8 +27,8 @@ const RootLayout = ({ children }: { children: ReactNode }) => (
       </a>
       {/* Seen only where the style sheet was not found, and so none of the other files: else the page would be blank. */}
       <p className="hidden">
-        The dashboard failed to load its files. If a reverse proxy serves Quorate under a path prefix such as /quorate/, the proxy must strip the prefix before
-        it forwards requests.
+        The dashboard failed to load its files. If a reverse proxy serves Quorate under a path prefix such as /quorate/,
+        the proxy must strip the prefix before it forwards requests.
       </p>
       <AppRoot>{children}</AppRoot>
     </body>

@@ -13,7 +13,9 @@ import { Button } from '../ui/button';
 import { Skeleton } from '../ui/skeleton';
 
 const tokensPanel = createLazyPart(() => import('../features/tokens/tokens-panel').then((file) => file.TokensPanel));
-const metricsPanel = createLazyPart(() => import('../features/metrics/metrics-panel').then((file) => file.MetricsPanel));
+const metricsPanel = createLazyPart(() =>
+  import('../features/metrics/metrics-panel').then((file) => file.MetricsPanel),
+);
 
 /** What is folded at the end of the overview, and asks nothing of the replica until then; `?show=` says which is open. */
 export const OverviewMore = () => {
@@ -24,7 +26,15 @@ export const OverviewMore = () => {
   const folds = [
     { name: 'metrics', label: 'Metrics', part: <metricsPanel.Part status={status} /> },
     { name: 'tokens', label: 'Join tokens', part: <tokensPanel.Part disabledReason={refusalFor('operator')} /> },
-    ...(status.joins.length === 0 ? [] : [{ name: 'joins', label: `Joins in progress: ${status.joins.length}`, part: <JoinsPanel joins={status.joins} /> }]),
+    ...(status.joins.length === 0
+      ? []
+      : [
+          {
+            name: 'joins',
+            label: `Joins in progress: ${status.joins.length}`,
+            part: <JoinsPanel joins={status.joins} />,
+          },
+        ]),
     ...(isNarrow ? [{ name: 'topology', label: 'Topology', part: <TopologyPanel status={status} /> }] : []),
   ];
   const open = folds.find(({ name }) => name === address.get('show'));

@@ -12,12 +12,20 @@ import { Button } from '../ui/button';
 import { Skeleton } from '../ui/skeleton';
 import { AppFrame } from './app-frame';
 
-const computeSummary = createLazyPart(() => import('../features/machines/compute-summary').then((file) => file.ComputeSummary));
+const computeSummary = createLazyPart(() =>
+  import('../features/machines/compute-summary').then((file) => file.ComputeSummary),
+);
 const jobsGlance = createLazyPart(() => import('../features/jobs/jobs-glance').then((file) => file.JobsGlance));
-const backupsGlance = createLazyPart(() => import('../features/backups/backups-glance').then((file) => file.BackupsGlance));
-const memberSummary = createLazyPart(() => import('../features/members/member-summary').then((file) => file.MemberSummary));
+const backupsGlance = createLazyPart(() =>
+  import('../features/backups/backups-glance').then((file) => file.BackupsGlance),
+);
+const memberSummary = createLazyPart(() =>
+  import('../features/members/member-summary').then((file) => file.MemberSummary),
+);
 const more = createLazyPart(() => import('./overview-more').then((file) => file.OverviewMore));
-const firstSteps = createLazyPart(() => import('../features/join/first-steps-panel').then((file) => file.FirstStepsPanel));
+const firstSteps = createLazyPart(() =>
+  import('../features/join/first-steps-panel').then((file) => file.FirstStepsPanel),
+);
 const parts = [computeSummary, jobsGlance, backupsGlance, memberSummary, more, firstSteps] as const;
 
 /** What lies below the first screen. */
@@ -82,14 +90,25 @@ const Overview = ({ status, isStale, refusalFor }: Frame) => {
       <Below isShown={isShown} size="h-8">
         <more.Part />
       </Below>
-      {isAdding && <addReplicaDialog.Part status={status} defaultUses={alone ? 2 : 1} disabledReason={refusal} onClose={() => setIsAdding(false)} />}
+      {isAdding && (
+        <addReplicaDialog.Part
+          status={status}
+          defaultUses={alone ? 2 : 1}
+          disabledReason={refusal}
+          onClose={() => setIsAdding(false)}
+        />
+      )}
     </>
   );
 };
 
 const isAlone = (status: ClusterStatus): boolean => status.members.length === 1 && status.joins.length === 0;
 
-type BelowProps = { readonly isShown: boolean /** Height of what keeps its place. */; readonly size: string; readonly children: ReactNode };
+type BelowProps = {
+  readonly isShown: boolean /** Height of what keeps its place. */;
+  readonly size: string;
+  readonly children: ReactNode;
+};
 
 const Below = ({ isShown, size, children }: BelowProps) => {
   const place = <Skeleton className={size} />;

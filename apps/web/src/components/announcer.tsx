@@ -1,6 +1,8 @@
 'use client';
 
-type AnnouncerProps = { /** What has just changed, for screen readers; empty while nothing has. */ readonly text: string };
+type AnnouncerProps = {
+  /** What has just changed, for screen readers; empty while nothing has. */ readonly text: string;
+};
 
 /** The one polite live region of the page. */
 export const Announcer = ({ text }: AnnouncerProps) => (

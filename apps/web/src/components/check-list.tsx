@@ -4,7 +4,10 @@ import { toneLooks } from '../ui/tone';
 import { checkWords, sortChecks } from './check-words';
 import { TextWithTimes } from './text-with-times';
 
-type CheckListProps = { /** Names the list: "Checks of the host". */ readonly label: string; readonly checks: readonly JoinCheck[] };
+type CheckListProps = {
+  /** Names the list: "Checks of the host". */ readonly label: string;
+  readonly checks: readonly JoinCheck[];
+};
 
 const sides = { cluster: 'cluster', joiner: 'host' } as const satisfies Record<JoinCheck['side'], string>;
 const verdicts = {
@@ -20,7 +23,10 @@ export const CheckList = ({ label, checks }: CheckListProps) => (
       const { tone, word } = verdicts[check.verdict];
       const { icon: Icon, text } = toneLooks[tone];
       return (
-        <li key={`${check.side}-${check.id}`} className={`flex items-start gap-2.5 border-b border-line py-2 ${check.fix === null ? '' : 'lg:col-span-full'}`}>
+        <li
+          key={`${check.side}-${check.id}`}
+          className={`flex items-start gap-2.5 border-b border-line py-2 ${check.fix === null ? '' : 'lg:col-span-full'}`}
+        >
           <Icon aria-hidden className={`mt-0.5 size-4 shrink-0 ${text}`} />
           <div className="flex min-w-0 grow flex-col">
             <span className="flex flex-wrap items-baseline justify-between gap-x-3">

@@ -25,7 +25,8 @@ export const checkWords = {
 const rank = { fail: 0, warn: 1, pass: 2 } as const satisfies Record<JoinCheck['verdict'], number>;
 
 /** What needs attention first; otherwise in the order in which it was looked at. */
-export const sortChecks = (checks: readonly JoinCheck[]): JoinCheck[] => [...checks].sort((a, b) => rank[a.verdict] - rank[b.verdict]);
+export const sortChecks = (checks: readonly JoinCheck[]): JoinCheck[] =>
+  [...checks].sort((a, b) => rank[a.verdict] - rank[b.verdict]);
 
 /** "2 checks failed, 1 warning, 15 passed". */
 export const countChecks = (checks: readonly JoinCheck[]): string => {

@@ -29,14 +29,19 @@ const REMEDIES: Readonly<Record<string, string>> = {
   VM_BUSY: 'Wait for the running job on this VM to finish, or cancel the job.',
   VM_SHUTDOWN_TIMEOUT: 'Shut down the guest from its console, retry with a longer timeout, or power off the VM.',
   POOL_FULL: 'Free up space in the storage pool, choose another pool, or migrate a VM to another pool.',
-  BACKUP_UNAUTHENTICATED: 'Choose another backup. If you trust this backup, an administrator can override the signature check in the restore dialog.',
-  POOL_UNUSABLE: 'Check that the directory of the storage pool exists on the node, is mounted, and is writable by Quorate.',
+  BACKUP_UNAUTHENTICATED:
+    'Choose another backup. If you trust this backup, an administrator can override the signature check in the restore dialog.',
+  POOL_UNUSABLE:
+    'Check that the directory of the storage pool exists on the node, is mounted, and is writable by Quorate.',
   IMAGE_INVALID: 'Use a qcow2, raw or ISO file that does not refer to a backing file or any other external file.',
 };
 
-export const Code = ({ children }: { readonly children: ReactNode }) => <code className="rounded-sm bg-raised px-1 font-mono text-xs">{children}</code>;
+export const Code = ({ children }: { readonly children: ReactNode }) => (
+  <code className="rounded-sm bg-raised px-1 font-mono text-xs">{children}</code>
+);
 
-export const machineAddress = (name: string, tab?: string): string => `/vms?name=${encodeURIComponent(name)}${tab ? `&tab=${tab}` : ''}`;
+export const machineAddress = (name: string, tab?: string): string =>
+  `/vms?name=${encodeURIComponent(name)}${tab ? `&tab=${tab}` : ''}`;
 
 export const MachineLink = ({ name }: { readonly name: string }) => (
   <PageLink href={machineAddress(name)} className={LINK}>
@@ -58,12 +63,18 @@ export const MachineLinks = ({ names }: { readonly names: readonly string[] }) =
 );
 
 /** "2222:22", "53:53/udp": as it is typed. */
-export const formatForward = ({ protocol, hostPort, guestPort }: Forward): string => `${hostPort}:${guestPort}${protocol === 'udp' ? '/udp' : ''}`;
+export const formatForward = ({ protocol, hostPort, guestPort }: Forward): string =>
+  `${hostPort}:${guestPort}${protocol === 'udp' ? '/udp' : ''}`;
 
 export const ComputeFailure = ({ failure, what }: { readonly failure: ApiFailure | null; readonly what: string }) =>
   failure && <FailureNotice failure={failure} what={what} hint={REMEDIES[failure.code] ?? null} />;
 
-type JobFailureProps = { readonly title: string; readonly jobId: string; readonly error: NonNullable<Job['error']>; readonly children?: ReactNode };
+type JobFailureProps = {
+  readonly title: string;
+  readonly jobId: string;
+  readonly error: NonNullable<Job['error']>;
+  readonly children?: ReactNode;
+};
 
 /** Why a job did not do its work, and what to do. */
 export const JobFailure = ({ title, jobId, error: { code, message, hint }, children }: JobFailureProps) => (
@@ -103,15 +114,28 @@ export const JobNotice = ({ jobId, doing, done, isQuiet = false }: JobNoticeProp
     if (isOver) refresh();
   }, [isOver]);
   if (job?.phase === 'succeeded') return done?.(job);
-  if (isOver) return !isQuiet && job.phase !== 'cancelled' && job.error && <JobFailure title={`${doing} failed`} jobId={jobId} error={job.error} />;
+  if (isOver)
+    return (
+      !isQuiet &&
+      job.phase !== 'cancelled' &&
+      job.error && <JobFailure title={`${doing} failed`} jobId={jobId} error={job.error} />
+    );
   const stop = (
-    <Button size="small" aria-label={`Cancel: ${doing}`} disabledReason={refusal} busy={cancel.isPending} onClick={() => cancel.mutate(undefined)}>
+    <Button
+      size="small"
+      aria-label={`Cancel: ${doing}`}
+      disabledReason={refusal}
+      busy={cancel.isPending}
+      onClick={() => cancel.mutate(undefined)}
+    >
       Cancel
     </Button>
   );
   return (
     <Notice tone="info" icon={LoaderCircle} role="status" title={doing} actions={stop}>
-      <p className="wrap-anywhere">{cancel.isSuccess ? 'Cancellation requested.' : beginSentence(progressWords(job))}</p>
+      <p className="wrap-anywhere">
+        {cancel.isSuccess ? 'Cancellation requested.' : beginSentence(progressWords(job))}
+      </p>
       <ProgressBar label={doing} percent={job?.progress?.percent ?? null} />
       <ComputeFailure failure={cancel.failure} what="Failed to cancel the job" />
     </Notice>
@@ -138,7 +162,11 @@ export const Meter = ({
 }) => (
   <div className="flex w-fit min-w-28 flex-col gap-1">
     <span className="whitespace-nowrap tabular-nums">{children}</span>
-    <ProgressBar label={label} percent={all === 0 ? 0 : Math.min(100, (100 * used) / all)} tone={used > 0.9 * all ? 'warning' : 'accent'} />
+    <ProgressBar
+      label={label}
+      percent={all === 0 ? 0 : Math.min(100, (100 * used) / all)}
+      tone={used > 0.9 * all ? 'warning' : 'accent'}
+    />
   </div>
 );
 
@@ -153,13 +181,25 @@ type RowButtonProps = {
 
 /** "Delete…" is read as "Delete web…". */
 export const RowButton = ({ verb, name, refusal, isDanger, onClick }: RowButtonProps) => (
-  <Button size="small" look={isDanger ? 'quiet-danger' : 'quiet'} aria-label={labelWithName(verb, name)} disabledReason={refusal} onClick={onClick}>
+  <Button
+    size="small"
+    look={isDanger ? 'quiet-danger' : 'quiet'}
+    aria-label={labelWithName(verb, name)}
+    disabledReason={refusal}
+    onClick={onClick}
+  >
     {verb}
   </Button>
 );
 
 /** The heads of a table that needs nothing but their names; `actions`: and the column of what can be done with a row. */
-export const Heads = ({ names, actions = false }: { readonly names: readonly string[]; readonly actions?: boolean }) => (
+export const Heads = ({
+  names,
+  actions = false,
+}: {
+  readonly names: readonly string[];
+  readonly actions?: boolean;
+}) => (
   <>
     {names.map((name) => (
       <Head key={name}>{name}</Head>
@@ -172,4 +212,5 @@ export const Heads = ({ names, actions = false }: { readonly names: readonly str
 const withFinalPeriod = (text: string): string => (/[.!?]$/.test(text) ? text : `${text}.`);
 
 /** Adds a name to a button's label and keeps the ellipsis at the end: "Delete…" becomes "Delete web…". */
-const labelWithName = (label: string, name: string): string => (label.endsWith('…') ? `${label.slice(0, -1)} ${name}…` : `${label} ${name}`);
+const labelWithName = (label: string, name: string): string =>
+  label.endsWith('…') ? `${label.slice(0, -1)} ${name}…` : `${label} ${name}`;

@@ -74,7 +74,8 @@ export const ConfirmDialog = ({
           <TextField
             label={
               <>
-                Type <code className="rounded-sm bg-raised px-1 font-mono text-xs wrap-anywhere">{name}</code> to confirm
+                Type <code className="rounded-sm bg-raised px-1 font-mono text-xs wrap-anywhere">{name}</code> to
+                confirm
               </>
             }
             mono

@@ -25,11 +25,16 @@ describe('describeJoin', () => {
     [{ queuePosition: 4 }, 'Waiting: 3 replicas ahead in the join queue'],
     [{ phase: 'reserved' }, 'Running preflight checks'],
     [
-      { phase: 'reserved', checks: [failCheck({ id: 'name', side: 'cluster', detail: 'taken', fix: 'another', code: 'JOIN_NAME_TAKEN' })] },
+      {
+        phase: 'reserved',
+        checks: [failCheck({ id: 'name', side: 'cluster', detail: 'taken', fix: 'another', code: 'JOIN_NAME_TAKEN' })],
+      },
       'Preflight checks failed. The join token was not used.',
     ],
     [{ percent: 62.9 }, 'Replicating data · 62%'],
     [{ percent: 62, etaSeconds: 38 }, 'Replicating data · 62% · about 40 s left'],
     [{ percent: 62, etaSeconds: 38, stallReason: 'no answer' }, 'Replicating data · 62%'],
-  ] satisfies [Partial<JoinProgress>, string][])('tells %j as %j', (part, words) => expect(describeJoin(join(part))).toBe(words));
+  ] satisfies [Partial<JoinProgress>, string][])('tells %j as %j', (part, words) =>
+    expect(describeJoin(join(part))).toBe(words),
+  );
 });

@@ -20,9 +20,11 @@ export const hasFailedChecks = ({ phase, checks = [] }: Pick<JoinProgress, 'phas
 export const describeJoin = (join: JoinProgress): string => {
   if (hasFailedChecks(join)) return 'Preflight checks failed. The join token was not used.';
   if (join.queuePosition === 1) return 'Waiting: next in the join queue';
-  if (join.queuePosition !== null) return `Waiting: ${formatPlural(join.queuePosition - 1, 'replica')} ahead in the join queue`;
+  if (join.queuePosition !== null)
+    return `Waiting: ${formatPlural(join.queuePosition - 1, 'replica')} ahead in the join queue`;
   const parts: string[] = [phaseWords[join.phase]];
   if (join.percent !== null) parts.push(`${Math.floor(join.percent)}%`);
-  if (join.etaSeconds !== null && join.stallReason === null) parts.push(`about ${formatSpan(join.etaSeconds * 1000)} left`);
+  if (join.etaSeconds !== null && join.stallReason === null)
+    parts.push(`about ${formatSpan(join.etaSeconds * 1000)} left`);
   return parts.join(' · ');
 };

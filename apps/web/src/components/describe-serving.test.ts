@@ -15,6 +15,9 @@ describe('what became of the replica that the page was loaded from', () => {
   });
   it('is its new address, once it answers there', () => {
     const moved = { ...r3, publicUrl: 'https://10.0.0.9:8080' };
-    expect([fate({ ...moved, phase: 'unreachable' }), fate(moved)]).toEqual([null, { kind: 'elsewhere', publicUrl: 'https://10.0.0.9:8080' }]);
+    expect([fate({ ...moved, phase: 'unreachable' }), fate(moved)]).toEqual([
+      null,
+      { kind: 'elsewhere', publicUrl: 'https://10.0.0.9:8080' },
+    ]);
   });
 });

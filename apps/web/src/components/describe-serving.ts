@@ -38,5 +38,7 @@ export const fateOf = (
   const member = members.find((one) => one.id === id);
   if (member === undefined) return { kind: 'removed' };
   const { phase, publicUrl } = member;
-  return isUp({ phase }) && publicUrl !== null && addressOf(publicUrl) !== home ? { kind: 'elsewhere', publicUrl } : null;
+  return isUp({ phase }) && publicUrl !== null && addressOf(publicUrl) !== home
+    ? { kind: 'elsewhere', publicUrl }
+    : null;
 };

@@ -6,7 +6,10 @@ type EndpointListProps = { readonly endpoints: ServingState['endpoints'] };
 
 /** Where the page has asked, and how each place answered. */
 export const EndpointList = ({ endpoints }: EndpointListProps) => (
-  <ul aria-label="Replicas that the dashboard tried to reach" className="flex flex-col divide-y divide-line rounded-md border border-line">
+  <ul
+    aria-label="Replicas that the dashboard tried to reach"
+    className="flex flex-col divide-y divide-line rounded-md border border-line"
+  >
     {endpoints.map(({ url, name, failure }) => (
       <li key={url} className="flex flex-wrap items-center gap-x-3 gap-y-0.5 px-3 py-2">
         {name !== null && <span className="font-medium">{name}</span>}

@@ -55,7 +55,14 @@ type ReadFailureProps = {
 export const ReadFailure = ({ error, what, isShown = false }: ReadFailureProps) => {
   const { readObstacle } = useFrame();
   if (error === null) return null;
-  return <FailureNotice tone="warning" hint={readObstacle} failure={readFailure(error)} what={`${what} could not be ${isShown ? 'refreshed' : 'loaded'}`} />;
+  return (
+    <FailureNotice
+      tone="warning"
+      hint={readObstacle}
+      failure={readFailure(error)}
+      what={`${what} could not be ${isShown ? 'refreshed' : 'loaded'}`}
+    />
+  );
 };
 
 /** The code, which leads to all that is known of it, and the request id, for a bug report. */

@@ -16,7 +16,9 @@ const takeOverDialog = createLazyDialog(() => import('./take-over-dialog').then(
 export const HeldBanner = ({ healthChecks }: Pick<ClusterStatus, 'healthChecks'>) => {
   const { refusalFor } = useFrame();
   const [isAsking, setIsAsking] = useState(false);
-  const held = healthChecks.find(({ code }) => code === 'CLONE_SUSPENDED') ?? healthChecks.find(({ code }) => code === 'BACKUP_LOCATION_CONFLICT');
+  const held =
+    healthChecks.find(({ code }) => code === 'CLONE_SUSPENDED') ??
+    healthChecks.find(({ code }) => code === 'BACKUP_LOCATION_CONFLICT');
   if (held === undefined) return null;
   return (
     <Notice

@@ -22,8 +22,8 @@ export const HostsLack = ({ nodes }: { readonly nodes: readonly Node[] }) => {
         </p>
         <p>
           If this is a local test cluster started with <Code>npm start</Code>, install QEMU with{' '}
-          <Code>apt install --no-install-recommends qemu-system-x86 qemu-utils</Code> and start the cluster again. The Docker Compose test cluster cannot run
-          VMs.
+          <Code>apt install --no-install-recommends qemu-system-x86 qemu-utils</Code> and start the cluster again. The
+          Docker Compose test cluster cannot run VMs.
         </p>
       </Notice>
     );

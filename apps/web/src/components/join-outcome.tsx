@@ -21,14 +21,23 @@ export const JoinUnderWay = ({ join, hideChecks = false }: JoinUnderWayProps) =>
 );
 
 /** The steps of a join that is over. */
-export const JoinOver = ({ name, saga }: { readonly name: string; readonly saga: SagaFacts }) => <JoinSaga name={name} saga={saga} />;
+export const JoinOver = ({ name, saga }: { readonly name: string; readonly saga: SagaFacts }) => (
+  <JoinSaga name={name} saga={saga} />
+);
 
-type CheckDetailsProps = { readonly name: string; readonly checks: NonNullable<JoinProgress['checks']>; readonly isOpen?: boolean; readonly note?: ReactNode };
+type CheckDetailsProps = {
+  readonly name: string;
+  readonly checks: NonNullable<JoinProgress['checks']>;
+  readonly isOpen?: boolean;
+  readonly note?: ReactNode;
+};
 
 /** The checks of a join, folded away while nothing is wrong with them. */
 export const CheckDetails = ({ name, checks, isOpen, note }: CheckDetailsProps) => (
   <details open={isOpen ?? checks.some((check) => check.verdict === 'fail')} className="group">
-    <summary className="cursor-pointer text-sm font-medium text-soft select-none hover:text-ink">Preflight checks: {countChecks(checks)}</summary>
+    <summary className="cursor-pointer text-sm font-medium text-soft select-none hover:text-ink">
+      Preflight checks: {countChecks(checks)}
+    </summary>
     <div className="flex flex-col gap-2 pt-2">
       <CheckList label={`Preflight checks for ${name}`} checks={checks} />
       {note && <p className="text-xs text-faint">{note}</p>}

@@ -28,7 +28,9 @@ export const usePreloadDialogs = (...dialogs: readonly Pick<LazyPart<never>, 'pr
 };
 
 /** The same around a lazy part. Only a boundary that comes with its part has a say: what is on show already stays as it was until the code is there. */
-export const ClickBoundary = ({ children }: { readonly children: ReactNode }) => <Suspense fallback={<OnItsWay />}>{children}</Suspense>;
+export const ClickBoundary = ({ children }: { readonly children: ReactNode }) => (
+  <Suspense fallback={<OnItsWay />}>{children}</Suspense>
+);
 
 const OnItsWay = () => {
   const [isLate, setIsLate] = useState(false);

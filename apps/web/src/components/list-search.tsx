@@ -33,7 +33,15 @@ export const SearchField = ({ placeholder }: { readonly placeholder: string }) =
 };
 
 /** The same in a row of its own above a list, with whatever else narrows that. `what`: "users". */
-export const ListSearch = ({ what, placeholder, children }: { readonly what: string; readonly placeholder: string; readonly children?: ReactNode }) => (
+export const ListSearch = ({
+  what,
+  placeholder,
+  children,
+}: {
+  readonly what: string;
+  readonly placeholder: string;
+  readonly children?: ReactNode;
+}) => (
   <search aria-label={`Search ${what}`} className="flex flex-wrap items-end gap-3 border-b border-line px-4 py-3">
     <div className="min-w-0 grow basis-56 sm:max-w-96">
       <SearchField placeholder={placeholder} />
@@ -43,12 +51,19 @@ export const ListSearch = ({ what, placeholder, children }: { readonly what: str
 );
 
 /** In place of a list in which the search found nothing. */
-export const NothingFound = ({ search }: { readonly search: string }) => <Empty icon={SearchX} title={`No results for “${search}”`} />;
+export const NothingFound = ({ search }: { readonly search: string }) => (
+  <Empty icon={SearchX} title={`No results for “${search}”`} />
+);
 
-type Counted = { readonly pages: readonly { readonly total?: number | undefined; readonly nextCursor: string | null }[] };
+type Counted = {
+  readonly pages: readonly { readonly total?: number | undefined; readonly nextCursor: string | null }[];
+};
 
 /** Beside the heading: how many there are, not how many were read. */
-export const countWords = (data: Counted | undefined, { read, search }: { readonly read: number; readonly search: string }): string | undefined => {
+export const countWords = (
+  data: Counted | undefined,
+  { read, search }: { readonly read: number; readonly search: string },
+): string | undefined => {
   if (data === undefined) return undefined;
   const total = data.pages[0]?.total;
   if (total === undefined && data.pages.at(-1)?.nextCursor !== null) return `${formatCount(read)} or more`;

@@ -6,7 +6,12 @@ import { Button } from '../ui/button';
 /** A replica looks through some 2,000 records for a page. After so many pages in vain the reader is asked. */
 const EMPTY_PAGES = 3;
 
-type Paged = { readonly hasNextPage: boolean; readonly isFetching: boolean; readonly isError: boolean; readonly fetchNextPage: () => unknown };
+type Paged = {
+  readonly hasNextPage: boolean;
+  readonly isFetching: boolean;
+  readonly isError: boolean;
+  readonly fetchNextPage: () => unknown;
+};
 
 export type ReadOn = {
   /** For the end of the list coming near. */
@@ -17,9 +22,13 @@ export type ReadOn = {
 };
 
 /** Reads a list on as it is scrolled; a search that finds nothing stops by itself. `sizes`: rows of each page. Another `listKey` is another search. */
-export const useReadOn = (query: Paged, { sizes, listKey }: { readonly sizes: readonly number[]; readonly listKey: string }): ReadOn => {
+export const useReadOn = (
+  query: Paged,
+  { sizes, listKey }: { readonly sizes: readonly number[]; readonly listKey: string },
+): ReadOn => {
   const [askedFor, setAskedFor] = useState<string | null>(null);
-  const isHalted = query.hasNextPage && askedFor !== listKey && sizes.filter((size) => size === 0).length >= EMPTY_PAGES;
+  const isHalted =
+    query.hasNextPage && askedFor !== listKey && sizes.filter((size) => size === 0).length >= EMPTY_PAGES;
   return {
     isHalted,
     goOn: () => setAskedFor(listKey),

@@ -17,7 +17,9 @@ describe('the steps of a join', () => {
 
   it('show where it failed', () => {
     expect(states('catching-up', true)).toEqual(['done', 'done', 'done', 'failed', 'waiting']);
-    const checks = [failCheck({ id: 'name', side: 'cluster', detail: 'taken', fix: 'another', code: 'JOIN_NAME_TAKEN' })];
+    const checks = [
+      failCheck({ id: 'name', side: 'cluster', detail: 'taken', fix: 'another', code: 'JOIN_NAME_TAKEN' }),
+    ];
     expect(sagaSteps({ phase: 'reserved', checks })[0]?.state).toBe('failed');
   });
 });

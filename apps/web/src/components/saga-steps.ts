@@ -2,7 +2,11 @@ import type { JoinPhase, JoinProgress } from '@quorate/core/join/saga';
 import { hasFailedChecks } from './describe-join';
 
 type StepState = 'done' | 'active' | 'waiting' | 'failed';
-export type SagaStep = { readonly label: string /** What happens there, in a few words. */; readonly note: string; readonly state: StepState };
+export type SagaStep = {
+  readonly label: string /** What happens there, in a few words. */;
+  readonly note: string;
+  readonly state: StepState;
+};
 
 /** The way forward; core's own list would bring its schemas with it. */
 const order: readonly JoinPhase[] = ['reserved', 'checked', 'learner-added', 'started', 'catching-up', 'promoted'];
@@ -29,6 +33,8 @@ export const sagaSteps = ({ phase, checks, standby, isOver = false }: SagaFacts)
   return steps.map(({ label, note }, index) => {
     const isOpen = firstOpen !== -1 && index >= firstOpen;
     const state = !isOpen ? 'done' : index > firstOpen ? 'waiting' : hasFailed ? 'failed' : 'active';
-    return standby && label === 'Voter' ? { label: 'Standby', note: 'the replica serves requests but does not vote', state } : { label, note, state };
+    return standby && label === 'Voter'
+      ? { label: 'Standby', note: 'the replica serves requests but does not vote', state }
+      : { label, note, state };
   });
 };

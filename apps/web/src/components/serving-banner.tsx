@@ -27,7 +27,10 @@ export const ServingBanner = ({ serving, home, fate, onReturn, onDismiss }: Serv
   if (serving.phase === 'unreachable') {
     return (
       <Notice tone="critical" role="alert" title="No replica is responding">
-        <p>The dashboard shows the last known state. It reconnects automatically as soon as one of these replicas responds.</p>
+        <p>
+          The dashboard shows the last known state. It reconnects automatically as soon as one of these replicas
+          responds.
+        </p>
         <EndpointList endpoints={serving.endpoints} />
       </Notice>
     );
@@ -48,8 +51,8 @@ export const ServingBanner = ({ serving, home, fate, onReturn, onDismiss }: Serv
           `${homeName} was removed from the cluster. The dashboard is now served by ${now}.`
         ) : (
           <>
-            {serving.url === home ? `Served by ${now} again` : `Now served by ${now}`} because {describeLeaving(before, left.reason)} at{' '}
-            <TimeText at={new Date(left.atMs).toISOString()} />
+            {serving.url === home ? `Served by ${now} again` : `Now served by ${now}`} because{' '}
+            {describeLeaving(before, left.reason)} at <TimeText at={new Date(left.atMs).toISOString()} />
           </>
         )
       }

@@ -6,7 +6,13 @@ import { useChange } from '../lib/use-change';
 import { ConfirmDialog } from './confirm-dialog';
 
 /** Asks before a cluster that was held as a copy begins to act. */
-export const TakeOverDialog = ({ refusal, onClose }: { readonly refusal: string | null; readonly onClose: () => void }) => {
+export const TakeOverDialog = ({
+  refusal,
+  onClose,
+}: {
+  readonly refusal: string | null;
+  readonly onClose: () => void;
+}) => {
   const { cluster } = useApi();
   const change = useChange({ run: (input: Record<string, never>, once) => cluster.takeOver.mutate(input, once) });
   return (
@@ -23,9 +29,17 @@ export const TakeOverDialog = ({ refusal, onClose }: { readonly refusal: string 
       onClose={onClose}
     >
       <ul aria-label="What will happen" className="flex list-disc flex-col gap-1 pl-5">
-        <li>Queued jobs start and schedules resume. Missed scheduled runs are handled the same way as after an outage.</li>
-        <li>Outgoing requests, alerts, heartbeats and uploads to the object store resume. Uploads use a separate folder for this cluster.</li>
-        <li>The original cluster is not notified. Make sure that it is permanently shut down, or both clusters will run the same jobs.</li>
+        <li>
+          Queued jobs start and schedules resume. Missed scheduled runs are handled the same way as after an outage.
+        </li>
+        <li>
+          Outgoing requests, alerts, heartbeats and uploads to the object store resume. Uploads use a separate folder
+          for this cluster.
+        </li>
+        <li>
+          The original cluster is not notified. Make sure that it is permanently shut down, or both clusters will run
+          the same jobs.
+        </li>
       </ul>
     </ConfirmDialog>
   );

@@ -44,4 +44,5 @@ const BothZones = ({ atMs }: { readonly atMs: number }) => (
   </span>
 );
 
-const bothZones = (atMs: number): string => `${formatTimestamp(atMs, 'local')} (local), ${formatTimestamp(atMs, 'utc')}`;
+const bothZones = (atMs: number): string =>
+  `${formatTimestamp(atMs, 'local')} (local), ${formatTimestamp(atMs, 'utc')}`;

@@ -26,16 +26,31 @@ export const UnconfirmedChangesBanner = () => {
   });
 };
 
-const describe = ({ procedure, result }: UnconfirmedChange): { readonly tone: Tone; readonly title: string; readonly text: string } => {
+const describe = ({
+  procedure,
+  result,
+}: UnconfirmedChange): { readonly tone: Tone; readonly title: string; readonly text: string } => {
   const change = `Your earlier change (audit log action ${procedure})`;
   if (result === 'checking')
-    return { tone: 'warning', title: 'Result unknown, checking…', text: `${change} is not confirmed yet. Keep this browser tab open to see the result.` };
+    return {
+      tone: 'warning',
+      title: 'Result unknown, checking…',
+      text: `${change} is not confirmed yet. Keep this browser tab open to see the result.`,
+    };
   if (result === 'applied') {
     const advice = lostSecretAdvice(procedure);
     if (advice !== null) return { tone: 'warning', title: 'Change applied', text: `${change} was applied. ${advice}` };
     return { tone: 'ok', title: 'Change applied', text: `${change} was applied.` };
   }
   if (result.outcome !== undefined)
-    return { tone: 'warning', title: 'Result unknown', text: `${change} may have been applied. Check the audit log before you repeat it.` };
-  return { tone: 'critical', title: 'Change not applied', text: `${change} was rejected. ${result.message} ${result.hint}` };
+    return {
+      tone: 'warning',
+      title: 'Result unknown',
+      text: `${change} may have been applied. Check the audit log before you repeat it.`,
+    };
+  return {
+    tone: 'critical',
+    title: 'Change not applied',
+    text: `${change} was rejected. ${result.message} ${result.hint}`,
+  };
 };

@@ -39,10 +39,14 @@ export const useUpload = (file: File | null, onChange: () => unknown) => {
       present.current.stop = new AbortController();
       const { signal } = present.current.stop;
       const sizeBytes = file.size;
-      const sha256 = await sumOf(file, signal, (percent) => setProgress({ doing: 'Computing the SHA-256 checksum', percent }));
+      const sha256 = await sumOf(file, signal, (percent) =>
+        setProgress({ doing: 'Computing the SHA-256 checksum', percent }),
+      );
       const sent = (bytes: number) =>
         setProgress(
-          bytes < sizeBytes ? { doing: 'Uploading', percent: (100 * bytes) / sizeBytes } : { doing: 'Copying the file to the other replicas', percent: null },
+          bytes < sizeBytes
+            ? { doing: 'Uploading', percent: (100 * bytes) / sizeBytes }
+            : { doing: 'Copying the file to the other replicas', percent: null },
         );
       await putFile({
         begin: () => files.upload.mutate({ name, sizeBytes, sha256 }, { signal }),

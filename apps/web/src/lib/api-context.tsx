@@ -1,8 +1,8 @@
 'use client';
 
-import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { ServingView } from '@quorate/client/quorate-client';
 import type { ServingState } from '@quorate/client/serving';
+import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { AppRouter } from '@quorate/daemon/router';
 import { QueryClientProvider } from '@tanstack/react-query';
 import type { TRPCClient, TRPCClientErrorLike } from '@trpc/client';

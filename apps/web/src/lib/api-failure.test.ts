@@ -24,7 +24,10 @@ describe('readFailure', () => {
 
   it('tells a defect of the daemon from an answer that is none of its own', () => {
     expect(readFailure(refused('something went wrong', 'INTERNAL')).code).toBe('INTERNAL');
-    expect(readFailure(thrown(new AppError('INTERNAL', { message: 'a page of a proxy', data: { reason: 'not-quorate' } }))).code).toBe('UNKNOWN');
+    expect(
+      readFailure(thrown(new AppError('INTERNAL', { message: 'a page of a proxy', data: { reason: 'not-quorate' } })))
+        .code,
+    ).toBe('UNKNOWN');
     expect(readFailure(new Error('no')).code).toBe('UNKNOWN');
   });
 

@@ -21,9 +21,15 @@ export const readFailure = (thrown: unknown): ApiFailure => {
 };
 
 const describe = (error: AppError): ApiFailure => {
-  if (error.code === 'INTERNAL' && error.data.requestId === undefined) return foreign(error.data.reason === 'not-quorate' ? sentence(error.message) : null);
+  if (error.code === 'INTERNAL' && error.data.requestId === undefined)
+    return foreign(error.data.reason === 'not-quorate' ? sentence(error.message) : null);
   const { requestId = '' } = error.data;
-  return { code: error.code, message: sentence(error.message), hint: hintOf(error.code) ?? error.hint, requestId: String(requestId) };
+  return {
+    code: error.code,
+    message: sentence(error.message),
+    hint: hintOf(error.code) ?? error.hint,
+    requestId: String(requestId),
+  };
 };
 
 /** Not an answer of a daemon: of something in between, or a defect here. */
@@ -55,10 +61,12 @@ const UNKNOWN_OUTCOMES: ReadonlySet<string> = new Set([
 ] satisfies ApiFailure['code'][]);
 
 /** True when nobody knows whether the change was made. */
-export const isOutcomeUnknown = (failure: ApiFailure): boolean => failure.outcome !== undefined || UNKNOWN_OUTCOMES.has(failure.code);
+export const isOutcomeUnknown = (failure: ApiFailure): boolean =>
+  failure.outcome !== undefined || UNKNOWN_OUTCOMES.has(failure.code);
 
 /** True when the credentials are no longer good: the reader has to sign in. */
-export const endsSession = (failure: ApiFailure): boolean => failure.code === 'UNAUTHENTICATED' || failure.code === 'SESSION_EXPIRED';
+export const endsSession = (failure: ApiFailure): boolean =>
+  failure.code === 'UNAUTHENTICATED' || failure.code === 'SESSION_EXPIRED';
 
 /** The daemon writes messages as parts of a sentence. */
 const sentence = (text: string): string => {

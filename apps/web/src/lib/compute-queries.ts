@@ -44,7 +44,8 @@ export const useJob = (id: string) => {
     trpc.jobs.show.queryOptions(
       { id },
       {
-        refetchInterval: ({ state }) => (state.status === 'error' ? POLL_MS : state.data && isJobSettled(state.data.phase) ? false : POLL_BUSY_MS),
+        refetchInterval: ({ state }) =>
+          state.status === 'error' ? POLL_MS : state.data && isJobSettled(state.data.phase) ? false : POLL_BUSY_MS,
       },
     ),
   );

@@ -78,7 +78,8 @@ describe('formatRelative', () => {
 
 describe('times', () => {
   it('prints a whole timestamp in UTC', () => expect(formatTimestamp(AT, 'utc')).toBe('2026-11-21 14:03:22 UTC'));
-  it('names the offset of the local zone', () => expect(formatTimestamp(AT, 'local')).toMatch(/^2026-11-2\d \d\d:\d\d:22 UTC[+−]\d+(:\d\d)?$/));
+  it('names the offset of the local zone', () =>
+    expect(formatTimestamp(AT, 'local')).toMatch(/^2026-11-2\d \d\d:\d\d:22 UTC[+−]\d+(:\d\d)?$/));
   it('leaves the date out on the same day only', () => {
     expect(formatShortTime(AT, AT + 60_000, 'utc')).toBe('14:03:22');
     expect(formatShortTime(AT, AT + 86_400_000, 'utc')).toBe('2026-11-21 14:03:22');

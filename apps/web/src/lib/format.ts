@@ -47,7 +47,8 @@ export const formatRelative = (atMs: number, nowMs: number): string => {
 };
 
 /** 2026-11-21 14:03:22 with the zone behind it: "UTC" or the offset, such as "UTC+1". */
-export const formatTimestamp = (atMs: number, zone: TimeZone): string => `${formatDate(atMs, zone)} ${formatClock(atMs, zone)} ${zoneLabel(atMs, zone)}`;
+export const formatTimestamp = (atMs: number, zone: TimeZone): string =>
+  `${formatDate(atMs, zone)} ${formatClock(atMs, zone)} ${zoneLabel(atMs, zone)}`;
 
 /** 14:03:22. */
 export const formatClock = (atMs: number, zone: TimeZone): string => wallClock(atMs, zone).slice(11, 19);
@@ -57,7 +58,9 @@ export const formatDate = (atMs: number, zone: TimeZone): string => wallClock(at
 
 /** The time alone for today, the date before it for any other day. */
 export const formatShortTime = (atMs: number, nowMs: number, zone: TimeZone): string =>
-  formatDate(atMs, zone) === formatDate(nowMs, zone) ? formatClock(atMs, zone) : `${formatDate(atMs, zone)} ${formatClock(atMs, zone)}`;
+  formatDate(atMs, zone) === formatDate(nowMs, zone)
+    ? formatClock(atMs, zone)
+    : `${formatDate(atMs, zone)} ${formatClock(atMs, zone)}`;
 
 /** The first and last digits of a long id, enough to tell two apart: "8e9e05c5…91d2". */
 export const formatShortId = (id: string): string => (id.length <= 14 ? id : `${id.slice(0, 8)}…${id.slice(-4)}`);

@@ -28,7 +28,11 @@ export const createLazyPart = <Props>(load: () => Promise<ComponentType<Props>>)
 };
 
 /** A component whose code is there from the beginning. */
-export const createReadyPart = <Props>(Part: ComponentType<Props>): LazyPart<Props> => ({ Part, preload: async () => undefined, isHere: () => true });
+export const createReadyPart = <Props>(Part: ComponentType<Props>): LazyPart<Props> => ({
+  Part,
+  preload: async () => undefined,
+  isHere: () => true,
+});
 
 /** So long the page's own replica has for code before any other may give it; a frozen one keeps its connection, and the browser waits for minutes. */
 const PATIENCE_MS = 1_000;
@@ -56,7 +60,8 @@ const loadAtLast = async <Part>(load: () => Promise<Part>): Promise<Part> => {
 /** Between tries when nobody gives it. */
 const AGAIN_MS = 200;
 
-const isLate = (code: Promise<unknown>): Promise<boolean> => Promise.race([code.then(() => false), platformPorts.sleep(PATIENCE_MS).then(() => true)]);
+const isLate = (code: Promise<unknown>): Promise<boolean> =>
+  Promise.race([code.then(() => false), platformPorts.sleep(PATIENCE_MS).then(() => true)]);
 
 /** What is fetched ahead waits until the first page has been painted and has asked for what it shows. Milliseconds since the navigation. */
 const QUIET_AFTER_MS = 1_500;

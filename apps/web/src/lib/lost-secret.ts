@@ -8,7 +8,8 @@ const ADVICE: Readonly<Record<string, string>> = {
   'access.users.resetPassword': 'The new password could not be shown. Reset the password again.',
   'account.confirmTwoFactor': NEW_RECOVERY_CODES,
   'account.newRecoveryCodes': NEW_RECOVERY_CODES,
-  'alerts.putChannel': 'The response could not be shown. If you created a webhook alert channel, edit the channel and set a new signing secret.',
+  'alerts.putChannel':
+    'The response could not be shown. If you created a webhook alert channel, edit the channel and set a new signing secret.',
   'joinTokens.create': 'The join token could not be shown. Revoke the token and create a new one.',
   'recoveryKit.create': 'The recovery kit could not be saved. Create a new recovery kit.',
 };

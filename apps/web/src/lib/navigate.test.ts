@@ -15,7 +15,11 @@ describe('the path of a page', () => {
 
   it('is the same below a path that a proxy puts the dashboard below', () => {
     vi.stubGlobal('quorateBelow', '/quorate');
-    expect(['/quorate/', '/quorate/members', linkTo('/members?id=1')]).toEqual(['/quorate/', '/quorate/members', '/quorate/members?id=1']);
+    expect(['/quorate/', '/quorate/members', linkTo('/members?id=1')]).toEqual([
+      '/quorate/',
+      '/quorate/members',
+      '/quorate/members?id=1',
+    ]);
     expect(['/quorate/', '/quorate/members'].map(pagePath)).toEqual(['/', '/members']);
   });
 });

@@ -11,7 +11,11 @@ export type Preference<Value extends string> = {
   readonly subscribe: (listener: () => void) => () => void;
 };
 
-type PreferenceOptions<Value extends string> = { readonly key: string; readonly values: readonly Value[]; readonly fallback: Value };
+type PreferenceOptions<Value extends string> = {
+  readonly key: string;
+  readonly values: readonly Value[];
+  readonly fallback: Value;
+};
 
 /** A text that this browser remembers. */
 export const createRememberedText = (key: string): Preference<string> => ({
@@ -20,7 +24,11 @@ export const createRememberedText = (key: string): Preference<string> => ({
 });
 
 /** What is stored under `key` but not among `values` counts as `fallback`. */
-export const createPreference = <Value extends string>({ key, values, fallback }: PreferenceOptions<Value>): Preference<Value> => {
+export const createPreference = <Value extends string>({
+  key,
+  values,
+  fallback,
+}: PreferenceOptions<Value>): Preference<Value> => {
   const changed = `quorate:preference:${key}`;
   return {
     fallback,

@@ -2,7 +2,11 @@ import { MutationCache, QueryCache, QueryClient } from '@tanstack/react-query';
 import { type ApiFailure, readFailure } from './api-failure';
 
 /** Cache for one session. `onFailure` is told of every failed call; it is shown where it happened all the same. */
-export const createQueryClient = ({ onFailure }: { readonly onFailure: (failure: ApiFailure) => void }): QueryClient => {
+export const createQueryClient = ({
+  onFailure,
+}: {
+  readonly onFailure: (failure: ApiFailure) => void;
+}): QueryClient => {
   const onError = (error: unknown): void => onFailure(readFailure(error));
   return new QueryClient({
     queryCache: new QueryCache({ onError }),

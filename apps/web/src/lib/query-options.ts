@@ -18,4 +18,7 @@ export const PAGINATED = {
  * @param pathKey - The key of the procedure that the query calls, such as `trpc.vms.list.pathKey()`.
  * @param params - The values that distinguish this query from other derived queries of the procedure.
  */
-export const derivedQueryKey = (pathKey: QueryKey, params: Readonly<Record<string, unknown>>): QueryKey => [...pathKey, { type: 'derived', params }];
+export const derivedQueryKey = (pathKey: QueryKey, params: Readonly<Record<string, unknown>>): QueryKey => [
+  ...pathKey,
+  { type: 'derived', params },
+];

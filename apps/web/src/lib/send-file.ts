@@ -29,7 +29,11 @@ export const sendFile = ({ origin, path, file, signal, onPercent }: SendFile): P
     request.onerror = () => {
       const error = unreachable(origin, 'connection lost');
       // The replica may have stored a file that was sent completely.
-      reject(isSent ? new AppError(error.code, { message: error.message, data: { ...error.data, mayBeApplied: true } }) : error);
+      reject(
+        isSent
+          ? new AppError(error.code, { message: error.message, data: { ...error.data, mayBeApplied: true } })
+          : error,
+      );
     };
     request.onabort = () => reject(signal.reason);
     signal.addEventListener('abort', () => request.abort(), { once: true });

@@ -21,7 +21,9 @@ export const unconfirmedChangesQuery = queryOptions<readonly UnconfirmedChange[]
 
 /** Removes a change from the banner. */
 export const dismissChange = (queryClient: QueryClient, idempotencyKey: string): void =>
-  void queryClient.setQueryData(unconfirmedChangesQuery.queryKey, (changes = []) => changes.filter((change) => change.idempotencyKey !== idempotencyKey));
+  void queryClient.setQueryData(unconfirmedChangesQuery.queryKey, (changes = []) =>
+    changes.filter((change) => change.idempotencyKey !== idempotencyKey),
+  );
 
 /** Moves the changes that one component is checking to the banner when that component is unmounted. */
 export const createOutcomeReporter = (queryClient: QueryClient) => {
@@ -32,7 +34,10 @@ export const createOutcomeReporter = (queryClient: QueryClient) => {
     const procedure = checked.get(idempotencyKey);
     if (isMounted || procedure === undefined) return;
     dismissChange(queryClient, idempotencyKey);
-    queryClient.setQueryData(unconfirmedChangesQuery.queryKey, (changes = []) => [...changes, { idempotencyKey, procedure, result }]);
+    queryClient.setQueryData(unconfirmedChangesQuery.queryKey, (changes = []) => [
+      ...changes,
+      { idempotencyKey, procedure, result },
+    ]);
   };
   return {
     /** The effect of the component. */

@@ -5,15 +5,20 @@ import { createChangeKey } from './use-change';
 const failure = (code: ApiFailure['code']): ApiFailure => ({ code, message: '', hint: '', requestId: '' });
 
 describe('the key of a change', () => {
-  it.each(['DAEMON_UNREACHABLE', 'TIMEOUT', 'NO_QUORUM', 'NO_LEADER', 'ETCD_UNAVAILABLE', 'STOPPING', 'INTERNAL'] as const)(
-    'stays for a second click after %s, since the first may have been done',
-    (code) => {
-      const key = createChangeKey();
-      const first = key.of({ name: 'a' });
-      key.ended(failure(code));
-      expect(key.of({ name: 'a' })).toBe(first);
-    },
-  );
+  it.each([
+    'DAEMON_UNREACHABLE',
+    'TIMEOUT',
+    'NO_QUORUM',
+    'NO_LEADER',
+    'ETCD_UNAVAILABLE',
+    'STOPPING',
+    'INTERNAL',
+  ] as const)('stays for a second click after %s, since the first may have been done', (code) => {
+    const key = createChangeKey();
+    const first = key.of({ name: 'a' });
+    key.ended(failure(code));
+    expect(key.of({ name: 'a' })).toBe(first);
+  });
 
   it('is another one for other input, after an answer, and after a refusal', () => {
     const key = createChangeKey();

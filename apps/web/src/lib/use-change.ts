@@ -29,7 +29,10 @@ export type Change<Input, Output> = UseMutationResult<Output, Error, Input> & {
  *
  * If a response is lost, the change stays pending and is resent until its result is known.
  */
-export const useChange = <Input = void, Output = unknown>({ run, ...options }: ChangeOptions<Input, Output>): Change<Input, Output> => {
+export const useChange = <Input = void, Output = unknown>({
+  run,
+  ...options
+}: ChangeOptions<Input, Output>): Change<Input, Output> => {
   const [key] = useState(createChangeKey);
   const queryClient = useQueryClient();
   const [reporter] = useState(() => createOutcomeReporter(queryClient));
@@ -50,7 +53,9 @@ export const useChange = <Input = void, Output = unknown>({ run, ...options }: C
         reporter.finished(idempotencyKey, failure);
       };
       try {
-        const output = await run(input, { context: { idempotencyKey, checkOutcome: { forMs: CHECK_OUTCOME_MS, onStart } } });
+        const output = await run(input, {
+          context: { idempotencyKey, checkOutcome: { forMs: CHECK_OUTCOME_MS, onStart } },
+        });
         finish(null);
         return output;
       } catch (error) {

@@ -9,7 +9,8 @@ const looks = {
   secondary: 'border-line bg-surface text-ink shadow-panel hover:not-aria-disabled:bg-raised',
   quiet: 'border-transparent text-soft hover:not-aria-disabled:bg-raised hover:not-aria-disabled:text-ink',
   danger: 'border-transparent bg-critical text-on-critical hover:not-aria-disabled:bg-critical-strong',
-  'quiet-danger': 'border-transparent text-soft hover:not-aria-disabled:bg-critical-soft hover:not-aria-disabled:text-critical',
+  'quiet-danger':
+    'border-transparent text-soft hover:not-aria-disabled:bg-critical-soft hover:not-aria-disabled:text-critical',
 } as const;
 
 type ButtonProps = Omit<ComponentProps<'button'>, 'disabled' | 'className'> & {
@@ -23,7 +24,16 @@ type ButtonProps = Omit<ComponentProps<'button'>, 'disabled' | 'className'> & {
 };
 
 /** A button that never vanishes: when it cannot be used it says why, on hover, on focus and to a screen reader. */
-export const Button = ({ look = 'secondary', size = 'normal', icon: Icon, disabledReason = null, busy = false, onClick, children, ...rest }: ButtonProps) => {
+export const Button = ({
+  look = 'secondary',
+  size = 'normal',
+  icon: Icon,
+  disabledReason = null,
+  busy = false,
+  onClick,
+  children,
+  ...rest
+}: ButtonProps) => {
   const reasonId = useId();
   const isInert = disabledReason !== null || busy;
   const frame = size === 'small' ? 'h-7 gap-1.5 px-2 text-xs' : 'h-8 gap-2 px-3 text-sm';
@@ -40,7 +50,11 @@ export const Button = ({ look = 'secondary', size = 'normal', icon: Icon, disabl
       }}
       className={`inline-flex shrink-0 items-center justify-center rounded-md border font-medium whitespace-nowrap select-none aria-disabled:cursor-not-allowed aria-disabled:opacity-55 motion-safe:transition-colors ${frame} ${looks[look]}`}
     >
-      {busy ? <LoaderCircle aria-hidden className="size-4 shrink-0 motion-safe:animate-spin" /> : Icon && <Icon aria-hidden className="size-4 shrink-0" />}
+      {busy ? (
+        <LoaderCircle aria-hidden className="size-4 shrink-0 motion-safe:animate-spin" />
+      ) : (
+        Icon && <Icon aria-hidden className="size-4 shrink-0" />
+      )}
       {children}
     </button>
   );

@@ -23,7 +23,11 @@ export const CopyButton = ({ text, what, size = 'small' }: CopyButtonProps) => {
     const timer = setTimeout(() => setState('idle'), SHOWN_MS);
     return () => clearTimeout(timer);
   }, [state]);
-  const labels = { idle: `Copy ${what}`, copied: `Copied ${what}`, failed: `Could not copy ${what}. Select the text and copy it manually.` } as const;
+  const labels = {
+    idle: `Copy ${what}`,
+    copied: `Copied ${what}`,
+    failed: `Could not copy ${what}. Select the text and copy it manually.`,
+  } as const;
   return (
     <>
       <IconButton

@@ -20,7 +20,17 @@ type DialogProps = {
 };
 
 /** A modal dialog: focus stays inside and returns where it was; a full sheet on narrow screens. */
-export const Dialog = ({ open, onClose, title, description, alert = false, sticky = false, returnFocus, footer, children }: DialogProps) => {
+export const Dialog = ({
+  open,
+  onClose,
+  title,
+  description,
+  alert = false,
+  sticky = false,
+  returnFocus,
+  footer,
+  children,
+}: DialogProps) => {
   const popup = useRef<HTMLDivElement>(null);
   return (
     <Base.Root open={open} onOpenChange={(isOpen) => !isOpen && onClose()} disablePointerDismissal={alert || sticky}>

@@ -28,10 +28,15 @@ export const Drawer = ({ open, onClose, title, description, wide = false, childr
         >
           <div className="flex items-start gap-4 border-b border-line px-5 py-4">
             <div className="flex min-w-0 grow flex-col gap-1">
-              <Base.Title className="flex flex-wrap items-center gap-x-2 text-base font-semibold break-words">{title}</Base.Title>
+              <Base.Title className="flex flex-wrap items-center gap-x-2 text-base font-semibold break-words">
+                {title}
+              </Base.Title>
               {description && <div className="text-soft">{description}</div>}
             </div>
-            <Base.Close aria-label="Close" className="-mt-1 -mr-2 grid size-8 shrink-0 place-items-center rounded-md text-soft hover:bg-raised hover:text-ink">
+            <Base.Close
+              aria-label="Close"
+              className="-mt-1 -mr-2 grid size-8 shrink-0 place-items-center rounded-md text-soft hover:bg-raised hover:text-ink"
+            >
               <X aria-hidden className="size-4" />
             </Base.Close>
           </div>

@@ -1,6 +1,10 @@
 import type { ReactNode } from 'react';
 
-type FactProps = { readonly name: string /** Both columns of the list. */; readonly wide?: boolean; readonly children: ReactNode };
+type FactProps = {
+  readonly name: string /** Both columns of the list. */;
+  readonly wide?: boolean;
+  readonly children: ReactNode;
+};
 
 /** One name and what it stands for, inside a `dl`. */
 export const Fact = ({ name, wide = false, children }: FactProps) => (

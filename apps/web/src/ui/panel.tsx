@@ -16,7 +16,11 @@ type PanelProps = {
 export const Panel = ({ id, title, note, actions, flush = false, children }: PanelProps) => {
   const headingId = useId();
   return (
-    <section id={id} aria-labelledby={headingId} className="flex min-w-0 flex-col rounded-xl border border-line bg-surface shadow-panel">
+    <section
+      id={id}
+      aria-labelledby={headingId}
+      className="flex min-w-0 flex-col rounded-xl border border-line bg-surface shadow-panel"
+    >
       <div className="flex min-h-12 flex-wrap items-center gap-x-3 gap-y-1 border-b border-line px-4 py-2">
         <h2 id={headingId} className="text-sm font-semibold">
           {title}

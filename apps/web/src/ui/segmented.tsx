@@ -3,7 +3,11 @@
 import type { LucideIcon } from 'lucide-react';
 import { useId } from 'react';
 
-export type Segment<Value extends string> = { readonly value: Value; readonly label: string; readonly icon?: LucideIcon };
+export type Segment<Value extends string> = {
+  readonly value: Value;
+  readonly label: string;
+  readonly icon?: LucideIcon;
+};
 
 type SegmentedProps<Value extends string> = {
   /** Name of the whole choice. */

@@ -14,7 +14,13 @@ type SelectFieldProps<Value extends string> = {
 };
 
 /** One of many: the browser's own select, so that keyboard, touch and screen readers work as everywhere. */
-export const SelectField = <Value extends string>({ label, options, value, size = 'small', onValue }: SelectFieldProps<Value>) => {
+export const SelectField = <Value extends string>({
+  label,
+  options,
+  value,
+  size = 'small',
+  onValue,
+}: SelectFieldProps<Value>) => {
   const id = useId();
   return (
     <div className="flex min-w-0 flex-col gap-1">

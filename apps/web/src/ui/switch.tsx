@@ -10,7 +10,9 @@ type SwitchProps = {
 
 /** On or off at once, without a button to confirm: a native checkbox that is drawn and announced as a switch. */
 export const Switch = ({ checked, onChange, disabledReason = null, children }: SwitchProps) => (
-  <label className={`flex min-h-8 items-center gap-2.5 rounded-md px-2 py-1 ${disabledReason === null ? 'hover:bg-raised' : 'cursor-not-allowed'}`}>
+  <label
+    className={`flex min-h-8 items-center gap-2.5 rounded-md px-2 py-1 ${disabledReason === null ? 'hover:bg-raised' : 'cursor-not-allowed'}`}
+  >
     <span className="relative inline-flex h-4.5 w-8 shrink-0">
       <input
         type="checkbox"

@@ -2,7 +2,11 @@
 
 import { type ReactNode, useLayoutEffect, useRef } from 'react';
 
-type TableProps = { readonly label: string /** The `Head` cells. */; readonly head: ReactNode; readonly children: ReactNode };
+type TableProps = {
+  readonly label: string /** The `Head` cells. */;
+  readonly head: ReactNode;
+  readonly children: ReactNode;
+};
 
 /**
  * A table that scrolls sideways if the page is too narrow for it. The region is focusable, so that the keyboard can scroll it.
@@ -15,7 +19,11 @@ export const Table = ({ label, head, children }: TableProps) => {
   });
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: a region that scrolls must be reachable with the keyboard
-    <section aria-label={`${label} table`} tabIndex={0} className="relative min-w-0 overflow-x-auto rounded-b-xl focus-visible:-outline-offset-2">
+    <section
+      aria-label={`${label} table`}
+      tabIndex={0}
+      className="relative min-w-0 overflow-x-auto rounded-b-xl focus-visible:-outline-offset-2"
+    >
       <table ref={table} aria-label={label} className="w-full text-left">
         <thead className="text-xs text-faint">
           <tr className="border-b border-line">{head}</tr>
@@ -29,7 +37,8 @@ export const Table = ({ label, head, children }: TableProps) => {
 /** Copies each column's heading to the `data-label` attribute of its cells, which the card layout shows above the value. */
 const labelCells = (table: HTMLTableElement): void => {
   const headings = table.tHead?.rows[0]?.cells;
-  for (const cell of table.querySelectorAll('td')) cell.setAttribute('data-label', headings?.[cell.cellIndex]?.textContent ?? '');
+  for (const cell of table.querySelectorAll('td'))
+    cell.setAttribute('data-label', headings?.[cell.cellIndex]?.textContent ?? '');
 };
 
 type CellProps = { readonly align?: 'left' | 'right'; readonly children: ReactNode };
@@ -49,7 +58,9 @@ export const RowHead = ({ children }: Pick<CellProps, 'children'>) => (
 );
 
 export const Cell = ({ align = 'left', children }: CellProps) => (
-  <td className={`align-top ${spacing} ${align === 'right' ? 'text-right whitespace-nowrap tabular-nums' : ''}`}>{children}</td>
+  <td className={`align-top ${spacing} ${align === 'right' ? 'text-right whitespace-nowrap tabular-nums' : ''}`}>
+    {children}
+  </td>
 );
 
 /** The heading of the column of `ActionsCell`s. Only screen readers announce it. */

@@ -1,5 +1,15 @@
-type Box = { readonly left: number; readonly top: number; readonly bottom: number; readonly width: number; readonly height: number };
-type PlaceTooltipOptions = { readonly trigger: Box; readonly popup: Pick<Box, 'width' | 'height'>; readonly viewport: Pick<Box, 'width' | 'height'> };
+type Box = {
+  readonly left: number;
+  readonly top: number;
+  readonly bottom: number;
+  readonly width: number;
+  readonly height: number;
+};
+type PlaceTooltipOptions = {
+  readonly trigger: Box;
+  readonly popup: Pick<Box, 'width' | 'height'>;
+  readonly viewport: Pick<Box, 'width' | 'height'>;
+};
 
 const GAP = 6;
 const EDGE = 8;

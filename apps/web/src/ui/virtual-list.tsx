@@ -29,7 +29,16 @@ type VirtualListProps<Item> = {
  * A long list in a box that scrolls: only the rows in sight are in the page, so ten thousand cost as much as thirty. Places are written through the
  * CSSOM by the library, which the page's policy allows. The box is focusable, so that the keyboard scrolls it; positions are told to screen readers.
  */
-export const VirtualList = <Item,>({ label, items, keyOf, estimateHeight, renderItem, onEndNear, onTopChange, footer }: VirtualListProps<Item>) => {
+export const VirtualList = <Item,>({
+  label,
+  items,
+  keyOf,
+  estimateHeight,
+  renderItem,
+  onEndNear,
+  onTopChange,
+  footer,
+}: VirtualListProps<Item>) => {
   const box = useRef<HTMLElement>(null);
   const virtualizer = useVirtualizer({
     count: items.length,

@@ -28,15 +28,18 @@ const listedAt = async ({ cluster }: Stage, via: number): Promise<string[]> => {
 const untilListed = async (stage: Stage, hosts: readonly string[], via: readonly number[] = ALL): Promise<void> => {
   const isRight = async () => {
     const lists = await Promise.all(via.map((index) => listedAt(stage, index)));
-    if (!lists.every((list) => list.join(' ') === hosts.join(' '))) throw new Error(`listed are ${lists.map((list) => list.join(' ')).join(' | ')}`);
+    if (!lists.every((list) => list.join(' ') === hosts.join(' ')))
+      throw new Error(`listed are ${lists.map((list) => list.join(' ')).join(' | ')}`);
     return true;
   };
   await waitFor(isRight, { ...WAIT, everyMs: 500, what: `the replicas to be listed at ${hosts.join(', ')}` });
 };
 
 /** The same hosts with one or more at another place. */
-const changed = (hosts: readonly string[], change: Readonly<Record<number, string>>): string[] => hosts.map((host, index) => change[index] ?? host);
-const inNetwork = (hosts: readonly string[], network: string): string[] => hosts.map((host) => `${network}.${host.split('.').at(-1)}`);
+const changed = (hosts: readonly string[], change: Readonly<Record<number, string>>): string[] =>
+  hosts.map((host, index) => change[index] ?? host);
+const inNetwork = (hosts: readonly string[], network: string): string[] =>
+  hosts.map((host) => `${network}.${host.split('.').at(-1)}`);
 /** An address in the network of the first that nobody has. */
 const unused = (hosts: readonly string[]): string => {
   const last = Math.max(...hosts.map((host) => Number(host.split('.').at(-1))));
@@ -85,9 +88,14 @@ export const addresses = clusterTopic({
         const hosts = await listedAt(stage, 0);
         const one = cluster.replica(1);
         await give(stage, 1);
-        const isMissing = async () => (await cluster.status(one)).healthChecks.some(({ code }) => code === 'ADDRESS_MISSING');
+        const isMissing = async () =>
+          (await cluster.status(one)).healthChecks.some(({ code }) => code === 'ADDRESS_MISSING');
         await waitFor(isMissing, { ...WAIT, everyMs: 500, what: `${one.name} to say that it waits for an address` });
-        await waitFor(async () => (await cluster.status(cluster.replica(0))).quorum.reachable === 2, { ...WAIT, everyMs: 500, what: 'the others to miss it' });
+        await waitFor(async () => (await cluster.status(cluster.replica(0))).quorum.reachable === 2, {
+          ...WAIT,
+          everyMs: 500,
+          what: 'the others to miss it',
+        });
         const startedAt = performance.now();
         await give(stage, 1, `${hosts[1]}/24`);
         await stage.settle();
@@ -129,7 +137,8 @@ export const addresses = clusterTopic({
     },
     {
       name: 'address-of-a-dead-one',
-      injected: 'A host gets the IP address of another host that is down. The second host later boots with a different address.',
+      injected:
+        'A host gets the IP address of another host that is down. The second host later boots with a different address.',
       promised: 'The two running replicas keep the quorum. The third replica reconnects automatically.',
       by: 'nobody',
       play: async (stage) => {
@@ -142,9 +151,14 @@ export const addresses = clusterTopic({
         await give(stage, 1);
         await give(stage, 2, `${hosts[1]}/24`);
         heir.start();
-        await waitFor(async () => (await listedAt(stage, 0))[2] === hosts[1], { ...WAIT, everyMs: 500, what: `${heir.name} to be listed at its new address` });
+        await waitFor(async () => (await listedAt(stage, 0))[2] === hosts[1], {
+          ...WAIT,
+          everyMs: 500,
+          what: `${heir.name} to be listed at its new address`,
+        });
         const written = await stage.writes.write(cluster.replica(0));
-        if (written.kind !== 'acknowledged') throw new Error(`with two of three a write was ${JSON.stringify(written)}`);
+        if (written.kind !== 'acknowledged')
+          throw new Error(`with two of three a write was ${JSON.stringify(written)}`);
         const next = unused(hosts);
         await give(stage, 1, `${next}/24`);
         dead.start();
@@ -154,7 +168,8 @@ export const addresses = clusterTopic({
     },
     {
       name: 'virtual-address-first',
-      injected: 'A host boots with virtual IPs listed before its own address on the network interface. The virtual IPs later move to another host.',
+      injected:
+        'A host boots with virtual IPs listed before its own address on the network interface. The virtual IPs later move to another host.',
       promised: 'The replica keeps advertising its own address.',
       by: 'nobody',
       play: async (stage) => {
@@ -210,15 +225,18 @@ export const addresses = clusterTopic({
           hosts = changed(hosts, { [index]: target[index] ?? '' });
           await untilListed(stage, hosts);
           const written = await stage.writes.write(stage.cluster.replica(index));
-          if (written.kind !== 'acknowledged') throw new Error(`after the move of ${index} a write was ${JSON.stringify(written)}`);
+          if (written.kind !== 'acknowledged')
+            throw new Error(`after the move of ${index} a write was ${JSON.stringify(written)}`);
         }
         return `All replicas are in ${target[0]}/24.`;
       },
     },
     {
       name: 'new-subnet-all-at-once',
-      injected: 'All hosts are powered off and then boot in another subnet. The last part of each IP address stays the same.',
-      promised: 'The replicas find each other in the new subnet, although the member list still contains the old addresses.',
+      injected:
+        'All hosts are powered off and then boot in another subnet. The last part of each IP address stays the same.',
+      promised:
+        'The replicas find each other in the new subnet, although the member list still contains the old addresses.',
       by: 'nobody',
       play: async (stage) => {
         const target = inNetwork(await listedAt(stage, 0), '10.97.24');
@@ -233,7 +251,8 @@ export const addresses = clusterTopic({
     {
       name: 'all-addresses-new',
       injected: 'All hosts boot with new IP addresses that are unrelated to the old addresses.',
-      promised: 'Each replica reports its old and new address, and the command that reconnects the cluster. No data is lost.',
+      promised:
+        'Each replica reports its old and new address, and the command that reconnects the cluster. No data is lost.',
       by: 'Run "quorated address set NAME=ADDRESS …" on one host.',
       play: async (stage) => {
         const { cluster } = stage;
@@ -243,11 +262,19 @@ export const addresses = clusterTopic({
         startAll(stage);
         const at = cluster.replica(1);
         const told = async () =>
-          (await cluster.status(at)).healthChecks.find(({ code }) => code === 'ADDRESS_CHANGED')?.remedy.includes('quorated address set') ?? false;
+          (await cluster.status(at)).healthChecks
+            .find(({ code }) => code === 'ADDRESS_CHANGED')
+            ?.remedy.includes('quorated address set') ?? false;
         await waitFor(told, { ...WAIT, what: `${at.name} to say that all have moved`, everyMs: 500 });
         const startedAt = performance.now();
-        const places = [`${cluster.replica(0).name}=${target[0]}`, `${cluster.replica(2).name}=https://${target[2]}:2380`];
-        expectSuccess('quorated address set', await at.quorated(['address', 'set', ...places, '--config', at.configFile], WAIT));
+        const places = [
+          `${cluster.replica(0).name}=${target[0]}`,
+          `${cluster.replica(2).name}=https://${target[2]}:2380`,
+        ];
+        expectSuccess(
+          'quorated address set',
+          await at.quorated(['address', 'set', ...places, '--config', at.configFile], WAIT),
+        );
         await untilListed(stage, target);
         return `All replicas had the new member list ${secondsSince(startedAt)} after the command ran on one host.`;
       },
@@ -255,7 +282,8 @@ export const addresses = clusterTopic({
     {
       name: 'ipv6-only',
       injected: 'All hosts boot in an IPv6-only network.',
-      promised: 'Each replica switches to its IPv6 address. The cluster resumes after you give one replica the addresses of the other replicas.',
+      promised:
+        'Each replica switches to its IPv6 address. The cluster resumes after you give one replica the addresses of the other replicas.',
       by: 'Run "quorated address set NAME=ADDRESS …" on one host.',
       play: async (stage) => {
         const { cluster } = stage;
@@ -264,10 +292,17 @@ export const addresses = clusterTopic({
         for (const index of ALL) await give(stage, index, `${target[index]}/64`);
         startAll(stage);
         const at = cluster.replica(0);
-        await waitFor(() => /changed from \S+ to https:\/\/\[fd77::21\]:2380/.test(at.output()), { ...WAIT, what: `${at.name} to take its IPv6 address` });
+        await waitFor(() => /changed from \S+ to https:\/\/\[fd77::21\]:2380/.test(at.output()), {
+          ...WAIT,
+          what: `${at.name} to take its IPv6 address`,
+        });
         const places = [1, 2].map((index) => `${cluster.replica(index).name}=${target[index]}`);
         const tell = () => at.quorated(['address', 'set', ...places, '--config', at.configFile], WAIT);
-        await waitFor(async () => (await tell()).code === 0, { ...WAIT, everyMs: 1_000, what: 'the others to be found' });
+        await waitFor(async () => (await tell()).code === 0, {
+          ...WAIT,
+          everyMs: 1_000,
+          what: 'the others to be found',
+        });
         await untilListed(
           stage,
           target.map((host) => `[${host}]`),

@@ -24,17 +24,34 @@ const skewAt = async ({ cluster }: Stage, at: Replica): Promise<readonly string[
 
 /** Every replica says the same about the clocks: what one title holds, or nothing. */
 const waitSkew = async (stage: Stage, words: string | null): Promise<void> => {
-  const isTold = (titles: readonly string[]) => (words === null ? titles.length === 0 : titles.length === 1 && (titles[0] ?? '').includes(words));
+  const isTold = (titles: readonly string[]) =>
+    words === null ? titles.length === 0 : titles.length === 1 && (titles[0] ?? '').includes(words);
   for (const at of stage.cluster.replicas)
-    await waitFor(async () => isTold(await skewAt(stage, at)), { ...WAIT, what: `${at.name} to say ${words ?? 'nothing'} of clocks` });
+    await waitFor(async () => isTold(await skewAt(stage, at)), {
+      ...WAIT,
+      what: `${at.name} to say ${words ?? 'nothing'} of clocks`,
+    });
 };
 
 const schedule = async (at: Replica, name: string, ...timing: string[]): Promise<void> => {
-  const job = ['--kind', 'http.request', '--payload', '{"url":"https://192.0.2.1/"}', '--attempts', '1', '--timeout', '1s'];
+  const job = [
+    '--kind',
+    'http.request',
+    '--payload',
+    '{"url":"https://192.0.2.1/"}',
+    '--attempts',
+    '1',
+    '--timeout',
+    '1s',
+  ];
   expectSuccess('quorate schedule set', await at.quorate(['schedule', 'set', name, ...timing, ...job]));
 };
 
-type Shown = { readonly next: readonly string[]; readonly last: { readonly at: string } | null; readonly missedTicks: number };
+type Shown = {
+  readonly next: readonly string[];
+  readonly last: { readonly at: string } | null;
+  readonly missedTicks: number;
+};
 const shown = async (at: Replica, name: string): Promise<Shown> => {
   const { stdout } = await at.quorate(['schedule', 'show', name, '--json']);
   const answer: unknown = JSON.parse(stdout);
@@ -111,7 +128,10 @@ const topic = clusterTopic({
           ['-1d', '24 hours behind'],
         ] as const) {
           clock.set(offset);
-          await waitFor(async () => (await skewAt(stage, first)).some((title) => title.includes(words)), { ...WAIT, what: `${first.name} to say ${words}` });
+          await waitFor(async () => (await skewAt(stage, first)).some((title) => title.includes(words)), {
+            ...WAIT,
+            what: `${first.name} to say ${words}`,
+          });
           await waitTicks(first, 'steady-2');
         }
         clock.set('+0');
@@ -124,7 +144,8 @@ const topic = clusterTopic({
       name: 'certificates-of-another-time',
       injected:
         'A host without a clock battery boots with its clock 500 days behind, and issues certificates for that date. NTP corrects the clock after the daemon has started.',
-      promised: 'The replica renews its certificates as soon as the clock is corrected, and resumes as a voter without a restart.',
+      promised:
+        'The replica renews its certificates as soon as the clock is corrected, and resumes as a voter without a restart.',
       by: 'nobody',
       play: async (stage) => {
         const late = stage.cluster.replica(2);
@@ -153,7 +174,10 @@ const topic = clusterTopic({
         expectSuccess('quorated join', await cluster.join(joiner));
         const clock = createHostClock(path.join(joiner.dir, 'clock'), '-90m');
         joiner.start({ env: clock.env });
-        await waitFor(() => joiner.output().includes('JOIN_CLOCK_SKEW'), { ...WAIT, what: 'the joiner to name its clock' });
+        await waitFor(() => joiner.output().includes('JOIN_CLOCK_SKEW'), {
+          ...WAIT,
+          what: 'the joiner to name its clock',
+        });
         clock.set('+0');
         await joiner.waitReady({ timeoutMs: 120_000 });
         return 'The host reported the clock skew, waited, and became a voter automatically.';

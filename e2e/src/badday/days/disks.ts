@@ -14,7 +14,8 @@ const ALL = ['quorate-0', 'quorate-1', 'quorate-2'];
 /** Two files of etcd's log, its database, and some room. */
 const DISK = 'size=260m';
 
-const system = async (...command: string[]) => expectSuccess(command.join(' '), await runCommand(command, { env: childEnv() }));
+const system = async (...command: string[]) =>
+  expectSuccess(command.join(' '), await runCommand(command, { env: childEnv() }));
 
 /** Moves the data of a stopped replica to a disk of its own for as long as `act` takes; it is stopped again afterwards, and started on its old disk. */
 const onOwnDisk = async (replica: Replica, act: () => Promise<string>): Promise<string> => {
@@ -28,7 +29,10 @@ const onOwnDisk = async (replica: Replica, act: () => Promise<string>): Promise<
   } finally {
     if (replica.isRunning()) await replica.stop();
     const kept = `${aside}-kept`;
-    cpSync(replica.dataDir, kept, { recursive: true, filter: (from) => !from.endsWith('.sock') && !from.endsWith('fill') });
+    cpSync(replica.dataDir, kept, {
+      recursive: true,
+      filter: (from) => !from.endsWith('.sock') && !from.endsWith('fill'),
+    });
     await system('umount', replica.dataDir);
     rmSync(replica.dataDir, { recursive: true, force: true });
     cpSync(kept, replica.dataDir, { recursive: true });
@@ -55,11 +59,16 @@ const fill = (replica: Replica): void => {
 };
 
 const conditionsAt = async ({ cluster }: Stage, at: Replica) => (await cluster.status(at)).healthChecks;
-const untilTold = async (stage: Stage, at: Replica, told: { readonly code: string; readonly text?: string }): Promise<string> => {
+const untilTold = async (
+  stage: Stage,
+  at: Replica,
+  told: { readonly code: string; readonly text?: string },
+): Promise<string> => {
   let seen = '';
   const isTold = async (): Promise<boolean> => {
     const found = (await conditionsAt(stage, at)).find(
-      ({ code, title, evidence }) => code === told.code && `${title} ${evidence}`.toLowerCase().includes(told.text ?? ''),
+      ({ code, title, evidence }) =>
+        code === told.code && `${title} ${evidence}`.toLowerCase().includes(told.text ?? ''),
     );
     seen = found === undefined ? '' : `${found.title} (${found.evidence})`;
     return found !== undefined;
@@ -68,7 +77,11 @@ const untilTold = async (stage: Stage, at: Replica, told: { readonly code: strin
   return seen;
 };
 
-const rollBack = async (replicas: readonly Replica[], what: (one: Replica) => string, between: () => Promise<void>): Promise<void> => {
+const rollBack = async (
+  replicas: readonly Replica[],
+  what: (one: Replica) => string,
+  between: () => Promise<void>,
+): Promise<void> => {
   const copyOf = (one: Replica): string => `${one.dir}/earlier`;
   const filter = (from: string): boolean => !from.endsWith('.sock');
   const startAll = async (): Promise<void> => {
@@ -109,7 +122,8 @@ export const disks = clusterTopic({
     {
       name: 'polite-stop-under-writes',
       injected: 'The replicas are stopped one at a time while clients write to all three.',
-      promised: 'A replica that is stopping rejects new requests immediately and completes the requests in progress. No write hangs.',
+      promised:
+        'A replica that is stopping rejects new requests immediately and completes the requests in progress. No write hangs.',
       by: 'nobody',
       play: async ({ cluster, whileWriting }) => {
         let slowestMs = 0;
@@ -125,7 +139,8 @@ export const disks = clusterTopic({
           await one.waitReady(WAIT);
         }
         const wrong = [...codes].filter((code) => code !== 'STOPPING');
-        if (wrong.length > 0 || slowestMs > 3_000) throw new Error(`refused with ${wrong.join(', ')}; the slowest write took ${Math.round(slowestMs)} ms`);
+        if (wrong.length > 0 || slowestMs > 3_000)
+          throw new Error(`refused with ${wrong.join(', ')}; the slowest write took ${Math.round(slowestMs)} ms`);
         return `All rejected writes had the code STOPPING. The slowest write took ${Math.round(slowestMs)} ms.`;
       },
     },
@@ -183,7 +198,10 @@ export const disks = clusterTopic({
         return onOwnDisk(one, async () => {
           await system('mount', '-o', 'remount,ro', one.dataDir);
           one.start();
-          await waitFor(() => one.output().includes('read-only'), { ...WAIT, what: 'it to say that the file system is read-only' });
+          await waitFor(() => one.output().includes('read-only'), {
+            ...WAIT,
+            what: 'it to say that the file system is read-only',
+          });
           await system('mount', '-o', `remount,rw,${DISK}`, one.dataDir);
           await one.waitReady(WAIT);
           return 'The daemon reported the read-only file system, waited, and resumed.';
@@ -211,7 +229,8 @@ export const disks = clusterTopic({
       name: 'one-went-back',
       injected:
         'One replica starts with outdated etcd data, for example from a restored disk image. The other replicas have restarted since that data was saved.',
-      promised: 'The replica does not vote, because it has lost writes that it previously acknowledged. The replica requests to rejoin the cluster.',
+      promised:
+        'The replica does not vote, because it has lost writes that it previously acknowledged. The replica requests to rejoin the cluster.',
       by: 'Run "quorate cluster rejoin approve NAME" on another replica.',
       play: async (stage) => {
         const { cluster } = stage;

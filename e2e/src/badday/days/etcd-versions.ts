@@ -11,7 +11,10 @@ const WAIT = { timeoutMs: 90_000, everyMs: 500 };
 const etcd = installedEtcd(testDir('badday-etcd'));
 
 const untilRefused = (replica: Replica) =>
-  waitFor(() => replica.output().includes('ETCD_CHANGE_REFUSED'), { ...WAIT, what: `${replica.name} to say why it waits` });
+  waitFor(() => replica.output().includes('ETCD_CHANGE_REFUSED'), {
+    ...WAIT,
+    what: `${replica.name} to say why it waits`,
+  });
 const powerCut = async ({ cluster }: Stage): Promise<void> => {
   await Promise.all(cluster.replicas.map((one) => one.killAll()));
   for (const one of cluster.replicas) one.start();
@@ -40,13 +43,15 @@ export const etcdVersions = clusterTopic({
     {
       name: 'older-etcd-on-one-host',
       injected: 'One host is reinstalled with an etcd version that is older than the version that wrote its data.',
-      promised: 'The replica leaves its data unchanged and reports the etcd version that it requires. The other replicas keep working.',
+      promised:
+        'The replica leaves its data unchanged and reports the etcd version that it requires. The other replicas keep working.',
       by: 'Run "quorate status" on that host, and install the etcd version that the command reports. The replica then resumes automatically.',
       play: async (stage) => {
         const one = stage.cluster.replica(2);
         etcd.install('3.5');
         // Until the data are those of 3.6, which takes all members some seconds together, 3.5 can still serve them.
-        const isUnfit = async () => (await stage.cluster.status(one)).healthChecks.some(({ code }) => code === 'ETCD_BINARY_INCOMPATIBLE');
+        const isUnfit = async () =>
+          (await stage.cluster.status(one)).healthChecks.some(({ code }) => code === 'ETCD_BINARY_INCOMPATIBLE');
         await waitFor(isUnfit, { ...WAIT, what: 'the condition ETCD_BINARY_INCOMPATIBLE' });
         await one.stop();
         one.start();

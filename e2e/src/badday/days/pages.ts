@@ -25,7 +25,10 @@ const loseAndRecover = async ({ cluster }: Stage, generation: number): Promise<v
   const mayBegin = async () => (await askJson(left, ['recover', 'status'])).refusal === null;
   await waitFor(mayBegin, { ...WAIT, what: `${left.name} to say that it may go on alone` });
   await ask(left, ['recover', 'apply', '--confirm', `${left.name}-g${generation}`, '--accept-loss']);
-  await waitFor(async () => (await askJson(left, ['recover', 'status'])).recovery?.outcome === 'done', { ...WAIT, what: `${left.name} to go on alone` });
+  await waitFor(async () => (await askJson(left, ['recover', 'status'])).recovery?.outcome === 'done', {
+    ...WAIT,
+    what: `${left.name} to go on alone`,
+  });
   await left.waitReady(WAIT);
   for (const one of lost) one.start();
   await cluster.waitVoters(left, ALL, WAIT.timeoutMs);
@@ -38,13 +41,17 @@ export const pages = clusterTopic({
   days: [
     {
       name: 'lost-twice',
-      injected: 'Two of three replicas are lost, the cluster is recovered, and both replicas rejoin. The same two replicas are then lost again.',
+      injected:
+        'Two of three replicas are lost, the cluster is recovered, and both replicas rejoin. The same two replicas are then lost again.',
       promised: 'The cluster can be recovered from the same replica a second time, with the same steps.',
       by: 'Run "quorate recover apply", or open Disaster recovery in the dashboard.',
       play: async (stage) => {
         await loseAndRecover(stage, 2);
         const left = stage.cluster.replica(0);
-        await waitFor(async () => (await askJson(left, ['recover', 'status'])).recovery.isPast, { ...WAIT, what: 'the first recovery to be past' });
+        await waitFor(async () => (await askJson(left, ['recover', 'status'])).recovery.isPast, {
+          ...WAIT,
+          what: 'the first recovery to be past',
+        });
         await loseAndRecover(stage, 3);
         return `generation ${(await stage.cluster.status(left)).generation}, ${ALL.length} voters`;
       },
@@ -66,9 +73,13 @@ export const pages = clusterTopic({
         });
         const { phase, from, to } = await rotation();
         const handedOut = (await ask(at, ['ca', 'bundle'])).match(/BEGIN CERTIFICATE/g)?.length;
-        if (phase !== 'trust-both' || handedOut !== 2) throw new Error(`it is at ${phase}, and ${handedOut} CAs are handed out`);
+        if (phase !== 'trust-both' || handedOut !== 2)
+          throw new Error(`it is at ${phase}, and ${handedOut} CAs are handed out`);
         await ask(at, ['ca', 'rotate', 'resume']);
-        await waitFor(async () => (await rotation().catch(() => null))?.phase === 'done', { ...WAIT, what: 'the CA to be replaced' });
+        await waitFor(async () => (await rotation().catch(() => null))?.phase === 'done', {
+          ...WAIT,
+          what: 'the CA to be replaced',
+        });
         await at.waitReady(WAIT);
         const { text } = await at.call({ path: `/v1/ca/successor?of=${from}` });
         if (JSON.parse(text).successor !== to) throw new Error(`whoever pins ${from} hears ${text}`);
@@ -85,16 +96,25 @@ export const pages = clusterTopic({
         const left = cluster.replica(0);
         const leaving = cluster.replica(2);
         const signIn = { userName: ADMINISTRATOR, password: readPassword(left) };
-        const { transferCode } = JSON.parse((await leaving.call({ method: 'POST', path: '/v1/session', body: signIn })).text);
-        const { publicUrl } = (await cluster.status(left)).members.find(({ name }) => name === leaving.name) ?? { publicUrl: null };
+        const { transferCode } = JSON.parse(
+          (await leaving.call({ method: 'POST', path: '/v1/session', body: signIn })).text,
+        );
+        const { publicUrl } = (await cluster.status(left)).members.find(({ name }) => name === leaving.name) ?? {
+          publicUrl: null,
+        };
         if (publicUrl === null) throw new Error(`${leaving.name} has told no public address`);
         await remove(left, leaving.name);
         const headers = { origin: new URL(publicUrl).origin, 'access-control-request-method': 'POST' };
         for (const one of [left, cluster.replica(1)]) {
           const preflight = await one.call({ method: 'OPTIONS', path: '/trpc/cluster.status', headers });
-          if (preflight.headers['access-control-allow-origin'] !== headers.origin) throw new Error(`${one.name} refuses the page: ${preflight.status}`);
+          if (preflight.headers['access-control-allow-origin'] !== headers.origin)
+            throw new Error(`${one.name} refuses the page: ${preflight.status}`);
         }
-        const handedOver = await left.call({ method: 'POST', path: '/v1/session/transfer', body: { code: transferCode } });
+        const handedOver = await left.call({
+          method: 'POST',
+          path: '/v1/session/transfer',
+          body: { code: transferCode },
+        });
         if (handedOver.status !== 200) throw new Error(`the session does not go on: ${handedOver.text}`);
         return 'Both other replicas accepted the dashboard, and the user stayed signed in.';
       },
@@ -102,7 +122,8 @@ export const pages = clusterTopic({
     {
       name: 'work-for-a-host-that-is-gone',
       injected: 'A replica is removed while a schedule is configured to run its jobs only on that replica.',
-      promised: 'The removal plan lists the schedule, and a health check fails until the schedule is changed. Jobs do not accumulate.',
+      promised:
+        'The removal plan lists the schedule, and a health check fails until the schedule is changed. Jobs do not accumulate.',
       by: 'Run "quorate schedule set NAME --replica …" to choose another replica.',
       usesUp: true,
       play: async (stage) => {
@@ -112,11 +133,13 @@ export const pages = clusterTopic({
         const set = (...args: string[]) => left.quorate(['schedule', 'set', 'often', ...args], { timeoutMs: 30_000 });
         const made = ['--every', '1s', '--kind', 'maintenance.compact', '--overlap', 'skip'];
         const wrong = await set(...made, '--replica', 'nosuch');
-        if (wrong.code === 0 || !wrong.stderr.includes('nosuch')) throw new Error(`a name that nobody has is taken: ${wrong.stdout}`);
+        if (wrong.code === 0 || !wrong.stderr.includes('nosuch'))
+          throw new Error(`a name that nobody has is taken: ${wrong.stdout}`);
         expectSuccess('quorate schedule set', await set(...made, '--replica', leaving.name));
         const plan = await remove(left, leaving.name);
         if (!plan.includes('the schedule often')) throw new Error(`the plan does not name it: ${plan}`);
-        const holds = async () => (await cluster.status(left)).healthChecks.some(({ code }) => code === 'JOBS_WITHOUT_WORKER');
+        const holds = async () =>
+          (await cluster.status(left)).healthChecks.some(({ code }) => code === 'JOBS_WITHOUT_WORKER');
         await waitFor(holds, { ...WAIT, what: 'the condition' });
         expectSuccess('quorate schedule set', await set('--replica', left.name));
         await waitFor(async () => !(await holds()), { ...WAIT, what: 'the condition to end' });

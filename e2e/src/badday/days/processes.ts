@@ -11,7 +11,8 @@ import type { Stage } from '../stage';
 const WAIT = { timeoutMs: 60_000 };
 
 const leaderOf = ({ cluster }: Stage): Promise<Replica> => cluster.leader(cluster.replicas);
-const othersOf = ({ cluster }: Stage, one: Replica): readonly number[] => cluster.replicas.flatMap((replica, index) => (replica === one ? [] : [index]));
+const othersOf = ({ cluster }: Stage, one: Replica): readonly number[] =>
+  cluster.replicas.flatMap((replica, index) => (replica === one ? [] : [index]));
 const indexOf = ({ cluster }: Stage, one: Replica): number => cluster.replicas.indexOf(one);
 /** The daemon has said that it waits, with this code. */
 const untilWaits = (one: Replica, code: string) =>
@@ -34,7 +35,8 @@ const shutDown = async (one: Replica): Promise<number> => {
   const before = one.output().length;
   await one.stop();
   const said = one.output().slice(before);
-  if (/a shutdown step failed|worker cannot reach the cluster/.test(said)) throw new Error(`${one.name} did not stop in order: ${said.slice(-1_500)}`);
+  if (/a shutdown step failed|worker cannot reach the cluster/.test(said))
+    throw new Error(`${one.name} did not stop in order: ${said.slice(-1_500)}`);
   return Math.round(performance.now() - beganMs);
 };
 
@@ -67,7 +69,10 @@ export const processes = clusterTopic({
           const before = replica.etcdPid();
           if (before === null) throw new Error(`${replica.name} has no etcd`);
           process.kill(before, 'SIGKILL');
-          await waitFor(() => replica.etcdPid() !== null && replica.etcdPid() !== before, { ...WAIT, what: `a new etcd of ${replica.name}` });
+          await waitFor(() => replica.etcdPid() !== null && replica.etcdPid() !== before, {
+            ...WAIT,
+            what: `a new etcd of ${replica.name}`,
+          });
           await stage.settle();
         }
         return 'Each daemon kept running and restarted its etcd process.';
@@ -76,7 +81,8 @@ export const processes = clusterTopic({
     {
       name: 'leader-frozen',
       injected: "A hypervisor pauses the leader's host for 20 seconds.",
-      promised: 'The other voters elect a new leader. When the host resumes, its replica catches up and does not serve stale data.',
+      promised:
+        'The other voters elect a new leader. When the host resumes, its replica catches up and does not serve stale data.',
       by: 'nobody',
       play: async (stage) => {
         const leader = await leaderOf(stage);
@@ -90,7 +96,8 @@ export const processes = clusterTopic({
     {
       name: 'cable-pulled',
       injected: 'The leader is disconnected from the network for 10 seconds.',
-      promised: 'The other voters elect a new leader. The disconnected replica rejects writes, and does not trigger another election when it reconnects.',
+      promised:
+        'The other voters elect a new leader. The disconnected replica rejects writes, and does not trigger another election when it reconnects.',
       by: 'nobody',
       play: async (stage) => {
         const leader = await leaderOf(stage);
@@ -119,13 +126,16 @@ export const processes = clusterTopic({
     {
       name: 'all-shut-down',
       injected: 'A UPS shuts down all three hosts, either one at a time or simultaneously.',
-      promised: 'The replicas stop without waiting for a quorum. A replica that is running a job waits for up to 8 seconds. No data is lost.',
+      promised:
+        'The replicas stop without waiting for a quorum. A replica that is running a job waits for up to 8 seconds. No data is lost.',
       by: 'nobody',
       play: async (stage) => {
         const { replicas } = stage.cluster;
         // Whoever has had a job of its own keeps asking for more.
-        for (const one of replicas) expectSuccess('a snapshot', await one.quorate(['backup', 'create', '--replica', one.name, '--wait']));
-        const isIdle = async () => !/queued|running/.test((await stage.cluster.replica(0).quorate(['job', 'list'])).stdout);
+        for (const one of replicas)
+          expectSuccess('a snapshot', await one.quorate(['backup', 'create', '--replica', one.name, '--wait']));
+        const isIdle = async () =>
+          !/queued|running/.test((await stage.cluster.replica(0).quorate(['job', 'list'])).stdout);
         await waitFor(isIdle, { ...WAIT, everyMs: 1_000, what: 'the snapshots to be verified' });
         const inTurn: number[] = [];
         for (const one of replicas) inTurn.push(await shutDown(one));
@@ -139,7 +149,8 @@ export const processes = clusterTopic({
     {
       name: 'alone-for-a-while',
       injected: 'One replica starts while the other two are powered off. The other two start 30 seconds later.',
-      promised: 'The first replica reports that it is waiting for the other replicas. The cluster resumes without another restart.',
+      promised:
+        'The first replica reports that it is waiting for the other replicas. The cluster resumes without another restart.',
       by: 'nobody',
       play: async (stage) => {
         const [one, ...others] = stage.cluster.replicas;
@@ -156,7 +167,8 @@ export const processes = clusterTopic({
     {
       name: 'data-mounted-late',
       injected: 'The etcd data volume is mounted 15 seconds after the daemon starts.',
-      promised: 'The replica waits for its data and keeps its membership. The replica does not create a new cluster in the empty directory.',
+      promised:
+        'The replica waits for its data and keeps its membership. The replica does not create a new cluster in the empty directory.',
       by: 'nobody',
       play: async (stage) => {
         const one = stage.cluster.replica(2);
@@ -195,7 +207,8 @@ export const processes = clusterTopic({
     },
     {
       name: 'configuration-half-written',
-      injected: 'An operator saves an invalid `quorate.yaml` on a running replica. A CA rotation then restarts the replica.',
+      injected:
+        'An operator saves an invalid `quorate.yaml` on a running replica. A CA rotation then restarts the replica.',
       promised: 'The replica reports the invalid file and continues with its previous configuration.',
       by: 'nobody',
       play: async (stage) => {
@@ -203,9 +216,12 @@ export const processes = clusterTopic({
         const good = readFileSync(one.configFile, 'utf8');
         writeFileSync(one.configFile, 'etcd: {name: [');
         try {
-          const rotated = await stage.cluster.replica(0).quorate(['ca', 'rotate', 'start', '--yes'], { timeoutMs: 180_000 });
+          const rotated = await stage.cluster
+            .replica(0)
+            .quorate(['ca', 'rotate', 'start', '--yes'], { timeoutMs: 180_000 });
           if (rotated.code !== 0) throw new Error(`the rotation did not end well: ${rotated.stderr}`);
-          if (!one.output().includes('keeping the previous configuration')) throw new Error(`${one.name} did not say that its configuration cannot be read`);
+          if (!one.output().includes('keeping the previous configuration'))
+            throw new Error(`${one.name} did not say that its configuration cannot be read`);
         } finally {
           writeFileSync(one.configFile, good);
         }

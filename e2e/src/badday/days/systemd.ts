@@ -1,6 +1,12 @@
 /** What a boot, a power cut and the unit do, on hosts with a real systemd that were installed as the guide says. */
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
-import { createSystemdHosts, INSTALL, type SystemdHost, type SystemdHosts, systemdHostsObstacle } from '../../harness/systemd-hosts';
+import {
+  createSystemdHosts,
+  INSTALL,
+  type SystemdHost,
+  type SystemdHosts,
+  systemdHostsObstacle,
+} from '../../harness/systemd-hosts';
 import { waitFor } from '../../harness/wait-for';
 import type { Row, Seen, Topic } from '../bad-day';
 
@@ -41,7 +47,8 @@ const days: readonly HostDay[] = [
       await Promise.all(hosts.map((host) => host.boot()));
       await untilHealthy(hosts);
       const listed = await first.must('quorate cluster join-token list');
-      if (!listed.includes('before-the-cut')) throw new Error(`a join token that was acknowledged is gone: ${minted}\n${listed}`);
+      if (!listed.includes('before-the-cut'))
+        throw new Error(`a join token that was acknowledged is gone: ${minted}\n${listed}`);
       return 'All three voters resumed. A join token that was created just before the power failure still exists.';
     },
   },
@@ -79,7 +86,11 @@ const days: readonly HostDay[] = [
         await host.must('systemctl restart quorated', { timeoutMs: WAIT_MS });
       }
       await untilHealthy(hosts);
-      await waitFor(async () => (await status(hosts[0])).includes('BACKUP_FAILING'), { timeoutMs: WAIT_MS, everyMs: 1_000, what: 'the finding' });
+      await waitFor(async () => (await status(hosts[0])).includes('BACKUP_FAILING'), {
+        timeoutMs: WAIT_MS,
+        everyMs: 1_000,
+        what: 'the finding',
+      });
       return 'All three voters started, and the health check BACKUP_FAILING was reported.';
     },
   },
@@ -107,8 +118,12 @@ const install = async ({ hosts }: SystemdHosts): Promise<Hosts> => {
   if (first === undefined || second === undefined || third === undefined) throw new Error('three hosts are needed');
   for (const host of [first, second]) await host.must(INSTALL);
   await first.must('systemctl start quorated', { timeoutMs: WAIT_MS });
-  const mint = async () => CreateJoinTokenOutputSchema.parse(JSON.parse(await first.must('quorate cluster join-token create --json')));
-  await second.must(`quorated join --invite ${(await mint()).invitation} --name ${second.name} && systemctl start quorated`, { timeoutMs: WAIT_MS });
+  const mint = async () =>
+    CreateJoinTokenOutputSchema.parse(JSON.parse(await first.must('quorate cluster join-token create --json')));
+  await second.must(
+    `quorated join --invite ${(await mint()).invitation} --name ${second.name} && systemctl start quorated`,
+    { timeoutMs: WAIT_MS },
+  );
   // There is no sudo, and nobody but root.
   await third.must((await mint()).installCommand?.replace(/^sudo /, '') ?? 'false', { timeoutMs: WAIT_MS });
   await untilHealthy([first, second, third]);
@@ -116,7 +131,8 @@ const install = async ({ hosts }: SystemdHosts): Promise<Hosts> => {
 };
 
 const tellLogs = async (hosts: readonly SystemdHost[], say: (line: string) => void): Promise<void> => {
-  for (const host of hosts) say(`===== ${host.name}\n${(await host.run('journalctl -u quorated -o cat --no-pager -n 15')).stdout}`);
+  for (const host of hosts)
+    say(`===== ${host.name}\n${(await host.run('journalctl -u quorated -o cat --no-pager -n 15')).stdout}`);
 };
 
 export const systemd: Topic = {
@@ -134,7 +150,12 @@ export const systemd: Topic = {
       });
       for (const day of days.filter(isAsked)) {
         const startedAt = performance.now();
-        const result = (outcome: Seen['outcome'], seen: string): Seen => ({ row: day, outcome, seen, seconds: (performance.now() - startedAt) / 1_000 });
+        const result = (outcome: Seen['outcome'], seen: string): Seen => ({
+          row: day,
+          outcome,
+          seen,
+          seconds: (performance.now() - startedAt) / 1_000,
+        });
         try {
           const seen = await day.play(hosts);
           await untilHealthy(hosts);

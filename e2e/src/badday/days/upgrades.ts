@@ -12,12 +12,15 @@ import type { Stage } from '../stage';
 
 const POINT = 'upgrade:chosen';
 
-const statusAt = async (replica: Replica): Promise<UpgradeStatus | null> => UpgradeOutputSchema.parse(await replica.ask('upgrade.status')).upgrade;
+const statusAt = async (replica: Replica): Promise<UpgradeStatus | null> =>
+  UpgradeOutputSchema.parse(await replica.ask('upgrade.status')).upgrade;
 
 const start = async ({ cluster }: Stage, etcd: string, ...args: string[]) =>
   expectSuccess(
     'quorate upgrade start',
-    await cluster.replica(0).quorate(['upgrade', 'start', '--etcd', etcd, '--no-snapshot', '--yes', '--no-wait', ...args]),
+    await cluster
+      .replica(0)
+      .quorate(['upgrade', 'start', '--etcd', etcd, '--no-snapshot', '--yes', '--no-wait', ...args]),
   );
 
 /** Resolves to how it stands once it is over, or waits for somebody. */
@@ -30,7 +33,8 @@ const untilStill = ({ cluster }: Stage): Promise<UpgradeStatus> =>
     { timeoutMs: 180_000, everyMs: 500, what: 'the upgrade to be over, or to stop' },
   );
 
-const versionsOf = ({ replicas }: UpgradeStatus): string => replicas.map(({ name, etcd }) => `${name} ${etcd}`).join(', ');
+const versionsOf = ({ replicas }: UpgradeStatus): string =>
+  replicas.map(({ name, etcd }) => `${name} ${etcd}`).join(', ');
 
 export const upgrades = clusterTopic({
   name: 'upgrades',
@@ -53,7 +57,8 @@ export const upgrades = clusterTopic({
         chmodSync(broken, 0o755);
         await start(stage, broken);
         const seen = await untilStill(stage);
-        if (seen.state !== 'stopped' || !seen.now?.includes('failed to start')) throw new Error(`it did not stop: ${JSON.stringify(seen)}`);
+        if (seen.state !== 'stopped' || !seen.now?.includes('failed to start'))
+          throw new Error(`it did not stop: ${JSON.stringify(seen)}`);
         return `${seen.now}; ${versionsOf(seen)}`;
       },
     },
@@ -74,7 +79,8 @@ export const upgrades = clusterTopic({
         await waitFor(() => !victim.isRunning(), { timeoutMs: 120_000, what: `${victim.name} to die at ${POINT}` });
         victim.start();
         const seen = await untilStill(stage);
-        if (seen.state !== 'done' || seen.replicas.some(({ etcd }) => etcd !== version)) throw new Error(`it is not there: ${JSON.stringify(seen)}`);
+        if (seen.state !== 'done' || seen.replicas.some(({ etcd }) => etcd !== version))
+          throw new Error(`it is not there: ${JSON.stringify(seen)}`);
         return `The upgrade completed: ${versionsOf(seen)}`;
       },
     },
@@ -88,7 +94,8 @@ export const upgrades = clusterTopic({
         const { version, dir } = otherEtcd('3.5');
         await start(stage, path.join(dir, 'etcd'), '--downgrade');
         const seen = await untilStill(stage);
-        if (seen.state !== 'done' || seen.replicas.some(({ etcd }) => etcd !== version)) throw new Error(`it is not there: ${JSON.stringify(seen)}`);
+        if (seen.state !== 'done' || seen.replicas.some(({ etcd }) => etcd !== version))
+          throw new Error(`it is not there: ${JSON.stringify(seen)}`);
         await stage.settle();
         return `The upgrade completed: ${versionsOf(seen)}`;
       },

@@ -10,7 +10,11 @@ type Queue = {
 };
 type BullMq = {
   readonly Queue: new (name: string, options: Connection) => Queue;
-  readonly Worker: new (name: string, run: (job: { data: Payload }) => Promise<void>, options: Connection & { concurrency: number }) => Omit<Queue, 'add'>;
+  readonly Worker: new (
+    name: string,
+    run: (job: { data: Payload }) => Promise<void>,
+    options: Connection & { concurrency: number },
+  ) => Omit<Queue, 'add'>;
 };
 
 /** One queue and one worker, as its manual shows them. Jobs that are over are not kept, which is to its advantage. */

@@ -25,11 +25,20 @@ export const openGraphile: Open = async ({ target, concurrency, work }, handler)
   await utils.migrate();
   const preset = {
     worker: {
-      ...{ connectionString, logger, maxPoolSize: MAX_CONNECTIONS, concurrentJobs: concurrency, pollInterval: 100, completeJobBatchDelay: 0 },
+      ...{
+        connectionString,
+        logger,
+        maxPoolSize: MAX_CONNECTIONS,
+        concurrentJobs: concurrency,
+        pollInterval: 100,
+        completeJobBatchDelay: 0,
+      },
       localQueue: { size: BATCH },
     },
   };
-  const runner = work ? await run({ preset, noHandleSignals: true, taskList: { run: (payload: Payload) => handler(payload) } }) : null;
+  const runner = work
+    ? await run({ preset, noHandleSignals: true, taskList: { run: (payload: Payload) => handler(payload) } })
+    : null;
   return {
     one: async (payload) => void (await utils.addJob('run', payload)),
     many: async (payloads) => void (await utils.addJobs(payloads.map((payload) => ({ identifier: 'run', payload })))),

@@ -8,10 +8,13 @@ const SHARDS = 32;
 export const openOurs: Open = async ({ contender, target, concurrency, work }, handler) => {
   const parts = await loadDaemonParts(contender === 'beside' ? contender : 'ours');
   let hasBegun = false;
-  const queue = await parts.connectOurs({ ...(target as EtcdAccess & { replica: string }), concurrency, work }, (payload) => {
-    hasBegun = true;
-    return handler(payload);
-  });
+  const queue = await parts.connectOurs(
+    { ...(target as EtcdAccess & { replica: string }), concurrency, work },
+    (payload) => {
+      hasBegun = true;
+      return handler(payload);
+    },
+  );
   while (work && !hasBegun && !(await queue.isReady?.()) && (await queue.owned?.()) !== SHARDS) await sleep(50);
   return queue;
 };

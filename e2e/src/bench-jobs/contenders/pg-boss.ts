@@ -8,7 +8,11 @@ type Boss = {
   readonly createQueue: (name: string) => Promise<void>;
   readonly send: (name: string, data: Payload) => Promise<unknown>;
   readonly insert: (jobs: readonly { name: string; data: Payload }[]) => Promise<unknown>;
-  readonly work: (name: string, options: object, run: (jobs: readonly { data: Payload }[]) => Promise<void>) => Promise<unknown>;
+  readonly work: (
+    name: string,
+    options: object,
+    run: (jobs: readonly { data: Payload }[]) => Promise<void>,
+  ) => Promise<unknown>;
 };
 
 /** Four workers that fetch 500 jobs at a time: the fastest of its settings. It polls; half a second is the least it takes. */
@@ -21,8 +25,10 @@ export const openPgBoss: Open = async ({ target, work }, handler) => {
   boss.on('error', () => undefined);
   await boss.start();
   await boss.createQueue('bench');
-  const run = async (jobs: readonly { data: Payload }[]): Promise<void> => void (await Promise.all(jobs.map(({ data }) => handler(data))));
-  for (let at = 0; work && at < WORKERS; at += 1) await boss.work('bench', { batchSize: BATCH, pollingIntervalSeconds: 0.5 }, run);
+  const run = async (jobs: readonly { data: Payload }[]): Promise<void> =>
+    void (await Promise.all(jobs.map(({ data }) => handler(data))));
+  for (let at = 0; work && at < WORKERS; at += 1)
+    await boss.work('bench', { batchSize: BATCH, pollingIntervalSeconds: 0.5 }, run);
   return {
     one: async (payload) => void (await boss.send('bench', payload)),
     many: async (payloads) => void (await boss.insert(payloads.map((data) => ({ name: 'bench', data })))),

@@ -15,19 +15,27 @@ export const installPeers = (say: (text: string) => void): Present => {
   installDebian([...(hasRedis() ? [] : ['redis-server']), ...(postgresBin() === null ? ['postgresql'] : [])], say);
   const present = { redis: hasPackages && hasRedis(), postgres: hasPackages && postgresBin() !== null };
   if (!present.redis) say('bench:jobs  left out: BullMQ (needs redis-server and its npm packages)');
-  if (!present.postgres) say('bench:jobs  left out: graphile-worker and pg-boss (need postgresql and their npm packages)');
+  if (!present.postgres)
+    say('bench:jobs  left out: graphile-worker and pg-boss (need postgresql and their npm packages)');
   return present;
 };
 
 const installPackages = (say: (text: string) => void): boolean => {
-  const isThere = (): boolean => Object.keys(PEERS).every((name) => existsSync(benchJobsDir('node_modules', name, 'package.json')));
+  const isThere = (): boolean =>
+    Object.keys(PEERS).every((name) => existsSync(benchJobsDir('node_modules', name, 'package.json')));
   if (isThere()) return true;
   mkdirSync(benchJobsDir(), { recursive: true });
-  writeFileSync(benchJobsDir('package.json'), JSON.stringify({ name: 'bench-jobs-peers', private: true, dependencies: PEERS }, null, 2));
+  writeFileSync(
+    benchJobsDir('package.json'),
+    JSON.stringify({ name: 'bench-jobs-peers', private: true, dependencies: PEERS }, null, 2),
+  );
   say('bench:jobs  installing the npm packages of the others below .quorate/bench-jobs');
   return (
     attempt(() =>
-      execFileSync('npm', ['install', '--ignore-scripts', '--no-audit', '--no-fund', '--workspaces=false'], { cwd: benchJobsDir(), stdio: 'ignore' }),
+      execFileSync('npm', ['install', '--ignore-scripts', '--no-audit', '--no-fund', '--workspaces=false'], {
+        cwd: benchJobsDir(),
+        stdio: 'ignore',
+      }),
     ) && isThere()
   );
 };
@@ -36,7 +44,9 @@ const installDebian = (names: readonly string[], say: (text: string) => void): v
   if (names.length === 0 || process.getuid?.() !== 0) return;
   say(`bench:jobs  installing ${names.join(' and ')}`);
   const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive', RUNLEVEL: '1' };
-  attempt(() => execFileSync('apt-get', ['install', '-y', '--no-install-recommends', ...names], { stdio: 'ignore', env }));
+  attempt(() =>
+    execFileSync('apt-get', ['install', '-y', '--no-install-recommends', ...names], { stdio: 'ignore', env }),
+  );
 };
 
 const hasRedis = (): boolean => attempt(() => execFileSync('redis-server', ['--version'], { stdio: 'ignore' }));

@@ -30,12 +30,35 @@ export const startPostgres = async ({ isReplicated }: { isReplicated: boolean })
   if (bin === null) throw new Error('PostgreSQL is not installed');
   const data = dataDir('primary');
   const standby = dataDir('standby');
-  run(bin, 'initdb', ['--pgdata', data, '--auth', 'trust', '--username', 'bench', '--encoding', 'UTF8', '--no-instructions']);
-  appendFileSync(path.join(data, 'pg_hba.conf'), 'host all all 127.0.0.0/8 trust\nhost replication all 127.0.0.0/8 trust\n');
+  run(bin, 'initdb', [
+    '--pgdata',
+    data,
+    '--auth',
+    'trust',
+    '--username',
+    'bench',
+    '--encoding',
+    'UTF8',
+    '--no-instructions',
+  ]);
+  appendFileSync(
+    path.join(data, 'pg_hba.conf'),
+    'host all all 127.0.0.0/8 trust\nhost replication all 127.0.0.0/8 trust\n',
+  );
   appendFileSync(path.join(data, 'postgresql.conf'), SETTINGS);
   const group = createProcessGroup();
   const start = (host: string, dir: string): void => {
-    const command = ['setpriv', ...asPostgres(), path.join(bin, 'postgres'), '-D', dir, '-c', `listen_addresses=${host}`, '-p', String(PORT)];
+    const command = [
+      'setpriv',
+      ...asPostgres(),
+      path.join(bin, 'postgres'),
+      '-D',
+      dir,
+      '-c',
+      `listen_addresses=${host}`,
+      '-p',
+      String(PORT),
+    ];
     group.start({ command, env: childEnv(), logFile: benchJobsDir('data', 'postgres.log'), deathSignal: 'SIGKILL' });
   };
   const sql = (host: string, text: string): string =>
@@ -54,11 +77,26 @@ export const startPostgres = async ({ isReplicated }: { isReplicated: boolean })
   try {
     await waitFor(() => answers(PRIMARY ?? '', 'select 1', '1'), { timeoutMs: 30_000, what: 'PostgreSQL to answer' });
     if (isReplicated) {
-      run(bin, 'pg_basebackup', ['-h', PRIMARY ?? '', '-p', String(PORT), '-U', 'bench', '-D', standby, '-R', '-X', 'stream', '-c', 'fast']);
+      run(bin, 'pg_basebackup', [
+        '-h',
+        PRIMARY ?? '',
+        '-p',
+        String(PORT),
+        '-U',
+        'bench',
+        '-D',
+        standby,
+        '-R',
+        '-X',
+        'stream',
+        '-c',
+        'fast',
+      ]);
       start(STANDBY ?? '', standby);
       sql(PRIMARY ?? '', "alter system set synchronous_standby_names = '*'");
       sql(PRIMARY ?? '', 'select pg_reload_conf()');
-      const isSync = () => answers(PRIMARY ?? '', "select count(*) from pg_stat_replication where sync_state = 'sync'", '1');
+      const isSync = () =>
+        answers(PRIMARY ?? '', "select count(*) from pg_stat_replication where sync_state = 'sync'", '1');
       await waitFor(isSync, { timeoutMs: 30_000, what: 'the standby to be synchronous' });
     }
   } catch (error) {
@@ -88,7 +126,8 @@ const USER = 'postgres';
 const idOf = (flag: '-u' | '-g'): number => Number(execFileSync('id', [flag, USER], { encoding: 'utf8' }));
 /** PostgreSQL refuses to run as root. */
 const isRoot = (): boolean => process.getuid?.() === 0;
-const asPostgres = (): string[] => (isRoot() ? ['--reuid', String(idOf('-u')), '--regid', String(idOf('-g')), '--clear-groups'] : []);
+const asPostgres = (): string[] =>
+  isRoot() ? ['--reuid', String(idOf('-u')), '--regid', String(idOf('-g')), '--clear-groups'] : [];
 
 /** Outside the checkout, whose directories another user may not enter. */
 const dataDir = (name: string): string => {
@@ -100,5 +139,8 @@ const dataDir = (name: string): string => {
 };
 
 const run = (bin: string, program: string, args: readonly string[]): void => {
-  execFileSync('setpriv', [...asPostgres(), path.join(bin, program), ...args], { stdio: ['ignore', 'ignore', 'pipe'], cwd: '/var/tmp' });
+  execFileSync('setpriv', [...asPostgres(), path.join(bin, program), ...args], {
+    stdio: ['ignore', 'ignore', 'pipe'],
+    cwd: '/var/tmp',
+  });
 };

@@ -16,7 +16,16 @@ export const startRedis = async (fsync: 'always' | 'everysec'): Promise<Server> 
   const dir = benchJobsDir('data', `redis-${fsync}`);
   rmSync(dir, { recursive: true, force: true });
   mkdirSync(dir, { recursive: true });
-  const flags = { bind: HOST, port: PORT, dir, save: '', appendonly: 'yes', appendfsync: fsync, 'maxmemory-policy': 'noeviction', daemonize: 'no' };
+  const flags = {
+    bind: HOST,
+    port: PORT,
+    dir,
+    save: '',
+    appendonly: 'yes',
+    appendfsync: fsync,
+    'maxmemory-policy': 'noeviction',
+    daemonize: 'no',
+  };
   const command = ['redis-server', ...Object.entries(flags).flatMap(([name, value]) => [`--${name}`, String(value)])];
   group.start({ command, env: childEnv(), logFile: benchJobsDir('data', 'redis.log'), deathSignal: 'SIGKILL' });
   await waitFor(() => accepts(HOST, PORT), { timeoutMs: 10_000, what: 'Redis to listen' });

@@ -51,7 +51,9 @@ export const usePlayedReplica = (wishes: Omit<PlayedWishes, 'dashboardDir'> = {}
     },
     quorate: (args) => {
       const { url, apiToken } = present(replica);
-      return runCommand([process.execPath, executable('quorate'), '--endpoint', url, ...args], { env: childEnv({ QUORATE_TOKEN: apiToken }) });
+      return runCommand([process.execPath, executable('quorate'), '--endpoint', url, ...args], {
+        env: childEnv({ QUORATE_TOKEN: apiToken }),
+      });
     },
     signIn: async (options) => {
       const opened = await present(browser).openPage(options);

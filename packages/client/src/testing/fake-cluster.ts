@@ -1,7 +1,12 @@
 /** Replicas behind a fake fetch: each can be killed, made silent or made to refuse. Nothing leaves the process. */
 import type { platformPorts } from '../ports';
 
-export type Asked = { readonly url: string; readonly path: string; readonly headers: Headers; readonly body: string | null };
+export type Asked = {
+  readonly url: string;
+  readonly path: string;
+  readonly headers: Headers;
+  readonly body: string | null;
+};
 type Behaviour = 'up' | 'dead' | 'silent';
 
 export type FakeReplica = {
@@ -26,12 +31,25 @@ export const okBody = (data: unknown): Response => Response.json({ result: { dat
 
 /** A refusal as the daemon sends it. */
 export const refusalBody = (code: string, status: number): Response => {
-  const problem = { type: `urn:quorate:error:${code}`, title: code, status, code, detail: `said ${code}`, hint: 'do this', requestId: 'req-1', data: {} };
+  const problem = {
+    type: `urn:quorate:error:${code}`,
+    title: code,
+    status,
+    code,
+    detail: `said ${code}`,
+    hint: 'do this',
+    requestId: 'req-1',
+    data: {},
+  };
   return Response.json({ error: { message: 'x', code: -32000, data: { problem } } }, { status });
 };
 
 /** An event stream that stays open, and how to write to it. */
-export const createStream = (): { readonly response: Response; readonly send: (text: string) => void; readonly end: () => void } => {
+export const createStream = (): {
+  readonly response: Response;
+  readonly send: (text: string) => void;
+  readonly end: () => void;
+} => {
   let controller: ReadableStreamDefaultController<Uint8Array> | undefined;
   const body = new ReadableStream<Uint8Array>({
     start: (own) => {
@@ -82,7 +100,12 @@ export const createFakeCluster = (urls: readonly string[]): FakeCluster => {
         if (replica.probeDelayMs > 0) await delayProbe(replica, failed);
         return Response.json({}, { status: pathname === '/healthz' || replica.isReady ? 200 : 503 });
       }
-      const call: Asked = { url: origin, path: pathname + search, headers: new Headers(init.headers), body: typeof init.body === 'string' ? init.body : null };
+      const call: Asked = {
+        url: origin,
+        path: pathname + search,
+        headers: new Headers(init.headers),
+        body: typeof init.body === 'string' ? init.body : null,
+      };
       asked.push(call);
       if (state.behaviour === 'silent') return failed;
       return breakable(await Promise.race([replica.answer(call), failed]), failed);
@@ -91,10 +114,12 @@ export const createFakeCluster = (urls: readonly string[]): FakeCluster => {
 };
 
 const delayProbe = (replica: FakeReplica, failed: Promise<never>): Promise<unknown> =>
-  Promise.race([new Promise((resolve) => setTimeout(resolve, replica.probeDelayMs)), failed]).catch((error: unknown) => {
-    replica.cancelledProbes += 1;
-    throw error;
-  });
+  Promise.race([new Promise((resolve) => setTimeout(resolve, replica.probeDelayMs)), failed]).catch(
+    (error: unknown) => {
+      replica.cancelledProbes += 1;
+      throw error;
+    },
+  );
 
 /** Rejects as soon as one of the signals aborts. */
 const broken = (signals: readonly (AbortSignal | null)[]): Promise<never> => {

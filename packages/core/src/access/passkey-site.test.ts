@@ -11,11 +11,17 @@ describe('where passkeys work', () => {
     ['null', /only in a browser/],
   ])('is not at %s', (origin, why) => expect(whyNoPasskeys(origin)).toMatch(why));
 
-  it.each(['https://q0.example.net:8080', 'https://10.example', 'http://localhost:8080'])('is at %s', (origin) => expect(whyNoPasskeys(origin)).toBeNull());
+  it.each(['https://q0.example.net:8080', 'https://10.example', 'http://localhost:8080'])('is at %s', (origin) =>
+    expect(whyNoPasskeys(origin)).toBeNull(),
+  );
 
   it('is the shared domain for hosts below it, and the host for all others', () => {
     const origins = ['https://q0.example.net:8080', 'https://example.net', 'https://badexample.net'];
-    expect(origins.map((origin) => relyingPartyOf(origin, 'example.net'))).toEqual(['example.net', 'example.net', 'badexample.net']);
+    expect(origins.map((origin) => relyingPartyOf(origin, 'example.net'))).toEqual([
+      'example.net',
+      'example.net',
+      'badexample.net',
+    ]);
     expect(relyingPartyOf('https://q0.example.net', undefined)).toBe('q0.example.net');
   });
 });

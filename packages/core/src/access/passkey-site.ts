@@ -16,4 +16,5 @@ export const relyingPartyOf = (origin: string, shared: string | undefined): stri
 };
 
 /** True also for the domain itself. */
-export const isBelow = (hostname: string, domain: string): boolean => hostname === domain || hostname.endsWith(`.${domain}`);
+export const isBelow = (hostname: string, domain: string): boolean =>
+  hostname === domain || hostname.endsWith(`.${domain}`);

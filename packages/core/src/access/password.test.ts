@@ -28,12 +28,15 @@ describe('a password that is refused', () => {
 });
 
 describe('a password that is taken', () => {
-  it.each(['four-grey-herons', 'пароль длинный и добрый', '鶴は千年、亀は万年と言います', 'kЖ9\u{1F980} some tail', 'ed ran uphill, twice'])(
-    '%s',
-    (password) => {
-      expect(check(password, 'ed')).toEqual({ ok: true, password: normalisePassword(password) });
-    },
-  );
+  it.each([
+    'four-grey-herons',
+    'пароль длинный и добрый',
+    '鶴は千年、亀は万年と言います',
+    'kЖ9\u{1F980} some tail',
+    'ed ran uphill, twice',
+  ])('%s', (password) => {
+    expect(check(password, 'ed')).toEqual({ ok: true, password: normalisePassword(password) });
+  });
 
   it('is the same text whether accents were typed as one character or as two', () => {
     expect(check('cafe\u0301 de la gare')).toEqual(check('caf\u00e9 de la gare'));

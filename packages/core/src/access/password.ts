@@ -28,7 +28,9 @@ const COMMON = new Set(
   ).split(' '),
 );
 
-export type PasswordVerdict = { readonly ok: true; readonly password: string } | { readonly ok: false; readonly reason: string };
+export type PasswordVerdict =
+  | { readonly ok: true; readonly password: string }
+  | { readonly ok: false; readonly reason: string };
 
 /** What is hashed: the same text however a keyboard composed it. */
 export const normalisePassword = (text: string): string => text.normalize('NFKC');
@@ -39,13 +41,15 @@ export const checkPassword = (text: string, owner: { readonly userName: string }
   const characters = [...password];
   const lower = password.toLowerCase();
   const name = owner.userName.toLowerCase();
-  if (characters.length < PASSWORD_LENGTH.min) return refuse(`must have at least ${PASSWORD_LENGTH.min} characters, but has ${characters.length}`);
+  if (characters.length < PASSWORD_LENGTH.min)
+    return refuse(`must have at least ${PASSWORD_LENGTH.min} characters, but has ${characters.length}`);
   if (characters.length > PASSWORD_LENGTH.max) return refuse(`has more than ${PASSWORD_LENGTH.max} characters`);
   if (name.length >= NAME_MIN_LENGTH && lower.includes(name)) return refuse('contains the username');
   if (new Set(lower).size < MIN_DIFFERENT) return refuse(`has fewer than ${MIN_DIFFERENT} different characters`);
   if (isRepetition(lower)) return refuse('consists of a short repeated pattern');
   if (isSequence(lower)) return refuse('is a simple character sequence');
-  if (COMMON.has(lower) || COMMON_STEMS.has(lower) || COMMON_STEMS.has(stemOf(lower))) return refuse('is too common and easy to guess');
+  if (COMMON.has(lower) || COMMON_STEMS.has(lower) || COMMON_STEMS.has(stemOf(lower)))
+    return refuse('is too common and easy to guess');
   return { ok: true, password };
 };
 
@@ -69,7 +73,8 @@ const isRepetition = (text: string): boolean => {
 };
 
 /** Each character follows its neighbour, up or down; digits go on from 9 to 0. */
-const isSequence = (text: string): boolean => [1, -1].some((step) => text.split('').every((_, at) => at + 1 === text.length || isStep(text, at, step)));
+const isSequence = (text: string): boolean =>
+  [1, -1].some((step) => text.split('').every((_, at) => at + 1 === text.length || isStep(text, at, step)));
 
 const isStep = (text: string, at: number, step: number): boolean => {
   const before = text[at] ?? '';

@@ -18,7 +18,20 @@ export type Role = z.infer<typeof RoleSchema>;
 export type AccessRule = 'open' | 'self' | 'admission' | Role;
 
 /** The nouns an API token can be narrowed to: those that the API is divided into. */
-export const SCOPES = ['cluster', 'join-tokens', 'events', 'access', 'audit', 'certificates', 'settings', 'jobs', 'backups', 'kv', 'files', 'vms'] as const;
+export const SCOPES = [
+  'cluster',
+  'join-tokens',
+  'events',
+  'access',
+  'audit',
+  'certificates',
+  'settings',
+  'jobs',
+  'backups',
+  'kv',
+  'files',
+  'vms',
+] as const;
 /** Also accepts the legacy scope names, which stored tokens and existing scripts use. */
 export const ScopeSchema = /*#__PURE__*/ z.preprocess(currentScope, /*#__PURE__*/ z.enum(SCOPES));
 export type Scope = z.infer<typeof ScopeSchema>;
@@ -31,7 +44,8 @@ export const scopesLikeAll = {
 } as const satisfies Partial<Record<Scope, string>>;
 
 /** True when these scopes (null: all) include the noun. */
-export const scopeAllows = (scopes: readonly Scope[] | null, scope: Scope): boolean => scopes === null || scopes.includes(scope);
+export const scopeAllows = (scopes: readonly Scope[] | null, scope: Scope): boolean =>
+  scopes === null || scopes.includes(scope);
 
 /** What each role is for, one sentence, for forms and help. */
 export const roleWords = {

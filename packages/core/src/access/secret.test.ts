@@ -1,5 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { formatGroups, formatSetupSecret, formatSignedSecret, formatStoredSecret, parseSetupSecret, parseSignedSecret, parseStoredSecret } from './secret';
+import {
+  formatGroups,
+  formatSetupSecret,
+  formatSignedSecret,
+  formatStoredSecret,
+  parseSetupSecret,
+  parseSignedSecret,
+  parseStoredSecret,
+} from './secret';
 
 const secret = Uint8Array.from({ length: 32 }, (_, at) => at * 7);
 const id = 'abcdefg234';
@@ -14,7 +22,8 @@ describe('a secret that the cluster keeps the digest of', () => {
   it('is not read as another kind, with a changed character, or when it is enormous', () => {
     const plaintext = formatStoredSecret('api', { id, secret });
     const changed = plaintext.slice(0, -8) + (plaintext.at(-8) === 'a' ? 'b' : 'a') + plaintext.slice(-7);
-    for (const text of [plaintext.replace('api', 'session'), '', 'x'.repeat(100_000)]) expect(parseStoredSecret('session', text)).toBeNull();
+    for (const text of [plaintext.replace('api', 'session'), '', 'x'.repeat(100_000)])
+      expect(parseStoredSecret('session', text)).toBeNull();
     expect(parseStoredSecret('api', changed)).toBeNull();
   });
 });

@@ -16,7 +16,9 @@ const isZone = (timeZone: string): boolean => {
     return false;
   }
 };
-const TimeOfDaySchema = z.string().regex(/^([01]\d|2[0-3]):[0-5]\d$/, 'the time must have the format HH:MM, from 00:00 to 23:59');
+const TimeOfDaySchema = z
+  .string()
+  .regex(/^([01]\d|2[0-3]):[0-5]\d$/, 'the time must have the format HH:MM, from 00:00 to 23:59');
 const QuietFields = z.object({ from: TimeOfDaySchema, to: TimeOfDaySchema, timeZone: z.string().max(64) });
 export type Quiet = z.infer<typeof QuietFields>;
 
@@ -64,12 +66,19 @@ export const MuteRowSchema = z.object({
 export type MuteRow = z.infer<typeof MuteRowSchema>;
 
 export const isMuted = ({ code, subject }: Incident, mutes: readonly MuteRow[], nowMs: number): boolean =>
-  mutes.some((mute) => mute.code === code && (mute.subject === null || mute.subject === subject) && mute.untilMs > nowMs);
+  mutes.some(
+    (mute) => mute.code === code && (mute.subject === null || mute.subject === subject) && mute.untilMs > nowMs,
+  );
 
 /** By the clock on the wall there: over midnight too, and whatever summer time does. */
 export const isQuiet = (quiet: Quiet | null, nowMs: number): boolean => {
   if (quiet === null) return false;
-  const now = new Intl.DateTimeFormat('en-GB', { timeZone: quiet.timeZone, hour: '2-digit', minute: '2-digit', hourCycle: 'h23' }).format(nowMs);
+  const now = new Intl.DateTimeFormat('en-GB', {
+    timeZone: quiet.timeZone,
+    hour: '2-digit',
+    minute: '2-digit',
+    hourCycle: 'h23',
+  }).format(nowMs);
   return quiet.from < quiet.to ? now >= quiet.from && now < quiet.to : now >= quiet.from || now < quiet.to;
 };
 
@@ -80,7 +89,11 @@ export const owedTo = (
   { mutes, nowMs }: { readonly mutes: readonly MuteRow[]; readonly nowMs: number },
 ): AlertState | null => {
   const told = Object.hasOwn(incident.told, channel.name) ? incident.told[channel.name] : undefined;
-  const isNews = told === undefined && incident.untilMs === null && isAtLeast(incident.severity, channel.severity) && !isMuted(incident, mutes, nowMs);
+  const isNews =
+    told === undefined &&
+    incident.untilMs === null &&
+    isAtLeast(incident.severity, channel.severity) &&
+    !isMuted(incident, mutes, nowMs);
   if (!isNews && !(told === 'raised' && incident.untilMs !== null)) return null;
   if (incident.severity !== 'critical' && isQuiet(channel.quiet, nowMs)) return null;
   return isNews ? 'raised' : 'resolved';

@@ -35,9 +35,15 @@ export type Incident = z.infer<typeof IncidentSchema>;
 
 type Finding = { readonly code: string; readonly subject: string | null };
 /** Identifies an alert in etcd keys and alert IDs. It uses the legacy code, so that all versions compute the same key. */
-export const findingKey = ({ code, subject }: Finding): string => `${legacyHealthCode(code)}${subject === null ? '' : `/${encodeURIComponent(subject)}`}`;
+export const findingKey = ({ code, subject }: Finding): string =>
+  `${legacyHealthCode(code)}${subject === null ? '' : `/${encodeURIComponent(subject)}`}`;
 
-export type StepEvent = { readonly type: EventType; readonly subject: string; readonly detail: string; readonly atMs: number };
+export type StepEvent = {
+  readonly type: EventType;
+  readonly subject: string;
+  readonly detail: string;
+  readonly atMs: number;
+};
 
 export type Step = { readonly key: string; readonly episode: number; readonly event?: StepEvent } & (
   | { readonly kind: 'raise'; readonly incident: Incident }
@@ -48,10 +54,13 @@ export type Step = { readonly key: string; readonly episode: number; readonly ev
 
 /** The record after the step; null: the step was made already, or is overtaken. */
 export const applyStep = (before: Incident | undefined, step: Step): Incident | null => {
-  if (step.kind === 'raise') return (before?.episode ?? 0) === step.episode - 1 && before?.untilMs !== null ? step.incident : null;
+  if (step.kind === 'raise')
+    return (before?.episode ?? 0) === step.episode - 1 && before?.untilMs !== null ? step.incident : null;
   if (before?.episode !== step.episode) return null;
   if (step.kind === 'tell')
-    return [step.state, 'resolved'].includes(before.told[step.channel] ?? '') ? null : { ...before, told: { ...before.told, [step.channel]: step.state } };
+    return [step.state, 'resolved'].includes(before.told[step.channel] ?? '')
+      ? null
+      : { ...before, told: { ...before.told, [step.channel]: step.state } };
   if (before.untilMs !== null) return null;
   if (step.kind === 'resolve') return { ...before, untilMs: step.untilMs, by: step.by };
   return isAtLeast(before.severity, step.condition.severity) ? null : { ...before, ...step.condition };
@@ -101,7 +110,9 @@ const speakerOf = ({ members, servedBy }: IncidentView['status'], except: string
 
 /** Whether it is for this replica to tell of it and to resolve it. Nobody takes over what is said about itself: it may be the one that cannot see it. */
 export const isOwn = (incident: Incident, status: IncidentView['status']): boolean => {
-  const isThere = incident.by === status.servedBy.name || status.members.some((member) => member.name === incident.by && isUp(member));
+  const isThere =
+    incident.by === status.servedBy.name ||
+    status.members.some((member) => member.name === incident.by && isUp(member));
   return (isThere ? incident.by : speakerOf(status, incident.subject)) === status.servedBy.name;
 };
 
@@ -109,7 +120,8 @@ export const isOwn = (incident: Incident, status: IncidentView['status']): boole
 export const planSteps = (view: IncidentView): Step[] => {
   const standing = new Map(findingsOf(view).map((condition) => [findingKey(condition), condition]));
   const steps = [...standing].flatMap(([key, condition]) => planRaise(view, key, condition));
-  for (const [key, incident] of view.incidents) if (incident.untilMs === null && !standing.has(key)) steps.push(...planResolve(view, key, incident));
+  for (const [key, incident] of view.incidents)
+    if (incident.untilMs === null && !standing.has(key)) steps.push(...planResolve(view, key, incident));
   return steps;
 };
 
@@ -117,10 +129,14 @@ const planRaise = (view: IncidentView, key: string, condition: Condition): Step[
   const { status, hasLeader, leastWanted, nowMs } = view;
   const self = status.servedBy.name;
   const before = view.incidents.get(key);
-  const isFollowed = isOutage(condition.code) || (hasLeader && leastWanted !== null && isAtLeast(condition.severity, leastWanted));
+  const isFollowed =
+    isOutage(condition.code) || (hasLeader && leastWanted !== null && isAtLeast(condition.severity, leastWanted));
   // What only this replica can see is about itself.
   if (!isFollowed || (speakerOf(status) !== self && condition.subject !== self)) return [];
-  if (before?.untilMs === null) return isAtLeast(before.severity, condition.severity) ? [] : [{ kind: 'worsen', key, episode: before.episode, condition }];
+  if (before?.untilMs === null)
+    return isAtLeast(before.severity, condition.severity)
+      ? []
+      : [{ kind: 'worsen', key, episode: before.episode, condition }];
   if (view.unchangedMs(key) < graceOf(condition, status)) return [];
   const endedMs = before?.untilMs ?? Number.NEGATIVE_INFINITY;
   // Another replica has seen it pass, and this one has not looked since.
@@ -135,14 +151,18 @@ const graceOf = ({ code, subject }: Condition, { healthChecks, members }: Incide
   if (code === 'REPLICAS_SLOW') return SLOW_MS;
   if (!isOutage(code)) return code === 'NO_LEADER' ? ELECTION_MS : 0;
   if (restartingNow(healthChecks).length > 0) return PLANNED_MS;
-  const missing = members.filter(({ name, phase }) => phase === 'unreachable' && (subject === null || name === subject));
+  const missing = members.filter(
+    ({ name, phase }) => phase === 'unreachable' && (subject === null || name === subject),
+  );
   if (missing.some(({ lastContactAt }) => lastContactAt === null)) return SETTLE_MS;
   return missing.some(({ isSelf }) => isSelf) ? OWN_ETCD_MS : 0;
 };
 
 /** When the last of those who are missing was heard; null: that is not known, or says nothing. */
 const beganAt = ({ code, subject }: Condition, members: readonly Member[]): number | null => {
-  const missing = members.filter(({ name, phase, isSelf }) => phase === 'unreachable' && !isSelf && (subject === null || name === subject));
+  const missing = members.filter(
+    ({ name, phase, isSelf }) => phase === 'unreachable' && !isSelf && (subject === null || name === subject),
+  );
   const times = missing.flatMap(({ lastContactAt }) => (lastContactAt === null ? [] : [Date.parse(lastContactAt)]));
   return isOutage(code) && times.length > 0 ? Math.max(...times) : null;
 };
@@ -158,13 +178,22 @@ const planResolve = (view: IncidentView, key: string, incident: Incident): Step[
   const isRemoved = incident.subject !== null && (member === undefined || member.role === 'learner');
   const event = isRemoved
     ? {}
-    : eventOf({ ...incident, untilMs }, `Resolved after ${Math.max(1, Math.round((untilMs - incident.sinceMs) / 1_000))} s`, untilMs);
+    : eventOf(
+        { ...incident, untilMs },
+        `Resolved after ${Math.max(1, Math.round((untilMs - incident.sinceMs) / 1_000))} s`,
+        untilMs,
+      );
   return [{ kind: 'resolve', key, episode: incident.episode, untilMs, by: status.servedBy.name, ...event }];
 };
 
-const eventOf = ({ code, subject, untilMs }: Incident, detail: string, atMs: number): { readonly event?: StepEvent } => {
+const eventOf = (
+  { code, subject, untilMs }: Incident,
+  detail: string,
+  atMs: number,
+): { readonly event?: StepEvent } => {
   if (!isOutage(code)) return {};
-  const [lost, back] = subject === null ? (['quorum.lost', 'quorum.regained'] as const) : (['member.lost', 'member.returned'] as const);
+  const [lost, back] =
+    subject === null ? (['quorum.lost', 'quorum.regained'] as const) : (['member.lost', 'member.returned'] as const);
   return { event: { type: untilMs === null ? lost : back, subject: subject ?? 'cluster', detail, atMs } };
 };
 

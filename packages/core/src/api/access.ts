@@ -16,7 +16,9 @@ export const PageInputSchema = z.object({
 const etag = z.string().regex(/^[0-9]{1,20}$/);
 const ifMatch = etag
   .optional()
-  .describe('The `etag` of the record as you last read it. If the record has changed since then, the request fails with STALE_EDIT.');
+  .describe(
+    'The `etag` of the record as you last read it. If the record has changed since then, the request fails with STALE_EDIT.',
+  );
 const userId = z.string().min(1).max(64).describe('User ID, as shown in the user list.');
 
 export const UserSchema = z.object({
@@ -39,7 +41,11 @@ export const UserSchema = z.object({
 });
 export type User = z.infer<typeof UserSchema>;
 
-export const ListUsersOutputSchema = z.object({ users: z.array(UserSchema), nextCursor: z.string().nullable(), total: TotalSchema });
+export const ListUsersOutputSchema = z.object({
+  users: z.array(UserSchema),
+  nextCursor: z.string().nullable(),
+  total: TotalSchema,
+});
 export const CreateUserInputSchema = z.object({
   userName: UserNameSchema,
   displayName: DisplayNameSchema.optional(),
@@ -49,7 +55,9 @@ export const CreateUserInputSchema = z.object({
     .min(1)
     .max(256)
     .optional()
-    .describe('Initial password. If omitted, a password is generated and returned once. The user must change it at first sign-in.'),
+    .describe(
+      'Initial password. If omitted, a password is generated and returned once. The user must change it at first sign-in.',
+    ),
 });
 export type CreateUserInput = z.output<typeof CreateUserInputSchema>;
 /** The only answer that carries a password, and only one that was made for the user. */
@@ -70,11 +78,16 @@ export const ResetPasswordInputSchema = z.object({
   disableTwoFactor: z
     .boolean()
     .default(false)
-    .describe('Also disable two-factor authentication, for a user who has lost both their authenticator app and their recovery codes.'),
+    .describe(
+      'Also disable two-factor authentication, for a user who has lost both their authenticator app and their recovery codes.',
+    ),
 });
 
 /** `POST /v1/account/password`: of the caller. Ends all other sessions of the user. */
-export const ChangePasswordInputSchema = z.object({ current: z.string().min(1).max(256), next: z.string().min(1).max(256) });
+export const ChangePasswordInputSchema = z.object({
+  current: z.string().min(1).max(256),
+  next: z.string().min(1).max(256),
+});
 /** `POST /v1/account/2fa`: begins; nothing holds until it is confirmed with a code. Asks for the password again. */
 export const BeginSecondFactorInputSchema = z.object({ password: z.string().min(1).max(256) });
 export const BeginSecondFactorOutputSchema = z.object({
@@ -107,9 +120,16 @@ export const SessionSchema = z.object({
 });
 export type Session = z.infer<typeof SessionSchema>;
 export const ListSessionsInputSchema = PageInputSchema.extend({
-  all: z.boolean().default(false).describe('List the sessions of all users instead of only your own. Requires the admin role.'),
+  all: z
+    .boolean()
+    .default(false)
+    .describe('List the sessions of all users instead of only your own. Requires the admin role.'),
 });
-export const ListSessionsOutputSchema = z.object({ sessions: z.array(SessionSchema), nextCursor: z.string().nullable(), total: TotalSchema });
+export const ListSessionsOutputSchema = z.object({
+  sessions: z.array(SessionSchema),
+  nextCursor: z.string().nullable(),
+  total: TotalSchema,
+});
 export const RevokeSessionInputSchema = z.object({ id: z.string().min(1).max(64) });
 export const RevokedSessionsSchema = z.object({ revoked: z.number().int().nonnegative() });
 
@@ -132,15 +152,34 @@ export const ApiTokenSchema = z.object({
   lastUsedFrom: z.string().nullable(),
 });
 export type ApiToken = z.infer<typeof ApiTokenSchema>;
-export const ListApiTokensOutputSchema = z.object({ tokens: z.array(ApiTokenSchema), nextCursor: z.string().nullable(), total: TotalSchema });
+export const ListApiTokensOutputSchema = z.object({
+  tokens: z.array(ApiTokenSchema),
+  nextCursor: z.string().nullable(),
+  total: TotalSchema,
+});
 export const CreateApiTokenInputSchema = z.object({
   name: DisplayNameSchema.describe('A name that describes the purpose of the token.'),
   role: RoleSchema.describe('Role of the token. It cannot be higher than your own role.'),
-  scopes: z.array(ScopeSchema).min(1).max(16).optional().describe('Restrict the token to these parts of the API. If omitted, the token has all scopes.'),
-  ttl: DurationSchema.refine((ms) => ms >= API_TOKEN_TTL_MS.min && ms <= API_TOKEN_TTL_MS.max, 'must be between 5m and 366d')
+  scopes: z
+    .array(ScopeSchema)
+    .min(1)
+    .max(16)
+    .optional()
+    .describe('Restrict the token to these parts of the API. If omitted, the token has all scopes.'),
+  ttl: DurationSchema.refine(
+    (ms) => ms >= API_TOKEN_TTL_MS.min && ms <= API_TOKEN_TTL_MS.max,
+    'must be between 5m and 366d',
+  )
     .nullish()
-    .describe('Lifetime of the token. Default: "90d". Use null for a token that never expires. A token created by another token cannot outlive its parent.'),
-  password: z.string().min(1).max(256).optional().describe('Your password. Required only when a signed-in user creates a token that never expires.'),
+    .describe(
+      'Lifetime of the token. Default: "90d". Use null for a token that never expires. A token created by another token cannot outlive its parent.',
+    ),
+  password: z
+    .string()
+    .min(1)
+    .max(256)
+    .optional()
+    .describe('Your password. Required only when a signed-in user creates a token that never expires.'),
 });
 export type CreateApiTokenInput = z.output<typeof CreateApiTokenInputSchema>;
 /** The only answer that carries the plaintext: it is shown once. */
@@ -148,7 +187,9 @@ export const CreateApiTokenOutputSchema = z.object({ token: ApiTokenSchema, plai
 
 /** `access.init`, on the admin socket alone: makes the first administrator, and on request an API token that does not expire. */
 export const InitInputSchema = CreateUserInputSchema.omit({ role: true }).extend({
-  apiToken: CreateApiTokenInputSchema.pick({ name: true, role: true, scopes: true }).optional().describe('Also create an API token for automation.'),
+  apiToken: CreateApiTokenInputSchema.pick({ name: true, role: true, scopes: true })
+    .optional()
+    .describe('Also create an API token for automation.'),
 });
 export type InitInput = Omit<z.output<typeof InitInputSchema>, 'apiToken'>;
 /** Answered like the creation of a user. */

@@ -12,7 +12,10 @@ const MUTE_MS = { min: 1_000, max: 365 * 86_400_000 } as const;
 export const ChannelInputSchema = z.object({
   name: z
     .string()
-    .regex(/^[a-z0-9][a-z0-9._-]{0,62}$/, 'must be 1 to 63 lowercase letters, digits, ".", "_" or "-", starting with a letter or digit')
+    .regex(
+      /^[a-z0-9][a-z0-9._-]{0,62}$/,
+      'must be 1 to 63 lowercase letters, digits, ".", "_" or "-", starting with a letter or digit',
+    )
     .describe('Name of the alert channel.'),
 });
 
@@ -27,10 +30,15 @@ export const PutChannelInputSchema = ChannelInputSchema.extend({
     'Channel type: "webhook" (signed JSON), "slack" (also for Mattermost and Rocket.Chat), "ntfy" (an ntfy topic) or "mail" (SMTP).',
   ),
   url: z
-    .url({ protocol: /^(https?|smtps?)$/, error: 'must be a URL that starts with https://, http://, smtp:// or smtps://' })
+    .url({
+      protocol: /^(https?|smtps?)$/,
+      error: 'must be a URL that starts with https://, http://, smtp:// or smtps://',
+    })
     .max(2_048)
     .optional()
-    .describe('Destination URL. For email, use smtp://USER@HOST:587 or smtps://USER@HOST. The API never returns the URL. If omitted, the current URL is kept.')
+    .describe(
+      'Destination URL. For email, use smtp://USER@HOST:587 or smtps://USER@HOST. The API never returns the URL. If omitted, the current URL is kept.',
+    )
     .meta({ secret: true }),
   secret: z
     .string()
@@ -45,7 +53,9 @@ export const PutChannelInputSchema = ChannelInputSchema.extend({
   severity: SeveritySchema.default('warning').describe('Minimum severity of the alerts that are sent to this channel.'),
   quiet: QuietSchema.nullable()
     .default(null)
-    .describe('Daily quiet hours, during which only critical alerts are sent. Other alerts are sent afterward if they are still firing.'),
+    .describe(
+      'Daily quiet hours, during which only critical alerts are sent. Other alerts are sent afterward if they are still firing.',
+    ),
 });
 export type PutChannelInput = z.output<typeof PutChannelInputSchema>;
 
@@ -60,7 +70,12 @@ export const ChannelOutputSchema = z.object({ channel: ChannelSchema });
 
 export const UnmuteInputSchema = z.object({
   code: ConditionCodeSchema.describe('Code of the health check.'),
-  subject: z.string().min(1).max(128).optional().describe('Subject of the alert, usually a replica name. If omitted, the mute applies to all subjects.'),
+  subject: z
+    .string()
+    .min(1)
+    .max(128)
+    .optional()
+    .describe('Subject of the alert, usually a replica name. If omitted, the mute applies to all subjects.'),
 });
 export type UnmuteInput = z.output<typeof UnmuteInputSchema>;
 
@@ -73,7 +88,13 @@ export const MuteInputSchema = UnmuteInputSchema.extend({
 export type MuteInput = z.output<typeof MuteInputSchema>;
 
 /** Times: ISO 8601, UTC. */
-export const MuteSchema = z.object({ code: z.string(), subject: z.string().nullable(), until: z.string(), reason: z.string(), by: z.string() });
+export const MuteSchema = z.object({
+  code: z.string(),
+  subject: z.string().nullable(),
+  until: z.string(),
+  reason: z.string(),
+  by: z.string(),
+});
 export type Mute = z.infer<typeof MuteSchema>;
 export const MutesOutputSchema = z.object({ mutes: z.array(MuteSchema) });
 

@@ -47,7 +47,11 @@ export const ListAuditInputSchema = z.object({
     .optional()
     .describe('The `nextCursor` value from the previous page.'),
   actor: z.string().max(80).optional().describe('Filter by the name of the user or API token that made the request.'),
-  action: z.string().max(80).optional().describe('Filter by action prefix, for example "joinTokens" or "access.users.create".'),
+  action: z
+    .string()
+    .max(80)
+    .optional()
+    .describe('Filter by action prefix, for example "joinTokens" or "access.users.create".'),
   target: z.string().max(128).optional().describe('Filter by the name or ID of the affected resource.'),
   result: z.enum(['done', 'refused', 'failed', 'unknown']).optional(),
   text: z.string().max(128).optional().describe('Return only entries that contain this text.'),
@@ -56,7 +60,11 @@ export const ListAuditInputSchema = z.object({
 });
 export type ListAuditInput = z.output<typeof ListAuditInputSchema>;
 /** `searched`: how many entries were looked at for this page; a page may be short while `nextCursor` is not null. */
-export const ListAuditOutputSchema = z.object({ entries: z.array(AuditEntrySchema), nextCursor: z.string().nullable(), searched: z.number().int() });
+export const ListAuditOutputSchema = z.object({
+  entries: z.array(AuditEntrySchema),
+  nextCursor: z.string().nullable(),
+  searched: z.number().int(),
+});
 export type ListAuditOutput = z.infer<typeof ListAuditOutputSchema>;
 
 /** `POST /v1/audit/verify`: the chain from the oldest kept entry to the newest. */

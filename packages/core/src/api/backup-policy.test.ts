@@ -18,7 +18,10 @@ describe('a policy for the whole cluster', () => {
     [{ interval: 'often' }, ['interval: must be a duration such as 500ms, 30s, 15m, 6h or 7d']],
     [{ keep_daily: -1 }, ['keep_daily: must be at least 0']],
     [{ dir: 'backups' }, ['dir: must be an absolute directory path']],
-    [{ ping_url: 'http://10.0.0.9/' }, ['ping_url: must be an https URL (http is allowed only for loopback addresses)']],
+    [
+      { ping_url: 'http://10.0.0.9/' },
+      ['ping_url: must be an https URL (http is allowed only for loopback addresses)'],
+    ],
     [
       { s3: { endpoint: 'https://s3.example.com', bucket: 'A', access_key_id: 'AK' } },
       ['s3.bucket: must be a valid bucket name (3 to 63 lowercase letters, digits, dots or hyphens)'],

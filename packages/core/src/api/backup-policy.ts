@@ -10,7 +10,9 @@ import { checkBucket, checkPingUrl } from '../config/rules-off-site';
 const etag = z.string().regex(/^[0-9]{1,20}$/);
 const ifMatch = etag
   .optional()
-  .describe('The `etag` of the policy as you last read it. If the policy has changed since then, the request fails with STALE_EDIT.');
+  .describe(
+    'The `etag` of the policy as you last read it. If the policy has changed since then, the request fails with STALE_EDIT.',
+  );
 
 const BucketSchema = S3ConfigSchema.omit({ secret_access_key: true, secret_access_key_path: true });
 
@@ -88,11 +90,15 @@ const place = {
     .superRefine((url, context) => addIssues(checkPingUrl(url), context, 'workers.backup.ping_url'))
     .nullable()
     .optional()
-    .describe('URL that receives a GET request after each verified backup. It is stored encrypted and never returned. Use null to remove the URL.'),
+    .describe(
+      'URL that receives a GET request after each verified backup. It is stored encrypted and never returned. Use null to remove the URL.',
+    ),
 };
 
 /** `PUT /v1/backups/policy`: all rules at once. */
-export const SetBackupPolicyInputSchema = z.object({ ...WholeBackupRulesSchema.shape, ...place, ifMatch }).superRefine(judge);
+export const SetBackupPolicyInputSchema = z
+  .object({ ...WholeBackupRulesSchema.shape, ...place, ifMatch })
+  .superRefine(judge);
 export type SetBackupPolicy = z.output<typeof SetBackupPolicyInputSchema>;
 
 /** `DELETE /v1/backups/policy`: the files hold again. */
@@ -103,7 +109,10 @@ export type ResetBackupPolicy = z.output<typeof ResetBackupPolicyInputSchema>;
 export const PreviewBackupPolicyInputSchema = z
   .object({
     ...BackupRulesSchema.shape,
-    files: z.boolean().default(false).describe('Preview the effect of deleting the policy and using the configuration files instead.'),
+    files: z
+      .boolean()
+      .default(false)
+      .describe('Preview the effect of deleting the policy and using the configuration files instead.'),
   })
   .superRefine(judge);
 export type PreviewBackupPolicy = z.output<typeof PreviewBackupPolicyInputSchema>;

@@ -12,11 +12,18 @@ import { SearchSchema, TotalSchema } from './search';
 
 export const SnapshotNameSchema = z
   .string()
-  .refine((name) => snapshotTimeOf(name) !== null, 'must be a backup name of the form quorate-<UTC time>-<digits>.db, as shown in the backup list');
+  .refine(
+    (name) => snapshotTimeOf(name) !== null,
+    'must be a backup name of the form quorate-<UTC time>-<digits>.db, as shown in the backup list',
+  );
 /** Of a replica, or of a place that is none: `s3:<bucket>@<host>`. */
 const ReplicaNameSchema = z.string().min(1).max(640);
 
-const CheckSchema = z.object({ check: VerificationCheckSchema, outcome: z.enum(['passed', 'failed', 'skipped']), detail: z.string() });
+const CheckSchema = z.object({
+  check: VerificationCheckSchema,
+  outcome: z.enum(['passed', 'failed', 'skipped']),
+  detail: z.string(),
+});
 
 /** One file on one replica. */
 export const SnapshotCopySchema = z.object({
@@ -69,7 +76,11 @@ export const ListSnapshotsInputSchema = z.object({
   search: SearchSchema,
 });
 /** Newest first. */
-export const ListSnapshotsOutputSchema = z.object({ snapshots: z.array(SnapshotSchema), nextCursor: SnapshotNameSchema.nullable(), total: TotalSchema });
+export const ListSnapshotsOutputSchema = z.object({
+  snapshots: z.array(SnapshotSchema),
+  nextCursor: SnapshotNameSchema.nullable(),
+  total: TotalSchema,
+});
 
 export const SnapshotInputSchema = z.object({ name: SnapshotNameSchema });
 export const SnapshotOutputSchema = z.object({ snapshot: SnapshotSchema });
@@ -89,13 +100,21 @@ export const BackupStatusSchema = z.object({
       enabled: z.boolean(),
       intervalMs: z.number(),
       dir: z.string(),
-      retention: z.object({ newest: z.number(), hourly: z.number(), daily: z.number(), weekly: z.number(), monthly: z.number() }),
+      retention: z.object({
+        newest: z.number(),
+        hourly: z.number(),
+        daily: z.number(),
+        weekly: z.number(),
+        monthly: z.number(),
+      }),
       freeBytes: z.number().nullable(),
       lastSuccessAt: z.string().nullable(),
       lastFailure: FailureSchema.nullable(),
       nextAt: z.string().nullable(),
       /** Its copies in an object store, and its signs of life; absent: there are none in its configuration. */
-      offSite: z.object({ place: z.string(), lastSuccessAt: z.string().nullable(), lastFailure: FailureSchema.nullable() }).optional(),
+      offSite: z
+        .object({ place: z.string(), lastSuccessAt: z.string().nullable(), lastFailure: FailureSchema.nullable() })
+        .optional(),
       ping: z.object({ lastSuccessAt: z.string().nullable(), lastFailure: FailureSchema.nullable() }).optional(),
     }),
   ),
@@ -115,9 +134,15 @@ export const BackupStatusOutputSchema = z.object({ status: BackupStatusSchema })
 /** `POST /v1/backups`: takes one now, as a job; `replica` null: whichever the cluster prefers. */
 export const TakeSnapshotInputSchema = z.object({ replica: ReplicaNameSchema.nullable().default(null) });
 /** `POST /v1/backups/{name}/verify`: restores it in a throwaway etcd, as a job, where `replica` has a copy. */
-export const VerifySnapshotInputSchema = z.object({ name: SnapshotNameSchema, replica: ReplicaNameSchema.nullable().default(null) });
+export const VerifySnapshotInputSchema = z.object({
+  name: SnapshotNameSchema,
+  replica: ReplicaNameSchema.nullable().default(null),
+});
 /** `POST /v1/backups/{name}/fetch`: brings a copy from the object store back to a replica that knows it, as a job; there it is verified. */
-export const FetchSnapshotInputSchema = z.object({ name: SnapshotNameSchema, replica: ReplicaNameSchema.nullable().default(null) });
+export const FetchSnapshotInputSchema = z.object({
+  name: SnapshotNameSchema,
+  replica: ReplicaNameSchema.nullable().default(null),
+});
 export const SnapshotJobOutputSchema = z.object({ jobId: JobIdSchema, links: z.object({ self: z.string() }) });
 
 /** `DELETE /v1/backups/{name}`: the file and its manifest on every replica that has it, or on one. The newest verified one is refused without `force`. */
@@ -142,5 +167,10 @@ export type SnapshotDownload = z.infer<typeof SnapshotDownloadSchema>;
 /** `file`: `PUT` the snapshot there, as application/octet-stream. */
 export const SnapshotUploadSchema = z.object({ file: z.string(), expiresAt: z.string() });
 export type SnapshotUpload = z.infer<typeof SnapshotUploadSchema>;
-export const ImportedSnapshotSchema = z.object({ name: SnapshotNameSchema, sizeBytes: z.number().int(), sha256: z.string(), replica: z.string() });
+export const ImportedSnapshotSchema = z.object({
+  name: SnapshotNameSchema,
+  sizeBytes: z.number().int(),
+  sha256: z.string(),
+  replica: z.string(),
+});
 export type ImportedSnapshot = z.infer<typeof ImportedSnapshotSchema>;

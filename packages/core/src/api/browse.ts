@@ -92,7 +92,10 @@ export type ShowRecordOutput = z.infer<typeof ShowRecordOutputSchema>;
 
 const AgainstSchema = z
   .string()
-  .refine((name) => name === 'live' || snapshotTimeOf(name) !== null, 'must be "live" or a backup name of the form quorate-<UTC time>-<digits>.db')
+  .refine(
+    (name) => name === 'live' || snapshotTimeOf(name) !== null,
+    'must be "live" or a backup name of the form quorate-<UTC time>-<digits>.db',
+  )
   .default('live')
   .describe('What to compare the backup with: "live" for the current cluster state, or the name of another backup.');
 
@@ -105,7 +108,10 @@ export const DiffSnapshotInputSchema = z.object({
   against: AgainstSchema,
   prefix: PrefixSchema,
   change: RecordChangeSchema.optional().describe('Filter by type of change.'),
-  includeInternal: z.boolean().default(false).describe('Include internal records such as counters, leases and job claims.'),
+  includeInternal: z
+    .boolean()
+    .default(false)
+    .describe('Include internal records such as counters, leases and job claims.'),
   limit,
   cursor,
 });
@@ -130,7 +136,11 @@ export const DiffSnapshotOutputSchema = z.object({
 });
 export type DiffSnapshotOutput = z.infer<typeof DiffSnapshotOutputSchema>;
 
-export const CompareRecordInputSchema = z.object({ name: SnapshotNameSchema, against: AgainstSchema, path: RecordPathSchema });
+export const CompareRecordInputSchema = z.object({
+  name: SnapshotNameSchema,
+  against: AgainstSchema,
+  path: RecordPathSchema,
+});
 export type CompareRecordInput = z.output<typeof CompareRecordInputSchema>;
 export const FieldDifferenceSchema = z.object({
   /** "job.retry.attempts"; empty: the record as a whole. */
@@ -153,7 +163,13 @@ export type CompareRecordOutput = z.infer<typeof CompareRecordOutputSchema>;
 export const LastSeenInputSchema = z.object({
   name: SnapshotNameSchema,
   path: RecordPathSchema,
-  limit: z.number().int().min(1).max(20).default(5).describe('Maximum number of backups to search. Opening each backup takes several seconds.'),
+  limit: z
+    .number()
+    .int()
+    .min(1)
+    .max(20)
+    .default(5)
+    .describe('Maximum number of backups to search. Opening each backup takes several seconds.'),
 });
 export type LastSeenInput = z.output<typeof LastSeenInputSchema>;
 export const LastSeenOutputSchema = z.object({

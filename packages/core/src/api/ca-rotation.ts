@@ -37,8 +37,18 @@ export const CaRotationOutputSchema = z.object({ rotation: CaRotationStatusSchem
 export type CaRotationOutput = z.infer<typeof CaRotationOutputSchema>;
 
 export const StartCaRotationInputSchema = z.object({
-  confirm: z.string().max(80).describe('Fingerprint of the current CA (sha256:…), as shown by "quorate cluster status". Required as confirmation.'),
-  hold: z.boolean().default(false).describe('Pause the rotation once every replica trusts both CAs, so that clients have time to install the new CA.'),
+  confirm: z
+    .string()
+    .max(80)
+    .describe(
+      'Fingerprint of the current CA (sha256:…), as shown by "quorate cluster status". Required as confirmation.',
+    ),
+  hold: z
+    .boolean()
+    .default(false)
+    .describe(
+      'Pause the rotation once every replica trusts both CAs, so that clients have time to install the new CA.',
+    ),
 });
 
 /** `GET /v1/ca`: whom clients have to trust now; two while one replaces the other. */
@@ -49,7 +59,9 @@ export const TrustedCasSchema = z.object({
 /** On both listeners of a replica. */
 export const CA_SUCCESSOR_PATH = '/v1/ca/successor';
 /** `GET /v1/ca/successor`, open to everybody: for whoever pins a CA that no replica shows any more. */
-export const CaSuccessorInputSchema = z.object({ of: z.string().max(160).describe('Fingerprint of the CA that the client has pinned.') });
+export const CaSuccessorInputSchema = z.object({
+  of: z.string().max(160).describe('Fingerprint of the CA that the client has pinned.'),
+});
 export const CaSuccessorOutputSchema = z.object({
   /** Fingerprint of the present CA; null: this cluster never had the one that was named, or has it still. */
   successor: z.string().nullable(),

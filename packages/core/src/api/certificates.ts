@@ -3,7 +3,17 @@ import { z } from 'zod';
 import { MemberIdSchema } from '../cluster/member';
 
 /** What each file below `pki/` and `ca/` is for; see ARCHITECTURE.md, "Certificates". */
-export const CERTIFICATE_USES = ['cluster-ca', 'issuing-ca', 'peer', 'replica', 'server', 'client-ca', 'client-server', 'client', 'public'] as const;
+export const CERTIFICATE_USES = [
+  'cluster-ca',
+  'issuing-ca',
+  'peer',
+  'replica',
+  'server',
+  'client-ca',
+  'client-server',
+  'client',
+  'public',
+] as const;
 
 export const CertificateSchema = z.object({
   use: z.enum(CERTIFICATE_USES),

@@ -32,7 +32,10 @@ describe('the status of a cluster', () => {
   });
 
   it('keeps what a present daemon tells', () => {
-    expect(ClusterStatusSchema.parse({ ...older, lastEventId: '12', links: [] })).toMatchObject({ links: [], lastEventId: '12' });
+    expect(ClusterStatusSchema.parse({ ...older, lastEventId: '12', links: [] })).toMatchObject({
+      links: [],
+      lastEventId: '12',
+    });
   });
 
   it('is refused when something is missing that every daemon tells', () => {

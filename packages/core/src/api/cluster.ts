@@ -65,7 +65,10 @@ export type RemovalPreview = z.infer<typeof RemovalPreviewSchema>;
 
 export const RemoveMemberInputSchema = z.object({
   id: MemberIdSchema.describe('Member ID, as shown in the member list.'),
-  force: z.boolean().default(false).describe('Remove the member even if this reduces failure tolerance to an unsafe level.'),
+  force: z
+    .boolean()
+    .default(false)
+    .describe('Remove the member even if this reduces failure tolerance to an unsafe level.'),
 });
 export const RemoveMemberOutputSchema = z.object({
   removedId: MemberIdSchema,
@@ -86,7 +89,9 @@ export const LeadershipPreviewSchema = z.object({
   /** Why it cannot be handed over; null when it can. */
   reason: z.string().nullable(),
   /** Every member but the leader; `reason` says why it cannot lead, null when it can. Best successor first. */
-  candidates: z.array(NamedMemberSchema.extend({ lagEntries: z.number().int().nonnegative().nullable(), reason: z.string().nullable() })),
+  candidates: z.array(
+    NamedMemberSchema.extend({ lagEntries: z.number().int().nonnegative().nullable(), reason: z.string().nullable() }),
+  ),
   /** Handing leadership over leaves it as it is. */
   quorum: QuorumReportSchema,
   /** What will be true afterwards, one sentence each. */
@@ -95,7 +100,9 @@ export const LeadershipPreviewSchema = z.object({
 export type LeadershipPreview = z.infer<typeof LeadershipPreviewSchema>;
 
 export const TransferLeadershipInputSchema = z.object({
-  to: MemberIdSchema.optional().describe('Member ID of the new leader. Default: the voter with the least replication lag.'),
+  to: MemberIdSchema.optional().describe(
+    'Member ID of the new leader. Default: the voter with the least replication lag.',
+  ),
 });
 export const TransferLeadershipOutputSchema = z.object({
   leaderId: MemberIdSchema,
@@ -138,7 +145,9 @@ export const SimulateInputSchema = z.object({
     .array(z.string().max(140))
     .max(128)
     .default([])
-    .describe('Raft links to simulate as down. Write each link as two IDs or names joined by a hyphen, for example "quorate-0-quorate-1".'),
+    .describe(
+      'Raft links to simulate as down. Write each link as two IDs or names joined by a hyphen, for example "quorate-0-quorate-1".',
+    ),
 });
 export type SimulateInput = z.infer<typeof SimulateInputSchema>;
 

@@ -80,5 +80,9 @@ export const toDefragmentStatus = (state: ReclaimState): DefragmentStatus => ({
 });
 
 /** What a replica tells another one that asked it to defragment its member. */
-export const DefragmentedSchema = z.object({ bytesBefore: z.number().int(), bytesAfter: z.number().int(), tookMs: z.number() });
+export const DefragmentedSchema = z.object({
+  bytesBefore: z.number().int(),
+  bytesAfter: z.number().int(),
+  tookMs: z.number(),
+});
 export type Defragmented = z.infer<typeof DefragmentedSchema>;

@@ -17,4 +17,7 @@ const hasMoreLevels = (value: unknown, levels: number): boolean => {
 
 /** What is said of it, by whoever takes something in. */
 export const tooDeep = (): AppError =>
-  new AppError('INPUT_TOO_DEEP', { message: `the input is nested more than ${DEPTH_MAX} levels deep`, data: { levels: DEPTH_MAX } });
+  new AppError('INPUT_TOO_DEEP', {
+    message: `the input is nested more than ${DEPTH_MAX} levels deep`,
+    data: { levels: DEPTH_MAX },
+  });

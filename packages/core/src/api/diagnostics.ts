@@ -36,13 +36,19 @@ export type HostsOutput = z.infer<typeof HostsOutputSchema>;
 const TREND_POINTS_MAX = 720;
 
 export const TrendsInputSchema = z.object({
-  span: DurationSchema.refine((ms) => ms >= 60_000 && ms <= TREND_DAYS * 86_400_000, `must be between 1m and ${TREND_DAYS}d`)
+  span: DurationSchema.refine(
+    (ms) => ms >= 60_000 && ms <= TREND_DAYS * 86_400_000,
+    `must be between 1m and ${TREND_DAYS}d`,
+  )
     .prefault('24h')
     .describe('Length of the time range that ends at `until`, for example "90m", "24h" or "30d".'),
   until: z
     .string()
     .max(40)
-    .regex(/^\d{4}-\d\d-\d\dT.+(?:Z|[+-]\d\d:\d\d)$/, 'must be a timestamp with a time zone, for example 2026-11-21T14:00Z')
+    .regex(
+      /^\d{4}-\d\d-\d\dT.+(?:Z|[+-]\d\d:\d\d)$/,
+      'must be a timestamp with a time zone, for example 2026-11-21T14:00Z',
+    )
     .refine((text) => Date.parse(text) > 0, 'must be a valid date and time')
     .optional()
     .describe('End of the time range (ISO 8601). Default: now.'),
@@ -58,8 +64,15 @@ export type TrendsInput = z.output<typeof TrendsInputSchema>;
 
 /** What one replica asks of another: `count` steps, from a minute since 1970 on. */
 export const TrendGridSchema = z
-  .object({ firstMinute: z.number().int().min(0), stepMinutes: z.number().int().min(1), count: z.number().int().min(1).max(TREND_POINTS_MAX) })
-  .refine(({ stepMinutes, count }) => stepMinutes * count <= 2 * TREND_DAYS * 1_440, 'the time range exceeds the retention period of the metrics');
+  .object({
+    firstMinute: z.number().int().min(0),
+    stepMinutes: z.number().int().min(1),
+    count: z.number().int().min(1).max(TREND_POINTS_MAX),
+  })
+  .refine(
+    ({ stepMinutes, count }) => stepMinutes * count <= 2 * TREND_DAYS * 1_440,
+    'the time range exceeds the retention period of the metrics',
+  );
 export type TrendGrid = z.infer<typeof TrendGridSchema>;
 
 /** By figure, one value a step, oldest first; null: nothing was measured then. */
@@ -72,7 +85,9 @@ export const TrendsOutputSchema = z.object({
   from: z.string(),
   stepSeconds: z.number().int(),
   count: z.number().int(),
-  replicas: z.array(z.object({ replica: z.string(), metrics: TrendValuesSchema.nullable(), problem: z.string().nullable() })),
+  replicas: z.array(
+    z.object({ replica: z.string(), metrics: TrendValuesSchema.nullable(), problem: z.string().nullable() }),
+  ),
 });
 export type TrendsOutput = z.infer<typeof TrendsOutputSchema>;
 
@@ -80,17 +95,36 @@ export const SHOWN_LEVELS = ['debug', 'info', 'warn', 'error'] as const;
 export const LOG_LINES_MAX = 1_000;
 
 export const LogQuerySchema = z.object({
-  source: z.enum(['daemon', 'etcd']).default('daemon').describe('Log source: the quorated daemon, or the most recent etcd process on the replica.'),
+  source: z
+    .enum(['daemon', 'etcd'])
+    .default('daemon')
+    .describe('Log source: the quorated daemon, or the most recent etcd process on the replica.'),
   level: z.enum(SHOWN_LEVELS).default('debug').describe('Minimum log level.'),
   text: z.string().min(1).max(128).optional().describe('Return only lines that contain this text (case-insensitive).'),
-  limit: z.number().int().min(1).max(LOG_LINES_MAX).default(200).describe('Maximum number of lines, counted from the end of the log.'),
-  after: z.string().max(64).optional().describe('The `cursor` value from the previous response. Only newer lines are returned.'),
+  limit: z
+    .number()
+    .int()
+    .min(1)
+    .max(LOG_LINES_MAX)
+    .default(200)
+    .describe('Maximum number of lines, counted from the end of the log.'),
+  after: z
+    .string()
+    .max(64)
+    .optional()
+    .describe('The `cursor` value from the previous response. Only newer lines are returned.'),
 });
 export type LogQuery = z.output<typeof LogQuerySchema>;
 export const ReadLogInputSchema = LogQuerySchema.extend({ replica: MemberNameSchema });
 
 /** `facts`: what else the line says, as name=value. */
-const LogLineSchema = z.object({ id: z.string(), at: z.string(), level: z.enum(SHOWN_LEVELS), message: z.string(), facts: z.string() });
+const LogLineSchema = z.object({
+  id: z.string(),
+  at: z.string(),
+  level: z.enum(SHOWN_LEVELS),
+  message: z.string(),
+  facts: z.string(),
+});
 export type LogLine = z.infer<typeof LogLineSchema>;
 
 export const ReadLogOutputSchema = z.object({

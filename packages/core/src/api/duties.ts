@@ -10,23 +10,31 @@ const MAINTENANCE_MS = { min: 1_000, max: 30 * 86_400_000 } as const;
 /** The longest that one question waits; whoever has more time asks again. */
 export const SAFETY_WAIT_MAX_MS = 5_000;
 
-export const NamedMemberInputSchema = z.object({ id: MemberIdSchema.describe('Member ID, as shown in the member list.') });
+export const NamedMemberInputSchema = z.object({
+  id: MemberIdSchema.describe('Member ID, as shown in the member list.'),
+});
 
 export const SetMemberInputSchema = NamedMemberInputSchema.extend({
   leadership: LeadershipSchema.optional().describe(
     'Leadership preference of a voter. A "preferred" voter becomes the leader whenever it is healthy. "never" makes the voter a witness, which votes but never becomes the leader. "any" sets no preference.',
   ),
-  replacesAfter: DurationSchema.refine((ms) => ms >= REPLACES_AFTER_MS.min && ms <= REPLACES_AFTER_MS.max, 'must be between 10s and 7d')
+  replacesAfter: DurationSchema.refine(
+    (ms) => ms >= REPLACES_AFTER_MS.min && ms <= REPLACES_AFTER_MS.max,
+    'must be between 10s and 7d',
+  )
     .nullable()
     .optional()
-    .describe('How long a voter must be unreachable before this standby replaces it, from "10s" to "7d". Use null to disable automatic replacement.'),
+    .describe(
+      'How long a voter must be unreachable before this standby replaces it, from "10s" to "7d". Use null to disable automatic replacement.',
+    ),
 });
 export type SetMemberInput = z.output<typeof SetMemberInputSchema>;
 
 export const BeginMaintenanceInputSchema = NamedMemberInputSchema.extend({
-  for: DurationSchema.refine((ms) => ms >= MAINTENANCE_MS.min && ms <= MAINTENANCE_MS.max, 'must be between 1s and 30d').describe(
-    'Duration of maintenance mode, from "1s" to "30d". Maintenance mode ends automatically after this time.',
-  ),
+  for: DurationSchema.refine(
+    (ms) => ms >= MAINTENANCE_MS.min && ms <= MAINTENANCE_MS.max,
+    'must be between 1s and 30d',
+  ).describe('Duration of maintenance mode, from "1s" to "30d". Maintenance mode ends automatically after this time.'),
   reason: DisplayNameSchema.optional().describe('Reason for the maintenance, shown to other users.'),
 });
 export type BeginMaintenanceInput = z.output<typeof BeginMaintenanceInputSchema>;
@@ -54,12 +62,18 @@ export const SafetySchema = z.object({
 export type Safety = z.infer<typeof SafetySchema>;
 
 export const RestartMemberInputSchema = NamedMemberInputSchema.extend({
-  force: z.boolean().default(false).describe('Restart the replica even if the cluster cannot accept writes during the restart.'),
+  force: z
+    .boolean()
+    .default(false)
+    .describe('Restart the replica even if the cluster cannot accept writes during the restart.'),
 });
 export type RestartMemberInput = z.output<typeof RestartMemberInputSchema>;
 
 export const DemoteMemberInputSchema = NamedMemberInputSchema.extend({
-  force: z.boolean().default(false).describe('Demote the voter even if this reduces failure tolerance to an unsafe level.'),
+  force: z
+    .boolean()
+    .default(false)
+    .describe('Demote the voter even if this reduces failure tolerance to an unsafe level.'),
 });
 export type DemoteMemberInput = z.output<typeof DemoteMemberInputSchema>;
 /** Its member is gone then; it comes back as a standby under its name, with another id. */

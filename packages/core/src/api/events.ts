@@ -22,7 +22,9 @@ export const ListEventsInputSchema = z.object({
     .max(256)
     .regex(/^[a-z-]+(\.[a-z-]+)?(,[a-z-]+(\.[a-z-]+)?)*$/, 'must be a comma-separated list of event types')
     .optional()
-    .describe('Filter by a comma-separated list of event types. A prefix selects all of its types, as in `leader,member.removed`.'),
+    .describe(
+      'Filter by a comma-separated list of event types. A prefix selects all of its types, as in `leader,member.removed`.',
+    ),
   replica: z.string().min(1).max(128).optional().describe('Filter by the name of the replica that recorded the event.'),
   text: z.string().min(1).max(128).optional().describe('Return only events that contain this text (case-insensitive).'),
 });

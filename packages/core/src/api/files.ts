@@ -4,7 +4,10 @@ import { z } from 'zod';
 /** Safe in a URL, in a header and as the name of a file. */
 export const FileNameSchema = z
   .string()
-  .regex(/^\w[\w.+@-]{0,99}$/, 'must be 1 to 100 letters, digits, "_", ".", "+", "@" or "-", starting with a letter, digit or "_"')
+  .regex(
+    /^\w[\w.+@-]{0,99}$/,
+    'must be 1 to 100 letters, digits, "_", ".", "+", "@" or "-", starting with a letter, digit or "_"',
+  )
   .describe('File name, for example `debian-13.iso`.');
 export const Sha256Schema = z.string().regex(/^[0-9a-f]{64}$/, 'must be a SHA-256 checksum (64 lowercase hex digits)');
 
@@ -23,11 +26,22 @@ export const StoredFileSchema = z.object({
   /** Replicas that say now that they have it whole. */
   copies: z.number(),
   /** Each replica, as it answers now. `problem`: why it could not get the file. */
-  replicas: z.array(z.object({ replica: z.string(), has: z.enum(['all', 'part', 'nothing', 'no-answer']), bytes: z.number(), problem: z.string().nullable() })),
+  replicas: z.array(
+    z.object({
+      replica: z.string(),
+      has: z.enum(['all', 'part', 'nothing', 'no-answer']),
+      bytes: z.number(),
+      problem: z.string().nullable(),
+    }),
+  ),
 });
 export type StoredFile = z.infer<typeof StoredFileSchema>;
 
-export const ListFilesOutputSchema = z.object({ files: z.array(StoredFileSchema), usedBytes: z.number(), quotaBytes: z.number() });
+export const ListFilesOutputSchema = z.object({
+  files: z.array(StoredFileSchema),
+  usedBytes: z.number(),
+  quotaBytes: z.number(),
+});
 export type ListFilesOutput = z.infer<typeof ListFilesOutputSchema>;
 
 export const NamedFileSchema = z.object({ name: FileNameSchema });
@@ -35,7 +49,11 @@ export const NamedFileSchema = z.object({ name: FileNameSchema });
 export const GetFileOutputSchema = z.object({ file: StoredFileSchema, content: z.string() });
 export type GetFileOutput = z.infer<typeof GetFileOutputSchema>;
 
-export const UploadFileInputSchema = z.object({ name: FileNameSchema, sizeBytes: z.number().int().nonnegative(), sha256: Sha256Schema });
+export const UploadFileInputSchema = z.object({
+  name: FileNameSchema,
+  sizeBytes: z.number().int().nonnegative(),
+  sha256: Sha256Schema,
+});
 /** What a file is. */
 export type FileContent = z.infer<typeof UploadFileInputSchema>;
 /** `content`: where the bytes are sent to, with `&offset=`. `offset`: so many of them the cluster has already. */

@@ -8,7 +8,10 @@ export const TINY_IMAGE = 'tiny';
 
 export const ImageNameSchema = z
   .string()
-  .regex(/^[a-z0-9][a-z0-9._-]{0,63}$/, 'must be 1 to 64 lowercase letters, digits, ".", "_" or "-", starting with a letter or digit');
+  .regex(
+    /^[a-z0-9][a-z0-9._-]{0,63}$/,
+    'must be 1 to 64 lowercase letters, digits, ".", "_" or "-", starting with a letter or digit',
+  );
 export const ImageFormatSchema = z.enum(['qcow2', 'raw', 'iso']);
 export type ImageFormat = z.infer<typeof ImageFormatSchema>;
 
@@ -44,18 +47,26 @@ export const NamedImageSchema = z.object({ name: ImageNameSchema });
 
 /** Either `file`, or `url` with `sha256`. */
 export const AddImageInputSchema = NamedImageSchema.extend({
-  file: FileNameSchema.optional().describe('Name of an uploaded file to import. A file named `<name>.image` is deleted together with the image.'),
+  file: FileNameSchema.optional().describe(
+    'Name of an uploaded file to import. A file named `<name>.image` is deleted together with the image.',
+  ),
   url: z
     .url({ protocol: /^https?$/ })
     .max(2_048)
     .optional()
     .meta({ secret: true, description: 'URL to download the image from. Use either `url` or `file`.' }),
   sha256: Sha256Schema.optional().describe('Expected SHA-256 checksum of the image. Required with `url`.'),
-  format: ImageFormatSchema.optional().describe('Image format. Default: detected from the file header. Required for a raw disk without a boot sector.'),
+  format: ImageFormatSchema.optional().describe(
+    'Image format. Default: detected from the file header. Required for a raw disk without a boot sector.',
+  ),
 });
 export type AddImageInput = z.output<typeof AddImageInputSchema>;
 export const DeleteImageInputSchema = NamedImageSchema.extend({
-  confirm: z.string().max(64).optional().describe('The image name, as confirmation. Copies of the image are deleted from all storage pools.'),
+  confirm: z
+    .string()
+    .max(64)
+    .optional()
+    .describe('The image name, as confirmation. Copies of the image are deleted from all storage pools.'),
 });
 export type DeleteImageInput = z.output<typeof DeleteImageInputSchema>;
 

@@ -43,5 +43,9 @@ export const WatchJobLogInputSchema = z.object({
     .regex(/^\d{1,15}$/)
     .optional(),
 });
-export const JobLogMessageSchema = z.object({ lines: z.array(JobLogLineSchema), dropped: z.number().int().nonnegative(), isOver: z.boolean() });
+export const JobLogMessageSchema = z.object({
+  lines: z.array(JobLogLineSchema),
+  dropped: z.number().int().nonnegative(),
+  isOver: z.boolean(),
+});
 export type JobLogMessage = z.infer<typeof JobLogMessageSchema>;

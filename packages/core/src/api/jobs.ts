@@ -23,13 +23,21 @@ export const JOB_AFTER_MAX = 64;
 /** 0 is claimed first. */
 export const JOB_PRIORITY = { first: 0, default: 5, last: 9 } as const;
 
-export const JobIdSchema = z.string().regex(/^[0-9a-z]{8,48}$/, 'must be a job ID (8 to 48 lowercase letters and digits)');
+export const JobIdSchema = z
+  .string()
+  .regex(/^[0-9a-z]{8,48}$/, 'must be a job ID (8 to 48 lowercase letters and digits)');
 export const QueueNameSchema = z
   .string()
-  .regex(/^[a-z0-9][a-z0-9._-]{0,62}$/, 'must be 1 to 63 lowercase letters, digits, ".", "_" or "-", starting with a letter or digit');
+  .regex(
+    /^[a-z0-9][a-z0-9._-]{0,62}$/,
+    'must be 1 to 63 lowercase letters, digits, ".", "_" or "-", starting with a letter or digit',
+  );
 export const JobKindSchema = z
   .string()
-  .regex(/^[a-z][a-z0-9-]*(\.[a-z][a-z0-9-]*){0,4}$/, 'must be a job kind: lowercase words separated by dots, for example "http.request"')
+  .regex(
+    /^[a-z][a-z0-9-]*(\.[a-z][a-z0-9-]*){0,4}$/,
+    'must be a job kind: lowercase words separated by dots, for example "http.request"',
+  )
   .max(63);
 
 /** `POST /v1/jobs`: what is asked for. */
@@ -44,7 +52,13 @@ export const EnqueueJobSchema = z.object({
       'Names of payload fields that contain secrets. They are stored encrypted and revealed only to the worker that runs the job. URLs, headers and passwords are always treated as secrets.',
     ),
   queue: QueueNameSchema.default('default'),
-  priority: z.number().int().min(0).max(9).default(JOB_PRIORITY.default).describe('Priority from 0 (highest) to 9 (lowest).'),
+  priority: z
+    .number()
+    .int()
+    .min(0)
+    .max(9)
+    .default(JOB_PRIORITY.default)
+    .describe('Priority from 0 (highest) to 9 (lowest).'),
   delay: DurationSchema.optional().describe('How long to wait before the job can start.'),
   runAt: z.iso.datetime().optional().describe('Earliest start time of the job. Use either `runAt` or `delay`.'),
   after: z
@@ -57,10 +71,14 @@ export const EnqueueJobSchema = z.object({
     .min(1)
     .max(128)
     .optional()
-    .describe('Deduplication key. If an unfinished job of the same kind has this key, that job is returned and no new job is created.'),
+    .describe(
+      'Deduplication key. If an unfinished job of the same kind has this key, that job is returned and no new job is created.',
+    ),
   retry: RetryPolicySchema.optional().describe('Retry policy. Overrides the default policy of the job kind.'),
   timeout: DurationSchema.optional().describe('Timeout for each attempt.'),
-  replica: MemberNameSchema.optional().describe('Run the job only on this replica. The job waits while the replica is unavailable.'),
+  replica: MemberNameSchema.optional().describe(
+    'Run the job only on this replica. The job waits while the replica is unavailable.',
+  ),
 });
 export type EnqueueJob = z.output<typeof EnqueueJobSchema>;
 export const EnqueueJobsInputSchema = z.object({ jobs: z.array(EnqueueJobSchema).min(1).max(JOB_BULK_MAX) });
@@ -108,7 +126,12 @@ export const JobSchema = z.object({
   /** It is ready, and nobody can run it: no worker takes its kind, or its replica is no member. */
   isStranded: z.boolean().optional(),
   /** Percentage and status message. Null if the handler reports no progress. */
-  progress: z.preprocess(withCurrentProgressNames, z.object({ percent: z.number().min(0).max(100).nullable(), message: z.string() })).nullable(),
+  progress: z
+    .preprocess(
+      withCurrentProgressNames,
+      z.object({ percent: z.number().min(0).max(100).nullable(), message: z.string() }),
+    )
+    .nullable(),
   result: JsonSchema.nullable(),
   error: JobErrorSchema.nullable(),
   /** Newest last; the last ten. */
@@ -136,10 +159,16 @@ export const ListJobsInputSchema = z.object({
     .string()
     .max(256)
     .optional()
-    .describe('The `nextCursor` value from the previous page. All pages reflect the state at the time of the first request.'),
+    .describe(
+      'The `nextCursor` value from the previous page. All pages reflect the state at the time of the first request.',
+    ),
   consistency: ConsistencySchema,
 });
-export const ListJobsOutputSchema = z.object({ jobs: z.array(JobSchema), nextCursor: z.string().nullable(), maxAgeMs: MaxAgeSchema });
+export const ListJobsOutputSchema = z.object({
+  jobs: z.array(JobSchema),
+  nextCursor: z.string().nullable(),
+  maxAgeMs: MaxAgeSchema,
+});
 
 /** Counts per queue and phase, kept by counting, never by scanning. */
 export const QueueSchema = z.object({

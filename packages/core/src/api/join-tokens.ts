@@ -12,13 +12,29 @@ export const JoinTokenKindSchema = z.enum(['cluster', 'node']);
 
 /** `POST /v1/nodes/join-tokens`. */
 export const CreateJoinTokenInputSchema = z.object({
-  kind: JoinTokenKindSchema.describe('Use `cluster` to add a replica, or `node` to add a node that runs VMs and stores no cluster state.'),
+  kind: JoinTokenKindSchema.describe(
+    'Use `cluster` to add a replica, or `node` to add a node that runs VMs and stores no cluster state.',
+  ),
   name: DisplayNameSchema.max(63).optional().describe('A note that describes the purpose of the token.'),
-  ttl: DurationSchema.refine((ms) => ms >= JOIN_TOKEN_TTL_MS.min && ms <= JOIN_TOKEN_TTL_MS.max, 'must be between 1m and 24h')
+  ttl: DurationSchema.refine(
+    (ms) => ms >= JOIN_TOKEN_TTL_MS.min && ms <= JOIN_TOKEN_TTL_MS.max,
+    'must be between 1m and 24h',
+  )
     .optional()
     .describe('Lifetime of the token, from "1m" to "24h". Default: "1h".'),
-  maxUses: z.number().int().min(1).max(JOIN_TOKEN_MAX_USES).optional().describe('Number of hosts that can join with the token. Default: 1.'),
-  standby: z.boolean().optional().describe('Hosts that use this token join as standbys, which replicate all data but do not vote. Requires etcd 3.6 or later.'),
+  maxUses: z
+    .number()
+    .int()
+    .min(1)
+    .max(JOIN_TOKEN_MAX_USES)
+    .optional()
+    .describe('Number of hosts that can join with the token. Default: 1.'),
+  standby: z
+    .boolean()
+    .optional()
+    .describe(
+      'Hosts that use this token join as standbys, which replicate all data but do not vote. Requires etcd 3.6 or later.',
+    ),
 });
 export type CreateJoinTokenInput = z.output<typeof CreateJoinTokenInputSchema>;
 
@@ -64,7 +80,13 @@ export type CreateJoinTokenOutput = z.infer<typeof CreateJoinTokenOutputSchema>;
 
 /** `GET /v1/nodes/join-tokens`: newest first. */
 export const ListJoinTokensInputSchema = PageInputSchema;
-export const ListJoinTokensOutputSchema = z.object({ tokens: z.array(JoinTokenSchema), nextCursor: z.string().nullable(), total: TotalSchema });
+export const ListJoinTokensOutputSchema = z.object({
+  tokens: z.array(JoinTokenSchema),
+  nextCursor: z.string().nullable(),
+  total: TotalSchema,
+});
 export type ListJoinTokensOutput = z.infer<typeof ListJoinTokensOutputSchema>;
-export const RevokeJoinTokenInputSchema = z.object({ id: z.string().min(1).max(64).describe('Token ID, as shown in the join token list.') });
+export const RevokeJoinTokenInputSchema = z.object({
+  id: z.string().min(1).max(64).describe('Token ID, as shown in the join token list.'),
+});
 export const RevokeJoinTokenOutputSchema = z.object({ token: JoinTokenSchema });

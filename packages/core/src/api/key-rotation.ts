@@ -13,7 +13,15 @@ export const KeyRotationStatusSchema = z.object({
   startedBy: z.string(),
   /** What it waits for or does; null when it is done. */
   now: z.string().nullable(),
-  replicas: z.array(z.object({ memberId: MemberIdSchema, name: z.string(), holdsNew: z.boolean(), usesNew: z.boolean(), isStepComplete: z.boolean() })),
+  replicas: z.array(
+    z.object({
+      memberId: MemberIdSchema,
+      name: z.string(),
+      holdsNew: z.boolean(),
+      usesNew: z.boolean(),
+      isStepComplete: z.boolean(),
+    }),
+  ),
 });
 export type KeyRotationStatus = z.infer<typeof KeyRotationStatusSchema>;
 

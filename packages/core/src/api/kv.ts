@@ -21,8 +21,13 @@ const PrefixSchema = z
   .regex(/^[\w.:@/-]*$/, 'must be a key prefix that contains only letters, digits, "_", ".", ":", "@", "-" and "/"');
 const ValueSchema = z
   .string()
-  .refine((text) => new TextEncoder().encode(text).length <= KV_VALUE_MAX_BYTES, `must be at most ${KV_VALUE_MAX_BYTES / 1024} KiB`)
-  .describe(`Value, at most ${KV_VALUE_MAX_BYTES / 1024} KiB of text. Do not store secrets, because every viewer can read values.`);
+  .refine(
+    (text) => new TextEncoder().encode(text).length <= KV_VALUE_MAX_BYTES,
+    `must be at most ${KV_VALUE_MAX_BYTES / 1024} KiB`,
+  )
+  .describe(
+    `Value, at most ${KV_VALUE_MAX_BYTES / 1024} KiB of text. Do not store secrets, because every viewer can read values.`,
+  );
 const VersionSchema = z.number().int().nonnegative();
 
 export const KvEntrySchema = z.object({
@@ -61,12 +66,17 @@ export type ListKvOutput = z.infer<typeof ListKvOutputSchema>;
 export const PutKvInputSchema = z.object({
   key: KeySchema,
   value: ValueSchema,
-  ifVersion: VersionSchema.optional().describe('Write only if the key has this version (compare-and-swap). Use 0 to write only if the key does not exist.'),
+  ifVersion: VersionSchema.optional().describe(
+    'Write only if the key has this version (compare-and-swap). Use 0 to write only if the key does not exist.',
+  ),
 });
 export type PutKvInput = z.output<typeof PutKvInputSchema>;
 export const PutKvOutputSchema = KvEntrySchema.pick({ key: true, version: true });
 
-export const DeleteKvInputSchema = z.object({ key: KeySchema, ifVersion: VersionSchema.optional().describe('Delete the key only if it has this version.') });
+export const DeleteKvInputSchema = z.object({
+  key: KeySchema,
+  ifVersion: VersionSchema.optional().describe('Delete the key only if it has this version.'),
+});
 export type DeleteKvInput = z.output<typeof DeleteKvInputSchema>;
 export const DeleteKvOutputSchema = KvEntrySchema.pick({ key: true });
 

@@ -3,10 +3,16 @@ import { z } from 'zod';
 import { MemberIdSchema } from '../cluster/member';
 
 /** Seconds between points: fine ones of the last half hour, coarse ones of the last day. */
-export const METRICS_STEPS = { fine: { stepSeconds: 5, points: 360 }, coarse: { stepSeconds: 60, points: 1_440 } } as const;
+export const METRICS_STEPS = {
+  fine: { stepSeconds: 5, points: 360 },
+  coarse: { stepSeconds: 60, points: 1_440 },
+} as const;
 
 export const MetricsInputSchema = z.object({
-  span: z.enum(['30m', '24h']).default('30m').describe('Time range: the last 30 minutes at 5-second resolution, or the last 24 hours at 1-minute resolution.'),
+  span: z
+    .enum(['30m', '24h'])
+    .default('30m')
+    .describe('Time range: the last 30 minutes at 5-second resolution, or the last 24 hours at 1-minute resolution.'),
 });
 
 export const MetricsPointSchema = z.object({

@@ -24,7 +24,15 @@ export const NetworkSchema = z.object({
   /** Of a bridge: the nodes that answered, and whether they have it. Null: nat, which every node has. */
   nodes: z.array(z.object({ node: z.string(), hasBridge: z.boolean() })).nullable(),
   /** Who is on it: one entry for each network card. */
-  vms: z.array(z.object({ name: z.string(), node: z.string(), mac: z.string(), address: z.string().nullable(), forwards: z.array(ForwardSchema) })),
+  vms: z.array(
+    z.object({
+      name: z.string(),
+      node: z.string(),
+      mac: z.string(),
+      address: z.string().nullable(),
+      forwards: z.array(ForwardSchema),
+    }),
+  ),
   createdAt: z.string().nullable(),
   createdBy: z.string().nullable(),
 });
@@ -51,7 +59,9 @@ export const CreateNetworkInputSchema = NamedNetworkSchema.extend({
   cidr: z
     .cidrv4()
     .optional()
-    .describe("Subnet, for example 10.93.0.0/24. By default, a NAT network gets a free subnet, and VMs on a bridge network use that network's DHCP server."),
+    .describe(
+      "Subnet, for example 10.93.0.0/24. By default, a NAT network gets a free subnet, and VMs on a bridge network use that network's DHCP server.",
+    ),
   gateway: z.ipv4().optional().describe('Default gateway. Only for bridge networks with `cidr`.'),
   dns: z.array(z.ipv4()).max(3).default([]).describe('DNS servers. Only for bridge networks with `cidr`.'),
   range: RangeSchema.optional().describe(

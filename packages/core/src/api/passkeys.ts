@@ -44,13 +44,17 @@ export const AddPasskeyInputSchema = z.object({
   name: DisplayNameSchema.describe('A name that helps you recognize the passkey.'),
   credential: z
     .strictObject({ ...answered, attestation: long })
-    .describe('The ticket and the result of `navigator.credentials.create`: `credentialId`, `clientData` and `attestation`.')
+    .describe(
+      'The ticket and the result of `navigator.credentials.create`: `credentialId`, `clientData` and `attestation`.',
+    )
     .meta({ secret: true }),
 });
 export type AddPasskeyInput = z.output<typeof AddPasskeyInputSchema>;
 
 export const PasskeyProofSchema = z
   .strictObject({ ...answered, authenticatorData: long, signature: short, userHandle: short.optional() })
-  .describe('The ticket and the result of `navigator.credentials.get`: `credentialId`, `clientData`, `authenticatorData`, `signature` and `userHandle`.')
+  .describe(
+    'The ticket and the result of `navigator.credentials.get`: `credentialId`, `clientData`, `authenticatorData`, `signature` and `userHandle`.',
+  )
   .meta({ secret: true });
 export type PasskeyProof = z.output<typeof PasskeyProofSchema>;

@@ -57,7 +57,11 @@ export const ListPoolsOutputSchema = z.object({ pools: z.array(PoolSchema) });
 export type ListPoolsOutput = z.infer<typeof ListPoolsOutputSchema>;
 export const NamedPoolSchema = z.object({ name: ComputeNameSchema });
 /** `isComplete` false: a node did not answer, or has more volumes than it tells. */
-export const GetPoolOutputSchema = z.object({ pool: PoolSchema, volumes: z.array(PoolVolumeSchema), isComplete: z.boolean() });
+export const GetPoolOutputSchema = z.object({
+  pool: PoolSchema,
+  volumes: z.array(PoolVolumeSchema),
+  isComplete: z.boolean(),
+});
 export type GetPoolOutput = z.infer<typeof GetPoolOutputSchema>;
 
 const Nodes = z
@@ -79,15 +83,23 @@ export const CreatePoolInputSchema = NamedPoolSchema.extend({
   shared: z
     .boolean()
     .default(false)
-    .describe('Whether all nodes mount the same shared directory at this path. Quorate verifies this setting by writing a test file.'),
+    .describe(
+      'Whether all nodes mount the same shared directory at this path. Quorate verifies this setting by writing a test file.',
+    ),
 });
 export type CreatePoolInput = z.output<typeof CreatePoolInputSchema>;
 export const EditPoolInputSchema = NamedPoolSchema.extend({
-  nodes: Nodes.describe('The complete new list of nodes for the pool. Quorate tests the directory on these nodes again.'),
+  nodes: Nodes.describe(
+    'The complete new list of nodes for the pool. Quorate tests the directory on these nodes again.',
+  ),
 });
 export type EditPoolInput = z.output<typeof EditPoolInputSchema>;
 export const DeletePoolInputSchema = NamedPoolSchema.extend({
-  confirm: z.string().max(64).optional().describe('The pool name, as confirmation. The directory and its contents are not deleted.'),
+  confirm: z
+    .string()
+    .max(64)
+    .optional()
+    .describe('The pool name, as confirmation. The directory and its contents are not deleted.'),
 });
 export type DeletePoolInput = z.output<typeof DeletePoolInputSchema>;
 

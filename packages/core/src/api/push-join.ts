@@ -16,7 +16,11 @@ const UrlInput = z
 const FingerprintInput = z.string().max(160);
 
 /** Why something failed, as a problem document says it. */
-export const FailureSchema = z.object({ code: z.string().max(64).overwrite(currentErrorCode), message: z.string().max(2_000), hint: z.string().max(2_000) });
+export const FailureSchema = z.object({
+  code: z.string().max(64).overwrite(currentErrorCode),
+  message: z.string().max(2_000),
+  hint: z.string().max(2_000),
+});
 export type Failure = z.infer<typeof FailureSchema>;
 
 /** `POST /v1/host/join`, asked of the fresh host. */
@@ -24,13 +28,23 @@ export const HostJoinInputSchema = z.object({
   cpUrls: z.array(UrlInput).min(1).max(32).describe("URLs of the cluster's replica listeners (https://host:8443)."),
   token: z.string().min(1).max(256).describe('Join token issued by the cluster.').meta({ secret: true }),
   caFingerprint: FingerprintInput.describe('Fingerprint of the cluster CA.'),
-  clusterToken: z.string().min(1).max(128).optional().describe("The cluster's etcd.cluster_token, if it differs from the default."),
+  clusterToken: z
+    .string()
+    .min(1)
+    .max(128)
+    .optional()
+    .describe("The cluster's etcd.cluster_token, if it differs from the default."),
   name: MemberNameSchema.optional().describe("Name of the new replica. Default: the host's etcd.name."),
   force: z
     .boolean()
     .default(false)
-    .describe('Join even if the host already belongs to a cluster with other members. Its existing data is moved to the set-aside directory.'),
-  checkOnly: z.boolean().default(false).describe('Run the preflight checks on the host and the cluster without changing anything.'),
+    .describe(
+      'Join even if the host already belongs to a cluster with other members. Its existing data is moved to the set-aside directory.',
+    ),
+  checkOnly: z
+    .boolean()
+    .default(false)
+    .describe('Run the preflight checks on the host and the cluster without changing anything.'),
 });
 export type HostJoinInput = z.output<typeof HostJoinInputSchema>;
 
@@ -61,7 +75,9 @@ export type HostJoinState = z.infer<typeof HostJoinStateSchema>;
 
 /** `POST /v1/cluster/replicas`, asked of the cluster. */
 export const PullInInputSchema = z.object({
-  url: UrlInput.describe('Public URL of the new host (https://host:8080). Plain HTTP is allowed only for loopback addresses.'),
+  url: UrlInput.describe(
+    'Public URL of the new host (https://host:8080). Plain HTTP is allowed only for loopback addresses.',
+  ),
   credential: z
     .string()
     .trim()
@@ -75,13 +91,23 @@ export const PullInInputSchema = z.object({
   hostCaFingerprint: FingerprintInput.optional().describe(
     'CA fingerprint of the new host, as printed by "quorated ca fingerprint" on that host. Required for HTTPS.',
   ),
-  name: MemberNameSchema.optional().describe("Name of the new replica. Default: the host's etcd.name, or the next free name if that name is taken."),
+  name: MemberNameSchema.optional().describe(
+    "Name of the new replica. Default: the host's etcd.name, or the next free name if that name is taken.",
+  ),
   force: z
     .boolean()
     .default(false)
-    .describe('Join even if the host already belongs to a cluster with other members. Its existing data is moved to the set-aside directory.'),
-  standby: z.boolean().optional().describe('Add the host as a standby, which replicates all data but does not vote. Requires etcd 3.6 or later.'),
-  checkOnly: z.boolean().default(false).describe('Run the preflight checks on the host and the cluster without changing anything.'),
+    .describe(
+      'Join even if the host already belongs to a cluster with other members. Its existing data is moved to the set-aside directory.',
+    ),
+  standby: z
+    .boolean()
+    .optional()
+    .describe('Add the host as a standby, which replicates all data but does not vote. Requires etcd 3.6 or later.'),
+  checkOnly: z
+    .boolean()
+    .default(false)
+    .describe('Run the preflight checks on the host and the cluster without changing anything.'),
 });
 export type PullInInput = z.output<typeof PullInInputSchema>;
 

@@ -8,8 +8,12 @@ const LimitSchema = z.number().int().min(1).max(100_000).nullable();
 /** `PATCH /v1/queues/{name}`: what is absent stays. Makes the queue when it is new. */
 export const ChangeQueueInputSchema = z.object({
   name: QueueNameSchema,
-  cluster: LimitSchema.optional().describe('Maximum number of jobs from this queue that run concurrently in the cluster. Use null for no limit.'),
-  replica: LimitSchema.optional().describe('Maximum number of jobs from this queue that run concurrently on each replica. Use null for no limit.'),
+  cluster: LimitSchema.optional().describe(
+    'Maximum number of jobs from this queue that run concurrently in the cluster. Use null for no limit.',
+  ),
+  replica: LimitSchema.optional().describe(
+    'Maximum number of jobs from this queue that run concurrently on each replica. Use null for no limit.',
+  ),
 });
 export type ChangeQueueInput = z.output<typeof ChangeQueueInputSchema>;
 /** `POST /v1/queues/{name}/pause|resume`. A paused queue takes jobs in and begins none. */

@@ -14,10 +14,21 @@ export const RESTORE_PATHS_MAX = 200;
 
 const selected = {
   name: SnapshotNameSchema,
-  paths: z.array(RecordPathSchema).min(1).max(RESTORE_PATHS_MAX).optional().describe('Paths of the records to restore.'),
-  prefix: z.string().min(1).max(4_096).optional().describe('Restore all records with this path prefix, for example "schedules/".'),
+  paths: z
+    .array(RecordPathSchema)
+    .min(1)
+    .max(RESTORE_PATHS_MAX)
+    .optional()
+    .describe('Paths of the records to restore.'),
+  prefix: z
+    .string()
+    .min(1)
+    .max(4_096)
+    .optional()
+    .describe('Restore all records with this path prefix, for example "schedules/".'),
 };
-const isOneOf = ({ paths, prefix }: { readonly paths?: unknown; readonly prefix?: unknown }): boolean => (paths === undefined) !== (prefix === undefined);
+const isOneOf = ({ paths, prefix }: { readonly paths?: unknown; readonly prefix?: unknown }): boolean =>
+  (paths === undefined) !== (prefix === undefined);
 const ONE_OF = 'specify either paths or prefix';
 
 export const PlanRecordRestoreInputSchema = z.strictObject(selected).refine(isOneOf, ONE_OF);
@@ -63,7 +74,9 @@ export type RecordRestorePlan = z.infer<typeof RecordRestorePlanSchema>;
 export const ApplyRecordRestoreInputSchema = z
   .strictObject({
     ...selected,
-    revision: RevisionSchema.describe('The `live.revision` value from the restore plan. Records that changed after this revision are not overwritten.'),
+    revision: RevisionSchema.describe(
+      'The `live.revision` value from the restore plan. Records that changed after this revision are not overwritten.',
+    ),
   })
   .refine(isOneOf, ONE_OF);
 export type ApplyRecordRestoreInput = z.output<typeof ApplyRecordRestoreInputSchema>;
@@ -98,7 +111,12 @@ export type ApplyRecordRestoreOutput = z.infer<typeof ApplyRecordRestoreOutputSc
 
 export const UndoRecordRestoreInputSchema = z.strictObject({
   id: z.string().regex(/^[0-9a-f]{32}$/),
-  skipChanged: z.boolean().default(false).describe('Skip records that were modified after the restore. By default, the undo fails if any record was modified.'),
+  skipChanged: z
+    .boolean()
+    .default(false)
+    .describe(
+      'Skip records that were modified after the restore. By default, the undo fails if any record was modified.',
+    ),
 });
 export type UndoRecordRestoreInput = z.output<typeof UndoRecordRestoreInputSchema>;
 export const UndoRecordRestoreOutputSchema = z.object({

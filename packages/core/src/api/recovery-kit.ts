@@ -16,7 +16,9 @@ export const CreateRecoveryKitInputSchema = z.object({
     .min(1)
     .max(1024)
     .optional()
-    .describe('Your password. Not required on the admin socket, or if your account has no password and you signed in within the last 10 minutes.')
+    .describe(
+      'Your password. Not required on the admin socket, or if your account has no password and you signed in within the last 10 minutes.',
+    )
     .meta({ secret: true }),
 });
 export type CreateRecoveryKitInput = z.output<typeof CreateRecoveryKitInputSchema>;
@@ -28,7 +30,13 @@ export type CreateRecoveryKitOutput = z.infer<typeof CreateRecoveryKitOutputSche
 export const RecoveryKitStateSchema = z.object({
   /** The newest that was made; null: none. */
   last: z
-    .object({ createdAt: z.string(), createdBy: z.string(), caFingerprint: z.string(), clusterKeyId: z.string(), generation: z.number().int() })
+    .object({
+      createdAt: z.string(),
+      createdBy: z.string(),
+      caFingerprint: z.string(),
+      clusterKeyId: z.string(),
+      generation: z.number().int(),
+    })
     .nullable(),
   /** Null: it opens what this cluster has now. */
   problem: z.enum(KIT_PROBLEMS).nullable(),

@@ -92,8 +92,13 @@ export type RecoveryStatus = z.output<typeof RecoveryStatusSchema>;
 
 const ConfirmSchema = z.string().max(128);
 export const ApplyRecoveryInputSchema = z.object({
-  confirm: ConfirmSchema.describe('The confirmation text from the recovery plan: the replica name and the next generation, for example "n1-g2".'),
-  acceptLoss: z.boolean().default(false).describe('Proceed even if the plan shows another option that would lose less data.'),
+  confirm: ConfirmSchema.describe(
+    'The confirmation text from the recovery plan: the replica name and the next generation, for example "n1-g2".',
+  ),
+  acceptLoss: z
+    .boolean()
+    .default(false)
+    .describe('Proceed even if the plan shows another option that would lose less data.'),
 });
 export const UndoRecoveryInputSchema = z.object({
   confirm: ConfirmSchema.describe('The replica name and generation of the recovery to undo, for example "n1-g2".'),

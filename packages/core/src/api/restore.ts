@@ -4,7 +4,9 @@ import { RestoreCountsSchema } from '../restore/counts';
 import { OperationIdSchema, RestorePhaseSchema } from '../restore/operation';
 import { SnapshotNameSchema } from './backups';
 
-export const RestorePlanInputSchema = z.object({ name: SnapshotNameSchema.describe('Name of the cluster backup. The backup can be stored on any replica.') });
+export const RestorePlanInputSchema = z.object({
+  name: SnapshotNameSchema.describe('Name of the cluster backup. The backup can be stored on any replica.'),
+});
 
 /** One line of the plan; a restore is refused while one of them has failed. */
 export const RestoreCheckSchema = z.object({
@@ -25,7 +27,15 @@ export const RestorePlanSchema = z.object({
   replicas: z.array(z.string()),
   checks: z.array(RestoreCheckSchema),
   /** By kind of record. `lost`: made or changed since the snapshot; `returning`: deleted since. Null: cannot be told. */
-  changes: z.array(z.object({ kind: z.string(), inSnapshot: z.number(), now: z.number(), lost: z.number().nullable(), returning: z.number().nullable() })),
+  changes: z.array(
+    z.object({
+      kind: z.string(),
+      inSnapshot: z.number(),
+      now: z.number(),
+      lost: z.number().nullable(),
+      returning: z.number().nullable(),
+    }),
+  ),
   /** What will be true afterwards, one sentence each. */
   consequences: z.array(z.string()),
   isAllowed: z.boolean(),
@@ -70,7 +80,10 @@ export const RestoreStatusOutputSchema = z.object({
   /** Null: there never was one. */
   restore: RestoreStatusSchema.nullable(),
   /** One that was asked for later, and given up before any replica prepared it; null: there is none. */
-  refused: z.object({ id: OperationIdSchema, name: z.string().nullable(), by: z.string(), at: z.string(), reason: z.string() }).nullable().default(null),
+  refused: z
+    .object({ id: OperationIdSchema, name: z.string().nullable(), by: z.string(), at: z.string(), reason: z.string() })
+    .nullable()
+    .default(null),
 });
 export type RestoreStatusOutput = z.output<typeof RestoreStatusOutputSchema>;
 export const RestoreStartedOutputSchema = z.object({ id: OperationIdSchema });

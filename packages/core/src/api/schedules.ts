@@ -9,7 +9,10 @@ import { SearchSchema, TotalSchema } from './search';
 
 export const ScheduleNameSchema = z
   .string()
-  .regex(/^[a-z0-9][a-z0-9._-]{0,62}$/, 'must be 1 to 63 lowercase letters, digits, ".", "_" or "-", starting with a letter or digit');
+  .regex(
+    /^[a-z0-9][a-z0-9._-]{0,62}$/,
+    'must be 1 to 63 lowercase letters, digits, ".", "_" or "-", starting with a letter or digit',
+  );
 
 /**
  * What happens with ticks that nobody was there for. `skip`: they are lost, the next one counts. `once`: one run makes up for all of them.
@@ -24,7 +27,9 @@ export const ScheduleTimingSchema = z.union([
       .string()
       .min(1)
       .max(128)
-      .describe('Cron expression with five fields (minute, hour, day, month, weekday), or six fields with seconds first. Example: "0 3 * * *".'),
+      .describe(
+        'Cron expression with five fields (minute, hour, day, month, weekday), or six fields with seconds first. Example: "0 3 * * *".',
+      ),
     zone: z.string().max(64).default('UTC').describe('Time zone of the cron expression, for example "Europe/Berlin".'),
   }),
   z.strictObject({
@@ -38,10 +43,17 @@ export const ScheduleTimingSchema = z.union([
 const etag = z.string().regex(/^[0-9]{1,20}$/);
 const ifMatch = etag
   .optional()
-  .describe('The `etag` of the schedule as you last read it. If the schedule has changed since then, the request fails with STALE_EDIT.');
+  .describe(
+    'The `etag` of the schedule as you last read it. If the schedule has changed since then, the request fails with STALE_EDIT.',
+  );
 
 /** The job that each tick makes. */
-export const ScheduledJobSchema = EnqueueJobSchema.omit({ delay: true, runAt: true, after: true, uniqueKey: true }).strict();
+export const ScheduledJobSchema = EnqueueJobSchema.omit({
+  delay: true,
+  runAt: true,
+  after: true,
+  uniqueKey: true,
+}).strict();
 
 /** `PUT /v1/schedules/{name}`: makes it, or replaces it. */
 export const PutScheduleInputSchema = z.object({

@@ -1,7 +1,11 @@
 /** What all lists that can be searched share. */
 import { z } from 'zod';
 
-export const SearchSchema = z.string().max(128).optional().describe('Return only results that contain all of these words (case-insensitive).');
+export const SearchSchema = z
+  .string()
+  .max(128)
+  .optional()
+  .describe('Return only results that contain all of these words (case-insensitive).');
 
 /** Of a list that comes whole; it may be left out. */
 export const SearchInputSchema = z.strictObject({ search: SearchSchema }).optional();
@@ -23,13 +27,20 @@ export const searchFor = (search: string | undefined): ((text: string) => boolea
 };
 
 /** Those in whose texts each word of the search occurs; all of them without a word. */
-export const searched = <Row>(rows: readonly Row[], search: string | undefined, textsOf: (row: Row) => Texts): readonly Row[] => {
+export const searched = <Row>(
+  rows: readonly Row[],
+  search: string | undefined,
+  textsOf: (row: Row) => Texts,
+): readonly Row[] => {
   const fits = searchFor(search);
   return wordsOf(search).length === 0 ? rows : rows.filter((row) => fits(searchTextOf(textsOf(row))));
 };
 
 /** The same for rows that are searched again and again: their texts are made once, at the first search, and gone through as one. */
-export const searchable = <Row>(rows: readonly Row[], textsOf: (row: Row) => Texts): ((search: string | undefined) => readonly Row[]) => {
+export const searchable = <Row>(
+  rows: readonly Row[],
+  textsOf: (row: Row) => Texts,
+): ((search: string | undefined) => readonly Row[]) => {
   let made: { readonly whole: string; readonly ends: readonly number[] } | null = null;
   const make = () => {
     const texts = rows.map((row) => searchTextOf(textsOf(row)));

@@ -21,7 +21,11 @@ const PasswordInput = z.string().min(1).max(256);
 
 /** `POST /v1/session/setup`: makes the first administrator; answered like a sign-in. */
 export const SetupInputSchema = z.object({
-  secret: z.string().min(1).max(128).describe('The setup secret, from the file setup-secret in the data directory of the first replica.'),
+  secret: z
+    .string()
+    .min(1)
+    .max(128)
+    .describe('The setup secret, from the file setup-secret in the data directory of the first replica.'),
   userName: UserNameSchema.describe('Username of the first administrator.'),
   displayName: DisplayNameSchema.optional().describe('Display name of the administrator.'),
   password: PasswordInput.describe('Password, at least 12 characters long.'),
@@ -32,7 +36,13 @@ export type SetupInput = z.output<typeof SetupInputSchema>;
 export const SignInInputSchema = z.object({
   userName: z.string().min(1).max(64),
   password: PasswordInput,
-  code: z.string().trim().min(6).max(32).optional().describe('The six-digit code from the authenticator app, or a recovery code.'),
+  code: z
+    .string()
+    .trim()
+    .min(6)
+    .max(32)
+    .optional()
+    .describe('The six-digit code from the authenticator app, or a recovery code.'),
   assertion: PasskeyProofSchema.optional(),
 });
 export type SignInInput = z.output<typeof SignInInputSchema>;
@@ -52,7 +62,11 @@ export const SessionUserSchema = z.object({
 });
 
 /** A replica where the session may go on. `publicUrl` is null while it is unknown. */
-export const SessionReplicaSchema = z.object({ name: z.string(), publicUrl: z.string().nullable(), isSelf: z.boolean() });
+export const SessionReplicaSchema = z.object({
+  name: z.string(),
+  publicUrl: z.string().nullable(),
+  isSelf: z.boolean(),
+});
 
 /** The answer to set-up, sign-in, refresh and hand-over. Sign-in, set-up and refresh on the own origin also set the cookie. */
 export const SessionAnswerSchema = z.object({
@@ -99,14 +113,22 @@ export type WhoAmI = z.infer<typeof WhoAmISchema>;
  * `POST /v1/session/oidc/start` and `/finish`: the page sends the browser to `url`, which returns to /sign-in?code=…&state=…. The ticket stays
  * in the browser that started (in its session storage) and comes back with finish: nobody else can end what this browser began.
  */
-export const OidcStartInputSchema = z.object({ returnTo: z.string().max(512).default('/').describe('Dashboard path to return to after sign-in.') });
+export const OidcStartInputSchema = z.object({
+  returnTo: z.string().max(512).default('/').describe('Dashboard path to return to after sign-in.'),
+});
 export const OidcStartOutputSchema = z.object({ url: z.string(), ticket: z.string() });
 export const OidcFinishInputSchema = z.object({
-  callbackUrl: z.string().min(1).max(8_192).describe('The complete URL that the identity provider redirected the browser to.'),
+  callbackUrl: z
+    .string()
+    .min(1)
+    .max(8_192)
+    .describe('The complete URL that the identity provider redirected the browser to.'),
   ticket: z
     .string()
     .min(1)
     .max(2_048)
-    .describe('The ticket returned by `POST /v1/session/oidc/start` in the same browser. It can be used once and expires after 10 minutes.')
+    .describe(
+      'The ticket returned by `POST /v1/session/oidc/start` in the same browser. It can be used once and expires after 10 minutes.',
+    )
     .meta({ secret: true }),
 });

@@ -79,7 +79,9 @@ export const GiveProgramInputSchema = z.object({
     .string()
     .min(1)
     .max(ARCHIVE_MAX_CHARS)
-    .describe('The Base64-encoded contents of `quorate_VERSION_linux_ARCHITECTURE.tar.gz`, `quorate-VERSION.tar.gz` or `quorate_VERSION_all.deb`.')
+    .describe(
+      'The Base64-encoded contents of `quorate_VERSION_linux_ARCHITECTURE.tar.gz`, `quorate-VERSION.tar.gz` or `quorate_VERSION_all.deb`.',
+    )
     .meta({ secret: true }),
   sha256: z
     .string()

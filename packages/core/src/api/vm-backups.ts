@@ -62,14 +62,22 @@ export const TakeVmBackupInputSchema = z.object({
     .describe(
       'Backup destination. By default, the object store for cluster backups is used. If no object store is configured, or if you specify a node or pool, the backup is stored on a node.',
     ),
-  node: MemberNameSchema.optional().describe("Node that stores the backup. Default: the node with the most free space, other than the VM's own node."),
+  node: MemberNameSchema.optional().describe(
+    "Node that stores the backup. Default: the node with the most free space, other than the VM's own node.",
+  ),
   pool: ComputeNameSchema.optional().describe('Storage pool on the destination node. Default: `local`.'),
-  verify: z.boolean().default(true).describe('Verify the backup by booting it in a temporary VM without network access.'),
+  verify: z
+    .boolean()
+    .default(true)
+    .describe('Verify the backup by booting it in a temporary VM without network access.'),
 });
 export type TakeVmBackupInput = z.output<typeof TakeVmBackupInputSchema>;
 
 /** The payload of a `vm.backup` job. `prove` is the name that `verify` had in 0.3.2, and `verify` takes precedence. */
-export const VmBackupPayloadSchema = TakeVmBackupInputSchema.extend({ verify: z.boolean().optional(), prove: z.boolean().default(true) });
+export const VmBackupPayloadSchema = TakeVmBackupInputSchema.extend({
+  verify: z.boolean().optional(),
+  prove: z.boolean().default(true),
+});
 
 export const OneVmBackupSchema = z.object({ id: VmBackupIdSchema });
 /** 202: its job will run. */
@@ -79,15 +87,22 @@ export type VmBackupTask = z.infer<typeof VmBackupTaskSchema>;
 /** Answered as creating a machine is. */
 export const RestoreVmBackupInputSchema = OneVmBackupSchema.extend({
   as: ComputeNameSchema.describe('Name of the new VM.'),
-  node: MemberNameSchema.optional().describe('Node for the new VM. Default: the node with the smallest share of its memory allocated.'),
+  node: MemberNameSchema.optional().describe(
+    'Node for the new VM. Default: the node with the smallest share of its memory allocated.',
+  ),
   pool: ComputeNameSchema.optional().describe('Storage pool for the disks. Default: `local`.'),
   nics: z
     .array(NicWishSchema)
     .max(8)
     .optional()
-    .describe('NICs of the new VM. Default: the networks of the original VM, with new addresses and no port forwarding.'),
+    .describe(
+      'NICs of the new VM. Default: the networks of the original VM, with new addresses and no port forwarding.',
+    ),
   start: z.boolean().default(false),
-  allowUnauthenticated: z.boolean().optional().describe('Restore the backup even if its manifest has no valid signature. Requires the admin role.'),
+  allowUnauthenticated: z
+    .boolean()
+    .optional()
+    .describe('Restore the backup even if its manifest has no valid signature. Requires the admin role.'),
 });
 export type RestoreVmBackupInput = z.output<typeof RestoreVmBackupInputSchema>;
 /** The backup that a restore reads from. */
@@ -102,5 +117,11 @@ export type DeleteVmBackupInput = z.output<typeof DeleteVmBackupInputSchema>;
 export const ScanVmBackupsOutputSchema = z.object({ jobId: JobIdSchema });
 
 /** Those that nobody reaches without this node. `sharedPools`: names. */
-export const backupsOnlyOn = (node: string, { backups, unauthenticated }: ListVmBackupsOutput, sharedPools: readonly string[]): VmBackup[] =>
-  [...backups, ...unauthenticated].filter(({ place }) => place.kind === 'node' && place.node === node && !sharedPools.includes(place.pool));
+export const backupsOnlyOn = (
+  node: string,
+  { backups, unauthenticated }: ListVmBackupsOutput,
+  sharedPools: readonly string[],
+): VmBackup[] =>
+  [...backups, ...unauthenticated].filter(
+    ({ place }) => place.kind === 'node' && place.node === node && !sharedPools.includes(place.pool),
+  );

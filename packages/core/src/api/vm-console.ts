@@ -3,7 +3,10 @@ import { z } from 'zod';
 import { NamedVmSchema } from './vms';
 
 export const VmConsoleInputSchema = NamedVmSchema.extend({
-  kind: z.enum(['serial', 'vnc']).default('serial').describe('Console type: the serial console, or the VNC console (RFB protocol, RFC 6143).'),
+  kind: z
+    .enum(['serial', 'vnc'])
+    .default('serial')
+    .describe('Console type: the serial console, or the VNC console (RFB protocol, RFC 6143).'),
 });
 export type VmConsoleInput = z.output<typeof VmConsoleInputSchema>;
 

@@ -7,12 +7,18 @@ import { JobIdSchema, JobKindSchema, JobSchema, QueueNameSchema } from './jobs';
 import { JsonSchema } from './json';
 import { SearchSchema, TotalSchema } from './search';
 
-export const WorkerIdSchema = z.string().regex(/^[a-z0-9][a-z0-9-]{7,95}$/, 'must be the worker ID that was returned at registration');
-const NameSchema = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, 'must be 1 to 63 letters, digits, ".", "_" or "-"');
+export const WorkerIdSchema = z
+  .string()
+  .regex(/^[a-z0-9][a-z0-9-]{7,95}$/, 'must be the worker ID that was returned at registration');
+const NameSchema = z
+  .string()
+  .regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, 'must be 1 to 63 letters, digits, ".", "_" or "-"');
 
 /** `POST /v1/workers`. */
 export const RegisterWorkerInputSchema = z.object({
-  name: NameSchema.describe('Display name of the worker, such as a host or application name. The name does not need to be unique.'),
+  name: NameSchema.describe(
+    'Display name of the worker, such as a host or application name. The name does not need to be unique.',
+  ),
   lease: z.coerce
     .number()
     .int()
@@ -42,7 +48,11 @@ export const ListWorkersInputSchema = z.object({
   cursor: WorkerIdSchema.optional().describe('The `nextCursor` value from the previous page.'),
   search: SearchSchema,
 });
-export const ListWorkersOutputSchema = z.object({ workers: z.array(WorkerSchema), nextCursor: z.string().nullable(), total: TotalSchema });
+export const ListWorkersOutputSchema = z.object({
+  workers: z.array(WorkerSchema),
+  nextCursor: z.string().nullable(),
+  total: TotalSchema,
+});
 export const WorkerInputSchema = z.object({ id: WorkerIdSchema });
 
 /**

@@ -41,7 +41,9 @@ const replaced = (entries: readonly AuditEntry[], seq: number, part: Partial<Aud
 
 describe('canonical JSON', () => {
   it('is one text, whatever the order of the keys', () => {
-    expect(canonicalJson({ b: [1, { d: null, c: 'x' }], a: undefined, A: true })).toBe('{"A":true,"b":[1,{"c":"x","d":null}]}');
+    expect(canonicalJson({ b: [1, { d: null, c: 'x' }], a: undefined, A: true })).toBe(
+      '{"A":true,"b":[1,{"c":"x","d":null}]}',
+    );
     expect(canonicalJson({ y: 1, x: 2 })).toBe(canonicalJson({ x: 2, y: 1 }));
   });
 
@@ -61,17 +63,30 @@ describe('the chain of the audit log', () => {
   const entries = chain(5);
 
   it('holds when nothing was touched', () => {
-    expect(check(entries)).toEqual({ ok: true, entries: 5, firstSeq: 1, lastSeq: 5, lastHash: entries[4]?.hash, problem: null });
+    expect(check(entries)).toEqual({
+      ok: true,
+      entries: 5,
+      firstSeq: 1,
+      lastSeq: 5,
+      lastHash: entries[4]?.hash,
+      problem: null,
+    });
   });
 
   it('holds from an anchor on, and from any entry when none is named', () => {
-    expect(check(entries.slice(2), { firstSeq: 3, prevHash: entries[1]?.hash ?? '' })).toMatchObject({ ok: true, entries: 3, firstSeq: 3 });
+    expect(check(entries.slice(2), { firstSeq: 3, prevHash: entries[1]?.hash ?? '' })).toMatchObject({
+      ok: true,
+      entries: 3,
+      firstSeq: 3,
+    });
     expect(check(entries.slice(2), null)).toMatchObject({ ok: true, entries: 3, firstSeq: 3 });
   });
 
   it.each(['actor', 'at', 'target', 'result', 'input', 'requestId'] as const)('shows a changed %s', (field) => {
     const part =
-      field === 'actor' ? { actor: { kind: 'session' as const, name: 'eve', id: 'u1', role: 'admin' } } : { [field]: field === 'result' ? 'failed' : 'other' };
+      field === 'actor'
+        ? { actor: { kind: 'session' as const, name: 'eve', id: 'u1', role: 'admin' } }
+        : { [field]: field === 'result' ? 'failed' : 'other' };
     expect(check(replaced(entries, 3, part))).toMatchObject({ ok: false, problem: { seq: 3 } });
   });
 
@@ -94,7 +109,10 @@ describe('the chain of the audit log', () => {
   it('shows a log whose beginning was cut off and numbered anew', () => {
     const [first, ...rest] = chain(3);
     if (first === undefined) throw new Error('it was just made');
-    expect(check([{ ...first, prevHash: 'ab'.repeat(32) }, ...rest], null)).toMatchObject({ ok: false, problem: { seq: 1 } });
+    expect(check([{ ...first, prevHash: 'ab'.repeat(32) }, ...rest], null)).toMatchObject({
+      ok: false,
+      problem: { seq: 1 },
+    });
   });
 
   it('keeps the first of several problems', () => {

@@ -16,11 +16,16 @@ export type ChainStart = { readonly firstSeq: number; readonly prevHash: string 
 export const GENESIS: ChainStart = { firstSeq: 1, prevHash: GENESIS_HASH };
 
 /** The hash that an entry must carry. */
-export const hashOfEntry = ({ hash: _, ...entry }: Omit<AuditEntry, 'hash'> & { readonly hash?: string }, sha256: Sha256): string =>
-  sha256(canonicalJson(entry));
+export const hashOfEntry = (
+  { hash: _, ...entry }: Omit<AuditEntry, 'hash'> & { readonly hash?: string },
+  sha256: Sha256,
+): string => sha256(canonicalJson(entry));
 
 /** An entry with its hash. */
-export const sealEntry = (entry: Omit<AuditEntry, 'hash'>, sha256: Sha256): AuditEntry => ({ ...entry, hash: hashOfEntry(entry, sha256) });
+export const sealEntry = (entry: Omit<AuditEntry, 'hash'>, sha256: Sha256): AuditEntry => ({
+  ...entry,
+  hash: hashOfEntry(entry, sha256),
+});
 
 export type ChainCheck = {
   /** Looks at the next entry, oldest first. False once something is wrong: the rest need not be looked at. */
@@ -32,7 +37,14 @@ export type ChainCheck = {
 
 /** A check over any number of entries that keeps none of them. `start` null: the chain begins with whatever entry comes first. */
 export const createChainCheck = (sha256: Sha256, start: ChainStart | null): ChainCheck => {
-  let report: VerifyAuditOutput = { ok: true, entries: 0, firstSeq: null, lastSeq: null, lastHash: null, problem: null };
+  let report: VerifyAuditOutput = {
+    ok: true,
+    entries: 0,
+    firstSeq: null,
+    lastSeq: null,
+    lastHash: null,
+    problem: null,
+  };
   let expected = start;
   const fail = (seq: number, words: string): void => {
     if (report.problem === null) report = { ...report, ok: false, problem: { seq, message: words } };
@@ -46,7 +58,13 @@ export const createChainCheck = (sha256: Sha256, start: ChainStart | null): Chai
       return false;
     }
     expected = { firstSeq: entry.seq + 1, prevHash: entry.hash };
-    report = { ...report, entries: report.entries + 1, firstSeq: report.firstSeq ?? entry.seq, lastSeq: entry.seq, lastHash: entry.hash };
+    report = {
+      ...report,
+      entries: report.entries + 1,
+      firstSeq: report.firstSeq ?? entry.seq,
+      lastSeq: entry.seq,
+      lastHash: entry.hash,
+    };
     return true;
   };
   return { add, fail, report: () => report };
@@ -55,6 +73,9 @@ export const createChainCheck = (sha256: Sha256, start: ChainStart | null): Chai
 const wrongWith = (entry: AuditEntry, due: ChainStart, sha256: Sha256): string | null => {
   if (entry.seq > due.firstSeq) return `audit log entry ${due.firstSeq} is missing (the next entry is ${entry.seq})`;
   if (entry.seq < due.firstSeq) return `audit log entry ${entry.seq} is out of order (expected entry ${due.firstSeq})`;
-  if (entry.prevHash !== due.prevHash) return `audit log entry ${entry.seq} does not match the hash of the previous entry, so one of the two was modified`;
-  return entry.hash === hashOfEntry(entry, sha256) ? null : `audit log entry ${entry.seq} was modified (its hash does not match its content)`;
+  if (entry.prevHash !== due.prevHash)
+    return `audit log entry ${entry.seq} does not match the hash of the previous entry, so one of the two was modified`;
+  return entry.hash === hashOfEntry(entry, sha256)
+    ? null
+    : `audit log entry ${entry.seq} was modified (its hash does not match its content)`;
 };

@@ -26,7 +26,13 @@ export type CatalogueRecord = z.output<typeof CatalogueRecordSchema>;
 
 const StoredRulesSchema = z.preprocess(withCurrentRuleNames, BackupRulesTextSchema);
 
-const RetentionSchema = z.object({ newest: z.number(), hourly: z.number(), daily: z.number(), weekly: z.number(), monthly: z.number() });
+const RetentionSchema = z.object({
+  newest: z.number(),
+  hourly: z.number(),
+  daily: z.number(),
+  weekly: z.number(),
+  monthly: z.number(),
+});
 
 /** How the newest attempts of one replica went: for conditions, metrics and the page. */
 export const BackupStateSchema = z.object({
@@ -72,7 +78,10 @@ export const BackupPolicyRowSchema = z.object({
   /** What the configuration of a replica says goes before it. Absent: it was set by a version that had it hold over the files, and does so until it is set anew. */
   isBelowFiles: z.boolean().optional(),
   place: BackupPlaceSchema.optional(),
-  rules: StoredRulesSchema.refine((rules) => BackupRulesSchema.safeParse(rules).success, 'contains backup rules that this version of Quorate does not support'),
+  rules: StoredRulesSchema.refine(
+    (rules) => BackupRulesSchema.safeParse(rules).success,
+    'contains backup rules that this version of Quorate does not support',
+  ),
   setBy: z.string(),
   setAtMs: z.number(),
   /** Another one with every change, and never one that was there before. */

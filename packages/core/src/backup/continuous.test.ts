@@ -19,9 +19,16 @@ const ROW: ContinuousRow = {
 describe('the continuous copy', () => {
   it('is as far behind as was measured, and ever further when nobody tells of it, it fails or has no base', () => {
     expect(continuousStatusOf(ROW, 109_000)).toMatchObject({ lagMs: 1_100, isBehind: false, problem: null });
-    expect(continuousStatusOf(ROW, 140_000)).toMatchObject({ lagMs: 41_000, isBehind: true, problem: 'no replica is uploading changes' });
+    expect(continuousStatusOf(ROW, 140_000)).toMatchObject({
+      lagMs: 41_000,
+      isBehind: true,
+      problem: 'no replica is uploading changes',
+    });
     expect(continuousStatusOf({ ...ROW, problem: 'denied' }, 104_000)).toMatchObject({ lagMs: 5_000, isBehind: false });
-    expect(continuousStatusOf({ ...ROW, base: null, completeAtMs: null }, 100_000)).toMatchObject({ lagMs: 100_000, isBehind: true });
+    expect(continuousStatusOf({ ...ROW, base: null, completeAtMs: null }, 100_000)).toMatchObject({
+      lagMs: 100_000,
+      isBehind: true,
+    });
   });
 
   it('keeps what follows the two newest snapshots of each generation, and all of the present one until it has one', () => {

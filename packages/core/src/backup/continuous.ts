@@ -25,7 +25,13 @@ export const ContinuousRowSchema = z.object({
 });
 export type ContinuousRow = z.output<typeof ContinuousRowSchema>;
 
-export const ContinuousStatusSchema = ContinuousRowSchema.pick({ replica: true, place: true, base: true, lagMs: true, problem: true }).extend({
+export const ContinuousStatusSchema = ContinuousRowSchema.pick({
+  replica: true,
+  place: true,
+  base: true,
+  lagMs: true,
+  problem: true,
+}).extend({
   /** So far behind that it is a finding. */
   isBehind: z.boolean(),
 });
@@ -38,7 +44,13 @@ const BEHIND_MS = 30_000;
 export const continuousStatusOf = (row: ContinuousRow, nowMs: number): ContinuousStatus => {
   const { replica, place, base } = row;
   const isSilent = nowMs - row.atMs > 2 * TELL_EVERY_MS;
-  const problem = row.problem ?? (base === null ? 'the object store does not contain a base backup yet' : isSilent ? 'no replica is uploading changes' : null);
+  const problem =
+    row.problem ??
+    (base === null
+      ? 'the object store does not contain a base backup yet'
+      : isSilent
+        ? 'no replica is uploading changes'
+        : null);
   const lagMs = Math.round(problem === null ? row.lagMs : Math.max(0, nowMs - (row.completeAtMs ?? row.sinceMs)));
   return { replica, place, base, lagMs, problem, isBehind: lagMs > BEHIND_MS };
 };
@@ -47,10 +59,12 @@ export const continuousStatusOf = (row: ContinuousRow, nowMs: number): Continuou
 export type Segment = { readonly generation: number; readonly first: bigint; readonly last: bigint };
 
 /** Beside the folder of the snapshots, which is listed often and must stay small: "prod/4f0c…/g2-1f0a9c/" has "prod/4f0c….changes/g2-1f0a9c/". */
-export const changesFolderOf = (folder: string, clusterFolder: string): string => `${clusterFolder.slice(0, -1)}.changes/${folder.slice(clusterFolder.length)}`;
+export const changesFolderOf = (folder: string, clusterFolder: string): string =>
+  `${clusterFolder.slice(0, -1)}.changes/${folder.slice(clusterFolder.length)}`;
 
 const padded = (revision: bigint): string => String(revision).padStart(19, '0');
-export const segmentName = ({ generation, first, last }: Segment): string => `${generation}-${padded(first)}-${padded(last)}.seg`;
+export const segmentName = ({ generation, first, last }: Segment): string =>
+  `${generation}-${padded(first)}-${padded(last)}.seg`;
 
 /** Null: it is none, or lies in a folder below. */
 export const parseSegmentName = (name: string): Segment | null => {
@@ -62,7 +76,10 @@ export const parseSegmentName = (name: string): Segment | null => {
 const BASES_KEPT = 2;
 
 /** Tells the segments that no snapshot needs any more. Of the present generation none goes while it has no snapshot there. */
-export const createSuperfluousTest = (snapshots: readonly { readonly generation: number; readonly revision: bigint }[], present: number) => {
+export const createSuperfluousTest = (
+  snapshots: readonly { readonly generation: number; readonly revision: bigint }[],
+  present: number,
+) => {
   const newestFirst = snapshots.toSorted((one, other) => Number(other.revision - one.revision));
   return ({ generation, last }: Segment): boolean => {
     const oldestKept = newestFirst

@@ -4,7 +4,13 @@ import { encodingWords } from './encoding-words';
 import { ManifestSchema, signedText } from './manifest';
 
 const KEY = '0123456789abcdef';
-const encoding = { compression: 'gzip', encryption: 'cluster-key', keyId: KEY, plainSizeBytes: 100, plainSha256: 'a'.repeat(64) } as const;
+const encoding = {
+  compression: 'gzip',
+  encryption: 'cluster-key',
+  keyId: KEY,
+  plainSizeBytes: 100,
+  plainSha256: 'a'.repeat(64),
+} as const;
 const manifest = {
   v: 1,
   name: 'quorate-20260606T031500Z.db',

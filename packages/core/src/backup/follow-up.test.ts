@@ -12,7 +12,10 @@ describe('what follows a backup', () => {
   });
 
   it('keeps nothing of a failure but its code and its words', () => {
-    const failure = Object.assign(new Error('the key is not known'), { code: 'OBJECT_STORE_DENIED', data: { secret: 'x' } });
+    const failure = Object.assign(new Error('the key is not known'), {
+      code: 'OBJECT_STORE_DENIED',
+      data: { secret: 'x' },
+    });
     expect(wentWrong(NEVER_FOLLOWED, failure, 5).lastFailure).toEqual({ atMs: 5, ...denied });
   });
 

@@ -13,12 +13,16 @@ describe('advice for a full backup disk', () => {
 
   it('names the file and line when the configuration overrides the policy', () => {
     const advice = adviseOnFullDisk({ ...disk, setIn: { retention: '/etc/quorate/quorate.yaml:12' } });
-    expect(advice).toContain('set workers.backup.retention to 3 in /etc/quorate/quorate.yaml:12 and restart the replica');
+    expect(advice).toContain(
+      'set workers.backup.retention to 3 in /etc/quorate/quorate.yaml:12 and restart the replica',
+    );
     expect(advice).not.toContain('policy set');
   });
 
   it('names the tiers that keep older backups', () => {
-    expect(adviseOnFullDisk({ ...disk, retention: { ...retention, newest: 2, daily: 14 } })).toContain('--retention 2 --keep-daily 0');
+    expect(adviseOnFullDisk({ ...disk, retention: { ...retention, newest: 2, daily: 14 } })).toContain(
+      '--retention 2 --keep-daily 0',
+    );
   });
 
   it('advises another directory when deleting backups cannot help', () => {

@@ -19,10 +19,17 @@ const TIERS = ['hourly', 'daily', 'weekly', 'monthly'] as const;
  */
 export const adviseOnFullDisk = ({ sizesBytes, missingBytes, retention, setIn }: FullDisk): string => {
   const fitting = countFitting(sizesBytes, missingBytes);
-  if (fitting === 0) return `Deleting old backups would not free enough space. Enlarge the disk, or use a larger one: ${howToSet({ dir: 'DIR' }, setIn)}.`;
+  if (fitting === 0)
+    return `Deleting old backups would not free enough space. Enlarge the disk, or use a larger one: ${howToSet({ dir: 'DIR' }, setIn)}.`;
   const tiers = TIERS.filter((tier) => retention[tier] > 0);
-  const values = { retention: Math.min(fitting, retention.newest), ...Object.fromEntries(tiers.map((tier) => [`keep_${tier}`, 0])) };
-  const policy = [`retention is ${retention.newest}`, ...tiers.map((tier) => `keep_${tier} is ${retention[tier]}`)].join(', ');
+  const values = {
+    retention: Math.min(fitting, retention.newest),
+    ...Object.fromEntries(tiers.map((tier) => [`keep_${tier}`, 0])),
+  };
+  const policy = [
+    `retention is ${retention.newest}`,
+    ...tiers.map((tier) => `keep_${tier} is ${retention[tier]}`),
+  ].join(', ');
   return `The disk has space for only ${fitting} retained ${fitting === 1 ? 'backup' : 'backups'} plus the next backup, but ${policy}. Enlarge the disk, or ${howToSet(values, setIn)}.`;
 };
 
@@ -38,8 +45,12 @@ const countFitting = (sizesBytes: readonly number[], missingBytes: number): numb
 
 const howToSet = (values: Readonly<Record<string, string | number>>, setIn: FullDisk['setIn']): string => {
   const entries = Object.entries(values);
-  const flags = entries.filter(([key]) => setIn[key] === undefined).map(([key, value]) => `--${key.replace('_', '-')} ${value}`);
-  const edits = entries.filter(([key]) => setIn[key] !== undefined).map(([key, value]) => `workers.backup.${key} to ${value} in ${setIn[key]}`);
+  const flags = entries
+    .filter(([key]) => setIn[key] === undefined)
+    .map(([key, value]) => `--${key.replace('_', '-')} ${value}`);
+  const edits = entries
+    .filter(([key]) => setIn[key] !== undefined)
+    .map(([key, value]) => `workers.backup.${key} to ${value} in ${setIn[key]}`);
   const steps = [
     ...(flags.length === 0 ? [] : [`run "quorate backup policy set ${flags.join(' ')}"`]),
     ...(edits.length === 0 ? [] : [`set ${edits.join(' and ')} and restart the replica`]),

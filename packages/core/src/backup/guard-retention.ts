@@ -21,7 +21,9 @@ export const guardRetention = (before: InForce | null, now: Omit<InForce, 'isHel
   if (!isLess) return { ...now, isHeld: false };
   // A change within one life is what somebody wants; so is another edit than the one that came back.
   const isWanted = before.generation === now.generation && (!before.isHeld || before.edit !== now.edit);
-  return isWanted ? { ...now, isHeld: false } : { ...now, retention: mostOf(before.retention, now.retention), isHeld: true };
+  return isWanted
+    ? { ...now, isHeld: false }
+    : { ...now, retention: mostOf(before.retention, now.retention), isHeld: true };
 };
 
 const mostOf = (one: Retention, other: Retention): Retention => ({

@@ -17,15 +17,25 @@ export type Lineage = {
 const SPARED_MS = 7 * 86_400_000;
 
 /** Of this very cluster, from before its newest restore, undo or recovery. */
-export const isFromEarlierGeneration = (record: Pick<CatalogueRecord, 'manifest'>, { clusterId, generation }: Lineage): boolean => {
+export const isFromEarlierGeneration = (
+  record: Pick<CatalogueRecord, 'manifest'>,
+  { clusterId, generation }: Lineage,
+): boolean => {
   const { cluster } = record.manifest;
   return cluster !== null && cluster.clusterId === clusterId && cluster.generation !== generation;
 };
 
 /** What a host took of itself between its installation and its join: nobody had set that cluster up, so there is nothing in it. */
-export const isOfUnusedCluster = ({ cluster, origin, keys }: CatalogueRecord['manifest'], { clusterId }: Pick<Lineage, 'clusterId'>): boolean =>
+export const isOfUnusedCluster = (
+  { cluster, origin, keys }: CatalogueRecord['manifest'],
+  { clusterId }: Pick<Lineage, 'clusterId'>,
+): boolean =>
   // The one record is the set-up secret.
-  origin === 'scheduled' && cluster !== null && cluster.clusterId !== clusterId && keys !== null && (keys.access ?? 0) <= 1;
+  origin === 'scheduled' &&
+  cluster !== null &&
+  cluster.clusterId !== clusterId &&
+  keys !== null &&
+  (keys.access ?? 0) <= 1;
 
 /**
  * Names that stay on a replica whatever its retention says: the newest that is verified, what was fetched for somebody a while ago, and for a week what is
@@ -36,13 +46,17 @@ export const heldOn = (
   { nowMs, ...lineage }: Lineage & { readonly nowMs: number },
 ): ReadonlySet<string> => {
   const verified = found.flatMap(({ name, record }) =>
-    record?.verification != null && isVerified(record.verification) && !isFromFuture(record.manifest.takenAtMs, nowMs) ? [name] : [],
+    record?.verification != null && isVerified(record.verification) && !isFromFuture(record.manifest.takenAtMs, nowMs)
+      ? [name]
+      : [],
   );
   const onPurpose = found.flatMap(({ name, record }) => {
     const untilMs = record?.keptUntilMs ?? 0;
     return untilMs > nowMs && !isFromFuture(untilMs, nowMs + FETCHED_MS) ? [name] : [];
   });
   const isRecent = nowMs - (lineage.generationSinceMs ?? 0) < SPARED_MS;
-  const before = isRecent ? found.flatMap(({ name, record }) => (record !== null && isFromEarlierGeneration(record, lineage) ? [name] : [])) : [];
+  const before = isRecent
+    ? found.flatMap(({ name, record }) => (record !== null && isFromEarlierGeneration(record, lineage) ? [name] : []))
+    : [];
   return new Set([...verified.toSorted().slice(-1), ...onPurpose, ...before]);
 };

@@ -23,7 +23,12 @@ const STATES = ['verified', 'not-yet', 'failed'] as const satisfies readonly Sna
 export const mergeCopies = (entries: readonly CatalogueEntry[], view: CatalogueView): Snapshot[] =>
   filesIn(entries)
     .map((copies) => snapshotOf(copies, view))
-    .toSorted((one, other) => compare(other.name, one.name) || STATES.indexOf(one.state) - STATES.indexOf(other.state) || compare(one.sha256, other.sha256));
+    .toSorted(
+      (one, other) =>
+        compare(other.name, one.name) ||
+        STATES.indexOf(one.state) - STATES.indexOf(other.state) ||
+        compare(one.sha256, other.sha256),
+    );
 
 /** The copies of each file together. */
 const filesIn = (entries: readonly CatalogueEntry[]): readonly (readonly CatalogueEntry[])[] => {
@@ -69,7 +74,10 @@ const snapshotOf = (entries: readonly CatalogueEntry[], view: CatalogueView): Sn
     generation: cluster?.generation ?? null,
     durationMs: manifest.durationMs,
     copies,
-    state: STATES.find((state) => copies.some(({ verification, isReplicaRemoved }) => isReplicaRemoved !== true && verification.state === state)) ?? 'not-yet',
+    state:
+      STATES.find((state) =>
+        copies.some(({ verification, isReplicaRemoved }) => isReplicaRemoved !== true && verification.state === state),
+      ) ?? 'not-yet',
   };
 };
 
@@ -91,15 +99,23 @@ const verifiedCopies = ({ copies }: Pick<Snapshot, 'copies'>): readonly Copy[] =
  * Of all snapshots the few that tell how backups stand now: the newest that is verified, the newest that is so off its host, and the one that was restored last.
  * `untilMs`: up to when they are the ones; by then a time that a wrong clock wrote has come.
  */
-export const tellingOf = (snapshots: readonly Snapshot[], nowMs: number): { readonly snapshots: readonly Snapshot[]; readonly untilMs: number } => {
+export const tellingOf = (
+  snapshots: readonly Snapshot[],
+  nowMs: number,
+): { readonly snapshots: readonly Snapshot[]; readonly untilMs: number } => {
   const { verified, offHost, restored, hasFuture } = newestOf(snapshots, nowMs);
-  return { snapshots: [verified, offHost, restored].flatMap((one) => one?.snapshot ?? []), untilMs: hasFuture ? nowMs : Number.POSITIVE_INFINITY };
+  return {
+    snapshots: [verified, offHost, restored].flatMap((one) => one?.snapshot ?? []),
+    untilMs: hasFuture ? nowMs : Number.POSITIVE_INFINITY,
+  };
 };
 
 type Newest = { readonly snapshot: Snapshot; readonly at: string; readonly restoreMs?: number | null };
 
 const newestOf = (snapshots: readonly Snapshot[], nowMs: number) => {
-  const newest: Partial<Record<'verified' | 'offHost' | 'restored', Newest>> & { hasFuture: boolean } = { hasFuture: false };
+  const newest: Partial<Record<'verified' | 'offHost' | 'restored', Newest>> & { hasFuture: boolean } = {
+    hasFuture: false,
+  };
   const offer = (as: 'verified' | 'offHost' | 'restored', one: Newest): boolean => {
     if (one.at <= (newest[as]?.at ?? '')) return true;
     const isPast = !isFromFuture(Date.parse(one.at), nowMs);
@@ -111,18 +127,25 @@ const newestOf = (snapshots: readonly Snapshot[], nowMs: number) => {
     // What was imported from elsewhere, or is from before a restore, proves nothing about the present state.
     const copies = snapshot.isOfThisCluster ? verifiedCopies(snapshot) : [];
     // One that a wrong clock found "still current" is as old as itself.
-    const offerAs = (as: 'verified' | 'offHost') => offer(as, { snapshot, at: snapshot.currentAt }) || offer(as, { snapshot, at: snapshot.takenAt });
+    const offerAs = (as: 'verified' | 'offHost') =>
+      offer(as, { snapshot, at: snapshot.currentAt }) || offer(as, { snapshot, at: snapshot.takenAt });
     if (copies.length > 0) offerAs('verified');
     if (copies.length > 1 || copies.some(({ replica }) => isOffSite(replica))) offerAs('offHost');
-    for (const { verification } of copies) offer('restored', { snapshot, at: verification.at ?? '', restoreMs: verification.restoreMs });
+    for (const { verification } of copies)
+      offer('restored', { snapshot, at: verification.at ?? '', restoreMs: verification.restoreMs });
   }
   return newest;
 };
 
 /** How backups stand, from what each replica told and what lies on their disks. */
-export const backupStatusOf = (states: readonly BackupState[], snapshots: readonly Snapshot[], nowMs: number): BackupStatus => {
+export const backupStatusOf = (
+  states: readonly BackupState[],
+  snapshots: readonly Snapshot[],
+  nowMs: number,
+): BackupStatus => {
   const { verified, offHost, restored } = newestOf(snapshots, nowMs);
-  const ageOf = (one: Newest | undefined): number | null => (one === undefined ? null : Math.max(0, nowMs - Date.parse(one.at)));
+  const ageOf = (one: Newest | undefined): number | null =>
+    one === undefined ? null : Math.max(0, nowMs - Date.parse(one.at));
   const promised = states.filter(({ policy }) => policy.enabled).map(({ policy }) => policy.targetAgeMs);
   return {
     replicas: states.map(replicaOf),
@@ -133,7 +156,16 @@ export const backupStatusOf = (states: readonly BackupState[], snapshots: readon
   };
 };
 
-const replicaOf = ({ replica, policy, freeBytes, lastSuccessAtMs, lastFailure, nextAtMs, offSite, ping }: BackupState): BackupStatus['replicas'][number] => ({
+const replicaOf = ({
+  replica,
+  policy,
+  freeBytes,
+  lastSuccessAtMs,
+  lastFailure,
+  nextAtMs,
+  offSite,
+  ping,
+}: BackupState): BackupStatus['replicas'][number] => ({
   replica,
   enabled: policy.enabled,
   intervalMs: policy.intervalMs,
@@ -145,8 +177,16 @@ const replicaOf = ({ replica, policy, freeBytes, lastSuccessAtMs, lastFailure, n
   nextAt: isoOrNull(nextAtMs),
   ...(offSite === undefined
     ? {}
-    : { offSite: { place: offSite.place, lastSuccessAt: isoOrNull(offSite.lastSuccessAtMs), lastFailure: failureOf(offSite.lastFailure) } }),
-  ...(ping === undefined ? {} : { ping: { lastSuccessAt: isoOrNull(ping.lastSuccessAtMs), lastFailure: failureOf(ping.lastFailure) } }),
+    : {
+        offSite: {
+          place: offSite.place,
+          lastSuccessAt: isoOrNull(offSite.lastSuccessAtMs),
+          lastFailure: failureOf(offSite.lastFailure),
+        },
+      }),
+  ...(ping === undefined
+    ? {}
+    : { ping: { lastSuccessAt: isoOrNull(ping.lastSuccessAtMs), lastFailure: failureOf(ping.lastFailure) } }),
 });
 
 const failureOf = (failure: BackupState['lastFailure']): BackupStatus['replicas'][number]['lastFailure'] =>
@@ -167,11 +207,14 @@ export type BackupPlaces = {
 export const backupPlacesOf = (states: readonly BackupState[], snapshots: readonly Snapshot[]): BackupPlaces => {
   const own = snapshots.filter(({ isOfThisCluster }) => isOfThisCluster);
   const apart = new Set(states.flatMap(({ replica, isOnDataDisk }) => (isOnDataDisk === false ? [replica] : [])));
-  const isSafe = (copies: readonly Copy[]): boolean => copies.length > 1 || copies.some(({ replica }) => isOffSite(replica) || apart.has(replica));
+  const isSafe = (copies: readonly Copy[]): boolean =>
+    copies.length > 1 || copies.some(({ replica }) => isOffSite(replica) || apart.has(replica));
   const safe = own.filter((one) => isSafe(verifiedCopies(one))).map(({ currentAt }) => Date.parse(currentAt));
   const newest = own.find((one) => verifiedCopies(one).length > 0);
   const [lone, ...others] = newest === undefined ? [] : verifiedCopies(newest);
-  const lost = own.filter(({ name }) => newest === undefined || name > newest.name).flatMap(({ copies }) => copies.filter(isLost));
+  const lost = own
+    .filter(({ name }) => newest === undefined || name > newest.name)
+    .flatMap(({ copies }) => copies.filter(isLost));
   return {
     newestSafeAtMs: safe.length === 0 ? null : Math.max(...safe),
     loneReplica: others.length === 0 ? (lone?.replica ?? null) : null,
@@ -179,4 +222,5 @@ export const backupPlacesOf = (states: readonly BackupState[], snapshots: readon
   };
 };
 
-const isLost = ({ isReplicaRemoved, verification }: Copy): boolean => isReplicaRemoved === true && verification.state === 'verified';
+const isLost = ({ isReplicaRemoved, verification }: Copy): boolean =>
+  isReplicaRemoved === true && verification.state === 'verified';

@@ -12,7 +12,10 @@ const verified = (atMs: number, outcome: 'passed' | 'failed' = 'passed'): Verifi
   found: { revision: '42', keys: {}, caFingerprint: null, dbSizeBytes: 1 },
   restoreMs: 100,
 });
-const record = (part: Partial<CatalogueRecord>, origin: CatalogueRecord['manifest']['origin'] = 'scheduled'): CatalogueRecord => ({
+const record = (
+  part: Partial<CatalogueRecord>,
+  origin: CatalogueRecord['manifest']['origin'] = 'scheduled',
+): CatalogueRecord => ({
   v: 1,
   manifest: {
     v: 1,
@@ -42,14 +45,25 @@ describe('the newest proven backup of a replica', () => {
   });
 
   it('counts from its verification, and again each time it was found still current', () => {
-    expect(newestSuccessMs([record({ verification: verified(50) }), record({ verification: verified(40), currentAtMs: 10 })], 1_000)).toBe(50);
+    expect(
+      newestSuccessMs(
+        [record({ verification: verified(50) }), record({ verification: verified(40), currentAtMs: 10 })],
+        1_000,
+      ),
+    ).toBe(50);
     expect(newestSuccessMs([record({ verification: verified(50), currentAtMs: 700 })], 1_000)).toBe(700);
   });
 
   it('is none that a wrong clock has dated ahead', () => {
     const ahead = 1_000 + 3_600_000;
     expect(
-      newestSuccessMs([record({ verification: verified(50), currentAtMs: ahead }), record({ verification: verified(ahead), currentAtMs: 40 })], 1_000),
+      newestSuccessMs(
+        [
+          record({ verification: verified(50), currentAtMs: ahead }),
+          record({ verification: verified(ahead), currentAtMs: 40 }),
+        ],
+        1_000,
+      ),
     ).toBe(50);
   });
 

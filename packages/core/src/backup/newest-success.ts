@@ -10,7 +10,9 @@ export const newestSuccessMs = (own: readonly (CatalogueRecord | null)[], nowMs:
   const times = own.flatMap((record) => {
     if (record === null || record.copiedFrom !== null || record.manifest.origin === 'imported') return [];
     const { verification, currentAtMs } = record;
-    return verification !== null && isVerified(verification) ? [verification.atMs, currentAtMs].filter((ms) => !isFromFuture(ms, nowMs)) : [];
+    return verification !== null && isVerified(verification)
+      ? [verification.atMs, currentAtMs].filter((ms) => !isFromFuture(ms, nowMs))
+      : [];
   });
   return times.length === 0 ? null : Math.max(...times);
 };

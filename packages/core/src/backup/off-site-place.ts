@@ -3,7 +3,11 @@
 const SCHEME = 's3:';
 
 /** What makes two places one. */
-export type BucketAddress = { readonly endpoint: string; readonly bucket: string /** With a slash at its end, or empty. */; readonly prefix: string };
+export type BucketAddress = {
+  readonly endpoint: string;
+  readonly bucket: string /** With a slash at its end, or empty. */;
+  readonly prefix: string;
+};
 
 /**
  * How the copies are listed that one lineage of a cluster has in a bucket, in the place of the name of a replica; no replica can be named so. "s3:acme@s3.example.com";
@@ -18,8 +22,10 @@ export const placeOfBucket = ({ endpoint, bucket, prefix }: BucketAddress, linea
 export const earlierPlaceOf = ({ bucket }: Pick<BucketAddress, 'bucket'>): string => `${SCHEME}${bucket}`;
 
 /** Of every key of that lineage there. The first one has no folder of its own within that of the cluster: there copies have always been. */
-export const folderIn = ({ prefix }: Pick<BucketAddress, 'prefix'>, { clusterId, lineage }: { readonly clusterId: string; readonly lineage: string }): string =>
-  `${prefix}${clusterId}/${lineage === '' ? '' : `${lineage}/`}`;
+export const folderIn = (
+  { prefix }: Pick<BucketAddress, 'prefix'>,
+  { clusterId, lineage }: { readonly clusterId: string; readonly lineage: string },
+): string => `${prefix}${clusterId}/${lineage === '' ? '' : `${lineage}/`}`;
 
 /** True for a place that is no replica. */
 export const isOffSite = (place: string): boolean => place.startsWith(SCHEME);

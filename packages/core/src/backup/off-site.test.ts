@@ -11,7 +11,11 @@ const nowMs = Date.UTC(2026, 5, 7);
 const retention = { newest: 3, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
 const nameOf = (at: number): string => snapshotNameAt(Date.UTC(2026, 5, 6) + at * 3_600_000);
 
-const copyAt = (replica: string, state: Snapshot['state'] = 'verified', copiedFrom: string | null = null): Snapshot['copies'][number] => ({
+const copyAt = (
+  replica: string,
+  state: Snapshot['state'] = 'verified',
+  copiedFrom: string | null = null,
+): Snapshot['copies'][number] => ({
   replica,
   copiedFrom,
   isReachable: true,
@@ -67,17 +71,37 @@ describe('a place off the hosts', () => {
     expect(placeOfBucket(at)).toBe('s3:backups:a:b.c@s3.example.com:9000');
     const later = placeOfBucket(at, 'g2-1f0a9c');
     expect([isSameBucket(later, placeOfBucket(at)), isSameBucket(later, PLACE)]).toEqual([true, false]);
-    expect(['', 'g2-1f0a9c'].map((lineage) => folderIn(at, { clusterId: 'c1', lineage }))).toEqual(['a/b.c/c1/', 'a/b.c/c1/g2-1f0a9c/']);
+    expect(['', 'g2-1f0a9c'].map((lineage) => folderIn(at, { clusterId: 'c1', lineage }))).toEqual([
+      'a/b.c/c1/',
+      'a/b.c/c1/g2-1f0a9c/',
+    ]);
   });
 
   it('is known to those whose configuration names this very one; who fails stands last, who is away nowhere', () => {
-    const states = [stateOf('n3'), stateOf('n1', 2), stateOf('n2'), stateOf('n4', 0, 's3:other'), stateOf('n5', 0, null), stateOf('n6')];
-    expect(lineFor(PLACE, states, (replica) => replica !== 'n6').map(({ replica }) => replica)).toEqual(['n2', 'n3', 'n1']);
+    const states = [
+      stateOf('n3'),
+      stateOf('n1', 2),
+      stateOf('n2'),
+      stateOf('n4', 0, 's3:other'),
+      stateOf('n5', 0, null),
+      stateOf('n6'),
+    ];
+    expect(lineFor(PLACE, states, (replica) => replica !== 'n6').map(({ replica }) => replica)).toEqual([
+      'n2',
+      'n3',
+      'n1',
+    ]);
   });
 
   it('keeps what the most generous of them keeps', () => {
     const more = { newest: 1, hourly: 4, daily: 0, weekly: 0, monthly: 2 };
-    expect(sharedRetention(PLACE, [stateOf('n1'), stateOf('n2', 0, PLACE, more), stateOf('n3', 0, null, { ...more, daily: 99 })])).toEqual({
+    expect(
+      sharedRetention(PLACE, [
+        stateOf('n1'),
+        stateOf('n2', 0, PLACE, more),
+        stateOf('n3', 0, null, { ...more, daily: 99 }),
+      ]),
+    ).toEqual({
       newest: 3,
       hourly: 4,
       daily: 0,
@@ -112,13 +136,19 @@ describe('what is brought there', () => {
     expect(names(planUploads(found, around('n2', [stateOf('n2')])))).toEqual([nameOf(1)]);
     // Both fail: then it is again one of them that tries.
     const both = [stateOf('n1', 1), stateOf('n2', 3)];
-    expect([names(planUploads(found, around('n1', both))), names(planUploads(found, around('n2', both)))]).toEqual([[nameOf(1)], []]);
+    expect([names(planUploads(found, around('n1', both))), names(planUploads(found, around('n2', both)))]).toEqual([
+      [nameOf(1)],
+      [],
+    ]);
   });
 
   it('is nothing that somebody wants gone, that is of another cluster, or that would be taken away at once', () => {
     const found = [snapshot(9), snapshot(8, [copyAt(PLACE)]), snapshot(7), snapshot(6), snapshot(5)];
     expect(names(planUploads(found, around('n1')))).toEqual([nameOf(9), nameOf(7)]);
-    expect(names(planUploads(found, { ...around('n1'), unwanted: new Set([nameOf(9)]) }))).toEqual([nameOf(7), nameOf(6)]);
+    expect(names(planUploads(found, { ...around('n1'), unwanted: new Set([nameOf(9)]) }))).toEqual([
+      nameOf(7),
+      nameOf(6),
+    ]);
     expect(planUploads([snapshot(9, [copyAt('n1')], { isOfThisCluster: false })], around('n1'))).toEqual([]);
   });
 
@@ -136,6 +166,8 @@ describe('what goes from there', () => {
 
   it('is never the newest verified one', () => {
     const found = [8, 7, 6].map((at) => snapshot(at, [copyAt(PLACE, at === 6 ? 'verified' : 'failed')]));
-    expect(planOffSitePrune(found, { place: PLACE, retention: { ...retention, newest: 1 }, nowMs })).toEqual([nameOf(7)]);
+    expect(planOffSitePrune(found, { place: PLACE, retention: { ...retention, newest: 1 }, nowMs })).toEqual([
+      nameOf(7),
+    ]);
   });
 });

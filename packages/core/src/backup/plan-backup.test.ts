@@ -5,10 +5,23 @@ import { type BackupSurroundings, planBackup } from './plan-backup';
 const HOUR = 3_600_000;
 const NOW = Date.UTC(2026, 5, 10, 12);
 const retention = { newest: 7, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
-const stateOf = (replica: string, part: Partial<BackupState> = {}, policy: Partial<BackupState['policy']> = {}): BackupState => ({
+const stateOf = (
+  replica: string,
+  part: Partial<BackupState> = {},
+  policy: Partial<BackupState['policy']> = {},
+): BackupState => ({
   v: 1,
   replica,
-  policy: { enabled: true, intervalMs: 6 * HOUR, dir: '/b', retention, each: false, copies: true, targetAgeMs: 12 * HOUR, ...policy },
+  policy: {
+    enabled: true,
+    intervalMs: 6 * HOUR,
+    dir: '/b',
+    retention,
+    each: false,
+    copies: true,
+    targetAgeMs: 12 * HOUR,
+    ...policy,
+  },
   freeBytes: 1,
   lastSuccessAtMs: null,
   lastFailure: null,
@@ -40,7 +53,8 @@ describe('one snapshot for the cluster', () => {
   });
 
   it('is taken by the next in the line when the first has not, after ten minutes each', () => {
-    const late = (byMs: number) => ['n1', 'n2', 'n3'].map((name) => planBackup(around(stateOf(name), { takenAtMs: [NOW - 6 * HOUR - byMs] })).isDue);
+    const late = (byMs: number) =>
+      ['n1', 'n2', 'n3'].map((name) => planBackup(around(stateOf(name), { takenAtMs: [NOW - 6 * HOUR - byMs] })).isDue);
     expect(late(599_999)).toEqual([false, true, false]);
     expect(late(600_000)).toEqual([false, true, true]);
     expect(late(1_200_000)).toEqual([true, true, true]);
@@ -66,12 +80,14 @@ describe('one snapshot for the cluster', () => {
 
 describe('a snapshot of each replica', () => {
   it('waits for nobody', () => {
-    for (const name of ['n1', 'n2', 'n3']) expect(planBackup(around(stateOf(name, {}, { each: true }))).isDue).toBe(true);
+    for (const name of ['n1', 'n2', 'n3'])
+      expect(planBackup(around(stateOf(name, {}, { each: true }))).isDue).toBe(true);
   });
 });
 
 describe('after a failure', () => {
-  const own = (agoMs: number, times: number, intervalMs = 6 * HOUR) => around(stateOf('n2', failed(agoMs, times), { intervalMs }), { states: [] });
+  const own = (agoMs: number, times: number, intervalMs = 6 * HOUR) =>
+    around(stateOf('n2', failed(agoMs, times), { intervalMs }), { states: [] });
 
   it('it is tried again after a minute, then ever later, half an hour at most', () => {
     expect(planBackup(own(59_999, 1)).isDue).toBe(false);
@@ -88,7 +104,10 @@ describe('after a failure', () => {
 
 describe('clocks', () => {
   it('put nothing off by a failure that they have dated ahead', () => {
-    expect(planBackup(around(stateOf('n2', failed(-365 * 24 * HOUR)), { states: [] }))).toEqual({ isDue: true, nextAtMs: NOW });
+    expect(planBackup(around(stateOf('n2', failed(-365 * 24 * HOUR)), { states: [] }))).toEqual({
+      isDue: true,
+      nextAtMs: NOW,
+    });
   });
 
   it('that are a little off delay a snapshot; a time from far in the future is not believed', () => {

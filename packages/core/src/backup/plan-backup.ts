@@ -8,7 +8,12 @@ export type BackupSurroundings = {
   readonly own: BackupState;
   /** Of all replicas that have told; this one's is not looked at. */
   readonly states: readonly BackupState[];
-  readonly replicas: readonly { readonly name: string; readonly isReachable: boolean; readonly isLeader: boolean; readonly isStandby?: boolean }[];
+  readonly replicas: readonly {
+    readonly name: string;
+    readonly isReachable: boolean;
+    readonly isLeader: boolean;
+    readonly isStandby?: boolean;
+  }[];
   /** When snapshots were taken, or found to be still current: by this replica when each takes its own, else by any. */
   readonly takenAtMs: readonly number[];
   /** Since when this replica has looked: nobody who starts first waits for others. */
@@ -37,7 +42,10 @@ export const planBackup = (around: BackupSurroundings): BackupPlan => {
 const placeInLine = ({ own, states, replicas }: BackupSurroundings): number => {
   if (own.policy.each) return 0;
   const now = new Map(replicas.map((one) => [one.name, one]));
-  const others = states.filter(({ replica, policy }) => replica !== own.replica && policy.enabled && !policy.each && now.get(replica)?.isReachable === true);
+  const others = states.filter(
+    ({ replica, policy }) =>
+      replica !== own.replica && policy.enabled && !policy.each && now.get(replica)?.isReachable === true,
+  );
   const rank = ({ replica, failuresInRow }: BackupState): string =>
     `${Number(failuresInRow > 0)}${Number(now.get(replica)?.isStandby === true)}${Number(now.get(replica)?.isLeader === true)}${replica}`;
   return others.filter((other) => rank(other) < rank(own)).length;
@@ -46,5 +54,7 @@ const placeInLine = ({ own, states, replicas }: BackupSurroundings): number => {
 /** After a failure it is tried again soon, then ever later, but never later than it would be anyway. */
 const retryAtMs = ({ lastFailure, failuresInRow, policy }: BackupState, nowMs: number): number => {
   if (lastFailure === null || failuresInRow === 0 || isFromFuture(lastFailure.atMs, nowMs)) return 0;
-  return lastFailure.atMs + Math.min(policy.intervalMs, RETRY_MS.max, RETRY_MS.first * 2 ** Math.min(failuresInRow - 1, 20));
+  return (
+    lastFailure.atMs + Math.min(policy.intervalMs, RETRY_MS.max, RETRY_MS.first * 2 ** Math.min(failuresInRow - 1, 20))
+  );
 };

@@ -3,7 +3,12 @@ import type { Snapshot } from '../api/backups';
 import { isOffSite } from './off-site-place';
 import { planPrune, type Retention } from './retention';
 
-export type CopySource = { readonly name: string; readonly sha256: string; readonly sizeBytes: number; readonly from: string };
+export type CopySource = {
+  readonly name: string;
+  readonly sha256: string;
+  readonly sizeBytes: number;
+  readonly from: string;
+};
 type Surroundings = {
   readonly self: string;
   readonly retention: Retention;
@@ -15,15 +20,21 @@ type Surroundings = {
 };
 
 /** One entry for each file to pull; of several sources a verified copy is preferred. Nothing is pulled that retention would delete at once. */
-export const planCopies = (snapshots: readonly Snapshot[], { self, retention, present, unwanted, nowMs }: Surroundings): readonly CopySource[] => {
+export const planCopies = (
+  snapshots: readonly Snapshot[],
+  { self, retention, present, unwanted, nowMs }: Surroundings,
+): readonly CopySource[] => {
   const here = new Set(present);
   const others = snapshots.flatMap((snapshot): CopySource[] => {
     if (!snapshot.isOfThisCluster || here.has(snapshot.name) || unwanted.has(snapshot.name)) return [];
     const sources = snapshot.copies.filter(
-      ({ replica, isReachable, verification }) => replica !== self && !isOffSite(replica) && isReachable && verification.state !== 'failed',
+      ({ replica, isReachable, verification }) =>
+        replica !== self && !isOffSite(replica) && isReachable && verification.state !== 'failed',
     );
     const source = sources.find(({ verification }) => verification.state === 'verified') ?? sources[0];
-    return source === undefined ? [] : [{ name: snapshot.name, sha256: snapshot.sha256, sizeBytes: snapshot.sizeBytes, from: source.replica }];
+    return source === undefined
+      ? []
+      : [{ name: snapshot.name, sha256: snapshot.sha256, sizeBytes: snapshot.sizeBytes, from: source.replica }];
   });
   if (others.length === 0) return [];
   // Of two files that share a name only one can lie here: the first, which is the better one.

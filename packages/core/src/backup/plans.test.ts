@@ -30,11 +30,22 @@ const snapshot = (at: number, copies: Readonly<Record<string, CopyPart>>, part: 
   ...part,
 });
 const keeps = (newest: number) => ({ newest, hourly: 0, daily: 0, weekly: 0, monthly: 0 });
-const around = (part: object = {}) => ({ self: 'n2', retention: keeps(7), present: [], unwanted: new Set<string>(), nowMs, ...part });
+const around = (part: object = {}) => ({
+  self: 'n2',
+  retention: keeps(7),
+  present: [],
+  unwanted: new Set<string>(),
+  nowMs,
+  ...part,
+});
 
 describe('copies to pull', () => {
   it('are those that are not here, newest first, from a verified copy if there is one', () => {
-    const all = [snapshot(1, { n1: {}, n3: { state: 'verified' } }), snapshot(3, { n1: {} }), snapshot(2, { n1: {}, n2: {} })];
+    const all = [
+      snapshot(1, { n1: {}, n3: { state: 'verified' } }),
+      snapshot(3, { n1: {} }),
+      snapshot(2, { n1: {}, n2: {} }),
+    ];
     expect(planCopies(all, around({ present: [name(2)] }))).toEqual([
       { name: name(3), sha256: 'sha of 3', sizeBytes: 13, from: 'n1' },
       { name: name(1), sha256: 'sha of 1', sizeBytes: 11, from: 'n3' },
@@ -65,7 +76,9 @@ describe('copies to pull', () => {
 
   it('is not pulled from an object store: whoever wants that one back fetches it', () => {
     expect(planCopies([snapshot(1, { 's3:b': { state: 'verified' } })], around())).toEqual([]);
-    expect(planCopies([snapshot(1, { 's3:b': { state: 'verified' }, n3: {} })], around()).map(({ from }) => from)).toEqual(['n3']);
+    expect(
+      planCopies([snapshot(1, { 's3:b': { state: 'verified' }, n3: {} })], around()).map(({ from }) => from),
+    ).toEqual(['n3']);
   });
 });
 

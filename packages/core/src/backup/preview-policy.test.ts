@@ -9,8 +9,15 @@ import { snapshotNameAt } from './snapshot-name';
 const HOUR = 3_600_000;
 const NOW = Date.UTC(2026, 5, 10, 12);
 const at = (hoursAgo: number): string => snapshotNameAt(NOW - hoursAgo * HOUR);
-const rules = (part: Partial<BackupRules>): BackupRules => ({ ...BackupRulesSchema.parse({ enabled: true, retention: 2 }), ...part });
-const stateOf = (replica: string, set: BackupRules, part: Partial<BackupState> & { readonly dir?: string } = {}): BackupState => {
+const rules = (part: Partial<BackupRules>): BackupRules => ({
+  ...BackupRulesSchema.parse({ enabled: true, retention: 2 }),
+  ...part,
+});
+const stateOf = (
+  replica: string,
+  set: BackupRules,
+  part: Partial<BackupState> & { readonly dir?: string } = {},
+): BackupState => {
   const { dir = '/b', ...state } = part;
   return {
     v: 1,
@@ -49,7 +56,14 @@ const entry = (replica: string, hoursAgo: number, part: Partial<CatalogueRecord>
   },
 });
 const verified: Partial<CatalogueRecord> = {
-  verification: { v: 1, atMs: 0, by: 'n1', checks: [], found: { revision: '1', keys: {}, caFingerprint: null, dbSizeBytes: 1 }, restoreMs: 1 },
+  verification: {
+    v: 1,
+    atMs: 0,
+    by: 'n1',
+    checks: [],
+    found: { revision: '1', keys: {}, caFingerprint: null, dbSizeBytes: 1 },
+    restoreMs: 1,
+  },
 };
 const look = (states: readonly BackupState[], entries: readonly CatalogueEntry[]) =>
   previewPolicy({
@@ -71,7 +85,13 @@ describe('what other rules would delete', () => {
   });
 
   it('is never the newest verified one, nor what was fetched for somebody, nor of a replica without a directory', () => {
-    const entries = [entry('n1', 9, verified), entry('n1', 8, verified), entry('n1', 7, { keptUntilMs: NOW + 1 }), entry('n1', 2), entry('n1', 1)];
+    const entries = [
+      entry('n1', 9, verified),
+      entry('n1', 8, verified),
+      entry('n1', 7, { keptUntilMs: NOW + 1 }),
+      entry('n1', 2),
+      entry('n1', 1),
+    ];
     expect(look([stateOf('n1', rules({}))], entries).removed.map(({ name }) => name)).toEqual([at(9)]);
     expect(look([stateOf('n1', rules({}), { dir: '' })], entries).removed).toEqual([]);
   });

@@ -26,15 +26,23 @@ export const previewPolicy = (around: Around): PolicyPreview => ({ removed: remo
 const removedBy = ({ nowMs, states, entries, view }: Around): PolicyPreview['removed'] => {
   const snapshots = mergeCopies(entries, view);
   const onDisks = states.flatMap(({ replica, policy }) => {
-    const own = entries.filter((entry) => entry.replica === replica).map(({ record }) => ({ name: record.manifest.name, record }));
+    const own = entries
+      .filter((entry) => entry.replica === replica)
+      .map(({ record }) => ({ name: record.manifest.name, record }));
     const names = own.map(({ name }) => name);
     return policy.dir === ''
       ? []
-      : planPrune(names, policy.retention, { nowMs, held: heldOn(own, { ...view, nowMs }) }).map((name) => ({ name, place: replica }));
+      : planPrune(names, policy.retention, { nowMs, held: heldOn(own, { ...view, nowMs }) }).map((name) => ({
+          name,
+          place: replica,
+        }));
   });
   const places = new Set(states.flatMap(({ offSite }) => (offSite === undefined ? [] : [offSite.place])));
   const offSite = [...places].flatMap((place) =>
-    planOffSitePrune(snapshots, { place, retention: sharedRetention(place, states), nowMs }).map((name) => ({ name, place })),
+    planOffSitePrune(snapshots, { place, retention: sharedRetention(place, states), nowMs }).map((name) => ({
+      name,
+      place,
+    })),
   );
   const gone = [...onDisks, ...offSite];
   return [...new Set(gone.map(({ name }) => name))].toSorted().map((name) => {
@@ -44,12 +52,18 @@ const removedBy = ({ nowMs, states, entries, view }: Around): PolicyPreview['rem
 };
 
 const nextOf = ({ nowMs, states, entries, view, replicas }: Around): PolicyPreview['next'] => {
-  const ofNow = entries.filter(({ record: { manifest } }) => manifest.cluster?.clusterId === view.clusterId && manifest.cluster.generation === view.generation);
+  const ofNow = entries.filter(
+    ({ record: { manifest } }) =>
+      manifest.cluster?.clusterId === view.clusterId && manifest.cluster.generation === view.generation,
+  );
   return states
     .filter(({ replica, policy }) => policy.enabled && view.isReachable(replica))
     .flatMap((own) => {
       const counted = ofNow.filter(({ replica }) => !own.policy.each || replica === own.replica);
-      const takenAtMs = [...counted.map(({ record }) => record.currentAtMs), ...(own.lastSuccessAtMs === null ? [] : [own.lastSuccessAtMs])];
+      const takenAtMs = [
+        ...counted.map(({ record }) => record.currentAtMs),
+        ...(own.lastSuccessAtMs === null ? [] : [own.lastSuccessAtMs]),
+      ];
       const { nextAtMs } = planBackup({ nowMs, own, states, replicas, takenAtMs, sinceMs: nowMs });
       return nextAtMs === null ? [] : [{ replica: own.replica, atMs: Math.max(nowMs, nextAtMs) }];
     })

@@ -5,7 +5,8 @@ import { snapshotNameAt } from './snapshot-name';
 const HOUR = 3_600_000;
 const now = Date.UTC(2026, 5, 10, 12, 30);
 const plain = (newest: number): Retention => ({ newest, hourly: 0, daily: 0, weekly: 0, monthly: 0 });
-const every = (count: number, stepMs: number): string[] => Array.from({ length: count }, (_, at) => snapshotNameAt(now - at * stepMs));
+const every = (count: number, stepMs: number): string[] =>
+  Array.from({ length: count }, (_, at) => snapshotNameAt(now - at * stepMs));
 
 describe('the plain count', () => {
   it('keeps the newest and drops the rest, oldest first', () => {
@@ -15,7 +16,9 @@ describe('the plain count', () => {
 
   it('never empties the directory, and never names what is not ours or is held', () => {
     const names = every(3, HOUR);
-    expect(planPrune([...names, 'keep.me', 'quorate-x.db'], plain(0), { nowMs: now, held: new Set([names[2] ?? '']) })).toEqual([names[1]]);
+    expect(
+      planPrune([...names, 'keep.me', 'quorate-x.db'], plain(0), { nowMs: now, held: new Set([names[2] ?? '']) }),
+    ).toEqual([names[1]]);
     expect(planPrune(['keep.me'], plain(1), { nowMs: now })).toEqual([]);
   });
 });
@@ -46,9 +49,12 @@ describe('tiers', () => {
   });
 
   it('count weeks from Monday and months as the calendar does; a gap uses up no place', () => {
-    const [monday, sunday, may, march] = [Date.UTC(2026, 5, 8), Date.UTC(2026, 5, 7, 23), Date.UTC(2026, 4, 3), Date.UTC(2026, 2, 1)].map((ms) =>
-      snapshotNameAt(ms),
-    );
+    const [monday, sunday, may, march] = [
+      Date.UTC(2026, 5, 8),
+      Date.UTC(2026, 5, 7, 23),
+      Date.UTC(2026, 4, 3),
+      Date.UTC(2026, 2, 1),
+    ].map((ms) => snapshotNameAt(ms));
     const names = [monday, sunday, may, march].map(String);
     expect(planPrune(names, { ...plain(1), weekly: 2 }, { nowMs: now })).toEqual([march, may]);
     expect(planPrune(names, { ...plain(1), monthly: 3 }, { nowMs: now })).toEqual([sunday]);

@@ -15,7 +15,10 @@ const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 /** 1 January 1970 was a Thursday; weeks begin on Monday (ISO 8601). */
 const weekOf = (ms: number): number => Math.floor((ms / DAY_MS + 3) / 7);
-const PERIODS: readonly { readonly tier: keyof Omit<Retention, 'newest'>; readonly of: (ms: number) => string | number }[] = [
+const PERIODS: readonly {
+  readonly tier: keyof Omit<Retention, 'newest'>;
+  readonly of: (ms: number) => string | number;
+}[] = [
   { tier: 'hourly', of: (ms) => Math.floor(ms / HOUR_MS) },
   { tier: 'daily', of: (ms) => Math.floor(ms / DAY_MS) },
   { tier: 'weekly', of: weekOf },

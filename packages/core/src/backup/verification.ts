@@ -7,7 +7,18 @@ import { z } from 'zod';
  * `keys`, `revision`: fewer or other records than when it was taken. `ca`: its CA row is not that of the manifest. `records`: some cannot be read.
  * `signature`: the manifest was not written by this cluster, or was changed. `manifest`: there is none that can be read.
  */
-export const VERIFICATION_CHECKS = ['decode', 'footer', 'sha256', 'manifest', 'signature', 'restore', 'revision', 'keys', 'ca', 'records'] as const;
+export const VERIFICATION_CHECKS = [
+  'decode',
+  'footer',
+  'sha256',
+  'manifest',
+  'signature',
+  'restore',
+  'revision',
+  'keys',
+  'ca',
+  'records',
+] as const;
 export const VerificationCheckSchema = z.enum(VERIFICATION_CHECKS);
 
 export const VerificationSchema = z.object({
@@ -16,7 +27,9 @@ export const VerificationSchema = z.object({
   /** The replica that did it. */
   by: z.string(),
   /** In the order they were made; what follows a check that failed may be missing. */
-  checks: z.array(z.object({ check: VerificationCheckSchema, outcome: z.enum(['passed', 'failed', 'skipped']), detail: z.string() })),
+  checks: z.array(
+    z.object({ check: VerificationCheckSchema, outcome: z.enum(['passed', 'failed', 'skipped']), detail: z.string() }),
+  ),
   /** Found in the restored data; null when it did not come that far. */
   found: z
     .object({
@@ -34,7 +47,8 @@ export const VerificationSchema = z.object({
 export type Verification = z.output<typeof VerificationSchema>;
 
 /** One failed check is enough. */
-export const isVerified = ({ checks, found }: Verification): boolean => found !== null && checks.every(({ outcome }) => outcome !== 'failed');
+export const isVerified = ({ checks, found }: Verification): boolean =>
+  found !== null && checks.every(({ outcome }) => outcome !== 'failed');
 
 /** As the catalogue has it, which is read whole again and again. */
 export const withoutKinds = (verification: Verification): Verification => {

@@ -1,13 +1,28 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { behindPrefix, boundOf, compareKeys, FIRST_STRIDE, keyAfter, nextStride, type Stride, strideFrom } from './key-order';
+import {
+  behindPrefix,
+  boundOf,
+  compareKeys,
+  FIRST_STRIDE,
+  keyAfter,
+  nextStride,
+  type Stride,
+  strideFrom,
+} from './key-order';
 
 const bytes = (text: string) => Buffer.from(text);
 const text = fc.string({ unit: 'grapheme', maxLength: 8 });
 
 describe('the order of keys', () => {
   it('is that of their bytes', () => {
-    fc.assert(fc.property(text, text, (one, other) => Math.sign(compareKeys(one, other)) === Math.sign(Buffer.compare(bytes(one), bytes(other)))));
+    fc.assert(
+      fc.property(
+        text,
+        text,
+        (one, other) => Math.sign(compareKeys(one, other)) === Math.sign(Buffer.compare(bytes(one), bytes(other))),
+      ),
+    );
     // Code units would put the surrogate first.
     expect(compareKeys('\u{1f600}', '\uffee')).toBeGreaterThan(0);
   });
@@ -19,13 +34,20 @@ describe('the order of keys', () => {
         return bound === null || (compareKeys(prefix + tail, bound) < 0 && compareKeys(keyAfter(prefix), bound) < 0);
       }),
     );
-    expect([behindPrefix('a'), behindPrefix(''), behindPrefix('a\x7f'), behindPrefix('ä')]).toEqual(['b', null, null, null]);
+    expect([behindPrefix('a'), behindPrefix(''), behindPrefix('a\x7f'), behindPrefix('ä')]).toEqual([
+      'b',
+      null,
+      null,
+      null,
+    ]);
   });
 });
 
 /** As etcd answers. */
 const read = (all: readonly string[], range: { from: string; before: string | null; limit: number }) => {
-  const within = all.filter((key) => compareKeys(key, range.from) >= 0 && (range.before === null || compareKeys(key, range.before) < 0));
+  const within = all.filter(
+    (key) => compareKeys(key, range.from) >= 0 && (range.before === null || compareKeys(key, range.before) < 0),
+  );
   return { keys: within.slice(0, range.limit), count: within.length, more: within.length > range.limit };
 };
 const walk = (all: readonly string[], limit: number, begin = '') => {
@@ -55,10 +77,15 @@ describe('strides', () => {
 
   it('go on from anywhere with every key behind it', () => {
     fc.assert(
-      fc.property(fc.uniqueArray(text, { maxLength: 60 }), fc.integer({ min: 1, max: 5 }), text, (keys, limit, begin) => {
-        const rest = keys.filter((key) => compareKeys(key, begin) >= 0).toSorted(compareKeys);
-        expect(walk(keys.toSorted(compareKeys), limit, begin).seen).toEqual(rest);
-      }),
+      fc.property(
+        fc.uniqueArray(text, { maxLength: 60 }),
+        fc.integer({ min: 1, max: 5 }),
+        text,
+        (keys, limit, begin) => {
+          const rest = keys.filter((key) => compareKeys(key, begin) >= 0).toSorted(compareKeys);
+          expect(walk(keys.toSorted(compareKeys), limit, begin).seen).toEqual(rest);
+        },
+      ),
     );
   });
 

@@ -40,7 +40,10 @@ export const FIRST_STRIDE: Stride = { length: null };
 export const strideFrom = (key: string): Stride => ({ length: key.length });
 
 /** Where a read that begins at `from` shall end; null: where the prefix does. */
-export const boundOf = (stride: Stride, { from, prefix }: { readonly from: string; readonly prefix: string }): string | null => {
+export const boundOf = (
+  stride: Stride,
+  { from, prefix }: { readonly from: string; readonly prefix: string },
+): string | null => {
   if (stride.length === null) return null;
   for (let length = Math.min(stride.length, from.length); length > prefix.length; length -= 1) {
     const bound = behindPrefix(from.slice(0, length));
@@ -53,7 +56,10 @@ export const boundOf = (stride: Stride, { from, prefix }: { readonly from: strin
 const PAGES_AHEAD = 8;
 
 /** How far the next read shall reach, after one whose range held `count` keys and that gave `keys`, the first of them. */
-export const nextStride = (stride: Stride, read: { readonly keys: readonly string[]; readonly count: number; readonly more: boolean }): Stride => {
+export const nextStride = (
+  stride: Stride,
+  read: { readonly keys: readonly string[]; readonly count: number; readonly more: boolean },
+): Stride => {
   const first = read.keys[0];
   const last = read.keys.at(-1);
   if (!read.more) return stride.length === null ? stride : { length: Math.max(stride.length - 1, 1) };

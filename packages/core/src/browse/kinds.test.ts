@@ -21,6 +21,8 @@ describe('kinds of records', () => {
 
   it('part what the daemon notes for itself from what people made', () => {
     expect(['jobs/lanes', 'jobs/counts', 'jobs/leases', 'audit-head', 'once'].every(isInternal)).toBe(true);
-    expect(['access/users', 'jobs/live', 'jobs/over', 'schedules', 'join-tokens', 'audit'].some(isInternal)).toBe(false);
+    expect(['access/users', 'jobs/live', 'jobs/over', 'schedules', 'join-tokens', 'audit'].some(isInternal)).toBe(
+      false,
+    );
   });
 });

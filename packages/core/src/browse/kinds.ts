@@ -48,7 +48,10 @@ const KINDS = {
   'outward/place-mark': { is: 'own', restored: 'ends' },
 
   'access/users': { refusal: null },
-  'access/credentials': { refusal: WITH_ITS_USER, secrets: ['password', 'secondFactor.sealed', 'secondFactor.recovery', 'pending.sealed', 'resetTag'] },
+  'access/credentials': {
+    refusal: WITH_ITS_USER,
+    secrets: ['password', 'secondFactor.sealed', 'secondFactor.recovery', 'pending.sealed', 'resetTag'],
+  },
   'access/user-names': { refusal: WITH_ITS_USER },
   'access/oidc-subjects': { refusal: WITH_ITS_USER },
   'access/admins': { refusal: 'is derived from the roles of the users' },
@@ -63,7 +66,9 @@ const KINDS = {
   replicas: { refusal: OF_THE_CLUSTER, is: 'news', restored: 'goes' },
   removals: { refusal: OF_THE_CLUSTER, is: 'own', restored: 'goes' },
   active: { is: 'own', restored: 'goes' },
-  duties: { refusal: 'stores the current leader preference and maintenance state; use "quorate cluster member set" instead' },
+  duties: {
+    refusal: 'stores the current leader preference and maintenance state; use "quorate cluster member set" instead',
+  },
   rejoins: { restored: 'expires' },
   'join-tokens': { refusal: A_SECRET, secrets: ['sha256'] },
   joins: { refusal: OF_THE_CLUSTER, restored: 'goes' },
@@ -86,7 +91,9 @@ const KINDS = {
   once: { is: 'own', secrets: ['sealed'] },
   'once-running': { is: 'own' },
 
-  'backups/policy': { refusal: 'is the backup policy, and restoring it could delete backups; use "quorate backup policy set" instead' },
+  'backups/policy': {
+    refusal: 'is the backup policy, and restoring it could delete backups; use "quorate backup policy set" instead',
+  },
   'backups/snapshots': { refusal: ON_DISKS, is: 'news' },
   'backups/deletions': { refusal: ON_DISKS, is: 'news' },
   'backups/states': { refusal: ON_DISKS, is: 'own' },
@@ -96,24 +103,46 @@ const KINDS = {
   'backups/record-restores': { is: 'own' },
   'backups/record-undos': { is: 'own' },
 
-  'kv/keys': { refusal: 'would reuse a version number that clients have already seen; copy its value and use "quorate kv put" instead' },
+  'kv/keys': {
+    refusal:
+      'would reuse a version number that clients have already seen; copy its value and use "quorate kv put" instead',
+  },
   'kv/receipts': { is: 'own' },
   'kv/usage': { is: 'own' },
 
-  'files/names': { refusal: 'refers to file contents that backups do not include; upload the file again with "quorate file put"' },
+  'files/names': {
+    refusal: 'refers to file contents that backups do not include; upload the file again with "quorate file put"',
+  },
   // The same bytes may have been put again since.
   'files/deleted': { is: 'own', restored: 'ends' },
 
-  'compute/vms': { refusal: 'describes the current state of a node; a VM that still exists on its node is registered again automatically' },
-  'compute/networks': { refusal: 'has an address range that another network may now use; use "quorate network create" instead' },
-  'compute/network-rules': { refusal: 'may contain addresses that other hosts use now; set the rules again with "quorate network set-rules"' },
-  'compute/pools': { refusal: 'is a storage pool, which must be checked on its nodes; create the pool again to access its volumes' },
-  'compute/vm-backups': { refusal: 'describes the current contents of a storage pool or bucket; use "quorate vm backup scan" instead', secrets: ['disks'] },
+  'compute/vms': {
+    refusal:
+      'describes the current state of a node; a VM that still exists on its node is registered again automatically',
+  },
+  'compute/networks': {
+    refusal: 'has an address range that another network may now use; use "quorate network create" instead',
+  },
+  'compute/network-rules': {
+    refusal: 'may contain addresses that other hosts use now; set the rules again with "quorate network set-rules"',
+  },
+  'compute/pools': {
+    refusal: 'is a storage pool, which must be checked on its nodes; create the pool again to access its volumes',
+  },
+  'compute/vm-backups': {
+    refusal: 'describes the current contents of a storage pool or bucket; use "quorate vm backup scan" instead',
+    secrets: ['disks'],
+  },
   'compute/scans': { is: 'own' },
-  'compute/images': { refusal: 'refers to an image file that backups do not include; use "quorate image create" instead' },
+  'compute/images': {
+    refusal: 'refers to an image file that backups do not include; use "quorate image create" instead',
+  },
   'compute/deleted': { is: 'own' },
   'compute/turn': { is: 'own' },
-  'compute/nodes': { refusal: 'authorizes the key of a node; a running node is registered again automatically', is: 'news' },
+  'compute/nodes': {
+    refusal: 'authorizes the key of a node; a running node is registered again automatically',
+    is: 'news',
+  },
   'compute/claims': { is: 'own', restored: 'goes' },
   'compute/claims-open': { is: 'own', restored: 'goes' },
   'compute/claims-closed': { is: 'own', restored: 'goes' },
@@ -161,9 +190,14 @@ export type ReadableKind = Exclude<StoredKind, KindsWith<{ readonly is: 'own' }>
 const OTHER = 'other';
 const OTHER_PREFIX = `${OTHER}:`;
 
-const FACTS: ReadonlyMap<string, Kind> = new Map<string, Kind>([...Object.entries(KINDS), [OTHER, { refusal: 'was not created by Quorate' }]]);
+const FACTS: ReadonlyMap<string, Kind> = new Map<string, Kind>([
+  ...Object.entries(KINDS),
+  [OTHER, { refusal: 'was not created by Quorate' }],
+]);
 /** Families with several kinds of records below them. */
-const DIVIDED: ReadonlySet<string> = new Set([...FACTS.keys()].flatMap((kind) => (kind.includes('/') ? [kind.split('/', 1)[0] ?? ''] : [])));
+const DIVIDED: ReadonlySet<string> = new Set(
+  [...FACTS.keys()].flatMap((kind) => (kind.includes('/') ? [kind.split('/', 1)[0] ?? ''] : [])),
+);
 
 /** Nothing is known of a kind that a newer version stores. */
 export const factsOf = (kind: string): Kind => FACTS.get(kind) ?? {};
@@ -175,7 +209,8 @@ export const kindsThat = (has: (facts: Kind) => boolean): readonly StoredKind[] 
 /** The path of a key that is not below the root. */
 export const otherPath = (key: string): string => `${OTHER_PREFIX}${key}`;
 /** The key behind such a path; null: the path of one of Quorate's own. */
-export const otherKeyIn = (path: string): string | null => (path.startsWith(OTHER_PREFIX) ? path.slice(OTHER_PREFIX.length) : null);
+export const otherKeyIn = (path: string): string | null =>
+  path.startsWith(OTHER_PREFIX) ? path.slice(OTHER_PREFIX.length) : null;
 
 /** "access/users", "jobs/live", "events", "other". */
 export const kindOf = (path: string): string => {

@@ -3,7 +3,12 @@ import { describe, expect, it } from 'vitest';
 import { mergeSorted, type Pair } from './merge';
 
 type Item = { key: string; of: number };
-async function* pagesOf(keys: readonly number[], size: number, of: number, ended: number[] = []): AsyncGenerator<Item[]> {
+async function* pagesOf(
+  keys: readonly number[],
+  size: number,
+  of: number,
+  ended: number[] = [],
+): AsyncGenerator<Item[]> {
   try {
     for (let at = 0; at < keys.length; at += size) {
       yield [];
@@ -30,7 +35,9 @@ describe('two sorted streams', () => {
         expect(pairs.map(({ key }) => Number(key))).toEqual(wanted);
         expect(pairs.map(({ before }) => before !== null)).toEqual(wanted.map((key) => left.includes(key)));
         expect(pairs.map(({ after }) => after !== null)).toEqual(wanted.map((key) => right.includes(key)));
-        expect(pairs.every(({ key, before, after }) => (before?.key ?? key) === key && (after?.key ?? key) === key)).toBe(true);
+        expect(
+          pairs.every(({ key, before, after }) => (before?.key ?? key) === key && (after?.key ?? key) === key),
+        ).toBe(true);
       }),
     );
   });

@@ -52,8 +52,17 @@ const pairsOf = <T extends Keyed>(left: Reader<T>, right: Reader<T>): Pair<T>[] 
   for (;;) {
     const one = left.peek();
     const other = right.peek();
-    if ((one === undefined && !left.isDone()) || (other === undefined && !right.isDone()) || (one === undefined && other === undefined)) return pairs;
+    if (
+      (one === undefined && !left.isDone()) ||
+      (other === undefined && !right.isDone()) ||
+      (one === undefined && other === undefined)
+    )
+      return pairs;
     const order = one === undefined ? 1 : other === undefined ? -1 : compareKeys(one.key, other.key);
-    pairs.push({ key: (order <= 0 ? one : other)?.key ?? '', before: order <= 0 ? left.take() : null, after: order >= 0 ? right.take() : null });
+    pairs.push({
+      key: (order <= 0 ? one : other)?.key ?? '',
+      before: order <= 0 ? left.take() : null,
+      after: order >= 0 ? right.take() : null,
+    });
   }
 };

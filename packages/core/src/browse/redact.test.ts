@@ -23,23 +23,35 @@ describe('a record that is shown', () => {
     expect(redactRecord('access/credentials/u', { ...credentials, password: null })).toMatchObject({ password: null });
   });
 
-  it.each(['access/sessions/s', 'access/api-tokens/t', 'access/setup', 'join-tokens/j'])('has no digest of a secret: %s', (path) => {
-    expect(redactRecord(path, { id: 'x', sha256: HASH })).toEqual({ id: 'x', sha256: REDACTED });
-  });
+  it.each(['access/sessions/s', 'access/api-tokens/t', 'access/setup', 'join-tokens/j'])(
+    'has no digest of a secret: %s',
+    (path) => {
+      expect(redactRecord(path, { id: 'x', sha256: HASH })).toEqual({ id: 'x', sha256: REDACTED });
+    },
+  );
 
   it('keeps digests that prove nothing', () => {
-    expect(redactRecord('backups/snapshots/n1/f', { manifest: { sha256: HASH } })).toEqual({ manifest: { sha256: HASH } });
+    expect(redactRecord('backups/snapshots/n1/f', { manifest: { sha256: HASH } })).toEqual({
+      manifest: { sha256: HASH },
+    });
   });
 
   it('has no secret by its form, wherever it stands', () => {
-    const said = { payload: { list: [`x ${SEALED} y`, 'qrt_api_abcdefghijkl'], key: '-----BEGIN RSA PRIVATE KEY-----\nabc' } };
-    expect(redactRecord('jobs/live/00/q/1', said)).toEqual({ payload: { list: [`x ${REDACTED} y`, REDACTED], key: REDACTED } });
+    const said = {
+      payload: { list: [`x ${SEALED} y`, 'qrt_api_abcdefghijkl'], key: '-----BEGIN RSA PRIVATE KEY-----\nabc' },
+    };
+    expect(redactRecord('jobs/live/00/q/1', said)).toEqual({
+      payload: { list: [`x ${REDACTED} y`, REDACTED], key: REDACTED },
+    });
     expect(redactRecord('once/o', { sealed: 'anything' })).toEqual({ sealed: REDACTED });
   });
 
   it('hides a secret field also when it is shown alone', () => {
     expect(redactRecord('access/credentials/u', 'x', 'secondFactor.sealed')).toBe(REDACTED);
-    expect(redactRecord('access/credentials/u', { sealed: 'x', lastStep: 1 }, 'secondFactor')).toEqual({ sealed: REDACTED, lastStep: 1 });
+    expect(redactRecord('access/credentials/u', { sealed: 'x', lastStep: 1 }, 'secondFactor')).toEqual({
+      sealed: REDACTED,
+      lastStep: 1,
+    });
     expect(redactRecord('access/credentials/u', 3, 'epoch')).toBe(3);
   });
 

@@ -8,7 +8,8 @@ export const REDACTED = '[redacted]';
 const PAYLOAD_SECRETS = /^(job\.)?payload\.(url|headers|env)\b/;
 
 /** Sealed values, hashed passwords, tokens and private keys, in whatever record they stand. */
-const SECRET_FORMS = /\bqs1\.[0-9a-f]{16}\.[\w-]+|\$(?:scrypt|argon2)[\w$=,+/.-]*|\bqr[tis]\w*[_.][\w.-]{8,}|-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*/g;
+const SECRET_FORMS =
+  /\bqs1\.[0-9a-f]{16}\.[\w-]+|\$(?:scrypt|argon2)[\w$=,+/.-]*|\bqr[tis]\w*[_.][\w.-]{8,}|-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*/g;
 
 /** True when no record of this kind is shown without being asked for with its secrets: nobody here knows what others keep. */
 export const isHiddenKind = (path: string): boolean => kindOf(path) === 'other';
@@ -27,5 +28,9 @@ const redactAt = (value: unknown, at: string, secret: ReadonlySet<string>): unkn
   if (typeof value === 'string') return value.replaceAll(SECRET_FORMS, REDACTED);
   if (Array.isArray(value)) return value.map((item: unknown) => redactAt(item, `${at}[]`, secret));
   if (typeof value !== 'object') return value;
-  return withShownPayload(Object.fromEntries(Object.entries(value).map(([name, item]) => [name, redactAt(item, at === '' ? name : `${at}.${name}`, secret)])));
+  return withShownPayload(
+    Object.fromEntries(
+      Object.entries(value).map(([name, item]) => [name, redactAt(item, at === '' ? name : `${at}.${name}`, secret)]),
+    ),
+  );
 };

@@ -38,7 +38,9 @@ describe('kinds of records that may be put back', () => {
   it('are what people made and no secret hangs on', () => {
     expect(kindsThat(({ refusal }) => refusal === null)).toEqual(['access/users', 'schedules', 'jobs/queues']);
     expect(kindsThat(({ secrets }) => secrets !== undefined).some(isRestorableKind)).toBe(false);
-    expect(['schedules/nightly', 'jobs/queues/q1', 'access/users/u1'].map((path) => refusalOfKind(kindOf(path)))).toEqual([null, null, null]);
+    expect(
+      ['schedules/nightly', 'jobs/queues/q1', 'access/users/u1'].map((path) => refusalOfKind(kindOf(path))),
+    ).toEqual([null, null, null]);
   });
 
   it.each([
@@ -56,8 +58,20 @@ describe('kinds of records that may be put back', () => {
   });
 
   it('tells which kinds a prefix can reach', () => {
-    expect(['access/users', 'access/sessions', 'events'].map((kind) => isKindBelow(kind, 'access/'))).toEqual([true, true, false]);
-    expect([isKindBelow('ca', 'ca'), isKindBelow('ca', 'c'), isKindBelow('cluster-key', 'ca')]).toEqual([true, true, false]);
-    expect([isKindBelow('schedules', 'schedules/night'), isKindBelow('other', 'other:/a'), isKindBelow('other', 'access/')]).toEqual([true, true, false]);
+    expect(['access/users', 'access/sessions', 'events'].map((kind) => isKindBelow(kind, 'access/'))).toEqual([
+      true,
+      true,
+      false,
+    ]);
+    expect([isKindBelow('ca', 'ca'), isKindBelow('ca', 'c'), isKindBelow('cluster-key', 'ca')]).toEqual([
+      true,
+      true,
+      false,
+    ]);
+    expect([
+      isKindBelow('schedules', 'schedules/night'),
+      isKindBelow('other', 'other:/a'),
+      isKindBelow('other', 'access/'),
+    ]).toEqual([true, true, false]);
   });
 });

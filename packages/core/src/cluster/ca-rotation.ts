@@ -76,7 +76,12 @@ export const caProgress = (report: CaRotationReport | null, rotation: CaRotation
   return isSameTrust(report.trusts, target.trusts) ? 'there' : 'restart';
 };
 
-export type RotatingMember = { readonly id: string; readonly name: string; readonly isReady: boolean; readonly isLeader: boolean };
+export type RotatingMember = {
+  readonly id: string;
+  readonly name: string;
+  readonly isReady: boolean;
+  readonly isLeader: boolean;
+};
 export type CaRotationView = {
   readonly rotation: CaRotation;
   /** Every member of etcd. */
@@ -111,14 +116,23 @@ export const planCaRotation = ({ rotation, members, reports }: CaRotationView): 
   const open = members.filter(({ id }) => progress(id) !== 'there');
   const down = members.filter(({ isReady }) => !isReady);
   const isHeld = rotation.phase === 'trust-both' && rotation.isHeld === true;
-  if (open.length === 0 && isHeld) return { kind: 'held', why: 'every replica trusts both CAs; the rotation is paused so that clients can install the new CA' };
-  if (open.length === 0) return down.length === 0 ? { kind: 'advance', phase: next } : { kind: 'wait', why: silent(down) };
+  if (open.length === 0 && isHeld)
+    return {
+      kind: 'held',
+      why: 'every replica trusts both CAs; the rotation is paused so that clients can install the new CA',
+    };
+  if (open.length === 0)
+    return down.length === 0 ? { kind: 'advance', phase: next } : { kind: 'wait', why: silent(down) };
   const holder = open.find(({ id }) => id === rotation.turn);
   if (holder !== undefined) return { kind: 'wait', why: `${holder.name} is restarting` };
   const away = open.filter(({ isReady }) => !isReady);
   if (away.length > 0) return { kind: 'wait', why: silent(away) };
   const preparing = open.filter(({ id }) => progress(id) === 'prepares');
-  if (preparing.length > 0) return { kind: 'wait', why: `${namesOf(preparing)} ${preparing.length === 1 ? 'is' : 'are'} preparing certificates` };
+  if (preparing.length > 0)
+    return {
+      kind: 'wait',
+      why: `${namesOf(preparing)} ${preparing.length === 1 ? 'is' : 'are'} preparing certificates`,
+    };
   if (down.length > 0) return { kind: 'wait', why: `${silent(down)}, so restarts are paused` };
   const [first] = [...open].sort((a, b) => Number(a.isLeader) - Number(b.isLeader) || (a.name < b.name ? -1 : 1));
   return first === undefined
@@ -126,5 +140,6 @@ export const planCaRotation = ({ rotation, members, reports }: CaRotationView): 
     : { kind: 'turn', to: first.id, why: `${first.name} restarts next` };
 };
 
-const silent = (members: readonly RotatingMember[]): string => `${namesOf(members)} ${members.length === 1 ? 'is' : 'are'} unreachable`;
+const silent = (members: readonly RotatingMember[]): string =>
+  `${namesOf(members)} ${members.length === 1 ? 'is' : 'are'} unreachable`;
 const namesOf = (members: readonly RotatingMember[]): string => members.map(({ id, name }) => name || id).join(', ');

@@ -14,7 +14,10 @@ const RENEW_BEFORE_PART = 1 / 3;
 export const ROTATE_EVERY_MS = 30 * 24 * 3_600_000;
 
 /** From then on a replica issues it anew, in milliseconds since the epoch. `from` and `to` are the dates in the certificate. */
-export const renewsAtMs = ({ from, to }: { readonly from: string; readonly to: string }, rotateEveryMs = ROTATE_EVERY_MS): number => {
+export const renewsAtMs = (
+  { from, to }: { readonly from: string; readonly to: string },
+  rotateEveryMs = ROTATE_EVERY_MS,
+): number => {
   const madeAtMs = Date.parse(from) + BACKDATE_MS;
   const lifeMs = Date.parse(to) - madeAtMs;
   const lateMs = madeAtMs + (1 - RENEW_BEFORE_PART) * lifeMs;

@@ -60,11 +60,22 @@ export const reportCuts = (cluster: CutCluster): QuorumReport => {
   const upVoters = net.up.filter((member) => member.role === 'voter');
   const reachable = Math.max(0, ...upVoters.map((member) => reachOf(net, net.up, member.id)));
   const hasQuorum = candidatesOf(net, net.up).length > 0;
-  const figures = { voters, needed, reachable, hasQuorum, toleranceNominal: Math.max(0, voters - needed), toleranceNow: hasQuorum ? toleranceOf(net) : 0 };
-  return { ...figures, summary: !hasQuorum && reachable < upVoters.length ? describeSplit(voters, needed) : describeQuorum(figures) };
+  const figures = {
+    voters,
+    needed,
+    reachable,
+    hasQuorum,
+    toleranceNominal: Math.max(0, voters - needed),
+    toleranceNow: hasQuorum ? toleranceOf(net) : 0,
+  };
+  return {
+    ...figures,
+    summary: !hasQuorum && reachable < upVoters.length ? describeSplit(voters, needed) : describeQuorum(figures),
+  };
 };
 
-const describeSplit = (voters: number, needed: number): string => outageSummary(`no replica reaches ${needed} of ${voters} voters`);
+const describeSplit = (voters: number, needed: number): string =>
+  outageSummary(`no replica reaches ${needed} of ${voters} voters`);
 
 /** The most further failures after which somebody can lead, whichever members fail. */
 const toleranceOf = (net: Net): number => {

@@ -4,7 +4,13 @@ import { exampleFacts } from '../health/example-facts';
 import { dutiesOf, NO_DUTIES, withLeadership, withMaintenance } from './duties';
 import { type Leadership, type Member, MemberSchema } from './member';
 import { type Fitness, judgeSafety, type SafetyView } from './safety';
-import { COOL_DOWN_MS, type LeaderView, PREFERRED_STEADY_MS, planHandOver, SLOW_REMEMBERED_MS } from './steer-leadership';
+import {
+  COOL_DOWN_MS,
+  type LeaderView,
+  PREFERRED_STEADY_MS,
+  planHandOver,
+  SLOW_REMEMBERED_MS,
+} from './steer-leadership';
 
 const NOW = 1_000_000_000;
 const UNKNOWN = {
@@ -39,10 +45,17 @@ const cluster = (...parts: Partial<Member>[]): Member[] =>
 
 describe('duties', () => {
   const set = (count: number, ...wishes: readonly (readonly [string, Leadership])[]) =>
-    wishes.reduce((duties, [name, leadership]) => withLeadership(duties, { name, leadership, members: cluster(...Array(count).fill({})) }), NO_DUTIES);
+    wishes.reduce(
+      (duties, [name, leadership]) =>
+        withLeadership(duties, { name, leadership, members: cluster(...Array(count).fill({})) }),
+      NO_DUTIES,
+    );
 
   it('know one preferred leader, who is no witness', () => {
-    expect(set(3, ['n0', 'preferred'], ['n1', 'never'], ['n1', 'preferred'])).toMatchObject({ preferred: 'n1', witnesses: [] });
+    expect(set(3, ['n0', 'preferred'], ['n1', 'never'], ['n1', 'preferred'])).toMatchObject({
+      preferred: 'n1',
+      witnesses: [],
+    });
     expect(set(3, ['n0', 'preferred'], ['n0', 'never'])).toMatchObject({ preferred: null, witnesses: ['n0'] });
   });
 
@@ -59,7 +72,10 @@ describe('duties', () => {
 
   it('end maintenance by its time alone', () => {
     const duties = withMaintenance(NO_DUTIES, 'n1', { untilMs: NOW, reason: 'disk', by: 'ada' });
-    expect([NOW - 1, NOW].map((nowMs) => dutiesOf(duties, 'n1', nowMs).maintenance?.reason)).toEqual(['disk', undefined]);
+    expect([NOW - 1, NOW].map((nowMs) => dutiesOf(duties, 'n1', nowMs).maintenance?.reason)).toEqual([
+      'disk',
+      undefined,
+    ]);
   });
 });
 
@@ -69,7 +85,16 @@ describe('a leader', () => {
   const plan = (members: Member[], part: Partial<LeaderView> = {}) => {
     const [self] = members;
     if (self === undefined) throw new Error('a cluster has a member');
-    return planHandOver({ nowMs: NOW, self, members, duties: NO_DUTIES, preferredSteadyMs: PREFERRED_STEADY_MS, ownPaces: [], paces: new Map(), ...part });
+    return planHandOver({
+      nowMs: NOW,
+      self,
+      members,
+      duties: NO_DUTIES,
+      preferredSteadyMs: PREFERRED_STEADY_MS,
+      ownPaces: [],
+      paces: new Map(),
+      ...part,
+    });
   };
   const slow = {
     ownPaces: [SLOW, SLOW, SLOW],
@@ -82,8 +107,18 @@ describe('a leader', () => {
 
   it.each<[string, Partial<Member>[], Partial<LeaderView>, string]>([
     ['is a witness', [{ leadership: 'never' }, {}, {}], {}, 'n0 is a witness'],
-    ['is a witness beside one under maintenance', [{ leadership: 'never' }, { maintenance: MARK }, { phase: 'unreachable' }], {}, 'n0 is a witness'],
-    ['is under maintenance, though preferred', [{ leadership: 'preferred', maintenance: MARK }, {}, {}], {}, 'n0 is in maintenance mode'],
+    [
+      'is a witness beside one under maintenance',
+      [{ leadership: 'never' }, { maintenance: MARK }, { phase: 'unreachable' }],
+      {},
+      'n0 is a witness',
+    ],
+    [
+      'is under maintenance, though preferred',
+      [{ leadership: 'preferred', maintenance: MARK }, {}, {}],
+      {},
+      'n0 is in maintenance mode',
+    ],
     ['is not the preferred one', [{}, {}, { leadership: 'preferred' }], {}, 'n2 is the preferred leader'],
     [
       'has a slow disk',
@@ -109,9 +144,17 @@ describe('a leader', () => {
 
   it.each<[string, Partial<Member>[], Partial<LeaderView>]>([
     ['nothing is asked of anybody', [{}, {}, {}], {}],
-    ['it is under maintenance and only a witness is left', [{ maintenance: MARK }, { leadership: 'never' }, { phase: 'unreachable' }], {}],
+    [
+      'it is under maintenance and only a witness is left',
+      [{ maintenance: MARK }, { leadership: 'never' }, { phase: 'unreachable' }],
+      {},
+    ],
     ['all are under maintenance', [{ maintenance: MARK }, { maintenance: MARK }, { maintenance: MARK }], {}],
-    ['the preferred one has only just come back', [{}, { leadership: 'preferred' }, {}], { preferredSteadyMs: PREFERRED_STEADY_MS - 1 }],
+    [
+      'the preferred one has only just come back',
+      [{}, { leadership: 'preferred' }, {}],
+      { preferredSteadyMs: PREFERRED_STEADY_MS - 1 },
+    ],
     ['the preferred one is in maintenance mode', [{}, { leadership: 'preferred', maintenance: MARK }, {}], {}],
     ['the preferred one was slow', [{}, { leadership: 'preferred' }, {}], wasSlow('n1', SLOW_REMEMBERED_MS - 1)],
     ['it was slow twice only', [{}, {}, {}], { ...slow, ownPaces: [SLOW, SLOW] }],
@@ -126,13 +169,21 @@ describe('going down', () => {
   const judge = (told: readonly (Partial<Fitness> | null)[], part: Partial<SafetyView> = {}) => {
     const members = cluster(...told.map(() => ({})));
     const fit = { isServing: true, raftAppliedIndex: '10', fsyncMs: 1, answerMs: 1 };
-    const fitness = new Map(told.flatMap((one, at) => (one === null ? [] : [[String(at), { memberId: String(at), ...fit, ...one }] as const])));
+    const fitness = new Map(
+      told.flatMap((one, at) =>
+        one === null ? [] : [[String(at), { memberId: String(at), ...fit, ...one }] as const],
+      ),
+    );
     return judgeSafety({ members, conditions: [], committedIndex: 10n, fitness, ...part }, members[0] ?? null);
   };
   const LEFT = 'Without n0, 1 of 3 voters would be available, but quorum requires 2.';
 
   it('is safe while a majority is left that has everything, also for one that is down already', () => {
-    expect(judge([{}, {}, { raftAppliedIndex: '11' }])).toMatchObject({ isSafe: true, before: { toleranceNow: 1 }, after: { toleranceNow: 0 } });
+    expect(judge([{}, {}, { raftAppliedIndex: '11' }])).toMatchObject({
+      isSafe: true,
+      before: { toleranceNow: 1 },
+      after: { toleranceNow: 0 },
+    });
     expect([judge([null, {}, {}]).isSafe, judge([{}, {}, {}, {}, null]).isSafe]).toEqual([true, true]);
   });
 
@@ -146,10 +197,10 @@ describe('going down', () => {
 
   it('is not safe with two voters, without a leader, or during an upgrade', () => {
     const conditions = [buildCondition('UPGRADE_RUNNING', exampleFacts.UPGRADE_RUNNING)];
-    expect([judge([{}, {}]), judge([{}, {}, {}], { committedIndex: null }), judge([{}, {}, {}], { conditions })].map(({ isSafe }) => isSafe)).toEqual([
-      false,
-      false,
-      false,
-    ]);
+    expect(
+      [judge([{}, {}]), judge([{}, {}, {}], { committedIndex: null }), judge([{}, {}, {}], { conditions })].map(
+        ({ isSafe }) => isSafe,
+      ),
+    ).toEqual([false, false, false]);
   });
 });

@@ -34,18 +34,26 @@ export type MaintenanceMark = Duties['maintenance'][number];
 export const NO_DUTIES: Duties = { v: 1, preferred: null, witnesses: [], maintenance: [], slow: [] };
 
 /** What holds for the member of this name at this time. */
-export const dutiesOf = (duties: Duties, name: string, nowMs: number): Pick<Member, 'leadership' | 'maintenance' | 'replacesAfterMs'> => {
+export const dutiesOf = (
+  duties: Duties,
+  name: string,
+  nowMs: number,
+): Pick<Member, 'leadership' | 'maintenance' | 'replacesAfterMs'> => {
   const replacesAfterMs = duties.standbys?.find((one) => one.name === name)?.replacesAfterMs ?? null;
   const mark = duties.maintenance.find((one) => one.name === name && one.untilMs > nowMs);
   return {
     leadership: duties.witnesses.includes(name) ? 'never' : duties.preferred === name ? 'preferred' : 'any',
-    maintenance: mark === undefined ? null : { until: new Date(mark.untilMs).toISOString(), reason: mark.reason, by: mark.by },
+    maintenance:
+      mark === undefined ? null : { until: new Date(mark.untilMs).toISOString(), reason: mark.reason, by: mark.by },
     ...(replacesAfterMs === null ? {} : { replacesAfterMs }),
   };
 };
 
 /** Why this member cannot be a witness; null: it can. Every majority has to hold somebody who may lead. */
-export const whyNoWitness = (members: readonly Pick<Member, 'name' | 'role' | 'leadership'>[], name: string): string | null => {
+export const whyNoWitness = (
+  members: readonly Pick<Member, 'name' | 'role' | 'leadership'>[],
+  name: string,
+): string | null => {
   const voters = members.filter((member) => member.role === 'voter' || member.name === name);
   const witnesses = voters.filter((member) => member.leadership === 'never' || member.name === name).length;
   const most = votesNeeded(voters.length) - 1;
@@ -80,15 +88,25 @@ export const withLeadership = (duties: Duties, { name, leadership, members }: Wi
 /** The duties with this mark in the place of the member's former one; null: with none. */
 export const withMaintenance = (duties: Duties, name: string, mark: Omit<MaintenanceMark, 'name'> | null): Duties => ({
   ...duties,
-  maintenance: [...duties.maintenance.filter((one) => one.name !== name), ...(mark === null ? [] : [{ name, ...mark }])],
+  maintenance: [
+    ...duties.maintenance.filter((one) => one.name !== name),
+    ...(mark === null ? [] : [{ name, ...mark }]),
+  ],
 });
 
 /** What a mark would mean for this member, one sentence each. */
 export const describeMaintenance = (members: readonly Member[], member: Member): string[] => {
-  const others = members.filter((other) => other.id !== member.id && other.role === 'voter' && other.phase === 'ready' && other.maintenance === null);
+  const others = members.filter(
+    (other) =>
+      other.id !== member.id && other.role === 'voter' && other.phase === 'ready' && other.maintenance === null,
+  );
   return [
     ...(member.isLeader
-      ? [others.length > 0 ? 'Leadership is transferred to another voter.' : 'The replica remains the leader, because no other voter is available.']
+      ? [
+          others.length > 0
+            ? 'Leadership is transferred to another voter.'
+            : 'The replica remains the leader, because no other voter is available.',
+        ]
       : []),
     others.length > 0
       ? 'Running jobs are requeued, and the replica accepts no new jobs. Jobs that are pinned to this replica wait.'

@@ -1,7 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { type EtcdData, type EtcdVerdict, judgeEtcdChange } from './etcd-change';
 
-const data = (part: Partial<EtcdData> = {}): EtcdData => ({ clusterVersion: '3.5', storageVersion: null, downgradeTo: null, flaws: [], ...part });
+const data = (part: Partial<EtcdData> = {}): EtcdData => ({
+  clusterVersion: '3.5',
+  storageVersion: null,
+  downgradeTo: null,
+  flaws: [],
+  ...part,
+});
 const newer = (minor: string): Partial<EtcdData> => ({ clusterVersion: minor, storageVersion: minor });
 const learners: EtcdData['flaws'] = ['1a', '1b'].map((id) => ({ id, flaw: 'learner' }));
 const removed: EtcdData['flaws'] = [{ id: '1c', flaw: 'removed' }];
@@ -19,8 +25,18 @@ describe('another etcd on the data of the one before', () => {
     ['a name that is missing is no obstacle', '3.7.4', data({ flaws: [{ id: '1a', flaw: 'nameless' }] }), null],
     ['3.7 after 3.6 goes by records that 3.6 keeps', '3.7.4', data({ ...newer('3.6'), flaws: learners }), null],
     ['an older minor version cannot read them', '3.6.17', data(newer('3.7')), 'older'],
-    ['an older one still cannot before the form of the database has followed', '3.6.17', data({ clusterVersion: '3.6', storageVersion: '3.7' }), 'older'],
-    ['an older one serves once the cluster was led back', '3.6.17', data({ ...newer('3.6'), downgradeTo: '3.6' }), null],
+    [
+      'an older one still cannot before the form of the database has followed',
+      '3.6.17',
+      data({ clusterVersion: '3.6', storageVersion: '3.7' }),
+      'older',
+    ],
+    [
+      'an older one serves once the cluster was led back',
+      '3.6.17',
+      data({ ...newer('3.6'), downgradeTo: '3.6' }),
+      null,
+    ],
     ['a member that never served says nothing', '3.7.4', data({ clusterVersion: null }), null],
   ];
   it.each(cases)('%s', (_title, next, found, expected) => {
@@ -28,11 +44,17 @@ describe('another etcd on the data of the one before', () => {
   });
 
   it('is refused with the way that works', () => {
-    expect(judgeEtcdChange({ servedBy: '3.5.16', next: '3.7.4', data: data({ flaws: [...learners, ...removed] }) })).toMatchObject({
+    expect(
+      judgeEtcdChange({ servedBy: '3.5.16', next: '3.7.4', data: data({ flaws: [...learners, ...removed] }) }),
+    ).toMatchObject({
       why: 'the database of this replica, written by etcd 3.5.16, still lists voters 1a, 1b as learners and the removed member 1c, and etcd 3.7.4 would use these outdated records',
       fix: expect.stringContaining('Install etcd 3.5.26 or a newer 3.5 release on every replica first'),
     });
-    const tooSoon = judgeEtcdChange({ servedBy: '3.7.4', next: '3.6.17', data: data({ ...newer('3.7'), downgradeTo: '3.6' }) });
+    const tooSoon = judgeEtcdChange({
+      servedBy: '3.7.4',
+      next: '3.6.17',
+      data: data({ ...newer('3.7'), downgradeTo: '3.6' }),
+    });
     expect(tooSoon).toMatchObject({ fix: expect.stringContaining('Start the replica with etcd 3.7 again') });
   });
 });

@@ -53,7 +53,9 @@ export const judgeEtcdChange = ({ servedBy, next, data }: EtcdChange): EtcdVerdi
   if (removed.length === 0 && to === '3.6') return SERVES;
   const what = [
     ...(learners.length === 0 ? [] : [`voters ${learners.join(', ')} as learners`]),
-    ...(removed.length === 0 ? [] : [`the removed ${removed.length === 1 ? 'member' : 'members'} ${removed.join(', ')}`]),
+    ...(removed.length === 0
+      ? []
+      : [`the removed ${removed.length === 1 ? 'member' : 'members'} ${removed.join(', ')}`]),
   ];
   return {
     kind: 'refused',
@@ -78,7 +80,8 @@ const newestOf = ({ clusterVersion, storageVersion }: EtcdData): string =>
   [clusterVersion ?? '3.5', storageVersion ?? '3.5'].sort(inNaturalOrder).at(-1) ?? '3.5';
 
 /** Whether newer versions would refuse these data because of what earlier ones left. */
-export const blocksUpgrade = (data: EtcdData): boolean => newestOf(data) === '3.5' && data.flaws.some(({ flaw }) => flaw !== 'nameless');
+export const blocksUpgrade = (data: EtcdData): boolean =>
+  newestOf(data) === '3.5' && data.flaws.some(({ flaw }) => flaw !== 'nameless');
 
 export const isSoundEtcd = (version: string): boolean => inNaturalOrder(version, SOUND_ETCD) >= 0;
 

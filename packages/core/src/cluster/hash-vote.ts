@@ -36,7 +36,9 @@ const largestBy = (answers: readonly MemberHash[], wordOf: (answer: MemberHash) 
 export const confirmVerdicts = (rounds: readonly HashVerdict[]): HashVerdict => {
   const last = rounds.at(-1);
   if (last === undefined || last.kind !== 'minority') return last ?? { kind: 'same', compared: 0 };
-  const wrong = last.wrong.filter(({ id }) => rounds.every((round) => round.kind === 'minority' && round.wrong.some((one) => one.id === id)));
+  const wrong = last.wrong.filter(({ id }) =>
+    rounds.every((round) => round.kind === 'minority' && round.wrong.some((one) => one.id === id)),
+  );
   return wrong.length === 0 ? { kind: 'same', compared: last.right.length } : { ...last, wrong };
 };
 

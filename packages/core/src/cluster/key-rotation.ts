@@ -49,7 +49,8 @@ export type KeyRotationStep =
   | { readonly kind: 'wait'; readonly why: string }
   | { readonly kind: 'over' };
 
-export const isKeyRotating = (rotation: Pick<KeyRotation, 'phase'> | null): boolean => rotation !== null && rotation.phase !== 'done';
+export const isKeyRotating = (rotation: Pick<KeyRotation, 'phase'> | null): boolean =>
+  rotation !== null && rotation.phase !== 'done';
 
 /** Whether a voter has reached what the phase asks for. */
 export const isKeyThere = (report: KeyRotationReport | undefined, { id, phase, to }: KeyRotation): boolean => {
@@ -70,7 +71,10 @@ export const planKeyRotation = ({ rotation, members, reports }: KeyRotationView)
   if (members.length === 0 || open.length > 0)
     return {
       kind: 'wait',
-      why: open.length === 0 ? 'the member list is not available yet' : `waiting for ${open.map(({ id, name }) => name || id).join(', ')}`,
+      why:
+        open.length === 0
+          ? 'the member list is not available yet'
+          : `waiting for ${open.map(({ id, name }) => name || id).join(', ')}`,
     };
   if (rotation.phase === 'hand-out') return { kind: 'advance', phase: 'use' };
   return rotation.phase === 'use' ? { kind: 'advance', phase: 'reseal' } : { kind: 'reseal' };

@@ -25,9 +25,14 @@ export const previewLeadership = (members: readonly Member[], to: string | null)
       .filter((member) => !member.isLeader)
       .map((member) => ({ member, reason: refusalOf(members, member) }))
       .sort((a, b) => Number(a.reason !== null) - Number(b.reason !== null) || byLag(a.member, b.member))
-      .map((candidate) => ({ ...named(candidate.member), lagEntries: candidate.member.lagEntries, reason: candidate.reason })),
+      .map((candidate) => ({
+        ...named(candidate.member),
+        lagEntries: candidate.member.lagEntries,
+        reason: candidate.reason,
+      })),
     quorum,
-    consequences: successor && leader ? [...describe(leader, successor, quorum.summary), ...comesBack(members, successor)] : [],
+    consequences:
+      successor && leader ? [...describe(leader, successor, quorum.summary), ...comesBack(members, successor)] : [],
   };
 };
 
@@ -48,9 +53,13 @@ const whyNobody = (members: readonly Member[]): string => {
 };
 
 const describe = (leader: Member, successor: Member, words: string): string[] => {
-  const lines = [`Leadership is transferred from ${labelOf(leader)} to ${labelOf(successor)}. Writes pause for a few milliseconds, but do not fail.`];
+  const lines = [
+    `Leadership is transferred from ${labelOf(leader)} to ${labelOf(successor)}. Writes pause for a few milliseconds, but do not fail.`,
+  ];
   if (successor.lagEntries !== null && successor.lagEntries > 0)
-    lines.push(`${labelOf(successor)} is ${pluralize(successor.lagEntries, 'log entry', 'log entries')} behind and must catch up before the transfer.`);
+    lines.push(
+      `${labelOf(successor)} is ${pluralize(successor.lagEntries, 'log entry', 'log entries')} behind and must catch up before the transfer.`,
+    );
   lines.push(`Quorum and failure tolerance do not change (${words}).`);
   return lines;
 };
@@ -58,7 +67,9 @@ const describe = (leader: Member, successor: Member, words: string): string[] =>
 const comesBack = (members: readonly Member[], successor: Member): string[] =>
   members.flatMap((member) =>
     reluctanceOf(member) < 0 && member !== successor
-      ? [`${labelOf(member)} is the preferred leader. It becomes the leader again after it has been healthy for 10 seconds, unless it is in maintenance mode.`]
+      ? [
+          `${labelOf(member)} is the preferred leader. It becomes the leader again after it has been healthy for 10 seconds, unless it is in maintenance mode.`,
+        ]
       : [],
   );
 

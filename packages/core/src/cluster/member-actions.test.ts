@@ -38,15 +38,31 @@ const allowed = (members: readonly Member[], member: Member): MemberAction[] => 
   const actions = memberActions(members, member);
   return MEMBER_ACTIONS.filter((action) => actions[action].allowed);
 };
-const reasonOf = (members: readonly Member[], member: Member, action: MemberAction) => memberActions(members, member)[action].reason;
+const reasonOf = (members: readonly Member[], member: Member, action: MemberAction) =>
+  memberActions(members, member)[action].reason;
 
 describe('what may be done with a member', () => {
   const standby: Member = { ...learner, role: 'standby', phase: 'ready' };
   it.each([
     ['the leader of three may be removed', healthy, leader, ['set', 'drain', 'restart', 'remove', 'demote']],
-    ['a follower may lead, and may be removed', healthy, follower, ['transfer', 'set', 'drain', 'restart', 'remove', 'demote']],
-    ['a voter that is down may be marked, removed or demoted only', [leader, follower, down], down, ['set', 'drain', 'remove', 'demote']],
-    ['a standby may get a vote, and never leads', [...healthy, standby], standby, ['set', 'drain', 'restart', 'promote', 'remove']],
+    [
+      'a follower may lead, and may be removed',
+      healthy,
+      follower,
+      ['transfer', 'set', 'drain', 'restart', 'remove', 'demote'],
+    ],
+    [
+      'a voter that is down may be marked, removed or demoted only',
+      [leader, follower, down],
+      down,
+      ['set', 'drain', 'remove', 'demote'],
+    ],
+    [
+      'a standby may get a vote, and never leads',
+      [...healthy, standby],
+      standby,
+      ['set', 'drain', 'restart', 'promote', 'remove'],
+    ],
     ['a learner that catches up may be promoted or evicted', [...healthy, learner], learner, ['promote', 'evict']],
     ['a learner that never came may be evicted only', [...healthy, dead], dead, ['evict']],
     ['without quorum nothing may be done with a voter', lost, leader, []],
@@ -63,7 +79,9 @@ describe('what may be done with a member', () => {
       reason: 'Only learners can be evicted, and this member is a voter.',
       instead: 'Remove the member instead.',
     });
-    expect(reasonOf([{ ...leader, etcdVersion: '3.5.30' }, follower], follower, 'demote')).toContain('etcd 3.6 or newer');
+    expect(reasonOf([{ ...leader, etcdVersion: '3.5.30' }, follower], follower, 'demote')).toContain(
+      'etcd 3.6 or newer',
+    );
     expect(reasonOf([...healthy, learner], learner, 'demote')).toContain('learner, so it is already non-voting');
     expect(reasonOf(healthy, leader, 'transfer')).toBe('This member is already the leader.');
     expect(reasonOf([leader, follower, down], down, 'transfer')).toContain('unreachable');
@@ -77,14 +95,29 @@ describe('what may be done with a member', () => {
   });
 
   it('asks for force where a removal costs the tolerance, and says what it costs', () => {
-    expect(memberActions(healthy, follower).remove).toMatchObject({ allowed: true, needsForce: true, reason: expect.stringContaining('would tolerate none') });
-    expect(memberActions([...healthy, shown('f'), shown('g')], follower).remove).toEqual({ allowed: true, needsForce: false, reason: null });
+    expect(memberActions(healthy, follower).remove).toMatchObject({
+      allowed: true,
+      needsForce: true,
+      reason: expect.stringContaining('would tolerate none'),
+    });
+    expect(memberActions([...healthy, shown('f'), shown('g')], follower).remove).toEqual({
+      allowed: true,
+      needsForce: false,
+      reason: null,
+    });
   });
 });
 
 describe('the successor', () => {
   it('is the voter in contact that is least behind; names decide between equals', () => {
-    const candidates = [leader, shown('b', { lagEntries: 9 }), shown('c', { lagEntries: 2 }), shown('f', { lagEntries: 2 }), learner, down];
+    const candidates = [
+      leader,
+      shown('b', { lagEntries: 9 }),
+      shown('c', { lagEntries: 2 }),
+      shown('f', { lagEntries: 2 }),
+      learner,
+      down,
+    ];
     expect(chooseSuccessor(candidates)?.id).toBe('c');
     expect(chooseSuccessor([leader, shown('b', { lagEntries: null }), shown('c', { lagEntries: 70 })])?.id).toBe('c');
   });
@@ -97,12 +130,19 @@ describe('the successor', () => {
 describe('a preview of a hand-over', () => {
   it('names the leader, the successor, everybody who could, and what stays as it is', () => {
     const preview = previewLeadership([leader, shown('b', { lagEntries: 3 }), down], null);
-    expect(preview).toMatchObject({ leader: { id: 'a' }, successor: { id: 'b', name: 'n-b' }, reason: null, quorum: { voters: 3, toleranceNow: 0 } });
+    expect(preview).toMatchObject({
+      leader: { id: 'a' },
+      successor: { id: 'b', name: 'n-b' },
+      reason: null,
+      quorum: { voters: 3, toleranceNow: 0 },
+    });
     expect(preview.candidates).toEqual([
       { id: 'b', name: 'n-b', lagEntries: 3, reason: null },
       { id: 'c', name: 'n-c', lagEntries: 0, reason: expect.stringContaining('unreachable') },
     ]);
-    expect(preview.consequences.join(' ')).toMatch(/transferred from n-a to n-b.*3 log entries behind.*does not survive another failure/);
+    expect(preview.consequences.join(' ')).toMatch(
+      /transferred from n-a to n-b.*3 log entries behind.*does not survive another failure/,
+    );
   });
 
   it.each([
@@ -112,11 +152,19 @@ describe('a preview of a hand-over', () => {
     ['while the other voters are down', [leader, down], null, 'No other voter is reachable.'],
     ['without quorum', lost, 'b', 'unreachable'],
   ] as const)('%s says why not, and promises nothing', (_title, members, to, why) => {
-    expect(previewLeadership(members, to)).toMatchObject({ successor: null, reason: expect.stringContaining(why), consequences: [] });
+    expect(previewLeadership(members, to)).toMatchObject({
+      successor: null,
+      reason: expect.stringContaining(why),
+      consequences: [],
+    });
   });
 
   it('during an election knows no leader', () => {
-    expect(previewLeadership(without(healthy), null)).toMatchObject({ leader: null, successor: null, reason: expect.stringContaining('election') });
+    expect(previewLeadership(without(healthy), null)).toMatchObject({
+      leader: null,
+      successor: null,
+      reason: expect.stringContaining('election'),
+    });
   });
 
   it('to nobody is MEMBER_NOT_FOUND', () => {
@@ -138,7 +186,10 @@ describe('while voters are slow', () => {
     const reason = expect.stringMatching(/respond(ing)? slowly/);
     expect(memberActions([leader, slow('b'), slow('c')], leader).remove).toMatchObject({ allowed: false, reason });
     expect(memberActions([leader, follower, slow('c')], follower).restart).toMatchObject({ needsForce: true, reason });
-    expect(memberActions([leader, follower, shown('c'), shown('d'), slow('e')], follower).remove).toMatchObject({ needsForce: true, reason });
+    expect(memberActions([leader, follower, shown('c'), shown('d'), slow('e')], follower).remove).toMatchObject({
+      needsForce: true,
+      reason,
+    });
   });
 
   it('does not take a slow voter for one that is lost anyway', () => {

@@ -30,7 +30,10 @@ export type Permission =
   | { readonly allowed: false; readonly reason: string; readonly instead: string | null };
 
 /** What may be done with this member in this cluster. The member is one of `members`. */
-export const memberActions = (members: readonly Member[], member: Member): Readonly<Record<MemberAction, Permission>> => ({
+export const memberActions = (
+  members: readonly Member[],
+  member: Member,
+): Readonly<Record<MemberAction, Permission>> => ({
   transfer: judgeTransfer(members, member),
   set: judgeDuty(members, member),
   drain: judgeDuty(members, member),
@@ -43,7 +46,10 @@ export const memberActions = (members: readonly Member[], member: Member): Reado
   remove:
     member.role !== 'learner'
       ? judgeRemoval(members, member)
-      : no('This member is a learner.', 'Evict the learner instead. Eviction uses the same command and API call, and also rolls back the join.'),
+      : no(
+          'This member is a learner.',
+          'Evict the learner instead. Eviction uses the same command and API call, and also rolls back the join.',
+        ),
   demote: judgeDemote(members, member),
 });
 
@@ -65,13 +71,17 @@ export const whyNotLead = (member: Member): string | null => {
   if (member.role !== 'voter') return `Only a voter can become the leader, and this member is a ${member.role}.`;
   if (member.leadership === 'never') return 'This member is a witness, which votes but never becomes the leader.';
   if (member.maintenance !== null) return 'This replica is in maintenance mode.';
-  if (member.phase === 'slow') return 'This replica is responding slowly, and as the leader it would delay every write.';
-  return member.phase === 'ready' ? null : 'This replica is unreachable. A transfer would leave the cluster without a leader until the next election.';
+  if (member.phase === 'slow')
+    return 'This replica is responding slowly, and as the leader it would delay every write.';
+  return member.phase === 'ready'
+    ? null
+    : 'This replica is unreachable. A transfer would leave the cluster without a leader until the next election.';
 };
 
 /** Least behind first; unknown last. */
 export const byLag = (a: Member, b: Member): number =>
-  (a.lagEntries ?? Number.MAX_SAFE_INTEGER) - (b.lagEntries ?? Number.MAX_SAFE_INTEGER) || inNaturalOrder(a.name, b.name);
+  (a.lagEntries ?? Number.MAX_SAFE_INTEGER) - (b.lagEntries ?? Number.MAX_SAFE_INTEGER) ||
+  inNaturalOrder(a.name, b.name);
 
 const judgeTransfer = (members: readonly Member[], member: Member): Permission => {
   if (member.isLeader) return no('This member is already the leader.', 'Choose another voter.');
@@ -86,7 +96,11 @@ const judgeDuty = (members: readonly Member[], member: Member): Permission => {
 
 const judgeRestart = (members: readonly Member[], member: Member): Permission => {
   if (member.role === 'learner') return no('This replica is a learner and is still joining the cluster.');
-  if (!isUp(member)) return no('This replica is unreachable, so it cannot receive the restart request.', 'Run "systemctl restart quorated" on its host.');
+  if (!isUp(member))
+    return no(
+      'This replica is unreachable, so it cannot receive the restart request.',
+      'Run "systemctl restart quorated" on its host.',
+    );
   const why = whyNoChange(members);
   if (why !== null) return no(why);
   if (member.role !== 'voter' || reportDependableQuorum(members).toleranceNow > 0) return yes;
@@ -102,7 +116,10 @@ const judgePromote = (members: readonly Member[], member: Member): Permission =>
   const why = whyNoChange(members);
   if (why !== null) return no(why);
   if (member.phase === 'slow')
-    return no('This replica is responding slowly, and promoting it would put quorum at risk.', 'Promote the replica when it is ready.');
+    return no(
+      'This replica is responding slowly, and promoting it would put quorum at risk.',
+      'Promote the replica when it is ready.',
+    );
   if (member.phase === 'catching-up' || member.phase === 'ready') return yes;
   return no(
     'This replica is unreachable, and promoting it would put quorum at risk.',

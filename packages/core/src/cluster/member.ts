@@ -4,12 +4,18 @@ import { JoinProgressSchema } from '../join/saga';
 /** A member id as etcd's tools print it: lower-case hex of an unsigned 64-bit number (it exceeds 2^53, so never a number). */
 export const MemberIdSchema = z
   .string()
-  .regex(/^[0-9a-f]{1,16}$/, 'a member ID must be 1 to 16 lowercase hex digits, as shown by "quorate cluster member list"');
+  .regex(
+    /^[0-9a-f]{1,16}$/,
+    'a member ID must be 1 to 16 lowercase hex digits, as shown by "quorate cluster member list"',
+  );
 
 /** Member names go into certificates, etcd flags and pages: letters, digits, dot, dash, underscore; starts with a letter or digit; 63 at most. */
 export const MemberNameSchema = z
   .string()
-  .regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, 'the name must be 1 to 63 letters, digits, ".", "_" or "-", and must start with a letter or digit');
+  .regex(
+    /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/,
+    'the name must be 1 to 63 letters, digits, ".", "_" or "-", and must start with a letter or digit',
+  );
 
 /** A `learner` is on its way; a `standby` is one that was kept on purpose: it has all data, serves, and never votes. */
 export const MEMBER_ROLES = ['voter', 'learner', 'standby'] as const;

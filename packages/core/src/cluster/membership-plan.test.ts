@@ -1,6 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type MembershipPolicy, type MembershipView, type PlannedLearner, type PlannedMember, planMembership, planPromotion } from './membership-plan';
+import {
+  type MembershipPolicy,
+  type MembershipView,
+  type PlannedLearner,
+  type PlannedMember,
+  planMembership,
+  planPromotion,
+} from './membership-plan';
 
 const NOW = 10_000_000;
 const policy: MembershipPolicy = { maxLagEntries: 1000, evictAfterMs: 300_000 };
@@ -29,7 +36,12 @@ const view = (over: Partial<MembershipView> = {}): MembershipView => ({
   ...over,
 });
 
-const cases: readonly { name: string; view: MembershipView; change: unknown; reasons?: readonly [kind: string, reason: RegExp][] }[] = [
+const cases: readonly {
+  name: string;
+  view: MembershipView;
+  change: unknown;
+  reasons?: readonly [kind: string, reason: RegExp][];
+}[] = [
   { name: 'an ordinary cluster without learners', view: view({ members: [voter('a')] }), change: null, reasons: [] },
   {
     name: 'a learner within the lag gate',
@@ -71,23 +83,36 @@ const cases: readonly { name: string; view: MembershipView; change: unknown; rea
   },
   {
     name: 'a lower bound that proves nothing, on a short log',
-    view: view({ leaderAppliedIndex: 9_000n, learners: [learner({ appliedIndex: 10n, appliedIndexIsLowerBound: true })] }),
+    view: view({
+      leaderAppliedIndex: 9_000n,
+      learners: [learner({ appliedIndex: 10n, appliedIndexIsLowerBound: true })],
+    }),
     change: { kind: 'promote', memberId: 'b', joinId: JOIN, lag: null },
   },
   {
     name: 'a learner that had caught up and died',
-    view: view({ members: [voter('a'), learnerMember('b', false)], learners: [learner({ progressedAtMs: NOW - 20_000 })] }),
+    view: view({
+      members: [voter('a'), learnerMember('b', false)],
+      learners: [learner({ progressedAtMs: NOW - 20_000 })],
+    }),
     change: null,
     reasons: [['promote', /unreachable/]],
   },
   {
     name: 'a learner that progressed just now and whose status nobody has read',
-    view: view({ members: [voter('a'), learnerMember('b', false)], learners: [learner({ progressedAtMs: NOW - 2000 })] }),
+    view: view({
+      members: [voter('a'), learnerMember('b', false)],
+      learners: [learner({ progressedAtMs: NOW - 2000 })],
+    }),
     change: { kind: 'promote', memberId: 'b', joinId: JOIN, lag: 10n },
   },
   {
     name: 'no leader',
-    view: view({ hasLeader: false, learners: [learner()], orphanedJoins: [{ joinId: JOIN, admittedAtMs: 0, memberId: null }] }),
+    view: view({
+      hasLeader: false,
+      learners: [learner()],
+      orphanedJoins: [{ joinId: JOIN, admittedAtMs: 0, memberId: null }],
+    }),
     change: null,
     reasons: [
       ['promote', /no leader/],
@@ -103,19 +128,39 @@ const cases: readonly { name: string; view: MembershipView; change: unknown; rea
   },
   {
     name: 'a learner without progress for five minutes',
-    view: view({ members: [voter('a'), learnerMember('b', false)], learners: [learner({ appliedIndex: 5n, addedAtMs: 0, progressedAtMs: NOW - 300_000 })] }),
-    change: { kind: 'evict', memberId: 'b', joinId: JOIN, reason: 'no progress for 300 s (limit 300 s), and the learner is unreachable' },
+    view: view({
+      members: [voter('a'), learnerMember('b', false)],
+      learners: [learner({ appliedIndex: 5n, addedAtMs: 0, progressedAtMs: NOW - 300_000 })],
+    }),
+    change: {
+      kind: 'evict',
+      memberId: 'b',
+      joinId: JOIN,
+      reason: 'no progress for 300 s (limit 300 s), and the learner is unreachable',
+    },
   },
   {
     name: 'a learner that is in contact but does not move',
     view: view({ learners: [learner({ appliedIndex: 5n, addedAtMs: 0, progressedAtMs: NOW - 301_000 })] }),
-    change: { kind: 'evict', memberId: 'b', joinId: JOIN, reason: 'no progress for 301 s (limit 300 s), although the learner is reachable' },
+    change: {
+      kind: 'evict',
+      memberId: 'b',
+      joinId: JOIN,
+      reason: 'no progress for 301 s (limit 300 s), although the learner is reachable',
+    },
   },
   {
     name: 'a learner that never started',
     view: view({
       members: [voter('a'), learnerMember('b', false)],
-      learners: [learner({ phase: 'learner-added', appliedIndex: null, addedAtMs: NOW - 299_000, progressedAtMs: NOW - 299_000 })],
+      learners: [
+        learner({
+          phase: 'learner-added',
+          appliedIndex: null,
+          addedAtMs: NOW - 299_000,
+          progressedAtMs: NOW - 299_000,
+        }),
+      ],
     }),
     change: null,
     reasons: [
@@ -131,19 +176,40 @@ const cases: readonly { name: string; view: MembershipView; change: unknown; rea
   },
   {
     name: 'a caught-up learner that died and stayed dead',
-    view: view({ members: [voter('a'), learnerMember('b', false)], learners: [learner({ addedAtMs: 0, progressedAtMs: NOW - 900_000 })] }),
-    change: { kind: 'evict', memberId: 'b', joinId: JOIN, reason: 'no progress for 900 s (limit 300 s), and the learner is unreachable' },
+    view: view({
+      members: [voter('a'), learnerMember('b', false)],
+      learners: [learner({ addedAtMs: 0, progressedAtMs: NOW - 900_000 })],
+    }),
+    change: {
+      kind: 'evict',
+      memberId: 'b',
+      joinId: JOIN,
+      reason: 'no progress for 900 s (limit 300 s), and the learner is unreachable',
+    },
   },
   {
     name: 'a learner in contact whose index stayed unknown for five minutes, on a short log',
-    view: view({ leaderAppliedIndex: 100n, learners: [learner({ appliedIndex: null, addedAtMs: 0, progressedAtMs: NOW - 300_000 })] }),
-    change: { kind: 'evict', memberId: 'b', joinId: JOIN, reason: 'no progress for 300 s (limit 300 s), although the learner is reachable' },
+    view: view({
+      leaderAppliedIndex: 100n,
+      learners: [learner({ appliedIndex: null, addedAtMs: 0, progressedAtMs: NOW - 300_000 })],
+    }),
+    change: {
+      kind: 'evict',
+      memberId: 'b',
+      joinId: JOIN,
+      reason: 'no progress for 300 s (limit 300 s), although the learner is reachable',
+    },
     reasons: [['promote', /index is unknown, and it has made no progress for 300 s/]],
   },
   {
     name: 'a learner whose join was undone, although it has caught up',
     view: view({ learners: [learner({ phase: 'undone' })] }),
-    change: { kind: 'evict', memberId: 'b', joinId: JOIN, reason: 'the join was rolled back, but the learner was not removed' },
+    change: {
+      kind: 'evict',
+      memberId: 'b',
+      joinId: JOIN,
+      reason: 'the join was rolled back, but the learner was not removed',
+    },
     reasons: [['promote', /rolled back/]],
   },
   {
@@ -176,7 +242,11 @@ const cases: readonly { name: string; view: MembershipView; change: unknown; rea
   {
     name: 'an admitted join whose learner was never added',
     view: view({ orphanedJoins: [{ joinId: JOIN, admittedAtMs: NOW - 61_000, memberId: null }] }),
-    change: { kind: 'undo-join', joinId: JOIN, reason: 'the join was accepted 61 s ago, but its learner was never added' },
+    change: {
+      kind: 'undo-join',
+      joinId: JOIN,
+      reason: 'the join was accepted 61 s ago, but its learner was never added',
+    },
   },
   {
     name: 'an admitted join whose learner is on the way',
@@ -187,7 +257,11 @@ const cases: readonly { name: string; view: MembershipView; change: unknown; rea
   {
     name: 'an admitted join whose learner somebody removed',
     view: view({ orphanedJoins: [{ joinId: JOIN, admittedAtMs: NOW - 90_000, memberId: 'e' }] }),
-    change: { kind: 'undo-join', joinId: JOIN, reason: 'the join was accepted 90 s ago, and its learner e is no longer a member' },
+    change: {
+      kind: 'undo-join',
+      joinId: JOIN,
+      reason: 'the join was accepted 90 s ago, and its learner e is no longer a member',
+    },
   },
   {
     name: 'an admitted join whose member is a voter already',
@@ -197,7 +271,10 @@ const cases: readonly { name: string; view: MembershipView; change: unknown; rea
   },
   {
     name: 'a learner whose times lie in the future of this clock',
-    view: view({ members: [voter('a'), learnerMember('b', false)], learners: [learner({ appliedIndex: 1n, progressedAtMs: NOW + 999_000 })] }),
+    view: view({
+      members: [voter('a'), learnerMember('b', false)],
+      learners: [learner({ appliedIndex: 1n, progressedAtMs: NOW + 999_000 })],
+    }),
     change: null,
     reasons: [['evict', /progress 0 s ago/]],
   },
@@ -207,7 +284,8 @@ describe('planMembership', () => {
   it.each(cases)('plans for $name', ({ view: given, change, reasons }) => {
     const plan = planMembership(given, policy);
     expect(plan.change).toEqual(change);
-    for (const [kind, reason] of reasons ?? []) expect(plan.rejected).toContainEqual(expect.objectContaining({ kind, reason: expect.stringMatching(reason) }));
+    for (const [kind, reason] of reasons ?? [])
+      expect(plan.rejected).toContainEqual(expect.objectContaining({ kind, reason: expect.stringMatching(reason) }));
     if (reasons?.length === 0) expect(plan.rejected).toEqual([]);
   });
 
@@ -225,12 +303,24 @@ describe('planMembership', () => {
     nowMs: fc.constant(NOW),
     hasLeader: fc.boolean(),
     leaderAppliedIndex: fc.option(fc.bigInt({ min: 0n, max: 200_000n })),
-    members: fc.array(fc.record({ id: fc.constantFrom('b', 'c', 'd'), name: fc.constant(''), role: fc.constant('learner' as const), up: fc.boolean() }), {
-      maxLength: 3,
-    }),
+    members: fc.array(
+      fc.record({
+        id: fc.constantFrom('b', 'c', 'd'),
+        name: fc.constant(''),
+        role: fc.constant('learner' as const),
+        up: fc.boolean(),
+      }),
+      {
+        maxLength: 3,
+      },
+    ),
     learners: fc.uniqueArray(arbitraryLearner, { selector: ({ memberId }) => memberId, maxLength: 3 }),
     orphanedJoins: fc.uniqueArray(
-      fc.record({ joinId: fc.constantFrom('e1', 'e2', 'e3'), admittedAtMs: fc.integer({ min: 0, max: NOW }), memberId: fc.constant(null) }),
+      fc.record({
+        joinId: fc.constantFrom('e1', 'e2', 'e3'),
+        admittedAtMs: fc.integer({ min: 0, max: NOW }),
+        memberId: fc.constant(null),
+      }),
       {
         selector: ({ joinId }) => joinId,
         maxLength: 3,
@@ -284,12 +374,20 @@ describe('planPromotion', () => {
       members: [voter('a'), learnerMember('b'), learnerMember('c')],
       learners: [learner(), learner({ memberId: 'c', appliedIndex: 99_500n })],
     });
-    expect(planPromotion(two, policy, 'c')).toEqual({ ok: true, change: { kind: 'promote', memberId: 'c', joinId: JOIN, lag: 500n } });
+    expect(planPromotion(two, policy, 'c')).toEqual({
+      ok: true,
+      change: { kind: 'promote', memberId: 'c', joinId: JOIN, lag: 500n },
+    });
   });
 
   it.each([
     ['it is too far behind', view({ learners: [learner({ appliedIndex: 5n })] }), 'b', /99995 log entries behind/],
-    ['it is not in contact', view({ members: [voter('a'), learnerMember('b', false)], learners: [learner({ progressedAtMs: 0 })] }), 'b', /unreachable/],
+    [
+      'it is not in contact',
+      view({ members: [voter('a'), learnerMember('b', false)], learners: [learner({ progressedAtMs: 0 })] }),
+      'b',
+      /unreachable/,
+    ],
     ['there is no leader', view({ hasLeader: false, learners: [learner()] }), 'b', /no leader/],
     ['it is no learner', view(), 'a', /not a learner/],
   ] as const)('says why not when %s', (_when, at, id, reason) => {

@@ -67,7 +67,11 @@ export type Change =
   | { readonly kind: 'evict'; readonly memberId: string; readonly joinId: string | null; readonly reason: string }
   | { readonly kind: 'undo-join'; readonly joinId: string; readonly reason: string };
 
-export type Rejection = { readonly kind: Change['kind'] /** Member id, or join id for `undo-join`. */; readonly subject: string; readonly reason: string };
+export type Rejection = {
+  readonly kind: Change['kind'] /** Member id, or join id for `undo-join`. */;
+  readonly subject: string;
+  readonly reason: string;
+};
 
 export type MembershipPlan = { readonly change: Change | null; readonly rejected: readonly Rejection[] };
 
@@ -87,7 +91,9 @@ export const planPromotion = (
   if (!view.hasLeader) return { ok: false, reason: 'the cluster has no leader to commit the change' };
   const verdict = judgePromotion(learner, view, policy);
   if (!verdict.ok) return { ok: false, reason: verdict.rejection.reason };
-  return verdict.change.kind === 'promote' ? { ok: true, change: verdict.change } : { ok: false, reason: 'another membership change must be applied first' };
+  return verdict.change.kind === 'promote'
+    ? { ok: true, change: verdict.change }
+    : { ok: false, reason: 'another membership change must be applied first' };
 };
 
 type Verdict = { readonly ok: true; readonly change: Change } | { readonly ok: false; readonly rejection: Rejection };
@@ -109,14 +115,20 @@ export const planMembership = (view: MembershipView, policy: MembershipPolicy): 
   const reason = view.hasLeader
     ? 'membership changes are applied one at a time, and another change must be applied first'
     : 'the cluster has no leader to commit the change';
-  const postponed = possible.filter((other) => other !== change).map((other) => ({ kind: other.kind, subject: subjectOf(other), reason }));
+  const postponed = possible
+    .filter((other) => other !== change)
+    .map((other) => ({ kind: other.kind, subject: subjectOf(other), reason }));
   return { change, rejected: [...postponed, ...rejected] };
 };
 
 const judgePromotion = (learner: PlannedLearner, view: MembershipView, policy: MembershipPolicy): Verdict => {
-  const reject = (reason: string): Verdict => ({ ok: false, rejection: { kind: 'promote', subject: learner.memberId, reason } });
+  const reject = (reason: string): Verdict => ({
+    ok: false,
+    rejection: { kind: 'promote', subject: learner.memberId, reason },
+  });
   if (learner.phase === 'undone') return reject('the join was rolled back');
-  if (!isInContact(learner, view)) return reject('the replica is unreachable, and promoting it would put quorum at risk');
+  if (!isInContact(learner, view))
+    return reject('the replica is unreachable, and promoting it would put quorum at risk');
   const gate = judgeLag(learner, view, policy);
   if (!gate.ok) return reject(gate.reason);
   if (learner.heldBecause) return reject(learner.heldBecause);
@@ -125,7 +137,11 @@ const judgePromotion = (learner: PlannedLearner, view: MembershipView, policy: M
 
 type Gate = { readonly ok: true; readonly lag: bigint | null } | { readonly ok: false; readonly reason: string };
 
-const judgeLag = (learner: PlannedLearner, view: MembershipView, { maxLagEntries, evictAfterMs }: MembershipPolicy): Gate => {
+const judgeLag = (
+  learner: PlannedLearner,
+  view: MembershipView,
+  { maxLagEntries, evictAfterMs }: MembershipPolicy,
+): Gate => {
   const leaderIndex = view.leaderAppliedIndex;
   if (leaderIndex === null) return { ok: false, reason: "the leader's applied index is unknown" };
   const lag = lagOf(learner, leaderIndex);
@@ -134,7 +150,11 @@ const judgeLag = (learner: PlannedLearner, view: MembershipView, { maxLagEntries
     return { ok: false, reason: `the learner is ${lag} log entries behind the leader (the limit is ${maxLagEntries})` };
   // An index that stays unknown for so long is not a late client port but an etcd that does not come up.
   const idleMs = idleMsOf(learner, view);
-  if (idleMs >= evictAfterMs) return { ok: false, reason: `the learner's applied index is unknown, and it has made no progress for ${seconds(idleMs)}` };
+  if (idleMs >= evictAfterMs)
+    return {
+      ok: false,
+      reason: `the learner's applied index is unknown, and it has made no progress for ${seconds(idleMs)}`,
+    };
   const letThrough = leaderIndex / 10n;
   if (letThrough <= BigInt(maxLagEntries)) return { ok: true, lag: null };
   const reason = `the learner's applied index is unknown, and etcd's own check would allow a lag of ${letThrough} log entries (the limit is ${maxLagEntries})`;
@@ -148,20 +168,27 @@ const judgeEviction = (learner: PlannedLearner, view: MembershipView, policy: Me
   if (learner.phase === 'undone') return evict('the join was rolled back, but the learner was not removed');
   const idleMs = idleMsOf(learner, view);
   if (idleMs < policy.evictAfterMs)
-    return reject(`the learner last made progress ${seconds(idleMs)} ago and will be evicted only after ${seconds(policy.evictAfterMs)} without progress`);
+    return reject(
+      `the learner last made progress ${seconds(idleMs)} ago and will be evicted only after ${seconds(policy.evictAfterMs)} without progress`,
+    );
   // An idle cluster gives a caught-up learner nothing to progress on: it waits for its promotion, it is not stalled.
-  if (isUp(learner, view) && judgeLag(learner, view, policy).ok) return reject('the learner is reachable, has caught up and is waiting for promotion');
+  if (isUp(learner, view) && judgeLag(learner, view, policy).ok)
+    return reject('the learner is reachable, has caught up and is waiting for promotion');
   return evict(
     `no progress for ${seconds(idleMs)} (limit ${seconds(policy.evictAfterMs)}), ${isUp(learner, view) ? 'although the learner is reachable' : 'and the learner is unreachable'}`,
   );
 };
 
 const judgeUndo = (orphan: OrphanedJoin, view: MembershipView): Verdict => {
-  const reject = (reason: string): Verdict => ({ ok: false, rejection: { kind: 'undo-join', subject: orphan.joinId, reason } });
+  const reject = (reason: string): Verdict => ({
+    ok: false,
+    rejection: { kind: 'undo-join', subject: orphan.joinId, reason },
+  });
   const member = view.members.find(({ id }) => id === orphan.memberId);
   if (member) return reject(`member ${member.id} of this join is in the cluster as a ${member.role}`);
   const ageMs = Math.max(0, view.nowMs - orphan.admittedAtMs);
-  if (ageMs <= ORPHAN_AFTER_MS) return reject(`the join was accepted ${seconds(ageMs)} ago, so its learner may still be added`);
+  if (ageMs <= ORPHAN_AFTER_MS)
+    return reject(`the join was accepted ${seconds(ageMs)} ago, so its learner may still be added`);
   const reason =
     orphan.memberId === null
       ? `the join was accepted ${seconds(ageMs)} ago, but its learner was never added`
@@ -184,9 +211,12 @@ const lagOf = (learner: PlannedLearner, leaderIndex: bigint): bigint | null => {
   return learner.appliedIndex > leaderIndex ? 0n : leaderIndex - learner.appliedIndex;
 };
 
-const isUp = (learner: PlannedLearner, view: MembershipView): boolean => view.members.some(({ id, up }) => id === learner.memberId && up);
-const isInContact = (learner: PlannedLearner, view: MembershipView): boolean => isUp(learner, view) || idleMsOf(learner, view) <= LEARNER_CONTACT_MS;
+const isUp = (learner: PlannedLearner, view: MembershipView): boolean =>
+  view.members.some(({ id, up }) => id === learner.memberId && up);
+const isInContact = (learner: PlannedLearner, view: MembershipView): boolean =>
+  isUp(learner, view) || idleMsOf(learner, view) <= LEARNER_CONTACT_MS;
 /** Times come from several clocks: one that lies ahead counts as now. */
-const idleMsOf = (learner: PlannedLearner, view: MembershipView): number => Math.max(0, view.nowMs - Math.max(learner.addedAtMs, learner.progressedAtMs));
+const idleMsOf = (learner: PlannedLearner, view: MembershipView): number =>
+  Math.max(0, view.nowMs - Math.max(learner.addedAtMs, learner.progressedAtMs));
 const subjectOf = (change: Change): string => (change.kind === 'undo-join' ? change.joinId : change.memberId);
 const seconds = (ms: number): string => `${Math.round(ms / 1000)} s`;

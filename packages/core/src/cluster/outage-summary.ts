@@ -6,4 +6,5 @@ const PREFIX = 'cannot write: ';
 export const outageSummary = (cause: string): string => `${PREFIX}${cause}`;
 
 /** Returns the cause that was passed to `outageSummary`. Any other summary is returned unchanged. */
-export const outageCause = (summary: string): string => (summary.startsWith(PREFIX) ? summary.slice(PREFIX.length) : summary);
+export const outageCause = (summary: string): string =>
+  summary.startsWith(PREFIX) ? summary.slice(PREFIX.length) : summary;

@@ -22,7 +22,11 @@ describe('the next change of the member list', () => {
   it.each<[string, readonly Row[], ReturnType<typeof planPeerUrl>]>([
     ['is the new URL', [row('a', X), row('b', Y)], { kind: 'update', id: 'a', peerUrl: Z }],
     ['is none when the list says so, however it is spelled', [row('a', `${Z}/`), row('b', Y)], { kind: 'none' }],
-    ['takes the URL from who had it before', [row('a', X), row('b', Z)], { kind: 'update', id: 'b', peerUrl: placeholderFor('b') }],
+    [
+      'takes the URL from who had it before',
+      [row('a', X), row('b', Z)],
+      { kind: 'update', id: 'b', peerUrl: placeholderFor('b') },
+    ],
     ['is refused for somebody who is no member', [row('b', Y)], { kind: 'refused', why: 'member a does not exist' }],
   ])('%s', (_, rows, expected) => {
     expect(planPeerUrl(rows, { id: 'a', peerUrl: Z }, nobody)).toEqual(expected);

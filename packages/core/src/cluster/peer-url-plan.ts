@@ -31,7 +31,10 @@ export const planPeerUrl = (
   const holder = others.find(({ peerUrls }) => peerUrls.some((url) => isSame(url, wish.peerUrl)));
   if (holder === undefined) return { kind: 'update', ...wish };
   if (isThere(holder.id))
-    return { kind: 'refused', why: `${wish.peerUrl} is already the peer URL of ${holder.name || holder.id}, which is running at that address` };
+    return {
+      kind: 'refused',
+      why: `${wish.peerUrl} is already the peer URL of ${holder.name || holder.id}, which is running at that address`,
+    };
   return { kind: 'update', id: holder.id, peerUrl: placeholderFor(holder.id) };
 };
 

@@ -1,6 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { addSample, describeStall, estimateEtaSeconds, type ProgressSample, percentOf, type StallFacts } from './progress';
+import {
+  addSample,
+  describeStall,
+  estimateEtaSeconds,
+  type ProgressSample,
+  percentOf,
+  type StallFacts,
+} from './progress';
 
 describe('percentOf', () => {
   it.each<[bigint | null, bigint | null, number | null]>([
@@ -18,12 +25,16 @@ describe('percentOf', () => {
 
   it('stays within 0 and 100 and is 100 only when nothing is missing', () => {
     fc.assert(
-      fc.property(fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), fc.bigInt({ min: 1n, max: 2n ** 64n - 1n }), (applied, leader) => {
-        const percent = percentOf(applied, leader) ?? -1;
-        expect(percent).toBeGreaterThanOrEqual(0);
-        expect(percent).toBeLessThanOrEqual(100);
-        expect(percent === 100).toBe(applied >= leader);
-      }),
+      fc.property(
+        fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }),
+        fc.bigInt({ min: 1n, max: 2n ** 64n - 1n }),
+        (applied, leader) => {
+          const percent = percentOf(applied, leader) ?? -1;
+          expect(percent).toBeGreaterThanOrEqual(0);
+          expect(percent).toBeLessThanOrEqual(100);
+          expect(percent === 100).toBe(applied >= leader);
+        },
+      ),
     );
   });
 });
@@ -55,7 +66,10 @@ describe('estimateEtaSeconds', () => {
 describe('addSample', () => {
   it('keeps the last minute, in order, without going back in time', () => {
     const history = [5, 30, 90].map((second) => ({ atMs: second * 1000, appliedIndex: BigInt(second) }));
-    expect(addSample(history, { atMs: 85_000, appliedIndex: 85n }).map(({ appliedIndex }) => appliedIndex)).toEqual([30n, 85n]);
+    expect(addSample(history, { atMs: 85_000, appliedIndex: 85n }).map(({ appliedIndex }) => appliedIndex)).toEqual([
+      30n,
+      85n,
+    ]);
   });
 });
 
@@ -74,10 +88,19 @@ describe('describeStall', () => {
     [null, { idleMs: 9999 }],
     [null, { phase: 'promoted' }],
     [null, { phase: 'undone', isUp: false }],
-    ['reachable, but no progress for 12 s (5000 log entries behind); the learner will be evicted after 5m without progress', {}],
-    ['reachable, but no progress for 12 s (applied index unknown); the learner will be evicted after 5m without progress', { lagEntries: null }],
+    [
+      'reachable, but no progress for 12 s (5000 log entries behind); the learner will be evicted after 5m without progress',
+      {},
+    ],
+    [
+      'reachable, but no progress for 12 s (applied index unknown); the learner will be evicted after 5m without progress',
+      { lagEntries: null },
+    ],
     ['unreachable for 12 s; the learner will be evicted after 5m without progress', { isUp: false }],
-    ['no response from etcd for 12 s; the learner will be evicted after 5m without progress', { phase: 'learner-added', isUp: false }],
+    [
+      'no response from etcd for 12 s; the learner will be evicted after 5m without progress',
+      { phase: 'learner-added', isUp: false },
+    ],
     ['caught up and waiting for etcd to allow the promotion', { lagEntries: 1000n }],
     ['waiting for another replica to finish joining', { phase: 'reserved', queuePosition: 1, idleMs: 0 }],
     ['waiting at position 3 in the join queue', { phase: 'reserved', queuePosition: 3 }],

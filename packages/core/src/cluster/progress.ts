@@ -55,13 +55,17 @@ export const describeStall = (facts: StallFacts): string | null => {
   const { phase, queuePosition, idleMs, lagEntries } = facts;
   if (phase === 'promoted' || phase === 'undone') return null;
   if (queuePosition !== null)
-    return queuePosition === 1 ? 'waiting for another replica to finish joining' : `waiting at position ${queuePosition} in the join queue`;
+    return queuePosition === 1
+      ? 'waiting for another replica to finish joining'
+      : `waiting at position ${queuePosition} in the join queue`;
   if (idleMs < STALLED_AFTER_MS) return null;
   const idle = seconds(idleMs);
   if (phase === 'reserved' || phase === 'checked') return `the joining replica has made no progress for ${idle}`;
   const removal = `the learner will be evicted after ${formatDuration(facts.evictAfterMs)} without progress`;
-  if (!facts.isUp) return `${phase === 'learner-added' ? 'no response from etcd' : 'unreachable'} for ${idle}; ${removal}`;
-  if (lagEntries !== null && lagEntries <= BigInt(facts.maxLagEntries)) return 'caught up and waiting for etcd to allow the promotion';
+  if (!facts.isUp)
+    return `${phase === 'learner-added' ? 'no response from etcd' : 'unreachable'} for ${idle}; ${removal}`;
+  if (lagEntries !== null && lagEntries <= BigInt(facts.maxLagEntries))
+    return 'caught up and waiting for etcd to allow the promotion';
   return `reachable, but no progress for ${idle} (${lagEntries === null ? 'applied index unknown' : `${lagEntries} log entries behind`}); ${removal}`;
 };
 

@@ -13,7 +13,13 @@ const cluster = (picture: string): QuorumMember[] => {
       continue;
     }
     const n = members.length;
-    members.push({ id: `a${n}`, name: `n${n}`, role: letter.toLowerCase() === 'v' ? 'voter' : 'learner', up: letter === letter.toUpperCase(), isLeader });
+    members.push({
+      id: `a${n}`,
+      name: `n${n}`,
+      role: letter.toLowerCase() === 'v' ? 'voter' : 'learner',
+      up: letter === letter.toUpperCase(),
+      isLeader,
+    });
     isLeader = false;
   }
   return members;
@@ -21,7 +27,9 @@ const cluster = (picture: string): QuorumMember[] => {
 
 const arbitraryMembers = fc
   .array(fc.record({ role: fc.constantFrom('voter' as const, 'learner' as const), up: fc.boolean() }), { maxLength: 9 })
-  .map((members) => members.map((member, n): QuorumMember => ({ ...member, id: `a${n}`, name: `n${n}`, isLeader: false })));
+  .map((members) =>
+    members.map((member, n): QuorumMember => ({ ...member, id: `a${n}`, name: `n${n}`, isLeader: false })),
+  );
 const arbitraryVoters = fc
   .array(fc.boolean(), { minLength: 1, maxLength: 7 })
   .map((ups) => ups.map((up, n): QuorumMember => ({ id: `a${n}`, name: `n${n}`, role: 'voter', up, isLeader: false })));
@@ -108,8 +116,20 @@ describe('previewRemoval', () => {
     ['the last voter', '*VL', 'a0', 'refused', /last voter/],
     ['one of two voters', '*VV', 'a1', 'unsafe', /Only one voter would remain/],
     ['one of three healthy voters', '*VVV', 'a2', 'unsafe', /tolerates 1 failure, and would tolerate none/],
-    ['the dead one of three', '*VVv', 'a2', 'safe', /is down, so removing it does not reduce the number of working replicas/],
-    ['a living one of three with one down', '*VVv', 'a1', 'unsafe', /Quorum would be lost: 2 of the remaining 2 voters would be required, and only 1 is up/],
+    [
+      'the dead one of three',
+      '*VVv',
+      'a2',
+      'safe',
+      /is down, so removing it does not reduce the number of working replicas/,
+    ],
+    [
+      'a living one of three with one down',
+      '*VVv',
+      'a1',
+      'unsafe',
+      /Quorum would be lost: 2 of the remaining 2 voters would be required, and only 1 is up/,
+    ],
     ['the dead one of two', '*Vv', 'a1', 'refused', /without quorum \(1 of 2 voters are down\)/],
     ['one of four healthy voters', '*VVVV', 'a3', 'safe', /voters changes from 4 to 3/],
     ['the dead one of four', '*VVVv', 'a3', 'safe', /Failure tolerance increases from 0 to 1/],
@@ -157,11 +177,17 @@ describe('previewRemoval', () => {
 
 describe('previewPromotion', () => {
   it('counts the vote of a learner that is up', () => {
-    expect(previewPromotion(cluster('*VVL'), 'a2')).toMatchObject({ before: { voters: 2, toleranceNow: 0 }, after: { voters: 3, toleranceNow: 1 } });
+    expect(previewPromotion(cluster('*VVL'), 'a2')).toMatchObject({
+      before: { voters: 2, toleranceNow: 0 },
+      after: { voters: 3, toleranceNow: 1 },
+    });
   });
 
   it('shows what the vote of a learner that is down would cost', () => {
-    expect(previewPromotion(cluster('*Vl'), 'a1')).toMatchObject({ before: { hasQuorum: true }, after: { voters: 2, hasQuorum: false } });
+    expect(previewPromotion(cluster('*Vl'), 'a1')).toMatchObject({
+      before: { hasQuorum: true },
+      after: { voters: 2, hasQuorum: false },
+    });
   });
 
   it('of nobody is MEMBER_NOT_FOUND', () => {

@@ -34,7 +34,8 @@ export const withSlowAsDown = (members: readonly QuorumMember[]): QuorumMember[]
   members.map((member) => (member.isSlow ? { ...member, up: false } : member));
 
 /** The quorum that a safety check may rely on: only voters that respond in time are counted. */
-export const reportDependableQuorum = (members: readonly Member[]): QuorumReport => reportQuorum(withSlowAsDown(members.map(toQuorumMember)));
+export const reportDependableQuorum = (members: readonly Member[]): QuorumReport =>
+  reportQuorum(withSlowAsDown(members.map(toQuorumMember)));
 
 /** Votes needed to commit with so many voters: floor(voters / 2) + 1. */
 export const votesNeeded = (voters: number): number => Math.floor(voters / 2) + 1;
@@ -64,7 +65,10 @@ export const reportQuorum = (members: readonly QuorumMember[]): QuorumReport => 
  *
  * @param etcd - Of the local member. `hasLeader` must be false for a learner. `isLeaderOverdue`: it has been without a leader for longer than an election takes.
  */
-export const reportLiveQuorum = (members: readonly Member[], etcd: { readonly hasLeader: boolean; readonly isLeaderOverdue: boolean }): QuorumReport => {
+export const reportLiveQuorum = (
+  members: readonly Member[],
+  etcd: { readonly hasLeader: boolean; readonly isLeaderOverdue: boolean },
+): QuorumReport => {
   const counted = reportQuorum(members.map(toQuorumMember));
   const { voters, needed, reachable } = counted;
   if (voters === 0) return counted;
@@ -82,7 +86,8 @@ export const reportLiveQuorum = (members: readonly Member[], etcd: { readonly ha
 /** What a cluster with these figures survives, in words. */
 export const describeQuorum = (report: Omit<QuorumReport, 'summary'>): string => {
   if (report.voters === 0) return outageSummary('the list of voters is unknown');
-  if (!report.hasQuorum) return outageSummary(`${report.voters - report.reachable} of ${report.voters} voters are down`);
+  if (!report.hasQuorum)
+    return outageSummary(`${report.voters - report.reachable} of ${report.voters} voters are down`);
   if (report.voters === 1) return 'one replica: no redundancy, does not survive a failure';
   if (report.toleranceNow === 0) return 'does not survive another failure';
   return `survives ${report.toleranceNow} more failure${report.toleranceNow === 1 ? '' : 's'}`;

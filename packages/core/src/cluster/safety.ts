@@ -32,25 +32,41 @@ export type SafetyView = {
 const RESTARTING: readonly ConditionCode[] = ['UPGRADE_RUNNING', 'CA_ROTATION_RUNNING', 'RESTORE_RUNNING'];
 
 /** What is under way that restarts replicas by itself. */
-export const restartingNow = (conditions: readonly Condition[]): readonly Condition[] => conditions.filter(({ code }) => RESTARTING.includes(code));
+export const restartingNow = (conditions: readonly Condition[]): readonly Condition[] =>
+  conditions.filter(({ code }) => RESTARTING.includes(code));
 
 /** Safe: without `going` a majority of voters is left that serves and has every acknowledged write. `going` null: there is no leader to ask about. */
 export const judgeSafety = (view: SafetyView, going: Member | null): Safety => {
   const flaws = new Map(view.members.map((member) => [member.id, flawOf(view, member)]));
-  const upIf = (isUp: (id: string) => boolean) => reportQuorum(view.members.map((member) => ({ ...toQuorumMember(member), up: isUp(member.id) })));
+  const upIf = (isUp: (id: string) => boolean) =>
+    reportQuorum(view.members.map((member) => ({ ...toQuorumMember(member), up: isUp(member.id) })));
   const before = upIf((id) => (id === going?.id ? view.fitness.has(id) : flaws.get(id) === null));
   const after = upIf((id) => id !== going?.id && flaws.get(id) === null);
   const reasons = (): string[] => {
     if (going !== null && going.role !== 'voter') return [];
     if (going === null || view.committedIndex === null)
-      return ['The cluster state cannot be confirmed, because there is no leader or this replica cannot reach the leader.'];
+      return [
+        'The cluster state cannot be confirmed, because there is no leader or this replica cannot reach the leader.',
+      ];
     const busy = restartingNow(view.conditions).map(({ title }) => title);
     if (after.hasQuorum) return busy;
-    const unfit = view.members.flatMap(({ id, name, role }) => (role === 'voter' && id !== going.id && flaws.get(id) ? [`${name} ${flaws.get(id)}.`] : []));
-    return [`Without ${going.name}, ${after.reachable} of ${after.voters} voters would be available, but quorum requires ${after.needed}.`, ...unfit, ...busy];
+    const unfit = view.members.flatMap(({ id, name, role }) =>
+      role === 'voter' && id !== going.id && flaws.get(id) ? [`${name} ${flaws.get(id)}.`] : [],
+    );
+    return [
+      `Without ${going.name}, ${after.reachable} of ${after.voters} voters would be available, but quorum requires ${after.needed}.`,
+      ...unfit,
+      ...busy,
+    ];
   };
   const found = reasons();
-  return { isSafe: found.length === 0, member: going && { id: going.id, name: going.name }, reasons: found, before, after };
+  return {
+    isSafe: found.length === 0,
+    member: going && { id: going.id, name: going.name },
+    reasons: found,
+    before,
+    after,
+  };
 };
 
 const flawOf = ({ fitness, committedIndex }: SafetyView, { id }: Member): string | null => {

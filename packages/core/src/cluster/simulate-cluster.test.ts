@@ -26,8 +26,13 @@ const codeOf = (run: () => unknown): string => {
 
 describe('simulateCluster', () => {
   it('takes ids and names, and tells each member that was named once', () => {
-    expect(simulate({ down: ['q-b', 'b'] })).toMatchObject({ down: [{ id: 'b', name: 'q-b' }], then: { reachable: 2, toleranceNow: 0 } });
-    expect(codeOf(() => simulate({ down: ['q-z'] }))).toBe('MEMBER_NOT_FOUND: no member has the ID or name "q-z"; the members are q-a, q-b, q-c');
+    expect(simulate({ down: ['q-b', 'b'] })).toMatchObject({
+      down: [{ id: 'b', name: 'q-b' }],
+      then: { reachable: 2, toleranceNow: 0 },
+    });
+    expect(codeOf(() => simulate({ down: ['q-z'] }))).toBe(
+      'MEMBER_NOT_FOUND: no member has the ID or name "q-z"; the members are q-a, q-b, q-c',
+    );
   });
 
   it('reads links whose ends have dashes in their names', () => {
@@ -41,34 +46,55 @@ describe('simulateCluster', () => {
 
   it('asks for ids where names can be read in several ways', () => {
     const ambiguous = ['x', 'x-y', 'y-z', 'z'].map((name, index) => member(`${index}`, { name }));
-    expect(codeOf(() => simulateCluster({ members: ambiguous, cut: [] }, { down: [], links: ['x-y-z'] }))).toMatch(/is ambiguous/);
+    expect(codeOf(() => simulateCluster({ members: ambiguous, cut: [] }, { down: [], links: ['x-y-z'] }))).toMatch(
+      /is ambiguous/,
+    );
   });
 
   it('starts from what is cut already', () => {
     const result = simulate({ down: ['c'] }, [['a', 'b']]);
-    expect(result).toMatchObject({ now: { hasQuorum: true, toleranceNow: 0 }, then: { hasQuorum: false }, cut: [{ from: { id: 'a' }, to: { id: 'b' } }] });
+    expect(result).toMatchObject({
+      now: { hasQuorum: true, toleranceNow: 0 },
+      then: { hasQuorum: false },
+      cut: [{ from: { id: 'a' }, to: { id: 'b' } }],
+    });
   });
 
   it('says who is elected, which parts there are and what each replica can do', () => {
     const { consequences } = simulate({ links: ['a-b', 'a-c'] });
-    expect(consequences[0]).toBe('The remaining voters elect q-b or q-c as the new leader. Writes pause for about one or two election timeouts.');
+    expect(consequences[0]).toBe(
+      'The remaining voters elect q-b or q-c as the new leader. Writes pause for about one or two election timeouts.',
+    );
     expect(consequences[1]).toBe('The cluster is split into 2 network partitions: q-b + q-c (has quorum) | q-a.');
-    expect(consequences).toContain('q-a: Cannot reach a leader. Rejects writes and linearizable reads, and serves its last known data.');
+    expect(consequences).toContain(
+      'q-a: Cannot reach a leader. Rejects writes and linearizable reads, and serves its last known data.',
+    );
   });
 
   it('says when writes come back, or that nobody is left', () => {
-    expect(simulate({ down: ['a', 'b'] }).consequences.at(-1)).toMatch(/as soon as one voter can reach 2 of the 3 voters/);
-    expect(simulate({ down: ['a', 'b', 'c'] }).consequences).toContain('All replicas are down. The cluster is unavailable until a replica is started.');
+    expect(simulate({ down: ['a', 'b'] }).consequences.at(-1)).toMatch(
+      /as soon as one voter can reach 2 of the 3 voters/,
+    );
+    expect(simulate({ down: ['a', 'b', 'c'] }).consequences).toContain(
+      'All replicas are down. The cluster is unavailable until a replica is started.',
+    );
   });
 });
 
 describe('presentCuts', () => {
-  const link = (toId: string, state: 'up' | 'one-way' | 'cut' | 'unknown') => ({ fromId: 'a', toId, state, rttMs: null });
+  const link = (toId: string, state: 'up' | 'one-way' | 'cut' | 'unknown') => ({
+    fromId: 'a',
+    toId,
+    state,
+    rttMs: null,
+  });
   it('are the links that are cut or one-way between members that are up', () => {
     const down = [member('a'), member('b'), member('c'), member('d', { up: false }), member('e')];
-    expect(presentCuts(down, [link('b', 'cut'), link('c', 'one-way'), link('d', 'cut'), link('e', 'unknown')])).toEqual([
-      ['a', 'b'],
-      ['a', 'c'],
-    ]);
+    expect(presentCuts(down, [link('b', 'cut'), link('c', 'one-way'), link('d', 'cut'), link('e', 'unknown')])).toEqual(
+      [
+        ['a', 'b'],
+        ['a', 'c'],
+      ],
+    );
   });
 });

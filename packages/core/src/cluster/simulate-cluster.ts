@@ -24,7 +24,10 @@ export const simulateCluster = (present: PresentCluster, { down, links }: Simula
   const asked = links.map((link) => parseLink(members, link));
   const cut = dedupe([...present.cut, ...asked]);
   const simulation = simulateLinks({ members, down: [...failed], cut });
-  const named = (id: string): { id: string; name: string } => ({ id, name: members.find((member) => member.id === id)?.name ?? '' });
+  const named = (id: string): { id: string; name: string } => ({
+    id,
+    name: members.find((member) => member.id === id)?.name ?? '',
+  });
   return {
     down: members.filter(({ id }) => failed.has(id)).map(({ id }) => named(id)),
     cut: cut.map(([from, to]) => ({ from: named(from), to: named(to) })),
@@ -48,7 +51,10 @@ const parseLink = (members: readonly QuorumMember[], link: string): LinkPair => 
   const [pair] = pairs;
   if (pair === undefined || pairs.length > 1) {
     const message = `"${link}" ${pair === undefined ? 'must be two member names or IDs separated by a dash' : 'is ambiguous; use member IDs instead of names'}`;
-    throw new AppError('INVALID_INPUT', { message, data: { link, members: members.map(({ name, id }) => (name === '' ? id : name)).join(', ') } });
+    throw new AppError('INVALID_INPUT', {
+      message,
+      data: { link, members: members.map(({ name, id }) => (name === '' ? id : name)).join(', ') },
+    });
   }
   return pair;
 };
@@ -57,13 +63,19 @@ const findMember = (members: readonly QuorumMember[], idOrName: string): QuorumM
   const found = memberOf(members, idOrName);
   if (!found) {
     const known = members.map(({ id, name }) => (name === '' ? id : name)).join(', ');
-    throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID or name "${idOrName}"; the members are ${known}`, data: { idOrName } });
+    throw new AppError('MEMBER_NOT_FOUND', {
+      message: `no member has the ID or name "${idOrName}"; the members are ${known}`,
+      data: { idOrName },
+    });
   }
   return found;
 };
 
 /** An id wins over an equal name. */
 const memberOf = (members: readonly QuorumMember[], idOrName: string): QuorumMember | undefined =>
-  members.find((member) => member.id === idOrName) ?? members.find((member) => member.name !== '' && member.name === idOrName);
+  members.find((member) => member.id === idOrName) ??
+  members.find((member) => member.name !== '' && member.name === idOrName);
 
-const dedupe = (pairs: readonly LinkPair[]): LinkPair[] => [...new Map(pairs.map((pair) => [[...pair].sort().join(' '), pair])).values()];
+const dedupe = (pairs: readonly LinkPair[]): LinkPair[] => [
+  ...new Map(pairs.map((pair) => [[...pair].sort().join(' '), pair])).values(),
+];

@@ -45,7 +45,13 @@ export const simulateLinks = (cluster: CutCluster): LinkSimulation => {
       const near = leaders.filter((leader) => net.isLinked(member.id, leader.id));
       const outlook = outlookOf(net, member, { leaders, near });
       const facts = { member, outlook, near };
-      return { id: member.id, name: member.name, outlook, ability: describeAbility(facts), client: describeClient(facts) };
+      return {
+        id: member.id,
+        name: member.name,
+        outlook,
+        ability: describeAbility(facts),
+        client: describeClient(facts),
+      };
     }),
   };
 };
@@ -70,7 +76,10 @@ const groupsOf = (net: Net, candidateIds: readonly string[]): SimulatedGroup[] =
   return groups.sort((a, b) => b.voters - a.voters || b.memberIds.length - a.memberIds.length);
 };
 
-type Leaders = { readonly leaders: readonly QuorumMember[] /** Those that the member reaches. */; readonly near: readonly QuorumMember[] };
+type Leaders = {
+  readonly leaders: readonly QuorumMember[] /** Those that the member reaches. */;
+  readonly near: readonly QuorumMember[];
+};
 
 const outlookOf = (net: Net, member: QuorumMember, { leaders, near }: Leaders): ReplicaOutlook['outlook'] => {
   if (!net.up.includes(member)) return 'down';

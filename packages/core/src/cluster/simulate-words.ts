@@ -15,7 +15,9 @@ export const describeAbility = ({ member, outlook, near }: Facts): string => {
     case 'leads':
       return 'Is the leader. Serves reads and writes, and replicates the writes to the other members.';
     case 'follows':
-      return near.includes(member) ? 'Keeps serving reads and writes, and can become the leader.' : 'Keeps serving reads and writes.';
+      return near.includes(member)
+        ? 'Keeps serving reads and writes, and can become the leader.'
+        : 'Keeps serving reads and writes.';
     case 'undecided':
       return `Stays available only if ${listOr(near.map(labelOf))} wins the election.`;
     case 'copies':
@@ -71,17 +73,22 @@ export const describeSimulation = (simulation: Simulated): string[] => {
         : `${nameOf(leaderId)} is the only voter that can become the leader. Writes pause for about one or two election timeouts.`,
     );
   if (groups.length > 1) {
-    const parts = groups.map((group) => `${group.memberIds.map(nameOf).join(' + ')}${group.hasQuorum ? ' (has quorum)' : ''}`);
+    const parts = groups.map(
+      (group) => `${group.memberIds.map(nameOf).join(' + ')}${group.hasQuorum ? ' (has quorum)' : ''}`,
+    );
     lines.push(`The cluster is split into ${groups.length} network partitions: ${parts.join(' | ')}.`);
   }
   for (const replica of replicas) if (replica.outlook !== 'down') lines.push(`${labelOf(replica)}: ${replica.ability}`);
   if (groups.length === 0) lines.push('All replicas are down. The cluster is unavailable until a replica is started.');
   if (!report.hasQuorum && report.voters > 0)
-    lines.push(`Writes resume as soon as one voter can reach ${report.needed} of the ${report.voters} voters, including itself. No data is lost.`);
+    lines.push(
+      `Writes resume as soon as one voter can reach ${report.needed} of the ${report.voters} voters, including itself. No data is lost.`,
+    );
   return lines;
 };
 
 const listOr = (labels: readonly string[]): string =>
   labels.length < 2 ? labels.join('') : `${labels.slice(0, -1).join(', ')} or ${labels[labels.length - 1] ?? ''}`;
 
-const labelOf = (member: { readonly id: string; readonly name: string }): string => (member.name === '' ? member.id : member.name);
+const labelOf = (member: { readonly id: string; readonly name: string }): string =>
+  member.name === '' ? member.id : member.name;

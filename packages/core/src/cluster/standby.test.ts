@@ -6,16 +6,48 @@ import { planStandbys, previewDemotion, whyNoStandby, withStandby } from './stan
 const NOW_MS = 10_000_000;
 const member = (name: string, part: Partial<Member> = {}): Member =>
   MemberSchema.parse({
-    ...{ id: name, name, peerUrls: [], replicaUrl: null, publicUrl: null, role: 'voter', isLeader: false, isSelf: false, phase: 'ready' },
-    ...{ etcdVersion: '3.6.1', quorateVersion: '0.2.5', raftAppliedIndex: '1', lagEntries: 0, dbSizeBytes: 1, lastContactAt: null, rttMs: 1, join: null },
+    ...{
+      id: name,
+      name,
+      peerUrls: [],
+      replicaUrl: null,
+      publicUrl: null,
+      role: 'voter',
+      isLeader: false,
+      isSelf: false,
+      phase: 'ready',
+    },
+    ...{
+      etcdVersion: '3.6.1',
+      quorateVersion: '0.2.5',
+      raftAppliedIndex: '1',
+      lagEntries: 0,
+      dbSizeBytes: 1,
+      lastContactAt: null,
+      rttMs: 1,
+      join: null,
+    },
     ...part,
   });
 const away = (name: string, forMs: number, part: Partial<Member> = {}) =>
   member(name, { phase: 'unreachable', lastContactAt: new Date(NOW_MS - forMs).toISOString(), ...part });
 const spare: Standby = { name: 'd', memberId: 'd', replacesAfterMs: 60_000, demotedAtMs: null };
 const plan = (members: readonly Member[], { standbys = [spare], sinceMs = 0 } = {}) => {
-  const step = planStandbys({ members: [member('a'), member('b'), ...members], standbys, nowMs: NOW_MS, sinceMs, maxLagEntries: 10 });
-  return step && [step.kind, ...(step.kind === 'forget' ? [step.name, step.hasStoodBy] : [...('standby' in step ? [step.standby.name] : []), step.away.name])];
+  const step = planStandbys({
+    members: [member('a'), member('b'), ...members],
+    standbys,
+    nowMs: NOW_MS,
+    sinceMs,
+    maxLagEntries: 10,
+  });
+  return (
+    step && [
+      step.kind,
+      ...(step.kind === 'forget'
+        ? [step.name, step.hasStoodBy]
+        : [...('standby' in step ? [step.standby.name] : []), step.away.name]),
+    ]
+  );
 };
 const standby = member('d', { role: 'standby' });
 
@@ -62,7 +94,9 @@ describe('a standby', () => {
 
   it('cannot be where an etcd would not put up with it', () => {
     expect(whyNoStandby([member('a'), member('b', { etcdVersion: null })])).toBeNull();
-    expect(whyNoStandby([member('a'), member('b', { etcdVersion: '3.5.30' })])).toContain('b runs 3.5.30. That version allows only one learner');
+    expect(whyNoStandby([member('a'), member('b', { etcdVersion: '3.5.30' })])).toContain(
+      'b runs 3.5.30. That version allows only one learner',
+    );
     expect(whyNoStandby(Array.from({ length: 8 }, () => standby))).toContain('at most 8 standby replicas');
   });
 });

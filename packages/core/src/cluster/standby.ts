@@ -53,7 +53,12 @@ export const withStandby = (duties: Duties, name: string, change: Partial<Omit<S
   const { standbys = [] } = duties;
   const others = standbys.filter((one) => one.name !== name);
   if (change === null) return { ...duties, standbys: others };
-  const before = standbys.find((one) => one.name === name) ?? { name, memberId: null, replacesAfterMs: null, demotedAtMs: null };
+  const before = standbys.find((one) => one.name === name) ?? {
+    name,
+    memberId: null,
+    replacesAfterMs: null,
+    demotedAtMs: null,
+  };
   const leading = typeof change.memberId === 'string' && {
     preferred: duties.preferred === name ? null : duties.preferred,
     witnesses: duties.witnesses.filter((one) => one !== name),
@@ -63,7 +68,9 @@ export const withStandby = (duties: Duties, name: string, change: Partial<Omit<S
 
 /** What a standby does about dead voters, to follow "it". */
 export const describeReplacing = (afterMs: number | null): string =>
-  afterMs === null ? 'does not replace failed voters automatically' : `automatically replaces a voter that has been unreachable for ${formatDuration(afterMs)}`;
+  afterMs === null
+    ? 'does not replace failed voters automatically'
+    : `automatically replaces a voter that has been unreachable for ${formatDuration(afterMs)}`;
 
 export type StandbyView = {
   /** With the roles that the cluster has just confirmed. */
@@ -91,10 +98,17 @@ const DEMOTION_MS = 120_000;
 /** What the leader does next about standbys; null: nothing. The vote is given before one is taken: whoever dies in between leaves one voter too many, never too few. */
 export const planStandbys = (view: StandbyView): StandbyStep | null => {
   const { members, standbys, nowMs } = view;
-  const present = standbys.flatMap((entry) => members.flatMap((member) => (member.name === entry.name ? [{ entry, member }] : [])));
-  const left = present.find(({ entry, member }) => entry.demotedAtMs !== null && member.role === 'voter' && isGone(member, view.nowMs));
+  const present = standbys.flatMap((entry) =>
+    members.flatMap((member) => (member.name === entry.name ? [{ entry, member }] : [])),
+  );
+  const left = present.find(
+    ({ entry, member }) => entry.demotedAtMs !== null && member.role === 'voter' && isGone(member, view.nowMs),
+  );
   if (left !== undefined) return { kind: 'remove', away: left.member };
-  const voting = present.find(({ entry, member }) => member.role === 'voter' && nowMs - (entry.demotedAtMs ?? Number.NEGATIVE_INFINITY) > DEMOTION_MS);
+  const voting = present.find(
+    ({ entry, member }) =>
+      member.role === 'voter' && nowMs - (entry.demotedAtMs ?? Number.NEGATIVE_INFINITY) > DEMOTION_MS,
+  );
   if (voting !== undefined) {
     const hasStoodBy = voting.entry.memberId === voting.member.id;
     const away = hasStoodBy ? awayFor(view, voting.entry) : undefined;
@@ -102,7 +116,9 @@ export const planStandbys = (view: StandbyView): StandbyStep | null => {
       ? { kind: 'forget', name: voting.entry.name, hasStoodBy }
       : { kind: 'replace', standby: voting.member, away };
   }
-  const fit = present.filter(({ member }) => member.role === 'standby' && whyNoVote(member, view.maxLagEntries) === null);
+  const fit = present.filter(
+    ({ member }) => member.role === 'standby' && whyNoVote(member, view.maxLagEntries) === null,
+  );
   for (const { entry, member } of fit.sort((a, b) => (a.entry.replacesAfterMs ?? 0) - (b.entry.replacesAfterMs ?? 0))) {
     const away = awayFor(view, entry);
     if (away !== undefined) return { kind: 'promote', standby: member, away };
@@ -113,8 +129,11 @@ export const planStandbys = (view: StandbyView): StandbyStep | null => {
 /** Why this standby cannot have a vote now; null: it can. */
 export const whyNoVote = ({ phase, lagEntries }: Member, maxLagEntries: number): string | null => {
   if (phase === 'slow') return 'the replica is responding slowly, and promoting it would put quorum at risk';
-  if (phase !== 'ready' || lagEntries === null) return 'the replica is unreachable, and promoting it would put quorum at risk';
-  return lagEntries > maxLagEntries ? `the replica is ${lagEntries} log entries behind the leader (the limit is ${maxLagEntries})` : null;
+  if (phase !== 'ready' || lagEntries === null)
+    return 'the replica is unreachable, and promoting it would put quorum at risk';
+  return lagEntries > maxLagEntries
+    ? `the replica is ${lagEntries} log entries behind the leader (the limit is ${maxLagEntries})`
+    : null;
 };
 
 const isGone = ({ phase, lastContactAt }: Member, nowMs: number): boolean =>
@@ -124,5 +143,11 @@ const isGone = ({ phase, lastContactAt }: Member, nowMs: number): boolean =>
 const awayFor = ({ members, nowMs, sinceMs }: StandbyView, { replacesAfterMs }: Standby): Member | undefined =>
   members.find(({ role, phase, maintenance, lastContactAt }) => {
     const heardAtMs = Math.max(sinceMs, lastContactAt === null ? 0 : Date.parse(lastContactAt));
-    return replacesAfterMs !== null && role === 'voter' && phase === 'unreachable' && maintenance === null && nowMs - heardAtMs >= replacesAfterMs;
+    return (
+      replacesAfterMs !== null &&
+      role === 'voter' &&
+      phase === 'unreachable' &&
+      maintenance === null &&
+      nowMs - heardAtMs >= replacesAfterMs
+    );
   });

@@ -42,12 +42,17 @@ export const SLOW_REMEMBERED_MS = 600_000;
 export const isSlow = ({ fsyncMs, answerMs }: Pace, limitMs: number): boolean => Math.max(fsyncMs, answerMs) >= limitMs;
 
 /** Null: it stays. */
-export const planHandOver = (view: LeaderView): HandOver | null => leaveByDuty(view) ?? leaveAsSlow(view) ?? leaveToPreferred(view);
+export const planHandOver = (view: LeaderView): HandOver | null =>
+  leaveByDuty(view) ?? leaveAsSlow(view) ?? leaveToPreferred(view);
 
 const leaveByDuty = ({ self, members }: LeaderView): HandOver | null => {
   const successor = chooseSuccessor(members);
   if (successor === null || reluctanceOf(self) <= Math.max(0, reluctanceOf(successor))) return null;
-  return { to: null, reason: self.leadership === 'never' ? `${self.name} is a witness` : `${self.name} is in maintenance mode`, wasSlow: false };
+  return {
+    to: null,
+    reason: self.leadership === 'never' ? `${self.name} is a witness` : `${self.name} is in maintenance mode`,
+    wasSlow: false,
+  };
 };
 
 const leaveAsSlow = (view: LeaderView): HandOver | null => {
@@ -56,7 +61,9 @@ const leaveAsSlow = (view: LeaderView): HandOver | null => {
   const ownMs = Math.min(...ownPaces.map(worstOf));
   const quick = members.filter((member) => {
     const pace = paces.get(member.id);
-    return pace !== undefined && worstOf(pace) * CLEARLY <= ownMs && reluctanceOf(member) <= 0 && !wasSlow(view, member);
+    return (
+      pace !== undefined && worstOf(pace) * CLEARLY <= ownMs && reluctanceOf(member) <= 0 && !wasSlow(view, member)
+    );
   });
   const successor = chooseSuccessor(quick);
   const own = ownPaces.at(-1);
@@ -71,7 +78,9 @@ const leaveAsSlow = (view: LeaderView): HandOver | null => {
 };
 
 const leaveToPreferred = (view: LeaderView): HandOver | null => {
-  const preferred = view.members.find((member) => reluctanceOf(member) < 0 && member.role === 'voter' && member.phase === 'ready' && !member.isLeader);
+  const preferred = view.members.find(
+    (member) => reluctanceOf(member) < 0 && member.role === 'voter' && member.phase === 'ready' && !member.isLeader,
+  );
   if (preferred === undefined || view.preferredSteadyMs < PREFERRED_STEADY_MS || wasSlow(view, preferred)) return null;
   return { to: preferred.id, reason: `${preferred.name} is the preferred leader`, wasSlow: false };
 };

@@ -37,7 +37,12 @@ export type TimerRequest = {
 };
 
 export type TimerChoice =
-  | { readonly ok: true; readonly timers: Timers; readonly profile: TimerProfile | 'custom' /** Why these, with figures. */; readonly why: string }
+  | {
+      readonly ok: true;
+      readonly timers: Timers;
+      readonly profile: TimerProfile | 'custom' /** Why these, with figures. */;
+      readonly why: string;
+    }
   | { readonly ok: false; readonly reason: string };
 
 /** The timers to start etcd with, or why the ones asked for are not safe here. */
@@ -62,11 +67,26 @@ const chooseCustom = (timers: Timers, measured: Measured): TimerChoice => {
 const chooseFastest = (measured: Measured): TimerChoice => {
   const { rttMs, fsyncP99Ms } = measured;
   if (rttMs === null || fsyncP99Ms === null)
-    return { ok: true, timers: TIMER_PROFILES.default, profile: 'default', why: 'the round-trip time or the fsync latency is unknown' };
+    return {
+      ok: true,
+      timers: TIMER_PROFILES.default,
+      profile: 'default',
+      why: 'the round-trip time or the fsync latency is unknown',
+    };
   for (const profile of ['fast', 'lan'] as const)
     if (findUnsafe(TIMER_PROFILES[profile], measured) === null)
-      return { ok: true, timers: TIMER_PROFILES[profile], profile, why: `the fastest profile that is safe with ${describeMeasured(measured)}` };
-  return { ok: true, timers: TIMER_PROFILES.default, profile: 'default', why: `no faster profile is safe with ${describeMeasured(measured)}` };
+      return {
+        ok: true,
+        timers: TIMER_PROFILES[profile],
+        profile,
+        why: `the fastest profile that is safe with ${describeMeasured(measured)}`,
+      };
+  return {
+    ok: true,
+    timers: TIMER_PROFILES.default,
+    profile: 'default',
+    why: `no faster profile is safe with ${describeMeasured(measured)}`,
+  };
 };
 
 type Measured = Pick<TimerRequest, 'rttMs' | 'fsyncP99Ms'>;
@@ -74,7 +94,8 @@ type Measured = Pick<TimerRequest, 'rttMs' | 'fsyncP99Ms'>;
 const findUnsafeRatio = ({ heartbeatMs, electionMs }: Timers): string | null => {
   if (electionMs <= ELECTION_PER_HEARTBEAT * heartbeatMs)
     return `the election timeout (${electionMs} ms) must be more than ${ELECTION_PER_HEARTBEAT} times the heartbeat interval (${heartbeatMs} ms)`;
-  if (electionMs > ELECTION_MAX_MS) return `the election timeout (${electionMs} ms) must be at most ${ELECTION_MAX_MS} ms`;
+  if (electionMs > ELECTION_MAX_MS)
+    return `the election timeout (${electionMs} ms) must be at most ${ELECTION_MAX_MS} ms`;
   return null;
 };
 

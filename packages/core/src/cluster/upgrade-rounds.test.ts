@@ -1,15 +1,22 @@
 import { describe, expect, it } from 'vitest';
 import { type Offer, planRounds } from './upgrade-rounds';
 
-const offer = (name: string, running: string, found: readonly string[], quorate: Partial<Offer['quorate']> = {}): Offer => ({
+const offer = (
+  name: string,
+  running: string,
+  found: readonly string[],
+  quorate: Partial<Offer['quorate']> = {},
+): Offer => ({
   name,
   quorate: { running: '0.1.1', onDisk: '0.1.1', isNew: false, ...quorate },
   etcd: { running, found },
 });
-const everywhere = (running: string, ...found: string[]): Offer[] => ['n1', 'n2', 'n3'].map((name) => offer(name, running, found));
+const everywhere = (running: string, ...found: string[]): Offer[] =>
+  ['n1', 'n2', 'n3'].map((name) => offer(name, running, found));
 const way = (offers: readonly Offer[], isDowngrade = false) =>
   planRounds(offers, { isDowngrade }).rounds.map(({ program, version }) => `${program} ${version}`);
-const missing = (offers: readonly Offer[], isDowngrade = false) => planRounds(offers, { isDowngrade }).missing.join('\n');
+const missing = (offers: readonly Offer[], isDowngrade = false) =>
+  planRounds(offers, { isDowngrade }).missing.join('\n');
 
 describe('the way from one etcd to another', () => {
   it('is none where everybody runs what is there', () => {
@@ -22,7 +29,11 @@ describe('the way from one etcd to another', () => {
   });
 
   it('leads from a defective 3.5 over a sound one, and through every minor version', () => {
-    expect(way(everywhere('3.5.16', '3.7.4', '3.5.36', '3.6.17'))).toEqual(['etcd 3.5.36', 'etcd 3.6.17', 'etcd 3.7.4']);
+    expect(way(everywhere('3.5.16', '3.7.4', '3.5.36', '3.6.17'))).toEqual([
+      'etcd 3.5.36',
+      'etcd 3.6.17',
+      'etcd 3.7.4',
+    ]);
     expect(way(everywhere('3.5.36', '3.7.4', '3.6.2', '3.6.17'))).toEqual(['etcd 3.6.17', 'etcd 3.7.4']);
   });
 
@@ -41,7 +52,9 @@ describe('the way from one etcd to another', () => {
   });
 
   it('goes on where one replica is there already', () => {
-    expect(way([offer('n1', '3.6.17', ['3.6.17']), offer('n2', '3.5.36', ['3.6.17']), offer('n3', '3.5.36', ['3.6.17'])])).toEqual(['etcd 3.6.17']);
+    expect(
+      way([offer('n1', '3.6.17', ['3.6.17']), offer('n2', '3.5.36', ['3.6.17']), offer('n3', '3.5.36', ['3.6.17'])]),
+    ).toEqual(['etcd 3.6.17']);
   });
 
   it('never goes down by itself; asked to, one minor version at a time', () => {
@@ -71,7 +84,9 @@ describe('the round of Quorate', () => {
 
 describe('a downgrade to a release without the fencing offset', () => {
   const backTo032 = (...running: string[]) =>
-    running.map((version, at) => offer(`n${at}`, '3.6.17', ['3.6.17'], { running: version, onDisk: '0.3.2', isNew: version !== '0.3.2' }));
+    running.map((version, at) =>
+      offer(`n${at}`, '3.6.17', ['3.6.17'], { running: version, onDisk: '0.3.2', isNew: version !== '0.3.2' }),
+    );
 
   it('is possible until the last replica is upgraded, and refused afterwards', () => {
     expect(way(backTo032('0.4.0', '0.3.2'), true)).toEqual(['quorate 0.3.2']);

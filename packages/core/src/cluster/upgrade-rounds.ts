@@ -44,7 +44,10 @@ const quorateRound = (offers: readonly Offer[], isDowngrade: boolean): Rounds =>
     };
   const isLower = changed.some(({ quorate }) => inNaturalOrder(version, quorate.running) < 0);
   if (isLower !== isDowngrade && isLower)
-    return { rounds: [], missing: [`The installed Quorate ${version} is older than the running version. To downgrade, use --downgrade.`] };
+    return {
+      rounds: [],
+      missing: [`The installed Quorate ${version} is older than the running version. To downgrade, use --downgrade.`],
+    };
   const hasFenceOffset =
     without(
       'fence-offset',
@@ -66,19 +69,24 @@ const roundsUp = (offers: readonly Offer[]): Rounds => {
   const target = everywhere.at(-1) ?? lowest;
   const missing =
     inNaturalOrder(highest, target) > 0
-      ? [`etcd ${highest} is not installed on every host: ${whereIs(offers, ({ etcd }) => (etcd.found.includes(highest) ? highest : null))}.`]
+      ? [
+          `etcd ${highest} is not installed on every host: ${whereIs(offers, ({ etcd }) => (etcd.found.includes(highest) ? highest : null))}.`,
+        ]
       : [];
   if (inNaturalOrder(target, lowest) <= 0) return { rounds: [], missing };
   const rounds: UpgradeRound[] = [];
   const needs = [
-    ...(minorOf(lowest) === SOUND_SERIES && minorOf(target) !== SOUND_SERIES && !isSoundEtcd(lowest) ? [SOUND_SERIES] : []),
+    ...(minorOf(lowest) === SOUND_SERIES && minorOf(target) !== SOUND_SERIES && !isSoundEtcd(lowest)
+      ? [SOUND_SERIES]
+      : []),
     ...seriesBetween(lowest, target),
   ];
   for (const series of needs.length === 0 ? [minorOf(target)] : needs) {
     const best = everywhere.filter((version) => minorOf(version) === series).at(-1);
     const isSound = series !== SOUND_SERIES || needs.length === 0 || (best !== undefined && isSoundEtcd(best));
     if (best === undefined || !isSound) {
-      const wanted = series === SOUND_SERIES ? `${soundEtcd.version} or a newer ${series} release` : `${series} (any release)`;
+      const wanted =
+        series === SOUND_SERIES ? `${soundEtcd.version} or a newer ${series} release` : `${series} (any release)`;
       return {
         rounds,
         missing: [
@@ -99,11 +107,18 @@ const roundDown = (offers: readonly Offer[]): Rounds => {
   const lower = offeredByAll(offers).filter((version) => inNaturalOrder(version, highest) < 0);
   const version = lower.at(-1);
   if (version === undefined)
-    return { rounds: [], missing: [`No etcd version older than ${highest} is installed on every host. Install one, and pass its path with --etcd.`] };
+    return {
+      rounds: [],
+      missing: [
+        `No etcd version older than ${highest} is installed on every host. Install one, and pass its path with --etcd.`,
+      ],
+    };
   if (numberOf(highest) - numberOf(version) > 1)
     return {
       rounds: [],
-      missing: [`etcd can be downgraded only one minor version at a time. To go from ${highest} to ${version}, downgrade to 3.${numberOf(highest) - 1} first.`],
+      missing: [
+        `etcd can be downgraded only one minor version at a time. To go from ${highest} to ${version}, downgrade to 3.${numberOf(highest) - 1} first.`,
+      ],
     };
   return { rounds: [{ program: 'etcd', version, isDowngrade: true }], missing: [] };
 };
@@ -115,12 +130,18 @@ const numberOf = (version: string): number => Number(version.split('.')[1]);
 
 /** The minor versions behind that of `from`, up to and with that of `to`. */
 const seriesBetween = (from: string, to: string): string[] =>
-  Array.from({ length: Math.max(0, numberOf(to) - numberOf(from)) }, (_, at) => `${from.split('.')[0]}.${numberOf(from) + at + 1}`);
+  Array.from(
+    { length: Math.max(0, numberOf(to) - numberOf(from)) },
+    (_, at) => `${from.split('.')[0]}.${numberOf(from) + at + 1}`,
+  );
 
 const offeredByAll = (offers: readonly Offer[]): string[] =>
-  distinct(offers.flatMap(({ etcd }) => etcd.found)).filter((version) => offers.every(({ etcd }) => etcd.found.includes(version) || etcd.running === version));
+  distinct(offers.flatMap(({ etcd }) => etcd.found)).filter((version) =>
+    offers.every(({ etcd }) => etcd.found.includes(version) || etcd.running === version),
+  );
 
 const whereIs = (offers: readonly Offer[], versionOf: (offer: Offer) => string | null): string =>
   offers.map((offer) => `${offer.name} has ${versionOf(offer) ?? 'none'}`).join(', ');
 
-const distinct = (versions: readonly (string | null)[]): string[] => [...new Set(versions.filter((version) => version !== null))].sort(inNaturalOrder);
+const distinct = (versions: readonly (string | null)[]): string[] =>
+  [...new Set(versions.filter((version) => version !== null))].sort(inNaturalOrder);

@@ -44,11 +44,17 @@ describe('the next step of an upgrade', () => {
     expect(plan(second, { turn: '6e32' })).toMatchObject({ kind: 'turn', to: '6e33' });
     const last = [member('n1', '3.5.36'), member('n2', '3.6.17'), member('n3', '3.6.17')];
     expect(plan(last, { turn: '6e33' })).toMatchObject({ kind: 'turn', to: '6e31' });
-    expect(plan([member('n1', '3.6.17'), member('n2', '3.6.17'), member('n3', '3.6.17')], { turn: '6e31' })).toEqual({ kind: 'next-round' });
+    expect(plan([member('n1', '3.6.17'), member('n2', '3.6.17'), member('n3', '3.6.17')], { turn: '6e31' })).toEqual({
+      kind: 'next-round',
+    });
   });
 
   it('waits while somebody restarts, and until that one is back', () => {
-    const away = [member('n1', '3.5.36'), member('n2', '3.5.36', { isReady: false, programs: null }), member('n3', '3.5.36')];
+    const away = [
+      member('n1', '3.5.36'),
+      member('n2', '3.5.36', { isReady: false, programs: null }),
+      member('n3', '3.5.36'),
+    ];
     expect(plan(away, { turn: '6e32' })).toEqual({ kind: 'wait', why: 'n2 is restarting with etcd 3.6.17' });
     const starting = [member('n1', '3.5.36'), member('n2', '3.6.17', { isReady: false }), member('n3', '3.5.36')];
     expect(plan(starting, { turn: '6e32' })).toMatchObject({ kind: 'wait' });
@@ -58,7 +64,9 @@ describe('the next step of an upgrade', () => {
     const failed = { attempt: '00112233445566aa.1', version: '3.6.17', why: 'too many learners' };
     const back = [
       member('n1', '3.5.36'),
-      member('n2', '3.5.36', { programs: { etcd: '3.5.36', etcdData: null, quorate: '0.1.1', isQuorateNew: false, restarts: 'itself', failed } }),
+      member('n2', '3.5.36', {
+        programs: { etcd: '3.5.36', etcdData: null, quorate: '0.1.1', isQuorateNew: false, restarts: 'itself', failed },
+      }),
       member('n3', '3.5.36'),
     ];
     expect(plan(back, { turn: '6e32' })).toEqual({
@@ -72,7 +80,10 @@ describe('the next step of an upgrade', () => {
     const flaws = [{ id: '6e39', flaw: 'removed' as const }];
     const etcdData = { clusterVersion: '3.5', storageVersion: null, downgradeTo: null, flaws };
     const flawed = old.map(
-      (one): UpgradingMember => ({ ...one, programs: { etcd: '3.5.36', etcdData, quorate: '0.1.1', isQuorateNew: false, restarts: 'itself', failed: null } }),
+      (one): UpgradingMember => ({
+        ...one,
+        programs: { etcd: '3.5.36', etcdData, quorate: '0.1.1', isQuorateNew: false, restarts: 'itself', failed: null },
+      }),
     );
     expect(plan(flawed)).toMatchObject({ kind: 'wait', why: expect.stringContaining('the removed member 6e39') });
   });
@@ -81,22 +92,39 @@ describe('the next step of an upgrade', () => {
     const on = (data: Partial<EtcdData>) =>
       old.map((one): UpgradingMember => {
         const etcdData = { clusterVersion: '3.6', storageVersion: '3.6', downgradeTo: null, flaws: [], ...data };
-        return { ...one, programs: { etcd: '3.6.17', etcdData, quorate: '0.1.1', isQuorateNew: false, restarts: 'itself', failed: null } };
+        return {
+          ...one,
+          programs: {
+            etcd: '3.6.17',
+            etcdData,
+            quorate: '0.1.1',
+            isQuorateNew: false,
+            restarts: 'itself',
+            failed: null,
+          },
+        };
       });
     const down = { rounds: [{ program: 'etcd' as const, version: '3.5.36', isDowngrade: true }] };
     expect(plan(on({}), down)).toEqual({ kind: 'lead-back', to: '3.5' });
     expect(plan(on({ downgradeTo: '3.5' }), down)).toMatchObject({ kind: 'wait' });
-    expect(plan(on({ downgradeTo: '3.5', clusterVersion: '3.5', storageVersion: '3.5' }), down)).toMatchObject({ kind: 'turn', to: '6e32' });
+    expect(plan(on({ downgradeTo: '3.5', clusterVersion: '3.5', storageVersion: '3.5' }), down)).toMatchObject({
+      kind: 'turn',
+      to: '6e32',
+    });
   });
 
   it('is nothing while it is held, and when it is over', () => {
-    expect(plan(old, { held: { by: 'ada', why: 'paused by ada', atMs: 0 } })).toEqual({ kind: 'wait', why: 'paused by ada' });
+    expect(plan(old, { held: { by: 'ada', why: 'paused by ada', atMs: 0 } })).toEqual({
+      kind: 'wait',
+      why: 'paused by ada',
+    });
     expect(plan(old, { endedAtMs: 5 })).toEqual({ kind: 'over' });
   });
 });
 
 describe('gates', () => {
-  const red = (members: readonly UpgradingMember[], view: Partial<UpgradeView> = {}) => redOf(judgeGates({ members, alarms: [], operations: [], ...view }));
+  const red = (members: readonly UpgradingMember[], view: Partial<UpgradeView> = {}) =>
+    redOf(judgeGates({ members, alarms: [], operations: [], ...view }));
 
   it('let nobody restart while anything is wrong', () => {
     expect(red(old)).toBeNull();

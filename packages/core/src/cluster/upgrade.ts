@@ -42,7 +42,8 @@ export const UpgradeSchema = z.object({
 });
 export type Upgrade = z.infer<typeof UpgradeSchema>;
 
-export const isUpgrading = (upgrade: Pick<Upgrade, 'endedAtMs'> | null): boolean => upgrade !== null && upgrade.endedAtMs === null;
+export const isUpgrading = (upgrade: Pick<Upgrade, 'endedAtMs'> | null): boolean =>
+  upgrade !== null && upgrade.endedAtMs === null;
 
 /** Names one attempt among all that ever were. */
 export const attemptOf = ({ id, attempt }: Pick<Upgrade, 'id' | 'attempt'>): string => `${id}.${attempt}`;
@@ -72,13 +73,20 @@ export type UpgradingMember = {
   } | null;
 };
 
-export const isThere = ({ programs }: Pick<UpgradingMember, 'programs'>, { program, version }: UpgradeRound): boolean => {
+export const isThere = (
+  { programs }: Pick<UpgradingMember, 'programs'>,
+  { program, version }: UpgradeRound,
+): boolean => {
   if (programs === null) return false;
   return program === 'etcd' ? programs.etcd === version : programs.quorate === version && !programs.isQuorateNew;
 };
 
 export const GATES = ['members', 'tolerance', 'lag', 'alarms', 'operations', 'programs', 'snapshot'] as const;
-export const GateSchema = z.object({ gate: z.enum(GATES), outcome: z.enum(['ok', 'warning', 'red']), detail: z.string() });
+export const GateSchema = z.object({
+  gate: z.enum(GATES),
+  outcome: z.enum(['ok', 'warning', 'red']),
+  detail: z.string(),
+});
 export type Gate = z.infer<typeof GateSchema>;
 
 export type GateView = {
@@ -97,7 +105,11 @@ export const judgeGates = ({ members, alarms, operations }: GateView): readonly 
   const voters = members.filter(({ isVoter }) => isVoter);
   const behind = members.filter(({ lagEntries }) => (lagEntries ?? 0) > MAX_LAG_ENTRIES);
   const tolerance = voters.filter(({ isReady }) => isReady).length - (Math.floor(voters.length / 2) + 1);
-  const gate = (name: Gate['gate'], red: string | null, ok: string): Gate => ({ gate: name, outcome: red === null ? 'ok' : 'red', detail: red ?? ok });
+  const gate = (name: Gate['gate'], red: string | null, ok: string): Gate => ({
+    gate: name,
+    outcome: red === null ? 'ok' : 'red',
+    detail: red ?? ok,
+  });
   return [
     gate(
       'members',
@@ -137,7 +149,8 @@ const whoIsMissing = (members: readonly UpgradingMember[]): string | null => {
   return learners.length > 0 ? `${namesOf(learners)} ${learners.length === 1 ? 'is' : 'are'} joining` : null;
 };
 
-export const redOf = (gates: readonly Gate[]): string | null => gates.find(({ outcome }) => outcome === 'red')?.detail ?? null;
+export const redOf = (gates: readonly Gate[]): string | null =>
+  gates.find(({ outcome }) => outcome === 'red')?.detail ?? null;
 
 export type UpgradeView = GateView & { readonly upgrade: Upgrade };
 
@@ -171,7 +184,9 @@ export const planUpgrade = (view: UpgradeView): UpgradeStep => {
     const byHand = round.program === 'quorate' && holder.programs?.restarts === 'person';
     return {
       kind: 'wait',
-      why: byHand ? `quorated on ${labelOf(holder)} must be restarted manually` : `${labelOf(holder)} is restarting with ${wordsOf(round)}`,
+      why: byHand
+        ? `quorated on ${labelOf(holder)} must be restarted manually`
+        : `${labelOf(holder)} is restarting with ${wordsOf(round)}`,
     };
   }
   const red = redOf(judgeGates(view));
@@ -179,11 +194,16 @@ export const planUpgrade = (view: UpgradeView): UpgradeStep => {
   const obstacle = open.flatMap((member) => obstacleOf(member, round) ?? [])[0];
   if (obstacle !== undefined) return obstacle;
   const [next] = inOrder(open);
-  return next === undefined ? { kind: 'next-round' } : { kind: 'turn', to: next.id, why: `${labelOf(next)} restarts next with ${wordsOf(round)}` };
+  return next === undefined
+    ? { kind: 'next-round' }
+    : { kind: 'turn', to: next.id, why: `${labelOf(next)} restarts next with ${wordsOf(round)}` };
 };
 
 /** What has to come before the etcd of this member can be exchanged; null: nothing. */
-const obstacleOf = ({ programs }: UpgradingMember, { program, version, isDowngrade }: UpgradeRound): UpgradeStep | null => {
+const obstacleOf = (
+  { programs }: UpgradingMember,
+  { program, version, isDowngrade }: UpgradeRound,
+): UpgradeStep | null => {
   if (program !== 'etcd' || !programs?.etcdData) return null;
   const verdict = judgeEtcdChange({ servedBy: programs.etcd, next: version, data: programs.etcdData });
   if (verdict.kind === 'serves') return null;
@@ -204,7 +224,8 @@ export const goalOf = (rounds: readonly UpgradeRound[]): string =>
     .map(wordsOf)
     .join(' and ');
 
-export const wordsOf = ({ program, version }: Pick<UpgradeRound, 'program' | 'version'>): string => `${program === 'etcd' ? 'etcd' : 'Quorate'} ${version}`;
+export const wordsOf = ({ program, version }: Pick<UpgradeRound, 'program' | 'version'>): string =>
+  `${program === 'etcd' ? 'etcd' : 'Quorate'} ${version}`;
 
 const runningOf = ({ programs }: UpgradingMember, { program }: UpgradeRound): string =>
   (program === 'etcd' ? programs?.etcd : programs?.quorate) ?? 'its previous version';

@@ -34,6 +34,10 @@ export type GivenPlace = z.infer<typeof GivenPlaceSchema>;
 export const FindReplicasInputSchema = z.object({ replicas: z.array(GivenPlaceSchema).min(1).max(64) });
 
 /** `foundName`: who answers there; null: no replica of this cluster. */
-export const FoundReplicaSchema = z.object({ name: MemberNameSchema, url: z.string(), foundName: z.string().nullable() });
+export const FoundReplicaSchema = z.object({
+  name: MemberNameSchema,
+  url: z.string(),
+  foundName: z.string().nullable(),
+});
 export type FoundReplica = z.infer<typeof FoundReplicaSchema>;
 export const FindReplicasOutputSchema = z.object({ replicas: z.array(FoundReplicaSchema) });

@@ -2,11 +2,14 @@ import { describe, expect, it } from 'vitest';
 import { claimTimes, decideRestart, type Unclaimed } from './claims';
 
 describe('the times of a claim', () => {
-  it.each([6, 7, 30, 600])('leave two seconds of a lease of %i for the process to die, and room for renewals that fail', (ttlSeconds) => {
-    const { holdsMs, renewEveryMs } = claimTimes(ttlSeconds);
-    expect(ttlSeconds * 1_000 - holdsMs).toBeGreaterThanOrEqual(2_000);
-    expect(holdsMs - renewEveryMs).toBeGreaterThanOrEqual(ttlSeconds * 500);
-  });
+  it.each([6, 7, 30, 600])(
+    'leave two seconds of a lease of %i for the process to die, and room for renewals that fail',
+    (ttlSeconds) => {
+      const { holdsMs, renewEveryMs } = claimTimes(ttlSeconds);
+      expect(ttlSeconds * 1_000 - holdsMs).toBeGreaterThanOrEqual(2_000);
+      expect(holdsMs - renewEveryMs).toBeGreaterThanOrEqual(ttlSeconds * 500);
+    },
+  );
 });
 
 describe('a machine without a claim', () => {
@@ -23,11 +26,17 @@ describe('a machine without a claim', () => {
     ['that somebody stops', { task: alive('vm.stop') }, 'wait'],
     ['whose start was cancelled', { state: 'stopped', task: { kind: 'vm.start', job: 'cancelled' } }, 'drop'],
     ['that was never made', { task: { kind: 'vm.create', job: 'over' } }, 'leave'],
-    ['that was made by a job that never ended well', { task: { kind: 'vm.create', job: 'cancelled' }, isMade: true }, 'start'],
+    [
+      'that was made by a job that never ended well',
+      { task: { kind: 'vm.create', job: 'cancelled' }, isMade: true },
+      'start',
+    ],
     ['19 s after its second restart', { restartsMs: [0, 981_000] }, 'wait'],
     ['20 s after it', { restartsMs: [0, 980_000] }, 'start'],
     ['after five', { restartsMs: [1, 2, 3, 4, 5] }, 'give-up'],
   ])('%s', (_, part, decision) => {
-    expect(decideRestart({ task: null, state: 'lost', isMade: false, restartsMs: [], nowMs: 1_000_000, ...part })).toBe(decision);
+    expect(decideRestart({ task: null, state: 'lost', isMade: false, restartsMs: [], nowMs: 1_000_000, ...part })).toBe(
+      decision,
+    );
   });
 });

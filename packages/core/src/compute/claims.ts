@@ -12,7 +12,11 @@ export const claimAsks = {
    * Takes it, or renews it. `isHeld`: this run had it, and its time is not over. Refused with VM_BUSY while another run has it or may have, and with
    * JOB_LEASE_LOST when the machine is not this node's to run.
    */
-  hold: nodeAsk('claim.hold', OfRun.extend({ isHeld: z.boolean() }), z.object({ ttlSeconds: z.number().int().positive() })),
+  hold: nodeAsk(
+    'claim.hold',
+    OfRun.extend({ isHeld: z.boolean() }),
+    z.object({ ttlSeconds: z.number().int().positive() }),
+  ),
   /** Only when the process is gone. */
   release: nodeAsk('claim.release', OfRun, z.object({})),
 };
@@ -41,13 +45,23 @@ export type Unclaimed = {
 };
 
 /** `leave`: nothing is to be done until its record changes. `wait`: look again. `drop` and `give-up`: it is to stay stopped. */
-export const decideRestart = ({ task, state, isMade, restartsMs, nowMs }: Unclaimed): 'leave' | 'wait' | 'drop' | 'give-up' | 'start' => {
+export const decideRestart = ({
+  task,
+  state,
+  isMade,
+  restartsMs,
+  nowMs,
+}: Unclaimed): 'leave' | 'wait' | 'drop' | 'give-up' | 'start' => {
   const isMaking = task !== null && hasTaskTrait(task.kind, 'createsVm');
   // One that its node has never heard of is taken out again.
   if (isMaking && (!isMade || (state === 'absent' && task.job !== 'alive'))) return 'leave';
   // A stop needs no node, and going back to a snapshot may be writing the disks without a claim; all else would wait for a lost one in vain.
   if (task?.job === 'alive' && (state !== 'lost' || hasTaskTrait(task.kind, 'delaysFailover'))) return 'wait';
-  if (state === 'powered-off' || (state === 'stopped' && (isMaking || task?.kind === 'vm.start') && task?.job === 'cancelled')) return 'drop';
+  if (
+    state === 'powered-off' ||
+    (state === 'stopped' && (isMaking || task?.kind === 'vm.start') && task?.job === 'cancelled')
+  )
+    return 'drop';
   if (state === 'silent' || (state !== 'lost' && state !== 'absent' && hasProcess(state))) return 'wait';
   if (restartsMs.length >= RESTARTS.most) return 'give-up';
   return nowMs < (restartsMs.at(-1) ?? 0) + PAUSE_MS * restartsMs.length ** 2 ? 'wait' : 'start';

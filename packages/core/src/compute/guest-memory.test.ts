@@ -9,9 +9,16 @@ it.each([
   ['tcg', '9.0.0', GIB],
   ['tcg', '10.0.13', GIB],
   ['kvm', '7.2.22', GIB],
-] as const)('a VM with 1 GiB boots under %s with QEMU %s with %i bytes, and needs no pause to migrate', (accel, version, expected) => {
-  const bytes = bootMemoryBytes({ accel, version }, GIB);
-  expect([bytes, mustPauseToMigrate({ accel, version }, bytes), withoutPadding(bytes)]).toEqual([expected, false, GIB]);
-  expect(possibleMemorySizes(GIB)).toContain(bytes);
-  expect(bootMemoryBytes({ accel, version }, bytes)).toBe(bytes);
-});
+] as const)(
+  'a VM with 1 GiB boots under %s with QEMU %s with %i bytes, and needs no pause to migrate',
+  (accel, version, expected) => {
+    const bytes = bootMemoryBytes({ accel, version }, GIB);
+    expect([bytes, mustPauseToMigrate({ accel, version }, bytes), withoutPadding(bytes)]).toEqual([
+      expected,
+      false,
+      GIB,
+    ]);
+    expect(possibleMemorySizes(GIB)).toContain(bytes);
+    expect(bootMemoryBytes({ accel, version }, bytes)).toBe(bytes);
+  },
+);

@@ -11,7 +11,8 @@ const headWith = (...parts: Part[]): Uint8Array => {
 const BOOTS = [510, [0x55, 0xaa]] as const;
 const ISO = [0x8001, [0x43, 0x44, 0x30, 0x30, 0x31]] as const;
 const qcow2 = (...more: Part[]) => headWith([0, [0x51, 0x46, 0x49, 0xfb, 0, 0, 0, 3]], [28, [0x40]], ...more);
-const judged = (head: Uint8Array, stated: ImageFormat | null = null) => judgeImage(head, { name: 'x', sizeBytes: 100_000, stated });
+const judged = (head: Uint8Array, stated: ImageFormat | null = null) =>
+  judgeImage(head, { name: 'x', sizeBytes: 100_000, stated });
 
 describe('an image', () => {
   it.each([

@@ -11,12 +11,28 @@ type Message<Kind extends string, Input extends z.ZodType, Output extends z.ZodT
   readonly output: Output;
 };
 
-export type NodeCall<Input extends z.ZodType = z.ZodType, Output extends z.ZodType = z.ZodType> = Message<'call', Input, Output>;
-export type NodeAsk<Input extends z.ZodType = z.ZodType, Output extends z.ZodType = z.ZodType> = Message<'ask', Input, Output>;
-export type NodeStream<Input extends z.ZodType = z.ZodType> = { readonly kind: 'stream'; readonly name: string; readonly input: Input };
+export type NodeCall<Input extends z.ZodType = z.ZodType, Output extends z.ZodType = z.ZodType> = Message<
+  'call',
+  Input,
+  Output
+>;
+export type NodeAsk<Input extends z.ZodType = z.ZodType, Output extends z.ZodType = z.ZodType> = Message<
+  'ask',
+  Input,
+  Output
+>;
+export type NodeStream<Input extends z.ZodType = z.ZodType> = {
+  readonly kind: 'stream';
+  readonly name: string;
+  readonly input: Input;
+};
 
 /** Replica to agent: one input, progress, one answer. Whatever a call does must bear being repeated: the replica that made it may have died. */
-export const nodeCall = <Input extends z.ZodType, Output extends z.ZodType>(name: string, input: Input, output: Output): NodeCall<Input, Output> => ({
+export const nodeCall = <Input extends z.ZodType, Output extends z.ZodType>(
+  name: string,
+  input: Input,
+  output: Output,
+): NodeCall<Input, Output> => ({
   kind: 'call',
   name,
   input,
@@ -24,10 +40,18 @@ export const nodeCall = <Input extends z.ZodType, Output extends z.ZodType>(name
 });
 
 /** Replica to agent: one input, then bytes both ways until one end closes. */
-export const nodeStream = <Input extends z.ZodType>(name: string, input: Input): NodeStream<Input> => ({ kind: 'stream', name, input });
+export const nodeStream = <Input extends z.ZodType>(name: string, input: Input): NodeStream<Input> => ({
+  kind: 'stream',
+  name,
+  input,
+});
 
 /** Agent to replica. Who asks is known by its certificate, and may ask about nothing but its own work. */
-export const nodeAsk = <Input extends z.ZodType, Output extends z.ZodType>(name: string, input: Input, output: Output): NodeAsk<Input, Output> => ({
+export const nodeAsk = <Input extends z.ZodType, Output extends z.ZodType>(
+  name: string,
+  input: Input,
+  output: Output,
+): NodeAsk<Input, Output> => ({
   kind: 'ask',
   name,
   input,

@@ -32,7 +32,12 @@ const LuggageSchema = z.object({
 /** Version 2 (Quorate 0.4.0) added `memoryBytes` and `savedMemory`, and a source that pauses the guest when necessary. */
 export const MIGRATION_PROTOCOL = 2;
 
-const HostSchema = z.object({ accel: z.enum(['kvm', 'tcg']), version: z.string(), processor: z.string(), protocol: z.number().int().default(1) });
+const HostSchema = z.object({
+  accel: z.enum(['kvm', 'tcg']),
+  version: z.string(),
+  processor: z.string(),
+  protocol: z.number().int().default(1),
+});
 export type MoveHost = z.infer<typeof HostSchema>;
 
 /** The actual memory size of the source's process, which the target's process must match. Absent: the size in the spec. */
@@ -51,14 +56,23 @@ export const moveCalls = {
   /** Source: marks it; a guest that is not moved live is shut down, and has `waitMs` for that. */
   leave: nodeCall(
     'move.leave',
-    FencedSchema.extend({ mark: MoveMarkSchema, isLive: z.boolean(), waitMs: z.number().int().positive(), memoryBytes: MemoryBytesSchema }),
+    FencedSchema.extend({
+      mark: MoveMarkSchema,
+      isLive: z.boolean(),
+      waitMs: z.number().int().positive(),
+      memoryBytes: MemoryBytesSchema,
+    }),
     LuggageSchema.extend({
       /** The source will pause the guest while it sends the memory (see guest-memory.ts). */
       pausesGuest: z.boolean().default(false),
     }),
   ),
   /** Target: begins the process that takes the memory, if there is any to take. */
-  prepare: nodeCall('move.prepare', WithDisks.extend({ luggage: LuggageSchema, memoryBytes: MemoryBytesSchema }), Nothing),
+  prepare: nodeCall(
+    'move.prepare',
+    WithDisks.extend({ luggage: LuggageSchema, memoryBytes: MemoryBytesSchema }),
+    Nothing,
+  ),
   /** Source: answers when the copies have caught up. They are kept so. */
   mirror: nodeCall('move.mirror', WithDisks, Nothing),
   /** Source: answers when the guest stands still, and all of it is sent. */
@@ -85,4 +99,6 @@ const VerdictSchema = z.discriminatedUnion('is', [
 ]);
 export type MoveVerdict = z.infer<typeof VerdictSchema>;
 
-export const moveAsks = { verdict: nodeAsk('move.verdict', z.object({ id: VmIdSchema, mark: MoveMarkSchema }), VerdictSchema) };
+export const moveAsks = {
+  verdict: nodeAsk('move.verdict', z.object({ id: VmIdSchema, mark: MoveMarkSchema }), VerdictSchema),
+};

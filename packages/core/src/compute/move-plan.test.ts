@@ -14,7 +14,11 @@ describe('a move while it runs', () => {
     [{}, { processor: 'other' }, 'the two nodes have different CPU models'],
     [{}, { accel: 'tcg' }, 'only one of the two nodes has KVM'],
     [{ accel: 'tcg' }, { accel: 'tcg', processor: 'other' }, null],
-    [{ accel: 'tcg' }, { accel: 'tcg', version: '10.0.0' }, 'live migration from QEMU 9.2.1 to QEMU 10.0.0 is not supported'],
+    [
+      { accel: 'tcg' },
+      { accel: 'tcg', version: '10.0.0' },
+      'live migration from QEMU 9.2.1 to QEMU 10.0.0 is not supported',
+    ],
   ] as const)('from %j to %j: %s', (from, to, why) => {
     expect(
       whyNotLive({
@@ -28,6 +32,8 @@ describe('a move while it runs', () => {
   });
 
   it('is none for a machine whose process is not what its spec says', () => {
-    expect(whyNotLive({ ...plan, hosts: [KVM, KVM], isRestartNeeded: true })).toBe('the VM has configuration changes that require a restart');
+    expect(whyNotLive({ ...plan, hosts: [KVM, KVM], isRestartNeeded: true })).toBe(
+      'the VM has configuration changes that require a restart',
+    );
   });
 });

@@ -22,7 +22,11 @@ export const planMove = (spec: VmSpec, { attempt, isSameNode, pool, isShared }: 
   const moved = (from: Volume, disk: number | null): Volume => {
     const place = pool ?? from.pool;
     if (place.name === from.pool.name && (isSameNode || isShared(place.name))) return from;
-    const to = { ...from, pool: place, name: `${spec.name}-${spec.id.slice(0, 8)}-${disk === null ? 'seed' : `disk${disk}`}-${attempt}.${from.format}` };
+    const to = {
+      ...from,
+      pool: place,
+      name: `${spec.name}-${spec.id.slice(0, 8)}-${disk === null ? 'seed' : `disk${disk}`}-${attempt}.${from.format}`,
+    };
     copies.push({ disk, from, to });
     return to;
   };
@@ -31,7 +35,11 @@ export const planMove = (spec: VmSpec, { attempt, isSameNode, pool, isShared }: 
 };
 
 type Host = Omit<MoveHost, 'protocol'>;
-type Circumstances = MovePlan & { readonly hosts: readonly [Host, Host]; readonly isSameNode: boolean; readonly isRestartNeeded: boolean };
+type Circumstances = MovePlan & {
+  readonly hosts: readonly [Host, Host];
+  readonly isSameNode: boolean;
+  readonly isRestartNeeded: boolean;
+};
 
 /** In words; null: it can be moved while it runs. */
 export const whyNotLive = ({ spec, copies, hosts, isSameNode, isRestartNeeded }: Circumstances): string | null => {
@@ -41,11 +49,16 @@ export const whyNotLive = ({ spec, copies, hosts, isSameNode, isRestartNeeded }:
 };
 
 /** Why a new process on the target cannot load the memory of the source's process, or null if it can. */
-export const whyMemoryCannotMigrate = ({ hosts: [from, to], isRestartNeeded }: Pick<Circumstances, 'hosts' | 'isRestartNeeded'>): string | null => {
+export const whyMemoryCannotMigrate = ({
+  hosts: [from, to],
+  isRestartNeeded,
+}: Pick<Circumstances, 'hosts' | 'isRestartNeeded'>): string | null => {
   if (isRestartNeeded) return 'the VM has configuration changes that require a restart';
   if (from.accel !== to.accel) return 'only one of the two nodes has KVM';
   if (from.accel === 'kvm' && from.processor !== to.processor) return 'the two nodes have different CPU models';
   // What an emulated processor can do changes with the version.
   const order = inNaturalOrder(...([from, to].map(({ version }) => version.replace(/\.\d+$/, '')) as [string, string]));
-  return order > 0 || (order < 0 && from.accel === 'tcg') ? `live migration from QEMU ${from.version} to QEMU ${to.version} is not supported` : null;
+  return order > 0 || (order < 0 && from.accel === 'tcg')
+    ? `live migration from QEMU ${from.version} to QEMU ${to.version} is not supported`
+    : null;
 };

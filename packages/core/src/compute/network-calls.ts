@@ -8,7 +8,11 @@ import { ComputeNameSchema, VmNicSchema, VmSpecSchema, VolumeSchema } from './vm
 export const SEED_BYTES = 1_474_560;
 
 /** Whom cloud-init lets in. `passwordHash`: as in /etc/shadow; null: by key alone. */
-export const SeedUserSchema = z.object({ user: z.string(), passwordHash: z.string().nullable(), sshKeys: z.array(z.string()) });
+export const SeedUserSchema = z.object({
+  user: z.string(),
+  passwordHash: z.string().nullable(),
+  sshKeys: z.array(z.string()),
+});
 export type SeedUser = z.infer<typeof SeedUserSchema>;
 
 export const SeedSchema = z.object({
@@ -30,7 +34,12 @@ export const seedCalls = {
 };
 
 /** `members`: the names of all replicas. The node forgets the reports of former members. */
-const FilterUpdateSchema = z.object({ replica: z.string(), members: z.array(z.string()), protection: ProtectionSchema, rules: RuleSetSchema });
+const FilterUpdateSchema = z.object({
+  replica: z.string(),
+  members: z.array(z.string()),
+  protection: ProtectionSchema,
+  rules: RuleSetSchema,
+});
 export type FilterUpdate = z.infer<typeof FilterUpdateSchema>;
 
 export const networkCalls = {

@@ -7,7 +7,8 @@ const NAMED_SERVICES: readonly string[] = ['api', 'object-store'];
 const MAX_RULES = 64;
 const ALL_PORTS = { firstPort: 0, lastPort: 65_535 };
 const DESTINATION = /^([\d.]+)(?:\/(\d{1,2}))?(?::(\d{1,5})(?:-(\d{1,5}))?)?$/;
-const FORM = 'a destination must be an IPv4 address or CIDR block with optional ports, such as 10.0.0.5, 10.0.0.0/24:443 or 10.0.0.5:8000-8099';
+const FORM =
+  'a destination must be an IPv4 address or CIDR block with optional ports, such as 10.0.0.5, 10.0.0.0/24:443 or 10.0.0.5:8000-8099';
 
 /** IPv4 addresses as numbers. Both ends are included. */
 export type AddressRange = { readonly first: number; readonly last: number };
@@ -29,14 +30,23 @@ export const parseDestination = (text: string): Destination | null => {
   if (addressOf(base) !== address) return null;
   if (firstPort === undefined) return { first: base, last: top, ...ALL_PORTS };
   const ports = { firstPort: Number(firstPort), lastPort: Number(lastPort) };
-  return ports.firstPort >= 1 && ports.firstPort <= ports.lastPort && ports.lastPort <= ALL_PORTS.lastPort ? { first: base, last: top, ...ports } : null;
+  return ports.firstPort >= 1 && ports.firstPort <= ports.lastPort && ports.lastPort <= ALL_PORTS.lastPort
+    ? { first: base, last: top, ...ports }
+    : null;
 };
 
 const isDestination = (text: string): boolean => parseDestination(text) !== null;
 
 export const NetworkRulesSchema = z.object({
   allow: z
-    .array(z.string().refine((text) => NAMED_SERVICES.includes(text) || isDestination(text), `${FORM}, or one of "api" and "object-store"`))
+    .array(
+      z
+        .string()
+        .refine(
+          (text) => NAMED_SERVICES.includes(text) || isDestination(text),
+          `${FORM}, or one of "api" and "object-store"`,
+        ),
+    )
     .max(MAX_RULES)
     .describe(
       'Destinations that VMs are allowed to reach: "api", "object-store" or ADDRESS[/PREFIX][:PORT[-PORT]]. A protected port is allowed only if a rule lists it explicitly.',
@@ -79,22 +89,31 @@ export type RuleSet = z.infer<typeof RuleSetSchema>;
  */
 export const compileFilter = (endpoints: readonly Endpoints[], networks: RuleSet['networks']): GuestFilter => {
   const blocked = endpoints.map(({ service, hosts, ports }) => {
-    const ranges = [...new Set(hosts)].flatMap((host) => parseDestination(host) ?? []).map(({ first, last }) => ({ first, last }));
+    const ranges = [...new Set(hosts)]
+      .flatMap((host) => parseDestination(host) ?? [])
+      .map(({ first, last }) => ({ first, last }));
     return { service, ports, ranges };
   });
   const destinationsOf = (text: string): Destination[] => {
     const destination = parseDestination(text);
     if (destination !== null) return [destination];
     const named = blocked.filter(({ service }) => service === text);
-    return named.flatMap(({ ports, ranges }) => ranges.flatMap((range) => ports.map((port) => ({ ...range, firstPort: port, lastPort: port }))));
+    return named.flatMap(({ ports, ranges }) =>
+      ranges.flatMap((range) => ports.map((port) => ({ ...range, firstPort: port, lastPort: port }))),
+    );
   };
-  const rulesOf = (texts: readonly string[], isAllowed: boolean) => texts.flatMap(destinationsOf).map((destination) => ({ ...destination, isAllowed }));
+  const rulesOf = (texts: readonly string[], isAllowed: boolean) =>
+    texts.flatMap(destinationsOf).map((destination) => ({ ...destination, isAllowed }));
   return {
     blocked,
-    networks: networks.map(({ network, allow, deny }) => ({ network, rules: [...rulesOf(deny, false), ...rulesOf(allow, true)].sort(bySpecificity) })),
+    networks: networks.map(({ network, allow, deny }) => ({
+      network,
+      rules: [...rulesOf(deny, false), ...rulesOf(allow, true)].sort(bySpecificity),
+    })),
   };
 };
 
 /** Fewer addresses first, then fewer ports. The sort is stable, so a deny rule stays before an equal allow rule. */
 const bySpecificity = (one: Destination, other: Destination): number =>
-  one.last - one.first - (other.last - other.first) || one.lastPort - one.firstPort - (other.lastPort - other.firstPort);
+  one.last - one.first - (other.last - other.first) ||
+  one.lastPort - one.firstPort - (other.lastPort - other.firstPort);

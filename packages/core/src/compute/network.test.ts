@@ -3,7 +3,14 @@ import { DEFAULT_NETWORK, type NetworkPlan, planNics } from './network';
 
 type Asked = Parameters<typeof planNics>[0];
 const range = { first: '192.168.7.1', last: '192.168.7.3' };
-const OFFICE: NetworkPlan = { name: 'office', type: 'bridge', bridge: 'br0', cidr: '192.168.7.0/24', gateway: '192.168.7.1', range };
+const OFFICE: NetworkPlan = {
+  name: 'office',
+  type: 'bridge',
+  bridge: 'br0',
+  cidr: '192.168.7.0/24',
+  gateway: '192.168.7.1',
+  range,
+};
 const WEB = [{ protocol: 'tcp', hostPort: 8_081, guestPort: 80 } as const];
 
 const plan = (wishes: readonly Partial<Asked['wishes'][number]>[], more: Partial<Asked> = {}) => {
@@ -27,7 +34,10 @@ describe('the cards of a machine', () => {
   });
 
   it('get what is in the range, but not the gateway, until nothing is left', () => {
-    expect(plan([{ network: OFFICE }, { network: OFFICE }]).map(({ address }) => address)).toEqual(['192.168.7.2', '192.168.7.3']);
+    expect(plan([{ network: OFFICE }, { network: OFFICE }]).map(({ address }) => address)).toEqual([
+      '192.168.7.2',
+      '192.168.7.3',
+    ]);
     expect(() => plan([{ network: OFFICE }, { network: OFFICE }, { network: OFFICE }])).toThrow('no free IP addresses');
   });
 

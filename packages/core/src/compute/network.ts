@@ -6,9 +6,17 @@ import type { Forward, NetworkPlace, VmNic } from './vm';
 export type NetworkPlan = NetworkPlace & { readonly range: { readonly first: string; readonly last: string } | null };
 
 /** Has no record. Its block is one that neither home routers nor container engines take. */
-export const DEFAULT_NETWORK: NetworkPlan = { name: 'default', type: 'nat', bridge: null, cidr: '10.92.0.0/16', gateway: '10.92.0.1', range: null };
+export const DEFAULT_NETWORK: NetworkPlan = {
+  name: 'default',
+  type: 'nat',
+  bridge: null,
+  cidr: '10.92.0.0/16',
+  gateway: '10.92.0.1',
+  range: null,
+};
 
-export const numberOf = (address: string): number => address.split('.').reduce((sum, part) => sum * 256 + Number(part), 0);
+export const numberOf = (address: string): number =>
+  address.split('.').reduce((sum, part) => sum * 256 + Number(part), 0);
 export const addressOf = (number: number): string => [24, 16, 8, 0].map((shift) => (number >>> shift) & 255).join('.');
 
 /** Its first and its last address, which are no host's. */
@@ -19,7 +27,8 @@ export const blockOf = (cidr: string): { readonly base: number; readonly top: nu
   return { base, top: base + size - 1, prefix: Number(bits) };
 };
 
-export const isHostOf = (cidr: string, address: string): boolean => numberOf(address) > blockOf(cidr).base && numberOf(address) < blockOf(cidr).top;
+export const isHostOf = (cidr: string, address: string): boolean =>
+  numberOf(address) > blockOf(cidr).base && numberOf(address) < blockOf(cidr).top;
 
 /** What the node itself is in a nat network. */
 export const natAddressesOf = (cidr: string): { readonly gateway: string; readonly dns: string } => {
@@ -27,7 +36,11 @@ export const natAddressesOf = (cidr: string): { readonly gateway: string; readon
   return { gateway: addressOf(base + 1), dns: addressOf(base + 2) };
 };
 
-type Wish = { readonly network: NetworkPlan; readonly address?: string | undefined; readonly forwards: readonly Forward[] };
+type Wish = {
+  readonly network: NetworkPlan;
+  readonly address?: string | undefined;
+  readonly forwards: readonly Forward[];
+};
 type Neighbour = { readonly name: string; readonly node: string; readonly nics: readonly VmNic[] };
 type Asked = {
   readonly wishes: readonly Wish[];
@@ -50,7 +63,11 @@ export const planNics = ({ wishes, had, node, others, newMac }: Asked): VmNic[] 
     return { ...wish, mac: before?.mac, address: wish.address ?? before?.address ?? null };
   });
   const macs = new Set([...others.flatMap(({ nics }) => nics), ...had].map(({ mac }) => mac));
-  const holders = new Map(others.flatMap(({ name, nics }) => nics.map(({ network, address }) => [`${network.name} ${address}`, name] as const)));
+  const holders = new Map(
+    others.flatMap(({ name, nics }) =>
+      nics.map(({ network, address }) => [`${network.name} ${address}`, name] as const),
+    ),
+  );
   // Those that are named first: the next free one must not be one of them.
   for (const { network, address } of matched) if (address !== null) take(holders, network, address);
   return matched.map(({ network, address, forwards, mac }) => {
@@ -73,7 +90,8 @@ export const clashOfForwards = (
   { node, nics }: { readonly node: string; readonly nics: readonly Pick<Wish, 'forwards'>[] },
   others: readonly Neighbour[],
 ): string | null => {
-  const portsOf = (all: typeof nics) => all.flatMap(({ forwards }) => forwards.map(({ hostPort, protocol }) => `${hostPort}/${protocol}`));
+  const portsOf = (all: typeof nics) =>
+    all.flatMap(({ forwards }) => forwards.map(({ hostPort, protocol }) => `${hostPort}/${protocol}`));
   const ports = portsOf(nics);
   const twice = ports.find((port, at) => ports.indexOf(port) !== at);
   if (twice !== undefined) return `port ${twice} is forwarded twice`;
@@ -90,9 +108,13 @@ const keptOf = ({ type, cidr, gateway, dns = [] }: NetworkPlan): readonly (strin
 const take = (holders: Map<string, string>, network: NetworkPlan, address: string): void => {
   const { name, cidr } = network;
   if (cidr === null)
-    throw new AppError('INVALID_INPUT', { message: `cannot assign a static IP address, because Quorate does not manage the addresses of network ${name}` });
+    throw new AppError('INVALID_INPUT', {
+      message: `cannot assign a static IP address, because Quorate does not manage the addresses of network ${name}`,
+    });
   if (!isHostOf(cidr, address) || keptOf(network).includes(address))
-    throw new AppError('INVALID_INPUT', { message: `${address} is not a valid VM address in network ${name} (${cidr})` });
+    throw new AppError('INVALID_INPUT', {
+      message: `${address} is not a valid VM address in network ${name} (${cidr})`,
+    });
   const holder = holders.get(`${name} ${address}`);
   if (holder !== undefined)
     throw new AppError('IN_USE', {
@@ -105,7 +127,8 @@ const take = (holders: Map<string, string>, network: NetworkPlan, address: strin
 const takeNext = (holders: Map<string, string>, network: NetworkPlan): string | null => {
   const { name, cidr, range } = network;
   if (cidr === null) return null;
-  const [first, last] = range === null ? [blockOf(cidr).base + 1, blockOf(cidr).top - 1] : [numberOf(range.first), numberOf(range.last)];
+  const [first, last] =
+    range === null ? [blockOf(cidr).base + 1, blockOf(cidr).top - 1] : [numberOf(range.first), numberOf(range.last)];
   const kept = keptOf(network);
   for (let number = first; number <= last; number += 1) {
     const address = addressOf(number);

@@ -16,7 +16,12 @@ export const ENDED_SERIALS_MAX = 1_000;
 const Pem = z.string().max(16_384);
 
 /** May be repeated with the same key: that costs no further use of the token. */
-export const NodeJoinRequestSchema = z.object({ token: z.string().max(256), name: MemberNameSchema, csrPem: Pem, facts: NodeFactsSchema });
+export const NodeJoinRequestSchema = z.object({
+  token: z.string().max(256),
+  name: MemberNameSchema,
+  csrPem: Pem,
+  facts: NodeFactsSchema,
+});
 export type NodeJoinRequest = z.infer<typeof NodeJoinRequestSchema>;
 export const NodeCertificateSchema = z.object({ certPem: Pem });
 
@@ -47,7 +52,11 @@ export const nodeCalls = {
 };
 
 export const nodeAsks = {
-  heartbeat: nodeAsk('node.heartbeat', z.object({ facts: NodeFactsSchema }), z.object({ everyMs: z.number().min(1_000).max(60_000) })),
+  heartbeat: nodeAsk(
+    'node.heartbeat',
+    z.object({ facts: NodeFactsSchema }),
+    z.object({ everyMs: z.number().min(1_000).max(60_000) }),
+  ),
   /** For the key that it has. */
   renew: nodeAsk('node.renew', z.object({}), NodeCertificateSchema),
 };

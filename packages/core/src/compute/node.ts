@@ -45,4 +45,5 @@ export const NodeInfoSchema = NodeFactsSchema.extend({
 export type NodeInfo = z.infer<typeof NodeInfoSchema>;
 
 /** Returns true if the node is reachable and not drained. Cordoning only affects the placement of VMs, so a cordoned node is in service. */
-export const isInService = ({ state }: { readonly state: NodeState }): boolean => state === 'ready' || state === 'cordoned';
+export const isInService = ({ state }: { readonly state: NodeState }): boolean =>
+  state === 'ready' || state === 'cordoned';

@@ -29,10 +29,22 @@ export const poolCalls = {
   mark: nodeCall('pool.mark', OfPool, z.object({ wasMarked: z.boolean() })),
   /** Its volumes stay. */
   unmark: nodeCall('pool.unmark', OfPool, Nothing),
-  space: nodeCall('pool.space', OfPool, z.object({ freeBytes: z.number(), totalBytes: z.number(), volumes: z.number() })),
-  list: nodeCall('pool.list', OfPool, z.object({ volumes: z.array(FoundVolumeSchema).max(VOLUMES_MAX), isComplete: z.boolean() })),
+  space: nodeCall(
+    'pool.space',
+    OfPool,
+    z.object({ freeBytes: z.number(), totalBytes: z.number(), volumes: z.number() }),
+  ),
+  list: nodeCall(
+    'pool.list',
+    OfPool,
+    z.object({ volumes: z.array(FoundVolumeSchema).max(VOLUMES_MAX), isComplete: z.boolean() }),
+  ),
   /** The files of a trial that this node sees, and whether QEMU is refused there. */
-  witness: nodeCall('pool.witness', OfTrial, z.object({ seen: z.array(z.object({ part: z.number().int(), isLocked: z.boolean() })) })),
+  witness: nodeCall(
+    'pool.witness',
+    OfTrial,
+    z.object({ seen: z.array(z.object({ part: z.number().int(), isLocked: z.boolean() })) }),
+  ),
 };
 
 export const poolStreams = {
@@ -45,7 +57,11 @@ export const volumeCalls = {
    * Creates an empty volume, and succeeds without a change if the volume exists. `base` is a volume in the same pool.
    * A 0.3.2 replica makes this call before it has copied the base. Throws POOL_FULL.
    */
-  create: nodeCall('volume.create', OfVolume.extend({ sizeBytes: Bytes.positive(), base: VolumeSchema.nullable() }), Nothing),
+  create: nodeCall(
+    'volume.create',
+    OfVolume.extend({ sizeBytes: Bytes.positive(), base: VolumeSchema.nullable() }),
+    Nothing,
+  ),
   /** `sizeBytes`: its length; null: it is not there. */
   look: nodeCall('volume.look', OfVolume, z.object({ sizeBytes: Bytes.nullable(), freeBytes: z.number() })),
   /** Throws IN_USE while a process has it. */
@@ -64,6 +80,11 @@ export const volumeStreams = {
    * Answered by one line, `WrittenSchema`. The volume is there whole or not at all, and one that is there stays. `as`: a `disk` may name the base beside it; all others are checked and must
    * name no other file; an `image` can only be read afterwards, a `sample` is dropped.
    */
-  write: nodeStream('volume.write', OfVolume.extend({ sizeBytes: Bytes, as: z.enum(['disk', 'standalone', 'image', 'sample']) })),
+  write: nodeStream(
+    'volume.write',
+    OfVolume.extend({ sizeBytes: Bytes, as: z.enum(['disk', 'standalone', 'image', 'sample']) }),
+  ),
 };
-export const WrittenSchema = z.object({ error: z.object({ code: z.string().overwrite(currentErrorCode), message: z.string() }).nullable() });
+export const WrittenSchema = z.object({
+  error: z.object({ code: z.string().overwrite(currentErrorCode), message: z.string() }).nullable(),
+});

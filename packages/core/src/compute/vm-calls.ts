@@ -34,13 +34,21 @@ export const vmCalls = {
   /** Defines it and answers when the guest runs. From then on it starts again after a power cut. */
   start: nodeCall('vm.start', FencedSchema.extend({ spec: VmSpecSchema }), VmStatusSchema),
   /** Presses the button and waits `waitMs` (0: no button); then ends the process if `isForced`, else throws VM_SHUTDOWN_TIMEOUT. */
-  stop: nodeCall('vm.stop', FencedSchema.extend({ waitMs: z.number().int().min(0), isForced: z.boolean() }), VmStatusSchema),
+  stop: nodeCall(
+    'vm.stop',
+    FencedSchema.extend({ waitMs: z.number().int().min(0), isForced: z.boolean() }),
+    VmStatusSchema,
+  ),
   reset: nodeCall('vm.reset', FencedSchema, VmStatusSchema),
   pause: nodeCall('vm.pause', FencedSchema, VmStatusSchema),
   /** Also from `out-of-space`, but only when there is room: throws POOL_FULL. */
   resume: nodeCall('vm.resume', FencedSchema, VmStatusSchema),
   /** `disk`: its place in the spec. Running or not. */
-  grow: nodeCall('vm.grow', FencedSchema.extend({ disk: z.number().int().min(0), sizeBytes: z.number().int().positive() }), VmStatusSchema),
+  grow: nodeCall(
+    'vm.grow',
+    FencedSchema.extend({ disk: z.number().int().min(0), sizeBytes: z.number().int().positive() }),
+    VmStatusSchema,
+  ),
   /** Within its disks; with its memory while it has a process. */
   snapshot: nodeCall('vm.snapshot', OfSnapshot, VmSnapshotSchema),
   /** With memory it then runs as it did, without it is stopped. */
@@ -49,9 +57,17 @@ export const vmCalls = {
   /** Of one machine: what the node has kept, oldest first. */
   samples: nodeCall('vm.samples', One, z.object({ samples: z.array(VmSampleSchema) })),
   /** Of all that run: the newest. */
-  counters: nodeCall('vm.counters', z.object({}), z.object({ vms: z.array(VmSampleSchema.extend({ id: VmIdSchema })) })),
+  counters: nodeCall(
+    'vm.counters',
+    z.object({}),
+    z.object({ vms: z.array(VmSampleSchema.extend({ id: VmIdSchema })) }),
+  ),
   /** The end of what the serial console printed, also in earlier runs. */
-  consoleLog: nodeCall('vm.console-log', One.extend({ maxBytes: z.number().int().positive() }), z.object({ text: z.string() })),
+  consoleLog: nodeCall(
+    'vm.console-log',
+    One.extend({ maxBytes: z.number().int().positive() }),
+    z.object({ text: z.string() }),
+  ),
 };
 
 export const vmStreams = {

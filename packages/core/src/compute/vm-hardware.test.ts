@@ -12,14 +12,20 @@ describe('the hardware of a memory snapshot', () => {
     expect(decodeHardware('2 vCPUs')).toBeNull();
   });
 
-  it.each(possibleMemorySizes(hardware.memoryBytes))('stores a memory size of %i bytes exactly and treats it as 512 MiB', (memoryBytes) => {
-    const actual = { ...hardware, memoryBytes };
-    expect(decodeHardware(encodeHardware(actual))).toEqual(actual);
-    expect(isSameHardware(actual, hardware)).toBe(true);
-    expect(describeHardware(actual)).toBe('vCPUs: 2, memory: 512 MiB, disks: 1, NICs: 3, ISO: debian-12');
-  });
+  it.each(possibleMemorySizes(hardware.memoryBytes))(
+    'stores a memory size of %i bytes exactly and treats it as 512 MiB',
+    (memoryBytes) => {
+      const actual = { ...hardware, memoryBytes };
+      expect(decodeHardware(encodeHardware(actual))).toEqual(actual);
+      expect(isSameHardware(actual, hardware)).toBe(true);
+      expect(describeHardware(actual)).toBe('vCPUs: 2, memory: 512 MiB, disks: 1, NICs: 3, ISO: debian-12');
+    },
+  );
 
-  it.each([{ cpus: 1 }, { memoryBytes: 513 * 2 ** 20 }, { diskCount: 2 }, { nicCount: 0 }, { isoImage: 'none' }])('differs after the change %o', (change) => {
-    expect(isSameHardware({ ...hardware, ...change }, hardware)).toBe(false);
-  });
+  it.each([{ cpus: 1 }, { memoryBytes: 513 * 2 ** 20 }, { diskCount: 2 }, { nicCount: 0 }, { isoImage: 'none' }])(
+    'differs after the change %o',
+    (change) => {
+      expect(isSameHardware({ ...hardware, ...change }, hardware)).toBe(false);
+    },
+  );
 });

@@ -51,5 +51,11 @@ export const decodeHardware = (stored: string): VmHardware | null => {
   const match = STORED_FORMAT.exec(stored);
   if (match === null) return null;
   const [, cpus, memoryMib, diskCount, nicCount, isoImage = ''] = match;
-  return { cpus: Number(cpus), memoryBytes: Number(memoryMib) * MIB, diskCount: Number(diskCount), nicCount: Number(nicCount), isoImage };
+  return {
+    cpus: Number(cpus),
+    memoryBytes: Number(memoryMib) * MIB,
+    diskCount: Number(diskCount),
+    nicCount: Number(nicCount),
+    isoImage,
+  };
 };

@@ -4,7 +4,10 @@ import { z } from 'zod';
 /** Of machines, pools, networks and snapshots: good as a host name, and in the name of a file. */
 export const ComputeNameSchema = z
   .string()
-  .regex(/^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$/, 'the name must be 1 to 40 lowercase letters, digits or "-", must start with a letter and must not end with "-"');
+  .regex(
+    /^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$/,
+    'the name must be 1 to 40 lowercase letters, digits or "-", must start with a letter and must not end with "-"',
+  );
 /** Never used twice; nodes know a machine by it, and it is the UUID that the guest sees. */
 export const VmIdSchema = z.string().regex(/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/);
 export const VolumeNameSchema = z.string().regex(/^\w[\w.+@-]{0,127}$/, 'must be a valid volume name');
@@ -13,19 +16,35 @@ export const VolumeNameSchema = z.string().regex(/^\w[\w.+@-]{0,127}$/, 'must be
 const Words = z.string().max(256);
 
 /** All that a node needs to find a pool. `path` null: the directory that each node has for it below its data. */
-export const PoolPlaceSchema = z.object({ name: ComputeNameSchema, type: z.literal('dir'), path: z.string().max(1_024).nullable() });
+export const PoolPlaceSchema = z.object({
+  name: ComputeNameSchema,
+  type: z.literal('dir'),
+  path: z.string().max(1_024).nullable(),
+});
 export type PoolPlace = z.infer<typeof PoolPlaceSchema>;
 
 /** The format is always stated: one that is guessed from the content is the guest's to choose. */
-export const VolumeSchema = z.object({ pool: PoolPlaceSchema, name: VolumeNameSchema, format: z.enum(['qcow2', 'raw']) });
+export const VolumeSchema = z.object({
+  pool: PoolPlaceSchema,
+  name: VolumeNameSchema,
+  format: z.enum(['qcow2', 'raw']),
+});
 export type Volume = z.infer<typeof VolumeSchema>;
 
 /** `image`: what it began as, and still reads from; null: it stands alone. */
-export const VmDiskSchema = z.object({ volume: VolumeSchema, sizeBytes: z.number().int().positive(), image: Words.nullable() });
+export const VmDiskSchema = z.object({
+  volume: VolumeSchema,
+  sizeBytes: z.number().int().positive(),
+  image: Words.nullable(),
+});
 export type VmDisk = z.infer<typeof VmDiskSchema>;
 
 const PortSchema = z.number().int().min(1).max(65_535);
-export const ForwardSchema = z.object({ protocol: z.enum(['tcp', 'udp']).default('tcp'), hostPort: PortSchema, guestPort: PortSchema });
+export const ForwardSchema = z.object({
+  protocol: z.enum(['tcp', 'udp']).default('tcp'),
+  hostPort: PortSchema,
+  guestPort: PortSchema,
+});
 export type Forward = z.infer<typeof ForwardSchema>;
 
 /** All that a node needs to connect a machine. `cidr` null: somebody else gives out the addresses. */
@@ -96,10 +115,12 @@ export const ownVolumesOf = ({ disks, seed }: Pick<VmSpec, 'disks' | 'seed'>): r
 ];
 
 /** The part of each NIC that a running guest holds in its memory. A NIC that changes its network gets a new MAC. */
-export const nicAddressesOf = (nics: readonly VmNic[]): NonNullable<VmSnapshot['nics']> => nics.map(({ mac, address }) => ({ mac, address }));
+export const nicAddressesOf = (nics: readonly VmNic[]): NonNullable<VmSnapshot['nics']> =>
+  nics.map(({ mac, address }) => ({ mac, address }));
 
 /** Whether one of them is that volume, by pool and name. */
-export const isAmong = (volumes: readonly Volume[], { pool, name }: Volume): boolean => volumes.some((one) => one.pool.name === pool.name && one.name === name);
+export const isAmong = (volumes: readonly Volume[], { pool, name }: Volume): boolean =>
+  volumes.some((one) => one.pool.name === pool.name && one.name === name);
 
 /**
  * What a node sees. Without a process: `stopped` (it was ended, or never began), `powered-off` (by the guest itself), `crashed` (the process died). With one:
@@ -124,7 +145,8 @@ export const VmStateSchema = z.enum([...PROCESS_STATES, 'unknown']);
 export type VmState = z.infer<typeof VmStateSchema>;
 
 /** Whether a process holds its disks. */
-export const hasProcess = (state: ProcessState): boolean => state !== 'stopped' && state !== 'powered-off' && state !== 'crashed';
+export const hasProcess = (state: ProcessState): boolean =>
+  state !== 'stopped' && state !== 'powered-off' && state !== 'crashed';
 
 /** Whether QEMU has paused the guest because a disk write failed. QEMU retries the write when the guest resumes. */
 export const isPausedByDisk = (state: ProcessState): boolean => state === 'out-of-space' || state === 'io-error';

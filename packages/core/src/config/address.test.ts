@@ -11,26 +11,50 @@ describe('parseAddress', () => {
     expect(parseAddress(text)).toEqual({ host, port });
   });
 
-  it.each(['', '8080', ':8080', 'h', 'h:', 'h:65536', 'h:-1', 'h:80x', '::1:80', 'h :80', '-h:80', 'https://h:80', 'h:80/'])('refuses %j', (text) => {
+  it.each([
+    '',
+    '8080',
+    ':8080',
+    'h',
+    'h:',
+    'h:65536',
+    'h:-1',
+    'h:80x',
+    '::1:80',
+    'h :80',
+    '-h:80',
+    'https://h:80',
+    'h:80/',
+  ])('refuses %j', (text) => {
     expect(parseAddress(text)).toBeNull();
   });
 });
 
 describe('parsePlainUrl', () => {
   it('takes scheme, host, port and what follows apart', () => {
-    expect(parsePlainUrl('https://[fd00::1]:2380/raft?x')).toEqual({ scheme: 'https', host: 'fd00::1', port: 2380, rest: '/raft?x' });
+    expect(parsePlainUrl('https://[fd00::1]:2380/raft?x')).toEqual({
+      scheme: 'https',
+      host: 'fd00::1',
+      port: 2380,
+      rest: '/raft?x',
+    });
     expect(parsePlainUrl('http://h:80')).toEqual({ scheme: 'http', host: 'h', port: 80, rest: '' });
   });
 
-  it.each(['h:80', 'https://h', 'https://:80', 'https://u:p@h:80', 'https://h:99999', 'https:// h:80'])('refuses %j', (text) => {
-    expect(parsePlainUrl(text)).toBeNull();
-  });
+  it.each(['h:80', 'https://h', 'https://:80', 'https://u:p@h:80', 'https://h:99999', 'https:// h:80'])(
+    'refuses %j',
+    (text) => {
+      expect(parsePlainUrl(text)).toBeNull();
+    },
+  );
 });
 
 describe('hosts', () => {
   it('knows loopback from what only looks like it', () => {
     expect(['127.0.0.1', '127.8.9.10', '::1', 'localhost'].every(isLoopbackHost)).toBe(true);
-    expect(['10.0.0.1', '127.0.0.1.example.org', '127.0.0.256', '0.0.0.0', '::', 'localhost.example'].some(isLoopbackHost)).toBe(false);
+    expect(
+      ['10.0.0.1', '127.0.0.1.example.org', '127.0.0.256', '0.0.0.0', '::', 'localhost.example'].some(isLoopbackHost),
+    ).toBe(false);
   });
 
   it('knows the addresses that mean "all"', () => {
@@ -75,7 +99,10 @@ describe('notations of an IP address', () => {
     expect(isLoopbackHost(host)).toBe(true);
   });
 
-  it.each(['128.0.0.1', '::2', 'n1.localhost.example', '127.0.0.1.example.org', '127.0.0.999'])('%s is not loopback', (host) => {
-    expect(isLoopbackHost(host)).toBe(false);
-  });
+  it.each(['128.0.0.1', '::2', 'n1.localhost.example', '127.0.0.1.example.org', '127.0.0.999'])(
+    '%s is not loopback',
+    (host) => {
+      expect(isLoopbackHost(host)).toBe(false);
+    },
+  );
 });

@@ -33,7 +33,8 @@ export const parsePlainUrl = (text: string): PlainUrl | null => {
 export const formatAddress = ({ host, port }: Address): string => `${host.includes(':') ? `[${host}]` : host}:${port}`;
 
 /** Removes the brackets that enclose an IPv6 address in a URL: "[::1]" becomes "::1". Other hosts are unchanged. */
-export const withoutBrackets = (host: string): string => (host.startsWith('[') && host.endsWith(']') ? host.slice(1, -1) : host);
+export const withoutBrackets = (host: string): string =>
+  host.startsWith('[') && host.endsWith(']') ? host.slice(1, -1) : host;
 
 /** Converts an IPv6 address of 32 hexadecimal digits, as Linux lists it in /proc, to the short form of RFC 5952. */
 export const ipv6FromHex = (digits: string): string => shortenIpv6(chunkText(digits, 4).join(':'));
@@ -86,4 +87,5 @@ const toAddress = (host: string, port: string): Address | null => {
 };
 
 /** What stands between commas, as in workers.commands, workers.pools and listeners.public.proxies. */
-export const itemsIn = (list: string): readonly string[] => list.split(',').flatMap((item) => (item.trim() === '' ? [] : [item.trim()]));
+export const itemsIn = (list: string): readonly string[] =>
+  list.split(',').flatMap((item) => (item.trim() === '' ? [] : [item.trim()]));

@@ -10,7 +10,9 @@ import { PingUrlSchema, S3ConfigSchema } from './off-site-schema';
 const rules = {
   enabled: z
     .boolean()
-    .describe('Create cluster backups automatically on this replica. If false, the replica only stores copies of backups from other replicas.'),
+    .describe(
+      'Create cluster backups automatically on this replica. If false, the replica only stores copies of backups from other replicas.',
+    ),
   interval: DurationSchema.describe('Interval between cluster backups.'),
   retention: z.number().int().describe('Number of most recent cluster backups to keep.'),
   keep_hourly: z
@@ -24,31 +26,49 @@ const rules = {
     .int()
     .min(0)
     .max(10_000)
-    .describe('Also keep the last backup of each day (UTC), for this many days. Days without a backup are not counted.'),
+    .describe(
+      'Also keep the last backup of each day (UTC), for this many days. Days without a backup are not counted.',
+    ),
   keep_weekly: z
     .number()
     .int()
     .min(0)
     .max(10_000)
-    .describe('Also keep the last backup of each week (starting Monday, UTC), for this many weeks. Weeks without a backup are not counted.'),
+    .describe(
+      'Also keep the last backup of each week (starting Monday, UTC), for this many weeks. Weeks without a backup are not counted.',
+    ),
   keep_monthly: z
     .number()
     .int()
     .min(0)
     .max(10_000)
-    .describe('Also keep the last backup of each month (UTC), for this many months. Months without a backup are not counted.'),
+    .describe(
+      'Also keep the last backup of each month (UTC), for this many months. Months without a backup are not counted.',
+    ),
   per_replica: z
     .boolean()
     .describe(
       'Create a separate backup on every replica that has backups enabled. If false, one replica, preferably a follower, creates the backup for the cluster.',
     ),
-  copies: z.boolean().describe('Copy and verify the backups of other replicas, so that no backup is lost if one host fails.'),
-  target_age: DurationSchema.describe('Maximum age of the latest verified backup. A health check fails if the backup is older.'),
-  compression: z.enum(SNAPSHOT_COMPRESSIONS).describe('Compression for backups that this replica creates. Copied and imported backups are not recompressed.'),
+  copies: z
+    .boolean()
+    .describe('Copy and verify the backups of other replicas, so that no backup is lost if one host fails.'),
+  target_age: DurationSchema.describe(
+    'Maximum age of the latest verified backup. A health check fails if the backup is older.',
+  ),
+  compression: z
+    .enum(SNAPSHOT_COMPRESSIONS)
+    .describe('Compression for backups that this replica creates. Copied and imported backups are not recompressed.'),
   encryption: z
     .enum(SNAPSHOT_ENCRYPTIONS)
-    .describe('Encryption for backups that this replica creates. With `cluster-key`, a backup can be read only with the cluster key.'),
-  rate_limit: z.number().int().min(0).describe('Bandwidth limit for writing and copying backups, in bytes per second. 0 means no limit.'),
+    .describe(
+      'Encryption for backups that this replica creates. With `cluster-key`, a backup can be read only with the cluster key.',
+    ),
+  rate_limit: z
+    .number()
+    .int()
+    .min(0)
+    .describe('Bandwidth limit for writing and copying backups, in bytes per second. 0 means no limit.'),
 };
 /** Every rule said: for whoever replaces them all, and must not turn one off by leaving it out. */
 export const WholeBackupRulesSchema = z.strictObject(rules);
@@ -56,7 +76,10 @@ export const WholeBackupRulesSchema = z.strictObject(rules);
 export const BackupConfigSchema = z.strictObject({
   enabled: rules.enabled.default(true),
   interval: rules.interval.prefault('6h'),
-  dir: z.string().default('').describe('Absolute path of the backup directory on this host. Default: <data_dir>/backups.'),
+  dir: z
+    .string()
+    .default('')
+    .describe('Absolute path of the backup directory on this host. Default: <data_dir>/backups.'),
   retention: rules.retention.default(7),
   keep_hourly: rules.keep_hourly.default(0),
   keep_daily: rules.keep_daily.default(0),

@@ -12,7 +12,8 @@ export const parseDurationMs = (text: string): number | null => {
 
 /** The shortest exact form of a number of milliseconds: 90000 → "90s", 3600000 → "1h". */
 export const formatDuration = (ms: number): string => {
-  for (const unit of ['d', 'h', 'm', 's'] as const) if (ms !== 0 && ms % UNIT_MS[unit] === 0) return `${ms / UNIT_MS[unit]}${unit}`;
+  for (const unit of ['d', 'h', 'm', 's'] as const)
+    if (ms !== 0 && ms % UNIT_MS[unit] === 0) return `${ms / UNIT_MS[unit]}${unit}`;
   return `${ms}ms`;
 };
 

@@ -2,27 +2,50 @@
 import { z } from 'zod';
 
 export const S3ConfigSchema = z.strictObject({
-  endpoint: z.string().min(1).max(512).describe('URL of the S3-compatible object store, for example https://s3.eu-central-1.amazonaws.com.'),
+  endpoint: z
+    .string()
+    .min(1)
+    .max(512)
+    .describe('URL of the S3-compatible object store, for example https://s3.eu-central-1.amazonaws.com.'),
   bucket: z.string().describe('Name of an existing S3 bucket.'),
-  region: z.string().min(1).max(64).default('us-east-1').describe('Region used to sign S3 requests. Most self-hosted object stores accept any value.'),
+  region: z
+    .string()
+    .min(1)
+    .max(64)
+    .default('us-east-1')
+    .describe('Region used to sign S3 requests. Most self-hosted object stores accept any value.'),
   prefix: z
     .string()
     .max(256)
     .default('')
-    .describe('Prefix for object names, ending with a slash. The cluster ID is appended automatically, so several clusters can share a bucket.'),
-  access_key_id: z.string().min(1).max(256).describe('S3 access key ID. The key needs permission to read, write, list and delete objects under the prefix.'),
+    .describe(
+      'Prefix for object names, ending with a slash. The cluster ID is appended automatically, so several clusters can share a bucket.',
+    ),
+  access_key_id: z
+    .string()
+    .min(1)
+    .max(256)
+    .describe('S3 access key ID. The key needs permission to read, write, list and delete objects under the prefix.'),
   secret_access_key: z
     .string()
     .min(1)
     .max(1_024)
     .optional()
-    .describe('S3 secret access key. Prefer secret_access_key_path, which keeps the secret out of the configuration file.')
+    .describe(
+      'S3 secret access key. Prefer secret_access_key_path, which keeps the secret out of the configuration file.',
+    )
     .meta({ secret: true }),
-  secret_access_key_path: z.string().min(1).optional().describe('Path of a file that contains the S3 secret access key. The file is read before each use.'),
+  secret_access_key_path: z
+    .string()
+    .min(1)
+    .optional()
+    .describe('Path of a file that contains the S3 secret access key. The file is read before each use.'),
   path_style: z
     .boolean()
     .default(true)
-    .describe('Use path-style S3 URLs, which most object stores support. If false, the bucket name is part of the hostname (virtual-hosted style).'),
+    .describe(
+      'Use path-style S3 URLs, which most object stores support. If false, the bucket name is part of the hostname (virtual-hosted style).',
+    ),
   continuous: z
     .boolean()
     .optional()
@@ -33,7 +56,9 @@ export const S3ConfigSchema = z.strictObject({
     .string()
     .min(1)
     .optional()
-    .describe("Path of a PEM file with CA certificates for verifying the object store's TLS certificate. Replaces the system trust store."),
+    .describe(
+      "Path of a PEM file with CA certificates for verifying the object store's TLS certificate. Replaces the system trust store.",
+    ),
 });
 export type S3Config = z.output<typeof S3ConfigSchema>;
 

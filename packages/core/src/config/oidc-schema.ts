@@ -8,7 +8,9 @@ export const OidcConfigSchema = z.strictObject({
     .string()
     .min(1)
     .max(512)
-    .describe('Issuer URL of the OIDC provider, for example https://id.example.com. It must match the issuer in /.well-known/openid-configuration.'),
+    .describe(
+      'Issuer URL of the OIDC provider, for example https://id.example.com. It must match the issuer in /.well-known/openid-configuration.',
+    ),
   client_id: z.string().min(1).max(256).describe('OIDC client ID of this cluster.'),
   client_secret: z
     .string()
@@ -24,8 +26,15 @@ export const OidcConfigSchema = z.strictObject({
     .min(1)
     .optional()
     .describe('Path of a file that contains the OIDC client secret. Changes to the file are picked up automatically.'),
-  label: DisplayNameSchema.default('single sign-on').describe('Provider name for the "Continue with …" button on the sign-in page.'),
-  scopes: z.string().min(1).max(512).default('openid profile email').describe('Space-separated list of OIDC scopes to request. The list must include openid.'),
+  label: DisplayNameSchema.default('single sign-on').describe(
+    'Provider name for the "Continue with …" button on the sign-in page.',
+  ),
+  scopes: z
+    .string()
+    .min(1)
+    .max(512)
+    .default('openid profile email')
+    .describe('Space-separated list of OIDC scopes to request. The list must include openid.'),
   role_claim: z
     .string()
     .min(1)
@@ -40,12 +49,19 @@ export const OidcConfigSchema = z.strictObject({
     .describe(
       'Maps claim values to roles. If several values match, the highest role applies. Roles are updated at each sign-in, except for linked local accounts.',
     ),
-  default_role: RoleSchema.optional().describe('Role for users who match no entry in role_map. If not set, these users cannot sign in.'),
-  allow_insecure_issuer: z.boolean().default(false).describe('Allow an issuer URL without TLS, for testing. The issuer must be on a loopback address.'),
+  default_role: RoleSchema.optional().describe(
+    'Role for users who match no entry in role_map. If not set, these users cannot sign in.',
+  ),
+  allow_insecure_issuer: z
+    .boolean()
+    .default(false)
+    .describe('Allow an issuer URL without TLS, for testing. The issuer must be on a loopback address.'),
   ca_file: z
     .string()
     .min(1)
     .optional()
-    .describe("Path of a PEM file with CA certificates for verifying the OIDC provider's TLS certificate. Replaces the system trust store."),
+    .describe(
+      "Path of a PEM file with CA certificates for verifying the OIDC provider's TLS certificate. Replaces the system trust store.",
+    ),
 });
 export type OidcConfig = z.output<typeof OidcConfigSchema>;

@@ -14,15 +14,21 @@ const checkIssuer = ({ issuer: value, allow_insecure_issuer: allowInsecure }: Oi
   const insecure = keyOf('allow_insecure_issuer');
   const problem = (rule: string, related: string[] = []): RuleProblem[] => [{ key, value, rule, related }];
   const url = URL.canParse(value) ? new URL(value) : null;
-  if (url === null || !['https:', 'http:'].includes(url.protocol)) return problem('must be the URL of the OIDC provider, for example https://id.example.com');
+  if (url === null || !['https:', 'http:'].includes(url.protocol))
+    return problem('must be the URL of the OIDC provider, for example https://id.example.com');
   if (url.username !== '' || url.password !== '') return problem('must not contain a username or password');
   if (/[?#]/.test(value)) return problem('must not contain a query string or fragment');
   if (url.protocol === 'https:') {
     if (!allowInsecure) return [];
-    return [{ key: insecure, value: allowInsecure, rule: `must be false because ${key} already uses https`, related: [key] }];
+    return [
+      { key: insecure, value: allowInsecure, rule: `must be false because ${key} already uses https`, related: [key] },
+    ];
   }
-  if (!isLoopbackHost(withoutBrackets(url.hostname))) return problem('must use https; otherwise an attacker on the network could sign in as any user');
-  return allowInsecure ? [] : problem(`must use https. To allow http for a provider on this host, set ${insecure} to true`, [insecure]);
+  if (!isLoopbackHost(withoutBrackets(url.hostname)))
+    return problem('must use https; otherwise an attacker on the network could sign in as any user');
+  return allowInsecure
+    ? []
+    : problem(`must use https. To allow http for a provider on this host, set ${insecure} to true`, [insecure]);
 };
 
 const checkSecret = ({ client_secret: secret, client_secret_path: path }: OidcConfig): RuleProblem[] => {
@@ -33,8 +39,11 @@ const checkSecret = ({ client_secret: secret, client_secret_path: path }: OidcCo
 
 const checkScopes = ({ scopes: value }: OidcConfig): RuleProblem[] => {
   const problem = (rule: string): RuleProblem[] => [{ key: keyOf('scopes'), value, rule, related: [] }];
-  if (!/^[\x21\x23-\x5b\x5d-\x7e]+( [\x21\x23-\x5b\x5d-\x7e]+)*$/.test(value)) return problem('must be a list of scopes separated by single spaces');
-  return value.split(' ').includes('openid') ? [] : problem('must include openid, which the provider requires to identify the user');
+  if (!/^[\x21\x23-\x5b\x5d-\x7e]+( [\x21\x23-\x5b\x5d-\x7e]+)*$/.test(value))
+    return problem('must be a list of scopes separated by single spaces');
+  return value.split(' ').includes('openid')
+    ? []
+    : problem('must include openid, which the provider requires to identify the user');
 };
 
 const checkRoles = ({ role_map: map, default_role: role }: OidcConfig): RuleProblem[] => {

@@ -29,12 +29,15 @@ export const checkBackup = (config: Config): RuleProblem[] => {
 
 /** What is wrong with a directory of snapshots, on a replica with this configuration. */
 export const checkSnapshotDir = (dir: string, { data_dir, etcd }: Pick<Config, 'data_dir' | 'etcd'>): RuleProblem[] => {
-  const problem = (rule: string, related: readonly string[] = []): RuleProblem[] => [{ key: 'workers.backup.dir', value: dir, rule, related }];
+  const problem = (rule: string, related: readonly string[] = []): RuleProblem[] => [
+    { key: 'workers.backup.dir', value: dir, rule, related },
+  ];
   if (!isFullPath(dir)) return problem('must be an absolute directory path');
   if (isWithin(dir, etcd.data_dir ?? `${trimmed(data_dir)}/etcd`) || trimmed(dir) === trimmed(data_dir))
-    return problem('must not be data_dir itself or inside the etcd data directory, because a join or restore would move the backups along with the data', [
-      'data_dir',
-    ]);
+    return problem(
+      'must not be data_dir itself or inside the etcd data directory, because a join or restore would move the backups along with the data',
+      ['data_dir'],
+    );
   return [];
 };
 

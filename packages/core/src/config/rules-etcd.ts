@@ -35,9 +35,14 @@ const checkPeerUrl = ({ peer_url: value }: Etcd): RuleProblem[] => {
 const checkClientUrl = ({ client_url: value }: Etcd): RuleProblem[] => {
   const problem = (rule: string): RuleProblem[] => [{ key: 'etcd.client_url', value, rule, related: [] }];
   const url = parsePlainUrl(value);
-  if (url?.rest !== '') return problem('must be https://host:port on a loopback address, for example https://127.0.0.1:2379');
-  if (url.scheme !== 'https') return problem('must use https, because the daemon authenticates to etcd with a client certificate');
-  if (!isLoopbackHost(url.host)) return problem('must use a loopback address (127.0.0.0/8, ::1 or localhost), because only the local daemon connects to etcd');
+  if (url?.rest !== '')
+    return problem('must be https://host:port on a loopback address, for example https://127.0.0.1:2379');
+  if (url.scheme !== 'https')
+    return problem('must use https, because the daemon authenticates to etcd with a client certificate');
+  if (!isLoopbackHost(url.host))
+    return problem(
+      'must use a loopback address (127.0.0.0/8, ::1 or localhost), because only the local daemon connects to etcd',
+    );
   if (url.port === 0) return problem('must specify a nonzero port');
   return [];
 };
@@ -52,11 +57,27 @@ const checkTimers = (etcd: Etcd): RuleProblem[] => {
   const heartbeatKey = 'etcd.heartbeat_interval';
   const electionKey = 'etcd.election_timeout';
   if (heartbeatMs === undefined && electionMs === undefined) return [];
-  if (heartbeatMs === undefined) return [{ key: heartbeatKey, value: undefined, rule: `must be set together with ${electionKey}`, related: [electionKey] }];
-  if (electionMs === undefined) return [{ key: electionKey, value: undefined, rule: `must be set together with ${heartbeatKey}`, related: [heartbeatKey] }];
+  if (heartbeatMs === undefined)
+    return [
+      { key: heartbeatKey, value: undefined, rule: `must be set together with ${electionKey}`, related: [electionKey] },
+    ];
+  if (electionMs === undefined)
+    return [
+      {
+        key: electionKey,
+        value: undefined,
+        rule: `must be set together with ${heartbeatKey}`,
+        related: [heartbeatKey],
+      },
+    ];
   const problems: RuleProblem[] = [];
   if (heartbeatMs < HEARTBEAT_MIN_MS)
-    problems.push({ key: heartbeatKey, value: formatDuration(heartbeatMs), rule: `must be at least ${HEARTBEAT_MIN_MS}ms`, related: [] });
+    problems.push({
+      key: heartbeatKey,
+      value: formatDuration(heartbeatMs),
+      rule: `must be at least ${HEARTBEAT_MIN_MS}ms`,
+      related: [],
+    });
   if (electionMs > ELECTION_MAX_MS)
     problems.push({
       key: electionKey,
@@ -75,7 +96,10 @@ const checkTimers = (etcd: Etcd): RuleProblem[] => {
 const checkRestoreFrom = ({ mode, restore_from: value }: Etcd): RuleProblem[] => {
   const problem = (rule: string): RuleProblem[] => [{ key: 'etcd.restore_from', value, rule, related: ['etcd.mode'] }];
   if (value === undefined) return [];
-  if (mode !== 'single') return problem(`cannot be set when etcd.mode is ${mode}. Restore one replica in single mode, then join the others to it`);
+  if (mode !== 'single')
+    return problem(
+      `cannot be set when etcd.mode is ${mode}. Restore one replica in single mode, then join the others to it`,
+    );
   return value.startsWith('/') ? [] : problem('must be the absolute path of an etcd snapshot file');
 };
 
@@ -86,16 +110,33 @@ const checkInitialCluster = (etcd: Etcd): RuleProblem[] => {
   const related = ['etcd.mode'];
   if (mode === 'bootstrap' && value === undefined)
     return [
-      { key: KEY, value, rule: 'is required in bootstrap mode. List all members, for example "n0=https://10.0.0.10:2380,n1=https://10.0.0.11:2380"', related },
+      {
+        key: KEY,
+        value,
+        rule: 'is required in bootstrap mode. List all members, for example "n0=https://10.0.0.10:2380,n1=https://10.0.0.11:2380"',
+        related,
+      },
     ];
   if (value === undefined) return [];
   const problems: RuleProblem[] = [];
   if (mode !== 'bootstrap') {
-    const why = mode === 'join' ? 'a joining replica gets the member list from the cluster' : 'the first replica starts alone and the others join it later';
+    const why =
+      mode === 'join'
+        ? 'a joining replica gets the member list from the cluster'
+        : 'the first replica starts alone and the others join it later';
     problems.push({ key: KEY, value, rule: `cannot be set when etcd.mode is ${mode}, because ${why}`, related });
   }
   const members = parseInitialCluster(value);
-  if (!members) return [...problems, { key: KEY, value, rule: 'must be a comma-separated list with one name=https://host:port entry per member', related: [] }];
+  if (!members)
+    return [
+      ...problems,
+      {
+        key: KEY,
+        value,
+        rule: 'must be a comma-separated list with one name=https://host:port entry per member',
+        related: [],
+      },
+    ];
   problems.push(...checkEntries(members, value));
   if (mode === 'bootstrap') problems.push(...checkSelf(members, etcd));
   return problems;
@@ -104,12 +145,15 @@ const checkInitialCluster = (etcd: Etcd): RuleProblem[] => {
 const checkEntries = (members: readonly InitialMember[], value: string): RuleProblem[] => {
   const rules: string[] = [];
   for (const { name, peerUrl } of members) {
-    if (!MemberNameSchema.safeParse(name).success) rules.push(`"${name}" is not a valid member name (at most 63 letters, digits, ".", "_" or "-")`);
+    if (!MemberNameSchema.safeParse(name).success)
+      rules.push(`"${name}" is not a valid member name (at most 63 letters, digits, ".", "_" or "-")`);
     const rule = peerUrlRule(peerUrl, { allowsAuto: false });
     if (rule !== null) rules.push(`the URL of ${name} ("${peerUrl}") ${rule}`);
   }
-  for (const name of repeated(members.map((member) => member.name))) rules.push(`the name ${name} appears more than once`);
-  for (const url of repeated(members.map((member) => normalizeUrl(member.peerUrl)))) rules.push(`the URL ${url} appears more than once`);
+  for (const name of repeated(members.map((member) => member.name)))
+    rules.push(`the name ${name} appears more than once`);
+  for (const url of repeated(members.map((member) => normalizeUrl(member.peerUrl))))
+    rules.push(`the URL ${url} appears more than once`);
   return rules.map((rule) => ({ key: KEY, value, rule, related: [] }));
 };
 
@@ -127,7 +171,14 @@ const checkSelf = (members: readonly InitialMember[], etcd: Etcd): RuleProblem[]
     ];
   if (etcd.peer_url === 'auto' && isAutoForm(self.peerUrl)) return [];
   if (normalizeUrl(self.peerUrl) === normalizeUrl(etcd.peer_url)) return [];
-  return [{ key: 'etcd.peer_url', value: etcd.peer_url, rule: `must match the URL of ${etcd.name} in ${KEY} (${self.peerUrl})`, related }];
+  return [
+    {
+      key: 'etcd.peer_url',
+      value: etcd.peer_url,
+      rule: `must match the URL of ${etcd.name} in ${KEY} (${self.peerUrl})`,
+      related,
+    },
+  ];
 };
 
 /** "auto" is an address with the default port: it can begin as what the list says, and follow the host from then on. */
@@ -136,4 +187,6 @@ const isAutoForm = (peerUrl: string): boolean => {
   return url?.port === 2380 && (url.host.includes(':') || /^[\d.]+$/.test(url.host));
 };
 
-const repeated = (texts: readonly string[]): string[] => [...new Set(texts.filter((text, at) => texts.indexOf(text) !== at))];
+const repeated = (texts: readonly string[]): string[] => [
+  ...new Set(texts.filter((text, at) => texts.indexOf(text) !== at)),
+];

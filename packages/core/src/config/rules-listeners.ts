@@ -21,7 +21,14 @@ const checkAddresses = ({ listeners }: Config): RuleProblem[] =>
   LISTENERS.flatMap((name) => {
     const { address } = listeners[name];
     if (parseAddress(address)) return [];
-    return [{ key: `listeners.${name}.address`, value: address, rule: 'must be host:port, for example 0.0.0.0:8080 or [::]:8080', related: [] }];
+    return [
+      {
+        key: `listeners.${name}.address`,
+        value: address,
+        rule: 'must be host:port, for example 0.0.0.0:8080 or [::]:8080',
+        related: [],
+      },
+    ];
   });
 
 const checkAdvertised = ({ listeners }: Config): RuleProblem[] =>
@@ -39,10 +46,16 @@ const checkAdvertised = ({ listeners }: Config): RuleProblem[] =>
     }
     const related = name === 'public' ? ['listeners.public.tls'] : [];
     if (url.scheme !== 'https' && !(isPlainAllowed && url.scheme === 'http')) {
-      const why = name === 'public' ? `listeners.public.tls is ${listeners.public.tls}` : 'traffic between replicas always uses TLS';
+      const why =
+        name === 'public'
+          ? `listeners.public.tls is ${listeners.public.tls}`
+          : 'traffic between replicas always uses TLS';
       return [{ key, value, rule: `must use https, because ${why}`, related }];
     }
-    if (isWildcardHost(url.host)) return [{ key, value, rule: 'must be an address that other hosts can reach, not a wildcard address', related: [] }];
+    if (isWildcardHost(url.host))
+      return [
+        { key, value, rule: 'must be an address that other hosts can reach, not a wildcard address', related: [] },
+      ];
     return [];
   });
 
@@ -51,7 +64,14 @@ const checkPublicTls = ({ listeners: { public: listener } }: Config): RuleProble
   const address = parseAddress(listener.address);
   if (!address || isLoopbackHost(address.host)) return [];
   const rule = `must be auto or files, because listeners.public.address ${listener.address} is reachable from other hosts and credentials would be sent unencrypted. If a reverse proxy terminates TLS, set listeners.public.behind_proxy: true`;
-  return [{ key: 'listeners.public.tls', value: listener.tls, rule, related: ['listeners.public.address', 'listeners.public.behind_proxy'] }];
+  return [
+    {
+      key: 'listeners.public.tls',
+      value: listener.tls,
+      rule,
+      related: ['listeners.public.address', 'listeners.public.behind_proxy'],
+    },
+  ];
 };
 
 const ProxySchema = z.union([z.ipv4(), z.ipv6(), z.cidrv4(), z.cidrv6()]);
@@ -59,7 +79,15 @@ const ProxySchema = z.union([z.ipv4(), z.ipv6(), z.cidrv4(), z.cidrv6()]);
 const checkProxies = ({ listeners: { public: listener } }: Config): RuleProblem[] => {
   const key = 'listeners.public.proxies';
   const wrong = itemsIn(listener.proxies).find((one) => !ProxySchema.safeParse(one).success);
-  if (wrong !== undefined) return [{ key, value: wrong, rule: 'must be an IP address or CIDR range, for example 203.0.113.7 or 10.1.0.0/16', related: [] }];
+  if (wrong !== undefined)
+    return [
+      {
+        key,
+        value: wrong,
+        rule: 'must be an IP address or CIDR range, for example 203.0.113.7 or 10.1.0.0/16',
+        related: [],
+      },
+    ];
   if (listener.proxies === '' || listener.behind_proxy) return [];
   return [
     {
@@ -90,7 +118,14 @@ const checkPublicFiles = ({ listeners: { public: listener } }: Config): RuleProb
     related,
   }));
   if (missing.length > 0 || listener.cert_file !== listener.key_file) return missing;
-  return [{ key: keyOf('key_file'), value: listener.key_file, rule: 'must not be the same file as listeners.public.cert_file', related: [keyOf('cert_file')] }];
+  return [
+    {
+      key: keyOf('key_file'),
+      value: listener.key_file,
+      rule: 'must not be the same file as listeners.public.cert_file',
+      related: [keyOf('cert_file')],
+    },
+  ];
 };
 
 /** `host` is null for "auto": the routable address, which is not known here. */
@@ -102,7 +137,9 @@ const checkPorts = ({ etcd, listeners }: Config): RuleProblem[] => {
       ? { key: 'etcd.peer_url', value: 'auto', host: null, port: 2380 }
       : toPort('etcd.peer_url', etcd.peer_url, parsePlainUrl(etcd.peer_url)),
     toPort('etcd.client_url', etcd.client_url, parsePlainUrl(etcd.client_url)),
-    ...LISTENERS.map((name) => toPort(`listeners.${name}.address`, listeners[name].address, parseAddress(listeners[name].address))),
+    ...LISTENERS.map((name) =>
+      toPort(`listeners.${name}.address`, listeners[name].address, parseAddress(listeners[name].address)),
+    ),
   ].filter((port) => port !== null);
   return ports.flatMap((port, at) =>
     ports
@@ -117,7 +154,8 @@ const checkPorts = ({ etcd, listeners }: Config): RuleProblem[] => {
   );
 };
 
-const toPort = (key: string, value: string, address: Address | null): Port | null => address && { key, value, host: address.host, port: address.port };
+const toPort = (key: string, value: string, address: Address | null): Port | null =>
+  address && { key, value, host: address.host, port: address.port };
 
 const collide = (one: Port, other: Port): boolean => {
   if (one.port !== other.port || one.port === 0) return false;

@@ -2,9 +2,16 @@ import { describe, expect, it } from 'vitest';
 import { checkOffSite } from './rules-off-site';
 import { ConfigSchema } from './schema';
 
-const s3 = { endpoint: 'https://s3.example.com', bucket: 'backups', access_key_id: 'AK', secret_access_key_path: '/etc/quorate/s3-secret' };
+const s3 = {
+  endpoint: 'https://s3.example.com',
+  bucket: 'backups',
+  access_key_id: 'AK',
+  secret_access_key_path: '/etc/quorate/s3-secret',
+};
 const problemsOf = (backup: object): string[] =>
-  checkOffSite(ConfigSchema.parse({ workers: { backup: { enabled: true, dir: '/b', ...backup } } })).map(({ key, rule }) => `${key} ${rule}`);
+  checkOffSite(ConfigSchema.parse({ workers: { backup: { enabled: true, dir: '/b', ...backup } } })).map(
+    ({ key, rule }) => `${key} ${rule}`,
+  );
 
 describe('an object store for copies', () => {
   it('may be any that is reached over TLS, or one on this very host', () => {
@@ -25,7 +32,11 @@ describe('an object store for copies', () => {
     ['credentials in the URL', { endpoint: 'https://me:it@s3.example.com' }, /must not contain a username or password/],
     ['the bucket in the URL', { endpoint: 'https://s3.example.com/backups' }, /use bucket and prefix instead/],
     ['a bucket that cannot be', { bucket: 'Backups' }, /s3\.bucket must be a valid bucket name/],
-    ['a prefix that is no directory', { prefix: 'quorate' }, /s3\.prefix must be empty or a relative path that ends with a slash/],
+    [
+      'a prefix that is no directory',
+      { prefix: 'quorate' },
+      /s3\.prefix must be empty or a relative path that ends with a slash/,
+    ],
     ['a prefix that begins with a slash', { prefix: '/quorate/' }, /s3\.prefix must be empty/],
     ['a way up', { prefix: 'a/../b/' }, /must not contain "\." or "\.\."/],
     ['two secrets', { secret_access_key: 'x' }, /secret_access_key cannot be set together with/],
@@ -43,12 +54,17 @@ describe('an object store for copies', () => {
 });
 
 describe('a sign of life', () => {
-  it.each(['https://hc.example.com/ping/1f2e', 'https://user:secret@hc.example.com/', 'http://localhost:8000/x?y=1'])('may go to %s', (url) => {
-    expect(problemsOf({ ping_url: url })).toEqual([]);
-  });
+  it.each(['https://hc.example.com/ping/1f2e', 'https://user:secret@hc.example.com/', 'http://localhost:8000/x?y=1'])(
+    'may go to %s',
+    (url) => {
+      expect(problemsOf({ ping_url: url })).toEqual([]);
+    },
+  );
 
   it.each(['http://hc.example.com/ping', 'ftp://127.0.0.1/', 'hc.example.com'])('may not go to %s', (url) => {
-    expect(problemsOf({ ping_url: url })).toEqual(['workers.backup.ping_url must be an https URL (http is allowed only for loopback addresses)']);
+    expect(problemsOf({ ping_url: url })).toEqual([
+      'workers.backup.ping_url must be an https URL (http is allowed only for loopback addresses)',
+    ]);
   });
 
   it('is refused where no backups are taken: silence would mean nothing', () => {

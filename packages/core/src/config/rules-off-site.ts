@@ -12,13 +12,21 @@ export const checkOffSite = ({ workers: { backup } }: Config): RuleProblem[] => 
     problems.push(...checkPingUrl(pingUrl));
     const related = ['workers.backup.enabled'];
     if (!enabled)
-      problems.push({ key: PING, value: pingUrl, rule: 'requires workers.backup.enabled, because the URL is only requested after a backup', related });
+      problems.push({
+        key: PING,
+        value: pingUrl,
+        rule: 'requires workers.backup.enabled, because the URL is only requested after a backup',
+        related,
+      });
   }
   return problems;
 };
 
 /** Of an object store all but its secret. */
-export const checkBucket = (s3: Pick<S3Config, 'endpoint' | 'bucket' | 'prefix'>): RuleProblem[] => [...checkEndpoint(s3), ...checkNames(s3)];
+export const checkBucket = (s3: Pick<S3Config, 'endpoint' | 'bucket' | 'prefix'>): RuleProblem[] => [
+  ...checkEndpoint(s3),
+  ...checkNames(s3),
+];
 
 const PING = 'workers.backup.ping_url';
 const keyOf = (name: keyof S3Config): string => `workers.backup.s3.${name}`;
@@ -32,12 +40,17 @@ const safeUrl = (value: string): URL | null => {
 };
 
 export const checkPingUrl = (value: string): RuleProblem[] =>
-  safeUrl(value) === null ? [{ key: PING, value, rule: 'must be an https URL (http is allowed only for loopback addresses)', related: [] }] : [];
+  safeUrl(value) === null
+    ? [{ key: PING, value, rule: 'must be an https URL (http is allowed only for loopback addresses)', related: [] }]
+    : [];
 
 const checkEndpoint = ({ endpoint: value }: Pick<S3Config, 'endpoint'>): RuleProblem[] => {
   const problem = (rule: string): RuleProblem[] => [{ key: keyOf('endpoint'), value, rule, related: [] }];
   const url = safeUrl(value);
-  if (url === null) return problem('must be an https URL, so that backups are encrypted in transit (http is allowed only for loopback addresses)');
+  if (url === null)
+    return problem(
+      'must be an https URL, so that backups are encrypted in transit (http is allowed only for loopback addresses)',
+    );
   if (url.username !== '' || url.password !== '')
     return [
       {
@@ -47,7 +60,9 @@ const checkEndpoint = ({ endpoint: value }: Pick<S3Config, 'endpoint'>): RulePro
         related: [],
       },
     ];
-  return url.search === '' && url.hash === '' && url.pathname === '/' ? [] : problem('must not contain a path or query string; use bucket and prefix instead');
+  return url.search === '' && url.hash === '' && url.pathname === '/'
+    ? []
+    : problem('must not contain a path or query string; use bucket and prefix instead');
 };
 
 const checkNames = ({ bucket, prefix }: Pick<S3Config, 'bucket' | 'prefix'>): RuleProblem[] => {
@@ -67,14 +82,23 @@ const checkNames = ({ bucket, prefix }: Pick<S3Config, 'bucket' | 'prefix'>): Ru
       related: [],
     });
   if (prefix.split('/').some((part) => part === '.' || part === '..'))
-    problems.push({ key: keyOf('prefix'), value: prefix, rule: 'must not contain "." or ".." as a path segment', related: [] });
+    problems.push({
+      key: keyOf('prefix'),
+      value: prefix,
+      rule: 'must not contain "." or ".." as a path segment',
+      related: [],
+    });
   return problems;
 };
 
 const checkSecret = ({ secret_access_key: secret, secret_access_key_path: path }: S3Config): RuleProblem[] => {
   const keys = { secret: keyOf('secret_access_key'), path: keyOf('secret_access_key_path') };
   if (secret !== undefined && path !== undefined)
-    return [{ key: keys.secret, value: secret, rule: `cannot be set together with ${keys.path}`, related: [keys.path] }];
+    return [
+      { key: keys.secret, value: secret, rule: `cannot be set together with ${keys.path}`, related: [keys.path] },
+    ];
   if (secret !== undefined || path !== undefined) return [];
-  return [{ key: keys.path, value: undefined, rule: `is required unless ${keys.secret} is set`, related: [keys.secret] }];
+  return [
+    { key: keys.path, value: undefined, rule: `is required unless ${keys.secret} is set`, related: [keys.secret] },
+  ];
 };

@@ -7,7 +7,9 @@ import { ConfigSchema } from './schema';
 type Input = z.input<typeof ConfigSchema>;
 
 const problemsOf = (input: Input): string[] =>
-  checkRules(ConfigSchema.parse(input)).map(({ key, value, rule }) => `${key} = ${value === undefined ? '(missing)' : JSON.stringify(value)}: ${rule}`);
+  checkRules(ConfigSchema.parse(input)).map(
+    ({ key, value, rule }) => `${key} = ${value === undefined ? '(missing)' : JSON.stringify(value)}: ${rule}`,
+  );
 
 const FINGERPRINT = `sha256:${'ab'.repeat(32)}`;
 const join = { cp_url: 'https://10.0.0.10:8443', token_path: '/etc/quorate/token', ca_fingerprint: FINGERPRINT };
@@ -22,17 +24,33 @@ describe('checkRules accepts', () => {
       'a join with an inline token and several addresses',
       {
         etcd: { mode: 'join' },
-        cluster_join: { cp_url: 'https://10.0.0.10:8443, https://[fd00::1]:8443', token: TOKEN, ca_fingerprint: FINGERPRINT },
+        cluster_join: {
+          cp_url: 'https://10.0.0.10:8443, https://[fd00::1]:8443',
+          token: TOKEN,
+          ca_fingerprint: FINGERPRINT,
+        },
       },
     ],
     ['a join block that stayed in a single replica', { cluster_join: { cp_url: 'https://h:8443' } }],
     ['a snapshot to begin with', { etcd: { restore_from: '/b/a.db' } }],
     ['a bootstrap with peer_url auto', { etcd: { mode: 'bootstrap', name: 'n1', initial_cluster: pair } }],
-    ['a bootstrap that contains itself', { etcd: { mode: 'bootstrap', name: 'n1', peer_url: 'https://10.0.0.11:2380', initial_cluster: pair } }],
-    ['own TLS files', { listeners: { public: { tls: 'files', cert_file: '/tls/cert.pem', key_file: '/tls/key.pem' } } }],
+    [
+      'a bootstrap that contains itself',
+      { etcd: { mode: 'bootstrap', name: 'n1', peer_url: 'https://10.0.0.11:2380', initial_cluster: pair } },
+    ],
+    [
+      'own TLS files',
+      { listeners: { public: { tls: 'files', cert_file: '/tls/cert.pem', key_file: '/tls/key.pem' } } },
+    ],
     ['plain HTTP on loopback', { listeners: { public: { address: '127.0.0.1:8080', tls: 'off' } } }],
-    ['proxies with addresses and networks', { listeners: { public: { behind_proxy: true, proxies: '203.0.113.7, 10.1.0.0/16,fd00::/8' } } }],
-    ['plain HTTP behind a proxy', { listeners: { public: { tls: 'off', behind_proxy: true, advertise_url: 'http://10.0.0.1:80' } } }],
+    [
+      'proxies with addresses and networks',
+      { listeners: { public: { behind_proxy: true, proxies: '203.0.113.7, 10.1.0.0/16,fd00::/8' } } },
+    ],
+    [
+      'plain HTTP behind a proxy',
+      { listeners: { public: { tls: 'off', behind_proxy: true, advertise_url: 'http://10.0.0.1:80' } } },
+    ],
     ['timers that keep the ratio', { etcd: { heartbeat_interval: '100ms', election_timeout: '501ms' } }],
     [
       'equal ports on different addresses',
@@ -41,7 +59,10 @@ describe('checkRules accepts', () => {
         listeners: { public: { address: '127.0.0.12:2380' }, replica: { address: '127.0.0.11:2379' } },
       },
     ],
-    ['ports that the system chooses', { listeners: { public: { address: '127.0.0.1:0' }, replica: { address: '127.0.0.1:0' } } }],
+    [
+      'ports that the system chooses',
+      { listeners: { public: { address: '127.0.0.1:0' }, replica: { address: '127.0.0.1:0' } } },
+    ],
   ])('%s', (_title, input) => {
     expect(problemsOf(input)).toEqual([]);
   });
@@ -49,7 +70,11 @@ describe('checkRules accepts', () => {
 
 describe('checkRules refuses', () => {
   it.each<[string, Input, RegExp]>([
-    ['mode join without its block', { etcd: { mode: 'join' } }, /^cluster_join = \(missing\): is required in join mode/],
+    [
+      'mode join without its block',
+      { etcd: { mode: 'join' } },
+      /^cluster_join = \(missing\): is required in join mode/,
+    ],
     [
       'a join without the pin',
       { etcd: { mode: 'join' }, cluster_join: { ...join, ca_fingerprint: undefined } },
@@ -75,16 +100,32 @@ describe('checkRules refuses', () => {
       { cluster_join: { ...join, token_path: undefined, token: TOKEN.replace('aaaa', 'aaba') } },
       /token = .* is not a valid join token/,
     ],
-    ['a token where its file belongs', { cluster_join: { ...join, token_path: TOKEN } }, /token_path = .* must be the path of a file/],
+    [
+      'a token where its file belongs',
+      { cluster_join: { ...join, token_path: TOKEN } },
+      /token_path = .* must be the path of a file/,
+    ],
     [
       'a plain cp_url',
       { etcd: { mode: 'join' }, cluster_join: { ...join, cp_url: 'http://10.0.0.10:8443' } },
       /cp_url = "http:\/\/10\.0\.0\.10:8443": must use https to protect the join token/,
     ],
-    ['a cp_url without port', { cluster_join: { ...join, cp_url: 'https://10.0.0.10' } }, /cp_url .* must be a comma-separated list of replica listener URLs/],
+    [
+      'a cp_url without port',
+      { cluster_join: { ...join, cp_url: 'https://10.0.0.10' } },
+      /cp_url .* must be a comma-separated list of replica listener URLs/,
+    ],
     ['a second cp_url that is none', { cluster_join: { ...join, cp_url: 'https://h:8443,nonsense' } }, /cp_url/],
-    ['a join time-out of nothing', { cluster_join: { ...join, timeout: '0s' } }, /timeout = "0ms": must be between 1s and 1h/],
-    ['a bootstrap without the list', { etcd: { mode: 'bootstrap' } }, /etcd\.initial_cluster = \(missing\): is required in bootstrap mode/],
+    [
+      'a join time-out of nothing',
+      { cluster_join: { ...join, timeout: '0s' } },
+      /timeout = "0ms": must be between 1s and 1h/,
+    ],
+    [
+      'a bootstrap without the list',
+      { etcd: { mode: 'bootstrap' } },
+      /etcd\.initial_cluster = \(missing\): is required in bootstrap mode/,
+    ],
     [
       'a bootstrap without itself',
       { etcd: { mode: 'bootstrap', name: 'n9', initial_cluster: pair } },
@@ -105,27 +146,67 @@ describe('checkRules refuses', () => {
       { etcd: { mode: 'bootstrap', restore_from: '/b/a.db' } },
       /etcd\.restore_from .*: cannot be set when etcd\.mode is bootstrap/,
     ],
-    ['a snapshot to begin with by half a path', { etcd: { restore_from: 'a.db' } }, /etcd\.restore_from .*: must be the absolute path/],
-    ['a list outside mode bootstrap', { etcd: { initial_cluster: pair } }, /initial_cluster .*: cannot be set when etcd\.mode is single/],
+    [
+      'a snapshot to begin with by half a path',
+      { etcd: { restore_from: 'a.db' } },
+      /etcd\.restore_from .*: must be the absolute path/,
+    ],
+    [
+      'a list outside mode bootstrap',
+      { etcd: { initial_cluster: pair } },
+      /initial_cluster .*: cannot be set when etcd\.mode is single/,
+    ],
     [
       'a name twice in the list',
-      { etcd: { mode: 'bootstrap', name: 'n0', peer_url: 'https://a:1', initial_cluster: 'n0=https://a:1,n0=https://b:1' } },
+      {
+        etcd: {
+          mode: 'bootstrap',
+          name: 'n0',
+          peer_url: 'https://a:1',
+          initial_cluster: 'n0=https://a:1,n0=https://b:1',
+        },
+      },
       /the name n0 appears more than once/,
     ],
     [
       'a URL twice in the list',
-      { etcd: { mode: 'bootstrap', name: 'n0', peer_url: 'https://a:1', initial_cluster: 'n0=https://a:1,n1=https://A:1' } },
+      {
+        etcd: {
+          mode: 'bootstrap',
+          name: 'n0',
+          peer_url: 'https://a:1',
+          initial_cluster: 'n0=https://a:1,n1=https://A:1',
+        },
+      },
       /the URL https:\/\/a:1 appears more than once/,
     ],
     [
       'a plain URL in the list',
-      { etcd: { mode: 'bootstrap', name: 'n0', peer_url: 'https://a:1', initial_cluster: 'n0=https://a:1,n1=http://b:1' } },
+      {
+        etcd: {
+          mode: 'bootstrap',
+          name: 'n0',
+          peer_url: 'https://a:1',
+          initial_cluster: 'n0=https://a:1,n1=http://b:1',
+        },
+      },
       /the URL of n1 \("http:\/\/b:1"\) must use https/,
     ],
-    ['a list that is none', { etcd: { mode: 'bootstrap', initial_cluster: 'n0' } }, /one name=https:\/\/host:port entry per member/],
+    [
+      'a list that is none',
+      { etcd: { mode: 'bootstrap', initial_cluster: 'n0' } },
+      /one name=https:\/\/host:port entry per member/,
+    ],
     [
       'a bad name in the list',
-      { etcd: { mode: 'bootstrap', name: 'n0', peer_url: 'https://a:1', initial_cluster: 'n0=https://a:1,-x=https://b:1' } },
+      {
+        etcd: {
+          mode: 'bootstrap',
+          name: 'n0',
+          peer_url: 'https://a:1',
+          initial_cluster: 'n0=https://a:1,-x=https://b:1',
+        },
+      },
       /"-x" is not a valid member name/,
     ],
     [
@@ -135,23 +216,47 @@ describe('checkRules refuses', () => {
     ],
     ['a peer URL with a path', { etcd: { peer_url: 'https://10.0.0.12:2380/raft' } }, /must not contain a path/],
     ['a peer URL without port', { etcd: { peer_url: 'https://10.0.0.12' } }, /must be https:\/\/host:port/],
-    ['a peer URL that nobody can reach', { etcd: { peer_url: 'https://0.0.0.0:2380' } }, /must be an address that the other replicas can reach/],
-    ['a plain client URL', { etcd: { client_url: 'http://127.0.0.1:2379' } }, /etcd\.client_url .* must use https, because the daemon/],
+    [
+      'a peer URL that nobody can reach',
+      { etcd: { peer_url: 'https://0.0.0.0:2380' } },
+      /must be an address that the other replicas can reach/,
+    ],
+    [
+      'a plain client URL',
+      { etcd: { client_url: 'http://127.0.0.1:2379' } },
+      /etcd\.client_url .* must use https, because the daemon/,
+    ],
     ['a client URL beyond loopback', { etcd: { client_url: 'https://10.0.0.12:2379' } }, /must use a loopback address/],
-    ['a client URL that only looks like loopback', { etcd: { client_url: 'https://127.0.0.1.example.org:2379' } }, /must use a loopback address/],
+    [
+      'a client URL that only looks like loopback',
+      { etcd: { client_url: 'https://127.0.0.1.example.org:2379' } },
+      /must use a loopback address/,
+    ],
     [
       'an election time-out of five heartbeats',
       { etcd: { heartbeat_interval: '100ms', election_timeout: '500ms' } },
       /election_timeout = "500ms": must be more than 5 × etcd\.heartbeat_interval \(5 × 100ms = 500ms\)/,
     ],
-    ['a heartbeat alone', { etcd: { heartbeat_interval: '100ms' } }, /election_timeout = \(missing\): must be set together with etcd\.heartbeat_interval/],
-    ['an election time-out alone', { etcd: { election_timeout: '1s' } }, /heartbeat_interval = \(missing\): must be set together/],
+    [
+      'a heartbeat alone',
+      { etcd: { heartbeat_interval: '100ms' } },
+      /election_timeout = \(missing\): must be set together with etcd\.heartbeat_interval/,
+    ],
+    [
+      'an election time-out alone',
+      { etcd: { election_timeout: '1s' } },
+      /heartbeat_interval = \(missing\): must be set together/,
+    ],
     [
       'an election time-out beyond what etcd takes',
       { etcd: { heartbeat_interval: '1s', election_timeout: '51s' } },
       /must be at most 50s, the maximum that etcd accepts/,
     ],
-    ['an address that is none', { listeners: { public: { address: '8080' } } }, /listeners\.public\.address = "8080": must be host:port/],
+    [
+      'an address that is none',
+      { listeners: { public: { address: '8080' } } },
+      /listeners\.public\.address = "8080": must be host:port/,
+    ],
     [
       'an advertised path',
       { listeners: { replica: { advertise_url: 'https://h:8443/x' } } },
@@ -212,8 +317,16 @@ describe('checkRules refuses', () => {
       { etcd: { peer_url: 'https://127.0.0.1:2379' } },
       /etcd\.client_url .* must not use the same address and port as etcd\.peer_url/,
     ],
-    ['a member directory that is the data directory', { data_dir: '/d/', etcd: { data_dir: '/d' } }, /etcd\.data_dir = "\/d": must not be data_dir itself/],
-    ['one file for certificate and key', { cluster_ca: { cert_file: '/a', key_file: '/a' } }, /must not be the same file as cluster_ca\.cert_file/],
+    [
+      'a member directory that is the data directory',
+      { data_dir: '/d/', etcd: { data_dir: '/d' } },
+      /etcd\.data_dir = "\/d": must not be data_dir itself/,
+    ],
+    [
+      'one file for certificate and key',
+      { cluster_ca: { cert_file: '/a', key_file: '/a' } },
+      /must not be the same file as cluster_ca\.cert_file/,
+    ],
     [
       'a CA certificate without its key',
       { cluster_ca: { cert_file: '/a' } },
@@ -224,11 +337,27 @@ describe('checkRules refuses', () => {
       { membership: { evict_after: '15s' } },
       /evict_after = "15s": must be longer than membership\.promote_interval \(15s\)/,
     ],
-    ['a tick of nothing', { membership: { promote_interval: '0s' } }, /promote_interval = "0ms": must be between 100ms and 10m/],
-    ['a pool by a relative path', { workers: { pools: '/srv/a, srv/b' } }, /workers\.pools = "srv\/b": must be an absolute directory path/],
+    [
+      'a tick of nothing',
+      { membership: { promote_interval: '0s' } },
+      /promote_interval = "0ms": must be between 100ms and 10m/,
+    ],
+    [
+      'a pool by a relative path',
+      { workers: { pools: '/srv/a, srv/b' } },
+      /workers\.pools = "srv\/b": must be an absolute directory path/,
+    ],
     ['a pool by a way up', { workers: { pools: '/srv/../etc' } }, /must be an absolute directory path/],
-    ['a backup every nothing', { workers: { backup: { interval: '0s' } } }, /workers\.backup\.interval = "0ms": must be greater than zero/],
-    ['a retention of nothing', { workers: { backup: { retention: 0 } } }, /workers\.backup\.retention = 0: must be at least 1/],
+    [
+      'a backup every nothing',
+      { workers: { backup: { interval: '0s' } } },
+      /workers\.backup\.interval = "0ms": must be greater than zero/,
+    ],
+    [
+      'a retention of nothing',
+      { workers: { backup: { retention: 0 } } },
+      /workers\.backup\.retention = 0: must be at least 1/,
+    ],
     ['a negative retention', { workers: { backup: { retention: -1 } } }, /must be at least 1/],
     [
       'backups in a place that depends on where one stands',
@@ -236,14 +365,31 @@ describe('checkRules refuses', () => {
       /dir = "b": must be an absolute directory path/,
     ],
     ['backups by a way up', { workers: { backup: { dir: '/srv/../etc' } } }, /must be an absolute directory path/],
-    ['backups among the data of etcd', { data_dir: '/d', workers: { backup: { enabled: true, dir: '/d/etcd/b' } } }, /inside the etcd data directory/],
-    ['backups loose in the data directory', { data_dir: '/d/', workers: { backup: { enabled: true, dir: '/d' } } }, /must not be data_dir itself/],
-    ['a promise of nothing', { workers: { backup: { target_age: '0s' } } }, /target_age = "0ms": must be greater than zero/],
+    [
+      'backups among the data of etcd',
+      { data_dir: '/d', workers: { backup: { enabled: true, dir: '/d/etcd/b' } } },
+      /inside the etcd data directory/,
+    ],
+    [
+      'backups loose in the data directory',
+      { data_dir: '/d/', workers: { backup: { enabled: true, dir: '/d' } } },
+      /must not be data_dir itself/,
+    ],
+    [
+      'a promise of nothing',
+      { workers: { backup: { target_age: '0s' } } },
+      /target_age = "0ms": must be greater than zero/,
+    ],
   ])('%s', (_title, input, message) => {
     expect(problemsOf(input).join('\n')).toMatch(new RegExp(message, 'm'));
   });
 
   it('several things at once, each by name', () => {
-    expect(problemsOf({ etcd: { peer_url: 'http://h:2380', client_url: 'http://h:2379' }, workers: { backup: { retention: -3 } } })).toHaveLength(3);
+    expect(
+      problemsOf({
+        etcd: { peer_url: 'http://h:2380', client_url: 'http://h:2379' },
+        workers: { backup: { retention: -3 } },
+      }),
+    ).toHaveLength(3);
   });
 });

@@ -38,7 +38,13 @@ type JoinBlock = NonNullable<Config['cluster_join']>;
 
 const checkClusterJoin = ({ etcd, cluster_join: join }: Config): RuleProblem[] => {
   const isJoin = etcd.mode === 'join';
-  if (join) return [...checkCpUrl(join), ...checkFingerprint(join, isJoin), ...checkToken(join, isJoin), ...checkJoinTimeout(join)];
+  if (join)
+    return [
+      ...checkCpUrl(join),
+      ...checkFingerprint(join, isJoin),
+      ...checkToken(join, isJoin),
+      ...checkJoinTimeout(join),
+    ];
   if (!isJoin) return [];
   return [
     {
@@ -54,7 +60,8 @@ const checkCpUrl = ({ cp_url: value }: JoinBlock): RuleProblem[] => {
   const problem = (rule: string): RuleProblem[] => [{ key: 'cluster_join.cp_url', value, rule, related: [] }];
   const urls = value.split(',').map((text) => parsePlainUrl(text.trim()));
   if (urls.some((url) => url === null || url.rest !== '')) return problem(CP_URL_RULE);
-  if (urls.some((url) => url?.scheme !== 'https')) return problem(`must use https to protect the join token. The value ${CP_URL_RULE}`);
+  if (urls.some((url) => url?.scheme !== 'https'))
+    return problem(`must use https to protect the join token. The value ${CP_URL_RULE}`);
   return [];
 };
 
@@ -63,7 +70,12 @@ const checkFingerprint = ({ ca_fingerprint: value }: JoinBlock, isJoin: boolean)
   if (value !== undefined) return isFingerprint(value) ? [] : [{ key, value, rule: FINGERPRINT_RULE, related: [] }];
   if (!isJoin) return [];
   return [
-    { key, value, rule: 'is required in join mode; otherwise an attacker could impersonate the cluster and steal the join token', related: ['etcd.mode'] },
+    {
+      key,
+      value,
+      rule: 'is required in join mode; otherwise an attacker could impersonate the cluster and steal the join token',
+      related: ['etcd.mode'],
+    },
   ];
 };
 
@@ -71,7 +83,12 @@ const checkToken = ({ token, token_path: path }: JoinBlock, isJoin: boolean): Ru
   const keys = { token: 'cluster_join.token', path: 'cluster_join.token_path' };
   const problems: RuleProblem[] = [];
   if (token !== undefined && path !== undefined)
-    problems.push({ key: keys.token, value: token, rule: `cannot be set together with ${keys.path}`, related: [keys.path] });
+    problems.push({
+      key: keys.token,
+      value: token,
+      rule: `cannot be set together with ${keys.path}`,
+      related: [keys.path],
+    });
   if (token === undefined && path === undefined && isJoin)
     problems.push({
       key: keys.path,
@@ -87,7 +104,12 @@ const checkToken = ({ token, token_path: path }: JoinBlock, isJoin: boolean): Ru
       related: [],
     });
   if (path?.startsWith('qrt_'))
-    problems.push({ key: keys.path, value: path, rule: 'must be the path of a file that contains the token, not the token itself', related: [] });
+    problems.push({
+      key: keys.path,
+      value: path,
+      rule: 'must be the path of a file that contains the token, not the token itself',
+      related: [],
+    });
   return problems;
 };
 
@@ -113,7 +135,8 @@ const checkFiles = ({ data_dir, etcd, cluster_ca: ca }: Config): RuleProblem[] =
       related: ['cluster_ca.cert_file'],
     });
   if ((ca.cert_file === undefined) !== (ca.key_file === undefined)) {
-    const [missing, given] = ca.cert_file === undefined ? (['cert_file', 'key_file'] as const) : (['key_file', 'cert_file'] as const);
+    const [missing, given] =
+      ca.cert_file === undefined ? (['cert_file', 'key_file'] as const) : (['key_file', 'cert_file'] as const);
     problems.push({
       key: `cluster_ca.${missing}`,
       value: undefined,
@@ -131,7 +154,12 @@ const checkMembership = ({ membership }: Config): RuleProblem[] => {
   const problems: RuleProblem[] = [];
   const { promote_interval: tick, evict_after: evict } = membership;
   if (tick < PROMOTE_INTERVAL_MS.min || tick > PROMOTE_INTERVAL_MS.max)
-    problems.push({ key: 'membership.promote_interval', value: formatDuration(tick), rule: 'must be between 100ms and 10m', related: [] });
+    problems.push({
+      key: 'membership.promote_interval',
+      value: formatDuration(tick),
+      rule: 'must be between 100ms and 10m',
+      related: [],
+    });
   if (evict <= tick)
     problems.push({
       key: 'membership.evict_after',

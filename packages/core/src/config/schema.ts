@@ -20,7 +20,9 @@ export const EtcdConfigSchema = z.strictObject({
     .describe(
       'How a replica starts for the first time: as a single-replica cluster, by bootstrapping from initial_cluster, or by joining a cluster. Ignored once the replica has data.',
     ),
-  name: MemberNameSchema.default('quorate-0').describe('Name of this replica and its etcd member. The name must be unique in the cluster.'),
+  name: MemberNameSchema.default('quorate-0').describe(
+    'Name of this replica and its etcd member. The name must be unique in the cluster.',
+  ),
   data_dir: z.string().min(1).optional().describe('Data directory of etcd. Default: <data_dir>/etcd.'),
   peer_url: z
     .string()
@@ -28,8 +30,16 @@ export const EtcdConfigSchema = z.strictObject({
     .describe(
       'Raft peer URL (https://host:2380). With "auto", Quorate selects a reachable address of this host, preferring IPv4, and uses port 2380. The address stays the same as long as the host has it.',
     ),
-  client_url: z.string().default('https://127.0.0.1:2379').describe('Client URL of the local etcd member. It must be a loopback address and uses mutual TLS.'),
-  initial_cluster: z.string().optional().describe('List of all members for bootstrap mode, for example "n0=https://10.0.0.10:2380,n1=https://10.0.0.11:2380".'),
+  client_url: z
+    .string()
+    .default('https://127.0.0.1:2379')
+    .describe('Client URL of the local etcd member. It must be a loopback address and uses mutual TLS.'),
+  initial_cluster: z
+    .string()
+    .optional()
+    .describe(
+      'List of all members for bootstrap mode, for example "n0=https://10.0.0.10:2380,n1=https://10.0.0.11:2380".',
+    ),
   cluster_token: z
     .string()
     .min(1)
@@ -43,10 +53,24 @@ export const EtcdConfigSchema = z.strictObject({
     .describe(
       'Preset for the heartbeat interval and election timeout: "default" (100/1000 ms), "lan" (50/500 ms) or "fast" (20/250 ms). "auto" selects a preset from measured network and fsync latency. An unsafe preset is rejected at startup.',
     ),
-  heartbeat_interval: DurationSchema.optional().describe('Raft heartbeat interval. Overrides timer_profile and requires election_timeout.'),
-  election_timeout: DurationSchema.optional().describe('Raft election timeout. Overrides timer_profile and must be more than 5 × heartbeat_interval.'),
-  restore_from: z.string().min(1).optional().describe('Path of an etcd snapshot to restore at first start in single mode. Ignored once the replica has data.'),
-  quota_backend_bytes: z.number().int().min(16_777_216).max(8_589_934_592).default(2_147_483_648).describe('Maximum size of the etcd database, in bytes.'),
+  heartbeat_interval: DurationSchema.optional().describe(
+    'Raft heartbeat interval. Overrides timer_profile and requires election_timeout.',
+  ),
+  election_timeout: DurationSchema.optional().describe(
+    'Raft election timeout. Overrides timer_profile and must be more than 5 × heartbeat_interval.',
+  ),
+  restore_from: z
+    .string()
+    .min(1)
+    .optional()
+    .describe('Path of an etcd snapshot to restore at first start in single mode. Ignored once the replica has data.'),
+  quota_backend_bytes: z
+    .number()
+    .int()
+    .min(16_777_216)
+    .max(8_589_934_592)
+    .default(2_147_483_648)
+    .describe('Maximum size of the etcd database, in bytes.'),
 });
 
 export const ClusterJoinConfigSchema = z.strictObject({
@@ -58,26 +82,53 @@ export const ClusterJoinConfigSchema = z.strictObject({
     .optional()
     .describe('Join token. Prefer token_path, which keeps the token out of the configuration file.')
     .meta({ secret: true }),
-  token_path: z.string().min(1).optional().describe('Path of a file that contains the join token. The file is deleted after the token is used.'),
-  ca_fingerprint: z.string().optional().describe('Expected fingerprint of the cluster CA, in the form sha256:<64 hex digits>.'),
-  timeout: duration('30s').describe('How long to wait for the cluster to respond during a join. After a timeout, run "quorated join" again to resume.'),
+  token_path: z
+    .string()
+    .min(1)
+    .optional()
+    .describe('Path of a file that contains the join token. The file is deleted after the token is used.'),
+  ca_fingerprint: z
+    .string()
+    .optional()
+    .describe('Expected fingerprint of the cluster CA, in the form sha256:<64 hex digits>.'),
+  timeout: duration('30s').describe(
+    'How long to wait for the cluster to respond during a join. After a timeout, run "quorated join" again to resume.',
+  ),
 });
 
 export const ListenerSchema = z.strictObject({
   address: z.string().describe('Address to listen on (host:port).'),
-  advertise_url: z.string().default('auto').describe('URL at which other hosts reach this listener. "auto" uses the host from etcd.peer_url.'),
+  advertise_url: z
+    .string()
+    .default('auto')
+    .describe('URL at which other hosts reach this listener. "auto" uses the host from etcd.peer_url.'),
 });
 
 export const ConfigSchema = z.strictObject({
-  data_dir: z.string().min(1).default('/var/lib/quorate').describe("Directory for this replica's identity, certificates and etcd data."),
+  data_dir: z
+    .string()
+    .min(1)
+    .default('/var/lib/quorate')
+    .describe("Directory for this replica's identity, certificates and etcd data."),
   etcd: EtcdConfigSchema.prefault({}),
   cluster_join: ClusterJoinConfigSchema.optional().describe('These settings are required when `etcd.mode` is `join`.'),
   cluster_ca: z
     .strictObject({
-      cert_file: z.string().min(1).optional().describe('Path of the cluster CA certificate. Default: <data_dir>/ca/cluster-ca.crt.'),
-      key_file: z.string().min(1).optional().describe('Path of the cluster CA private key. Default: <data_dir>/ca/cluster-ca.key.'),
+      cert_file: z
+        .string()
+        .min(1)
+        .optional()
+        .describe('Path of the cluster CA certificate. Default: <data_dir>/ca/cluster-ca.crt.'),
+      key_file: z
+        .string()
+        .min(1)
+        .optional()
+        .describe('Path of the cluster CA private key. Default: <data_dir>/ca/cluster-ca.key.'),
       rotate_every: duration('30d')
-        .refine((ms) => ms >= 10_000 && ms <= ROTATE_EVERY_MS, 'must be between 10s and 30d, because an issuing CA is valid for only three months')
+        .refine(
+          (ms) => ms >= 10_000 && ms <= ROTATE_EVERY_MS,
+          'must be between 10s and 30d, because an issuing CA is valid for only three months',
+        )
         .describe(
           'How often this replica rotates its issuing CA and the certificates signed by it. The rotation requires no restart and does not change the cluster CA fingerprint.',
         ),
@@ -105,8 +156,15 @@ export const ConfigSchema = z.strictObject({
           .describe(
             'Path of a PEM file with the server certificate, followed by any intermediate certificates. Used when tls is "files". The file is reloaded automatically when it changes.',
           ),
-        key_file: z.string().min(1).optional().describe('Path of a PEM file with the private key for cert_file. Used when tls is "files".'),
-        behind_proxy: z.boolean().default(false).describe('Set to true if a reverse proxy on this host or network terminates TLS for the public listener.'),
+        key_file: z
+          .string()
+          .min(1)
+          .optional()
+          .describe('Path of a PEM file with the private key for cert_file. Used when tls is "files".'),
+        behind_proxy: z
+          .boolean()
+          .default(false)
+          .describe('Set to true if a reverse proxy on this host or network terminates TLS for the public listener.'),
         proxies: z
           .string()
           .default('')
@@ -118,7 +176,9 @@ export const ConfigSchema = z.strictObject({
         address: z
           .string()
           .default('[::]:8443')
-          .describe('Listen address (host:port) for other replicas, nodes and joining hosts. The listener uses TLS 1.3 with the cluster CA.'),
+          .describe(
+            'Listen address (host:port) for other replicas, nodes and joining hosts. The listener uses TLS 1.3 with the cluster CA.',
+          ),
       }).prefault({}),
       admin_socket: z
         .strictObject({
@@ -134,7 +194,9 @@ export const ConfigSchema = z.strictObject({
         .prefault({}),
     })
     .prefault({}),
-  virtual_ip: VirtualSchema.optional().describe('A virtual IP for the cluster. The address is assigned to the active replica and fails over automatically.'),
+  virtual_ip: VirtualSchema.optional().describe(
+    'A virtual IP for the cluster. The address is assigned to the active replica and fails over automatically.',
+  ),
   membership: z
     .strictObject({
       promote_interval: duration('15s').describe(
@@ -146,7 +208,9 @@ export const ConfigSchema = z.strictObject({
         .min(1)
         .max(1_000_000)
         .default(1000)
-        .describe('Maximum number of Raft log entries by which a learner can lag behind the leader and still be promoted.'),
+        .describe(
+          'Maximum number of Raft log entries by which a learner can lag behind the leader and still be promoted.',
+        ),
       evict_after: duration('5m').describe('Evict a learner that has made no progress for this long.'),
       slow_leader: duration('100ms').describe(
         'Latency threshold for a slow leader. If the leader\'s disk writes or responses take this long three times in a row, leadership moves to a voter that is five times faster. Set "1h" to disable.',
@@ -207,7 +271,9 @@ export const ConfigSchema = z.strictObject({
         .min(0)
         .max(67_108_864)
         .default(4_194_304)
-        .describe('Maximum total size of the keys and values in the key-value store, in bytes. Use the same value on all replicas.'),
+        .describe(
+          'Maximum total size of the keys and values in the key-value store, in bytes. Use the same value on all replicas.',
+        ),
     })
     .prefault({}),
   files: z
@@ -217,7 +283,9 @@ export const ConfigSchema = z.strictObject({
         .int()
         .min(0)
         .default(34_359_738_368)
-        .describe('Maximum total size of replicated files on each replica, in bytes. Use the same value on all replicas.'),
+        .describe(
+          'Maximum total size of replicated files on each replica, in bytes. Use the same value on all replicas.',
+        ),
       max_bytes: z
         .number()
         .int()
@@ -228,19 +296,30 @@ export const ConfigSchema = z.strictObject({
     .prefault({}),
   node: z
     .strictObject({
-      enabled: z.boolean().default(false).describe('Run VMs on this replica. The replica then also acts as a node with the same name.'),
+      enabled: z
+        .boolean()
+        .default(false)
+        .describe('Run VMs on this replica. The replica then also acts as a node with the same name.'),
       accel: z
         .enum(['auto', 'kvm', 'tcg'])
         .default('auto')
         .describe(
           'QEMU accelerator. "kvm" uses hardware virtualization, "tcg" uses much slower software emulation, and "auto" uses KVM if it works on this host.',
         ),
-      forward_address: z.ipv4().default('0.0.0.0').describe('Host IP address on which forwarded VM ports listen. 0.0.0.0 means all addresses.'),
+      forward_address: z
+        .ipv4()
+        .default('0.0.0.0')
+        .describe('Host IP address on which forwarded VM ports listen. 0.0.0.0 means all addresses.'),
       forward_ports: z
         .string()
-        .regex(/^(\d{1,5}(-\d{1,5})?(,\d{1,5}(-\d{1,5})?)*)?$/, 'must be a comma-separated list of ports and port ranges, for example 80,443,20000-29999')
+        .regex(
+          /^(\d{1,5}(-\d{1,5})?(,\d{1,5}(-\d{1,5})?)*)?$/,
+          'must be a comma-separated list of ports and port ranges, for example 80,443,20000-29999',
+        )
         .default('1024-2378,2381-8079,8081-8442,8444-65535')
-        .describe("Host ports that operators can forward to VMs. Exclude ports used by other services on the host. The default excludes Quorate's own ports."),
+        .describe(
+          "Host ports that operators can forward to VMs. Exclude ports used by other services on the host. The default excludes Quorate's own ports.",
+        ),
       allow_shared_user: z
         .boolean()
         .default(false)
@@ -249,9 +328,14 @@ export const ConfigSchema = z.strictObject({
         ),
       heartbeat: duration('5s')
         .refine((ms) => ms >= 2_000 && ms <= 60_000, 'must be between 2s and 1m')
-        .describe('Interval between node heartbeats. A node that misses two heartbeats is marked as not ready. Use the same value on all replicas.'),
+        .describe(
+          'Interval between node heartbeats. A node that misses two heartbeats is marked as not ready. Use the same value on all replicas.',
+        ),
       lease: duration('30s')
-        .refine((ms) => ms >= 6_000 && ms <= 600_000 && ms % 1_000 === 0, 'must be a whole number of seconds between 6s and 10m')
+        .refine(
+          (ms) => ms >= 6_000 && ms <= 600_000 && ms % 1_000 === 0,
+          'must be a whole number of seconds between 6s and 10m',
+        )
         .describe(
           'How long a node can be unreachable before its HA VMs are restarted on another node. If the cluster has no quorum for half this time, nodes may power off their HA VMs (self-fencing). Use the same value on all replicas.',
         ),
@@ -265,26 +349,67 @@ export const ConfigSchema = z.strictObject({
         .min(0)
         .default(1_000)
         .describe('Maximum number of VMs in the cluster. 0 means no limit. Use the same value on all replicas.'),
-      quota_cpus: z.number().int().min(0).default(0).describe('Maximum total number of vCPUs of all VMs. 0 means no limit.'),
-      quota_memory_bytes: z.number().int().min(0).default(0).describe('Maximum total memory of all VMs, in bytes. 0 means no limit.'),
-      quota_disk_bytes: z.number().int().min(0).default(0).describe('Maximum total disk size of all VMs, in bytes. 0 means no limit.'),
+      quota_cpus: z
+        .number()
+        .int()
+        .min(0)
+        .default(0)
+        .describe('Maximum total number of vCPUs of all VMs. 0 means no limit.'),
+      quota_memory_bytes: z
+        .number()
+        .int()
+        .min(0)
+        .default(0)
+        .describe('Maximum total memory of all VMs, in bytes. 0 means no limit.'),
+      quota_disk_bytes: z
+        .number()
+        .int()
+        .min(0)
+        .default(0)
+        .describe('Maximum total disk size of all VMs, in bytes. 0 means no limit.'),
     })
     .prefault({}),
-  log: z.strictObject({ level: z.enum(['debug', 'info', 'warn', 'error']).default('info').describe('Minimum severity of log messages.') }).prefault({}),
+  log: z
+    .strictObject({
+      level: z.enum(['debug', 'info', 'warn', 'error']).default('info').describe('Minimum severity of log messages.'),
+    })
+    .prefault({}),
   workers: z
     .strictObject({
-      enabled: z.boolean().default(true).describe('Run jobs on this replica. If false, the replica still accepts new jobs, which then run on other workers.'),
-      concurrency: z.number().int().min(1).max(10_000).default(100).describe('Maximum number of jobs that this replica runs concurrently.'),
-      lease: duration('5s').describe('How long a replica can miss heartbeats before its jobs are reassigned. Must be a whole number of seconds, at least 2s.'),
-      commands: z.string().default('').describe('Comma-separated absolute paths of the commands that command.run jobs are allowed to run on this replica.'),
+      enabled: z
+        .boolean()
+        .default(true)
+        .describe(
+          'Run jobs on this replica. If false, the replica still accepts new jobs, which then run on other workers.',
+        ),
+      concurrency: z
+        .number()
+        .int()
+        .min(1)
+        .max(10_000)
+        .default(100)
+        .describe('Maximum number of jobs that this replica runs concurrently.'),
+      lease: duration('5s').describe(
+        'How long a replica can miss heartbeats before its jobs are reassigned. Must be a whole number of seconds, at least 2s.',
+      ),
+      commands: z
+        .string()
+        .default('')
+        .describe(
+          'Comma-separated absolute paths of the commands that command.run jobs are allowed to run on this replica.',
+        ),
       pools: z
         .string()
         .default('')
-        .describe('Comma-separated absolute paths of the directories that storage-pool.scan jobs are allowed to scan on this replica.'),
+        .describe(
+          'Comma-separated absolute paths of the directories that storage-pool.scan jobs are allowed to scan on this replica.',
+        ),
       http_allow_local: z
         .boolean()
         .default(false)
-        .describe("Allow http.request jobs to connect to the replica's own addresses, link-local addresses and cloud metadata services."),
+        .describe(
+          "Allow http.request jobs to connect to the replica's own addresses, link-local addresses and cloud metadata services.",
+        ),
       http_secret: z
         .string()
         .min(16)

@@ -2,7 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { ConfigSchema } from './schema';
 import { checkVirtual, virtualAddresses } from './virtual';
 
-const configOf = (virtual: object, more: object = {}) => ConfigSchema.parse({ virtual_ip: { address: '10.0.0.100', ...virtual }, ...more });
+const configOf = (virtual: object, more: object = {}) =>
+  ConfigSchema.parse({ virtual_ip: { address: '10.0.0.100', ...virtual }, ...more });
 const ON = { interface: 'eth0' };
 
 describe('the address of the cluster', () => {

@@ -12,7 +12,10 @@ export const VirtualSchema = z.strictObject({
     ),
   interface: z
     .string()
-    .regex(/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,14}$/, 'must be an interface name of at most 15 letters, digits, ".", "_" or "-"')
+    .regex(
+      /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,14}$/,
+      'must be an interface name of at most 15 letters, digits, ".", "_" or "-"',
+    )
     .optional()
     .describe('Network interface to which the active replica adds the virtual IP.'),
   script: z
@@ -25,12 +28,15 @@ export const VirtualSchema = z.strictObject({
   load_balanced: z
     .boolean()
     .default(false)
-    .describe('Set to true if an external load balancer owns the virtual IP and uses /v1/health/active to find the active replica.'),
+    .describe(
+      'Set to true if an external load balancer owns the virtual IP and uses /v1/health/active to find the active replica.',
+    ),
 });
 export type Virtual = z.infer<typeof VirtualSchema>;
 
 /** Without prefixes, IPv6 in its shortest form. Only for a configuration that keeps its rules. */
-export const virtualAddresses = (virtual: Virtual | undefined): readonly string[] => itemsIn(virtual?.address ?? '').flatMap((item) => addressIn(item) ?? []);
+export const virtualAddresses = (virtual: Virtual | undefined): readonly string[] =>
+  itemsIn(virtual?.address ?? '').flatMap((item) => addressIn(item) ?? []);
 
 const addressIn = (item: string): string | null => {
   const bare = item.replace(/\/\d{1,3}$/, '');
@@ -50,21 +56,37 @@ export const checkVirtual = ({ virtual_ip: virtual, etcd, listeners }: Around): 
   ];
   const addresses = virtualAddresses(virtual);
   const families = new Set(addresses.map((address) => address.includes(':')));
-  if (addresses.length === 0 || families.size !== itemsIn(virtual.address).length || addresses.some((one) => isLoopbackHost(one) || isWildcardHost(one)))
-    return problem('address', 'must be an IP address that other hosts can reach, or one IPv4 and one IPv6 address separated by a comma');
+  if (
+    addresses.length === 0 ||
+    families.size !== itemsIn(virtual.address).length ||
+    addresses.some((one) => isLoopbackHost(one) || isWildcardHost(one))
+  )
+    return problem(
+      'address',
+      'must be an IP address that other hosts can reach, or one IPv4 and one IPv6 address separated by a comma',
+    );
   if (addresses.includes(canonicalAddress(parsePlainUrl(etcd.peer_url)?.host ?? '') ?? ''))
-    return problem('address', 'must differ from the address in etcd.peer_url, because the virtual IP moves between hosts', ['etcd.peer_url']);
+    return problem(
+      'address',
+      'must differ from the address in etcd.peer_url, because the virtual IP moves between hosts',
+      ['etcd.peer_url'],
+    );
   if (virtual.load_balanced)
     return virtual.interface === undefined && virtual.script === undefined
       ? []
-      : problem('load_balanced', 'cannot be set together with virtual_ip.interface or virtual_ip.script, because the load balancer owns the address', [
-          'virtual_ip.interface',
-          'virtual_ip.script',
-        ]);
-  if (virtual.interface === undefined) return problem('interface', 'is required unless virtual_ip.load_balanced is true', ['virtual_ip.load_balanced']);
+      : problem(
+          'load_balanced',
+          'cannot be set together with virtual_ip.interface or virtual_ip.script, because the load balancer owns the address',
+          ['virtual_ip.interface', 'virtual_ip.script'],
+        );
+  if (virtual.interface === undefined)
+    return problem('interface', 'is required unless virtual_ip.load_balanced is true', ['virtual_ip.load_balanced']);
   const listensOn = parseAddress(listeners.public.address)?.host ?? '::';
-  const isHeard = virtual.script !== undefined || listensOn === '::' || (listensOn === '0.0.0.0' && !families.has(true));
+  const isHeard =
+    virtual.script !== undefined || listensOn === '::' || (listensOn === '0.0.0.0' && !families.has(true));
   return isHeard
     ? []
-    : problem('address', 'requires listeners.public.address to listen on all addresses, for example "[::]:8080"', ['listeners.public.address']);
+    : problem('address', 'requires listeners.public.address to listen on all addresses, for example "[::]:8080"', [
+        'listeners.public.address',
+      ]);
 };

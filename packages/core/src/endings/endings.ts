@@ -36,7 +36,8 @@ export const endings = {
     when: 'On the first start, a requirement is missing: etcd, the CA, a free port or a valid join token',
     decidedBy: 'This host, during initial setup',
     lasts: 'Until an administrator fixes the reported problem',
-    backBy: 'Manual: the daemon exits with status 73, 77 or 78. If the replica has run before, the daemon retries instead (see "waiting")',
+    backBy:
+      'Manual: the daemon exits with status 73, 77 or 78. If the replica has run before, the daemon retries instead (see "waiting")',
   },
   'removed-permanently': {
     ends: 'process',
@@ -50,7 +51,8 @@ export const endings = {
     when: '"quorate upgrade" reaches this replica, and a different Quorate version is installed on its host',
     decidedBy: 'The rolling upgrade, one replica at a time, while the other voters have quorum',
     lasts: 'A few seconds',
-    backBy: 'Automatic: the daemon exits with status 75 and systemd restarts it. Without systemd, the daemon re-executes itself (Node.js 22.15 or newer)',
+    backBy:
+      'Automatic: the daemon exits with status 75 and systemd restarts it. Without systemd, the daemon re-executes itself (Node.js 22.15 or newer)',
   },
   'internal-error': {
     ends: 'process',
@@ -220,7 +222,8 @@ export const endings = {
   'former-member-connected': {
     ends: 'etcd',
     when: 'A removed member is still connected to the peer port several seconds after its removal. etcd checks certificates only for new connections',
-    decidedBy: 'This replica. Replicas restart etcd one at a time, and only if quorum is preserved. A leader transfers leadership before the restart',
+    decidedBy:
+      'This replica. Replicas restart etcd one at a time, and only if quorum is preserved. A leader transfers leadership before the restart',
     lasts: '1 to 2 seconds',
     backBy: 'Automatic: the supervisor restarts etcd immediately',
   },
@@ -240,14 +243,21 @@ export const endings = {
   },
 } as const satisfies Record<string, Ending>;
 export type EndingName = keyof typeof endings;
-type Of<Kind extends Ending['ends']> = { [Name in EndingName]: (typeof endings)[Name]['ends'] extends Kind ? Name : never }[EndingName];
+type Of<Kind extends Ending['ends']> = {
+  [Name in EndingName]: (typeof endings)[Name]['ends'] extends Kind ? Name : never;
+}[EndingName];
 /** What may end a run and begin another. */
 export type RunEnding = Of<'run'>;
 /** What may stop etcd while its run goes on, or with it. */
 export type EtcdEnding = Of<'etcd'>;
 
 /** Nothing that passes: a person on this very host has to do something, and whoever started the process is there to read it. */
-const NOT_THIS_WAY: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['CONFIG_INVALID', 'IDENTITY_MISMATCH', 'DATA_DIR_LOCKED', 'UPGRADE_UNSUPPORTED']);
+const NOT_THIS_WAY: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  'CONFIG_INVALID',
+  'IDENTITY_MISMATCH',
+  'DATA_DIR_LOCKED',
+  'UPGRADE_UNSUPPORTED',
+]);
 
 /** The same on a host that is being set up. On one that has served it may be a mount, an address or a copy that is not there yet. */
 const AT_FIRST_START: ReadonlySet<ErrorCode> = new Set<ErrorCode>([

@@ -24,8 +24,14 @@ describe('toAppError', () => {
     expect(toAppError(ours)).toBe(ours);
     expect(toAppError(new DOMException('stop', 'AbortError')).code).toBe('CANCELLED');
     expect(toAppError(new DOMException('late', 'TimeoutError')).code).toBe('TIMEOUT');
-    expect(toAppError(new TypeError('x is not a function'))).toMatchObject({ code: 'INTERNAL', cause: expect.any(TypeError) });
-    const full = Object.assign(new Error('ENOSPC: no space left on device, write'), { code: 'ENOSPC', syscall: 'write' });
+    expect(toAppError(new TypeError('x is not a function'))).toMatchObject({
+      code: 'INTERNAL',
+      cause: expect.any(TypeError),
+    });
+    const full = Object.assign(new Error('ENOSPC: no space left on device, write'), {
+      code: 'ENOSPC',
+      syscall: 'write',
+    });
     expect(toAppError(full)).toMatchObject({ code: 'DISK_FULL', cause: full });
     expect(toAppError(Object.assign(full, { syscall: 'watch' })).code).toBe('INTERNAL');
     expect(toAppError(Object.assign(new Error('EROFS'), { code: 'EROFS', path: '/data/x' }))).toMatchObject({
@@ -39,7 +45,9 @@ describe('toAppError', () => {
 describe('errorChain', () => {
   it('walks the causes, outermost first, and ends', () => {
     const inner = new Error('inner');
-    expect(errorChain(new Error('outer', { cause: new AppError('TIMEOUT', { message: 'middle', cause: inner }) }))).toEqual(['outer', 'middle', 'inner']);
+    expect(
+      errorChain(new Error('outer', { cause: new AppError('TIMEOUT', { message: 'middle', cause: inner }) })),
+    ).toEqual(['outer', 'middle', 'inner']);
     const loop = new Error('round');
     loop.cause = loop;
     expect(errorChain(loop)).toHaveLength(8);
@@ -60,7 +68,10 @@ describe('the table of codes', () => {
 
   it('becomes a problem document that hides the cause', () => {
     for (const code of Object.keys(errorTable) as ErrorCode[]) {
-      const problem = toProblem(new AppError(code, { message: 'm', cause: new Error('secret detail'), data: { a: 1 } }), 'r1');
+      const problem = toProblem(
+        new AppError(code, { message: 'm', cause: new Error('secret detail'), data: { a: 1 } }),
+        'r1',
+      );
       expect(ProblemSchema.parse(problem)).toEqual(problem);
       expect(problem).toMatchObject({ code, status: errorTable[code].http, requestId: 'r1', data: { a: 1 } });
       expect(JSON.stringify(problem)).not.toContain('secret detail');

@@ -3,13 +3,24 @@ import type { ErrorRow } from './error-row';
 
 export const clusterRows = {
   // --- etcd
-  ETCD_NOT_FOUND: { http: 500, trpc: 'INTERNAL_SERVER_ERROR', exit: 78, remedy: 'Install etcd 3.5 or newer, or set etcd.binary to its path.' },
-  ETCD_VERSION_UNSUPPORTED: { http: 500, trpc: 'INTERNAL_SERVER_ERROR', exit: 78, remedy: 'Install etcd 3.5 or newer.' },
+  ETCD_NOT_FOUND: {
+    http: 500,
+    trpc: 'INTERNAL_SERVER_ERROR',
+    exit: 78,
+    remedy: 'Install etcd 3.5 or newer, or set etcd.binary to its path.',
+  },
+  ETCD_VERSION_UNSUPPORTED: {
+    http: 500,
+    trpc: 'INTERNAL_SERVER_ERROR',
+    exit: 78,
+    remedy: 'Install etcd 3.5 or newer.',
+  },
   ETCD_CHANGE_REFUSED: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 69,
-    remedy: 'Reinstall the etcd version that last used this data. Run "quorate cluster status" to see which version you can upgrade to.',
+    remedy:
+      'Reinstall the etcd version that last used this data. Run "quorate cluster status" to see which version you can upgrade to.',
   },
   UPGRADE_UNSUPPORTED: {
     http: 409,
@@ -17,37 +28,51 @@ export const clusterRows = {
     exit: 78,
     remedy: 'Install and start Quorate 0.3.2 on every replica, and then upgrade to this release.',
   },
-  ETCD_START_FAILED: { http: 503, trpc: 'SERVICE_UNAVAILABLE', exit: 69, remedy: 'Check the last lines of the etcd log for the cause.' },
+  ETCD_START_FAILED: {
+    http: 503,
+    trpc: 'SERVICE_UNAVAILABLE',
+    exit: 69,
+    remedy: 'Check the last lines of the etcd log for the cause.',
+  },
   ETCD_UNAVAILABLE: {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 69,
     remedy: 'etcd on this replica is not responding. Use another replica, and check the log of this replica.',
   },
-  NO_LEADER: { http: 503, trpc: 'SERVICE_UNAVAILABLE', exit: 75, remedy: 'A leader election is in progress. Retry in a few seconds.' },
+  NO_LEADER: {
+    http: 503,
+    trpc: 'SERVICE_UNAVAILABLE',
+    exit: 75,
+    remedy: 'A leader election is in progress. Retry in a few seconds.',
+  },
   NO_QUORUM: {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
-    remedy: 'Start the replicas that are down. The cluster cannot accept writes until a majority of voters is available.',
+    remedy:
+      'Start the replicas that are down. The cluster cannot accept writes until a majority of voters is available.',
   },
   NO_SPACE: {
     http: 507,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
-    remedy: 'The etcd database is full. Run "quorate cluster defrag" to see what uses the space and to reclaim unused space.',
+    remedy:
+      'The etcd database is full. Run "quorate cluster defrag" to see what uses the space and to reclaim unused space.',
   },
   ETCD_CORRUPT: {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
-    remedy: 'Replace the corrupt member: remove it from the cluster, move its data directory to a backup location, and join it again.',
+    remedy:
+      'Replace the corrupt member: remove it from the cluster, move its data directory to a backup location, and join it again.',
   },
   SNAPSHOT_CORRUPT: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 65,
-    remedy: 'The backup file is incomplete or corrupt. Use another backup or another copy. Check a file with "quorated backup verify FILE".',
+    remedy:
+      'The backup file is incomplete or corrupt. Use another backup or another copy. Check a file with "quorated backup verify FILE".',
   },
   SNAPSHOT_NOT_LOCAL: {
     http: 409,
@@ -80,7 +105,8 @@ export const clusterRows = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 78,
-    remedy: 'Create the bucket, or correct bucket, region and endpoint in workers.backup.s3. The upload is retried automatically.',
+    remedy:
+      'Create the bucket, or correct bucket, region and endpoint in workers.backup.s3. The upload is retried automatically.',
   },
   OBJECT_STORE_UNREACHABLE: {
     http: 503,
@@ -93,13 +119,15 @@ export const clusterRows = {
     http: 507,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
-    remedy: 'Increase the quota of the bucket, or keep fewer backups with "quorate backup policy set --retention N". The upload is retried automatically.',
+    remedy:
+      'Increase the quota of the bucket, or keep fewer backups with "quorate backup policy set --retention N". The upload is retried automatically.',
   },
   OBJECT_STORE_REFUSED: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy: 'Fix the problem that the object store reported, or correct workers.backup.s3. The upload is retried automatically.',
+    remedy:
+      'Fix the problem that the object store reported, or correct workers.backup.s3. The upload is retried automatically.',
   },
   DISK_READ_ONLY: {
     http: 503,
@@ -111,7 +139,8 @@ export const clusterRows = {
     http: 507,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
-    remedy: 'Free up space on the disk, or use a different disk. To keep fewer backups, run "quorate backup policy set --retention N".',
+    remedy:
+      'Free up space on the disk, or use a different disk. To keep fewer backups, run "quorate backup policy set --retention N".',
   },
   LEARNER_READ_ONLY: {
     http: 503,
@@ -137,9 +166,15 @@ export const clusterRows = {
     http: 500,
     trpc: 'INTERNAL_SERVER_ERROR',
     exit: 78,
-    remedy: 'Install the cluster CA first. Run "quorated ca init" on one host, then copy the three generated files to every host.',
+    remedy:
+      'Install the cluster CA first. Run "quorated ca init" on one host, then copy the three generated files to every host.',
   },
-  CA_KEY_MISSING: { http: 409, trpc: 'CONFLICT', exit: 75, remedy: 'This replica does not have the CA key yet. Send the request to a voter.' },
+  CA_KEY_MISSING: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 75,
+    remedy: 'This replica does not have the CA key yet. Send the request to a voter.',
+  },
   CERT_INVALID: {
     http: 500,
     trpc: 'INTERNAL_SERVER_ERROR',
@@ -150,7 +185,8 @@ export const clusterRows = {
     http: 500,
     trpc: 'INTERNAL_SERVER_ERROR',
     exit: 78,
-    remedy: "Restore the cluster.key file that matches this replica's data. You can copy it from any other voter or from the recovery kit.",
+    remedy:
+      "Restore the cluster.key file that matches this replica's data. You can copy it from any other voter or from the recovery kit.",
   },
   CLUSTER_KEY_INVALID: {
     http: 500,
@@ -163,7 +199,8 @@ export const clusterRows = {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
-    remedy: 'This replica is still downloading the cluster key from another voter. Use another replica until it finishes.',
+    remedy:
+      'This replica is still downloading the cluster key from another voter. Use another replica until it finishes.',
   },
   DECRYPTION_FAILED: {
     http: 500,
@@ -173,7 +210,12 @@ export const clusterRows = {
   },
 
   // --- joining
-  JOIN_TOKEN_INVALID: { http: 401, trpc: 'UNAUTHORIZED', exit: 77, remedy: 'Create a new join token with "quorate cluster join-token create".' },
+  JOIN_TOKEN_INVALID: {
+    http: 401,
+    trpc: 'UNAUTHORIZED',
+    exit: 77,
+    remedy: 'Create a new join token with "quorate cluster join-token create".',
+  },
   JOIN_TOKEN_EXHAUSTED: {
     http: 409,
     trpc: 'CONFLICT',
@@ -191,7 +233,8 @@ export const clusterRows = {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 69,
-    remedy: 'Check that the address points to the replica listener (port 8443 by default) and that no firewall blocks it.',
+    remedy:
+      'Check that the address points to the replica listener (port 8443 by default) and that no firewall blocks it.',
   },
   JOIN_CHECK_FAILED: {
     http: 412,
@@ -211,7 +254,12 @@ export const clusterRows = {
     exit: 75,
     remedy: 'Set a different etcd.peer_url, or remove the old member with "quorate cluster member remove <id>".',
   },
-  JOIN_CLUSTER_TOKEN_MISMATCH: { http: 409, trpc: 'CONFLICT', exit: 78, remedy: 'Set etcd.cluster_token to the value that the cluster uses.' },
+  JOIN_CLUSTER_TOKEN_MISMATCH: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 78,
+    remedy: 'Set etcd.cluster_token to the value that the cluster uses.',
+  },
   JOIN_VERSION_INCOMPATIBLE: {
     http: 409,
     trpc: 'CONFLICT',
@@ -222,13 +270,34 @@ export const clusterRows = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy: 'A cluster certificate has expired or is not valid yet. If it is the CA certificate, run "quorate ca rotate start" on a replica, then join again.',
+    remedy:
+      'A cluster certificate has expired or is not valid yet. If it is the CA certificate, run "quorate ca rotate start" on a replica, then join again.',
   },
-  JOIN_CLOCK_SKEW: { http: 409, trpc: 'CONFLICT', exit: 75, remedy: 'Synchronize the clock of this host with NTP, then run the same command again.' },
-  JOIN_QUEUED: { http: 409, trpc: 'CONFLICT', exit: 75, remedy: 'Another replica is joining, so this join is queued. The join token is still valid.' },
-  JOIN_NOT_ACTIVE: { http: 410, trpc: 'CONFLICT', exit: 75, remedy: 'The join was rolled back. Run the same command again.' },
+  JOIN_CLOCK_SKEW: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 75,
+    remedy: 'Synchronize the clock of this host with NTP, then run the same command again.',
+  },
+  JOIN_QUEUED: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 75,
+    remedy: 'Another replica is joining, so this join is queued. The join token is still valid.',
+  },
+  JOIN_NOT_ACTIVE: {
+    http: 410,
+    trpc: 'CONFLICT',
+    exit: 75,
+    remedy: 'The join was rolled back. Run the same command again.',
+  },
   JOIN_TIMEOUT: { http: 504, trpc: 'TIMEOUT', exit: 75, remedy: 'Run the same command again to resume the join.' },
-  JOIN_ROLLED_BACK: { http: 409, trpc: 'CONFLICT', exit: 75, remedy: 'Fix the reported problem and run the same command again.' },
+  JOIN_ROLLED_BACK: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 75,
+    remedy: 'Fix the reported problem and run the same command again.',
+  },
   JOIN_UNFINISHED: {
     http: 409,
     trpc: 'CONFLICT',
@@ -239,7 +308,8 @@ export const clusterRows = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 73,
-    remedy: 'This host already belongs to a cluster with other members. Use --force to move its data to the set-aside directory and join anyway.',
+    remedy:
+      'This host already belongs to a cluster with other members. Use --force to move its data to the set-aside directory and join anyway.',
   },
   HOST_UNREACHABLE: {
     http: 503,
@@ -252,29 +322,43 @@ export const clusterRows = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 77,
-    remedy: 'Run "quorated ca fingerprint" on the target host and compare the fingerprints. The credential was not sent.',
+    remedy:
+      'Run "quorated ca fingerprint" on the target host and compare the fingerprints. The credential was not sent.',
   },
-  HOST_CREDENTIAL_REFUSED: { http: 409, trpc: 'CONFLICT', exit: 77, remedy: 'Use an administrator token issued by the target host, not by this cluster.' },
+  HOST_CREDENTIAL_REFUSED: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 77,
+    remedy: 'Use an administrator token issued by the target host, not by this cluster.',
+  },
   HOST_REFUSED: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy: 'Fix the problem that the host reported, then retry. The host was not changed, and no join token remains active.',
+    remedy:
+      'Fix the problem that the host reported, then retry. The host was not changed, and no join token remains active.',
   },
 
   // --- membership
-  MEMBER_NOT_FOUND: { http: 404, trpc: 'NOT_FOUND', exit: 65, remedy: 'Run "quorate cluster member list" to see the members.' },
+  MEMBER_NOT_FOUND: {
+    http: 404,
+    trpc: 'NOT_FOUND',
+    exit: 65,
+    remedy: 'Run "quorate cluster member list" to see the members.',
+  },
   MEMBER_REMOVED: {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 78,
-    remedy: 'A removed member cannot reuse its old data. Run "quorated join …", which moves the old data to the set-aside directory.',
+    remedy:
+      'A removed member cannot reuse its old data. Run "quorated join …", which moves the old data to the set-aside directory.',
   },
   CERTIFICATE_REVOKED: {
     http: 403,
     trpc: 'FORBIDDEN',
     exit: 77,
-    remedy: 'A removed replica requests to rejoin automatically. Check "quorate cluster rejoin list", or run "quorated join … --force" on its host.',
+    remedy:
+      'A removed replica requests to rejoin automatically. Check "quorate cluster rejoin list", or run "quorated join … --force" on its host.',
   },
   MEMBER_REMOVE_UNSAFE: {
     http: 409,
@@ -292,25 +376,29 @@ export const clusterRows = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy: 'Wait until "quorate cluster member list" shows that the member is reachable and has caught up, then retry.',
+    remedy:
+      'Wait until "quorate cluster member list" shows that the member is reachable and has caught up, then retry.',
   },
   NOT_ACTIVE: {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
-    remedy: 'The virtual IP is failing over to another replica. Nothing was changed. Retry the request on a new connection.',
+    remedy:
+      'The virtual IP is failing over to another replica. Nothing was changed. Retry the request on a new connection.',
   },
   NOT_SAFE: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy: 'Start the voters that are down, or wait for running operations to finish. Then check again with "quorate cluster reboot-safe NAME --wait 5m".',
+    remedy:
+      'Start the voters that are down, or wait for running operations to finish. Then check again with "quorate cluster reboot-safe NAME --wait 5m".',
   },
   MEMBERSHIP_NOT_STABLE: {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
-    remedy: 'etcd allows a membership change only after all members have been connected for a few seconds. Retry shortly.',
+    remedy:
+      'etcd allows a membership change only after all members have been connected for a few seconds. Retry shortly.',
   },
 
   // --- recovery
@@ -328,24 +416,32 @@ export const clusterRows = {
     remedy:
       'Jobs, schedules, alerts and S3 uploads are suspended in a cloned or restored cluster. If this cluster replaces the original, run "quorate cluster take-over".',
   },
-  RECOVERY_REFUSED: { http: 409, trpc: 'CONFLICT', exit: 75, remedy: 'Run "quorated recover plan". The plan lists each blocking problem and how to fix it.' },
+  RECOVERY_REFUSED: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 75,
+    remedy: 'Run "quorated recover plan". The plan lists each blocking problem and how to fix it.',
+  },
   RECOVERY_UNFINISHED: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 78,
-    remedy: 'Run the same "quorated recover apply …" command again to resume the recovery, or roll it back with "quorated recover undo".',
+    remedy:
+      'Run the same "quorated recover apply …" command again to resume the recovery, or roll it back with "quorated recover undo".',
   },
   RECOVERY_KIT_UNREADABLE: {
     http: 400,
     trpc: 'BAD_REQUEST',
     exit: 65,
-    remedy: 'Use an unmodified copy of the recovery kit, or use the files cluster-ca.crt, cluster-ca.key and cluster.key from any voter.',
+    remedy:
+      'Use an unmodified copy of the recovery kit, or use the files cluster-ca.crt, cluster-ca.key and cluster.key from any voter.',
   },
   RECOVERY_KIT_REFUSED: {
     http: 403,
     trpc: 'FORBIDDEN',
     exit: 77,
-    remedy: 'Enter the passphrase that was set when this recovery kit was created. If the passphrase is correct, try another copy of the file.',
+    remedy:
+      'Enter the passphrase that was set when this recovery kit was created. If the passphrase is correct, try another copy of the file.',
   },
   RESTORE_REFUSED: {
     http: 412,

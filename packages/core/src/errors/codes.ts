@@ -28,9 +28,24 @@ export const errorTable = {
     remedy:
       'Sign in, or send an API token in the header "Authorization: Bearer qrt_api_…". Administrators can create tokens in the dashboard or with "quorated init --api-token FILE".',
   },
-  FORBIDDEN: { http: 403, trpc: 'FORBIDDEN', exit: 77, remedy: 'Use an account or API token that has the required permission.' },
-  NOT_FOUND: { http: 404, trpc: 'NOT_FOUND', exit: 65, remedy: 'Check the name or ID. List the resources to see which ones exist.' },
-  CONFLICT: { http: 409, trpc: 'CONFLICT', exit: 75, remedy: 'The resource was modified concurrently. Reload it and retry.' },
+  FORBIDDEN: {
+    http: 403,
+    trpc: 'FORBIDDEN',
+    exit: 77,
+    remedy: 'Use an account or API token that has the required permission.',
+  },
+  NOT_FOUND: {
+    http: 404,
+    trpc: 'NOT_FOUND',
+    exit: 65,
+    remedy: 'Check the name or ID. List the resources to see which ones exist.',
+  },
+  CONFLICT: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 75,
+    remedy: 'The resource was modified concurrently. Reload it and retry.',
+  },
   QUOTA_EXCEEDED: {
     http: 422,
     trpc: 'BAD_REQUEST',
@@ -41,24 +56,37 @@ export const errorTable = {
     http: 422,
     trpc: 'BAD_REQUEST',
     exit: 65,
-    remedy: 'The SHA-256 checksum of the transferred data does not match. Restart the upload or download from the beginning.',
+    remedy:
+      'The SHA-256 checksum of the transferred data does not match. Restart the upload or download from the beginning.',
   },
   FILE_UNAVAILABLE: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy: 'Run "quorate file list" to see which replicas store the file. Start those replicas, or upload the file again.',
+    remedy:
+      'Run "quorate file list" to see which replicas store the file. Start those replicas, or upload the file again.',
   },
   PAYLOAD_TOO_LARGE: { http: 413, trpc: 'PAYLOAD_TOO_LARGE', exit: 64, remedy: 'Send a smaller request body.' },
   HEADERS_TOO_LARGE: {
     http: 431,
     trpc: 'BAD_REQUEST',
     exit: 64,
-    remedy: 'Send fewer or shorter headers. Cookies set by other applications on the same hostname count toward the limit.',
+    remedy:
+      'Send fewer or shorter headers. Cookies set by other applications on the same hostname count toward the limit.',
   },
   REQUEST_TOO_SLOW: { http: 408, trpc: 'TIMEOUT', exit: 75, remedy: 'Send the complete request within 20 seconds.' },
-  UNSUPPORTED_MEDIA_TYPE: { http: 415, trpc: 'UNSUPPORTED_MEDIA_TYPE', exit: 64, remedy: 'Send the body as JSON, with "content-type: application/json".' },
-  RATE_LIMITED: { http: 429, trpc: 'TOO_MANY_REQUESTS', exit: 75, remedy: 'Wait for the time given in the Retry-After header, then retry.' },
+  UNSUPPORTED_MEDIA_TYPE: {
+    http: 415,
+    trpc: 'UNSUPPORTED_MEDIA_TYPE',
+    exit: 64,
+    remedy: 'Send the body as JSON, with "content-type: application/json".',
+  },
+  RATE_LIMITED: {
+    http: 429,
+    trpc: 'TOO_MANY_REQUESTS',
+    exit: 75,
+    remedy: 'Wait for the time given in the Retry-After header, then retry.',
+  },
   CONFIRMATION_REQUIRED: {
     http: 412,
     trpc: 'PRECONDITION_FAILED',
@@ -71,7 +99,8 @@ export const errorTable = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 77,
-    remedy: 'Create the first administrator. Open the dashboard and enter the setup secret, or run "quorated init" as root on a replica.',
+    remedy:
+      'Create the first administrator. Open the dashboard and enter the setup secret, or run "quorated init" as root on a replica.',
   },
   SETUP_DONE: {
     http: 409,
@@ -84,19 +113,22 @@ export const errorTable = {
     http: 401,
     trpc: 'UNAUTHORIZED',
     exit: 77,
-    remedy: 'Copy the setup secret from the file setup-secret in the data directory of the first replica, or run "quorated init" on that replica.',
+    remedy:
+      'Copy the setup secret from the file setup-secret in the data directory of the first replica, or run "quorated init" on that replica.',
   },
   SIGN_IN_REFUSED: {
     http: 401,
     trpc: 'UNAUTHORIZED',
     exit: 77,
-    remedy: 'Check the username and password. To reset the password, ask an administrator or run "quorated user reset-password" as root on a replica.',
+    remedy:
+      'Check the username and password. To reset the password, ask an administrator or run "quorated user reset-password" as root on a replica.',
   },
   SIGN_IN_LOCKED: {
     http: 429,
     trpc: 'TOO_MANY_REQUESTS',
     exit: 75,
-    remedy: 'Wait until the lockout expires. To unlock the account earlier, ask an administrator or run "quorated user unlock" as root on a replica.',
+    remedy:
+      'Wait until the lockout expires. To unlock the account earlier, ask an administrator or run "quorated user unlock" as root on a replica.',
   },
   TWO_FACTOR_REQUIRED: {
     http: 401,
@@ -110,11 +142,31 @@ export const errorTable = {
     exit: 77,
     remedy: 'Wait for the next six-digit code and check the clock on your phone, or use a recovery code.',
   },
-  SESSION_EXPIRED: { http: 401, trpc: 'UNAUTHORIZED', exit: 77, remedy: 'The session has expired or was revoked. Sign in again.' },
-  PASSWORD_REFUSED: { http: 400, trpc: 'BAD_REQUEST', exit: 64, remedy: 'Choose a password of at least 12 characters that is not easily guessed.' },
-  PASSWORD_CHANGE_REQUIRED: { http: 403, trpc: 'FORBIDDEN', exit: 77, remedy: 'You must change your password before you can continue.' },
+  SESSION_EXPIRED: {
+    http: 401,
+    trpc: 'UNAUTHORIZED',
+    exit: 77,
+    remedy: 'The session has expired or was revoked. Sign in again.',
+  },
+  PASSWORD_REFUSED: {
+    http: 400,
+    trpc: 'BAD_REQUEST',
+    exit: 64,
+    remedy: 'Choose a password of at least 12 characters that is not easily guessed.',
+  },
+  PASSWORD_CHANGE_REQUIRED: {
+    http: 403,
+    trpc: 'FORBIDDEN',
+    exit: 77,
+    remedy: 'You must change your password before you can continue.',
+  },
   USER_NAME_TAKEN: { http: 409, trpc: 'CONFLICT', exit: 65, remedy: 'Choose a different username.' },
-  LAST_ADMIN: { http: 409, trpc: 'CONFLICT', exit: 65, remedy: 'The cluster needs at least one administrator. Give another user the admin role first.' },
+  LAST_ADMIN: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 65,
+    remedy: 'The cluster needs at least one administrator. Give another user the admin role first.',
+  },
   CROSS_SITE: {
     http: 403,
     trpc: 'FORBIDDEN',
@@ -137,7 +189,8 @@ export const errorTable = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 65,
-    remedy: 'Sign in as the user who is linked to this identity, or ask an administrator to delete that user and then link the identity again.',
+    remedy:
+      'Sign in as the user who is linked to this identity, or ask an administrator to delete that user and then link the identity again.',
   },
 
   // --- changes
@@ -163,11 +216,17 @@ export const errorTable = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 65,
-    remedy: 'The audit log has been tampered with. Preserve the current state, and compare the log with an earlier export.',
+    remedy:
+      'The audit log has been tampered with. Preserve the current state, and compare the log with an earlier export.',
   },
 
   // --- configuration and the host
-  CONFIG_INVALID: { http: 500, trpc: 'INTERNAL_SERVER_ERROR', exit: 78, remedy: 'Correct the configuration key, then run "quorated config check".' },
+  CONFIG_INVALID: {
+    http: 500,
+    trpc: 'INTERNAL_SERVER_ERROR',
+    exit: 78,
+    remedy: 'Correct the configuration key, then run "quorated config check".',
+  },
   SECRET_NOT_DELIVERED: {
     http: 500,
     trpc: 'INTERNAL_SERVER_ERROR',
@@ -191,15 +250,22 @@ export const errorTable = {
     http: 500,
     trpc: 'INTERNAL_SERVER_ERROR',
     exit: 65,
-    remedy: 'Do not delete any data. Move the data directory to a backup location, then join the cluster again or restore from a backup.',
+    remedy:
+      'Do not delete any data. Move the data directory to a backup location, then join the cluster again or restore from a backup.',
   },
   IDENTITY_MISMATCH: {
     http: 500,
     trpc: 'INTERNAL_SERVER_ERROR',
     exit: 78,
-    remedy: 'The data directory belongs to a different member than the one in the configuration. Correct etcd.name or data_dir.',
+    remedy:
+      'The data directory belongs to a different member than the one in the configuration. Correct etcd.name or data_dir.',
   },
-  PARTIAL_JOIN: { http: 409, trpc: 'CONFLICT', exit: 75, remedy: 'Run the same "quorated join …" command again to finish or clean up the interrupted join.' },
+  PARTIAL_JOIN: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 75,
+    remedy: 'Run the same "quorated join …" command again to finish or clean up the interrupted join.',
+  },
   TIMER_PROFILE_UNSAFE: {
     http: 500,
     trpc: 'INTERNAL_SERVER_ERROR',
@@ -220,7 +286,8 @@ export const errorTable = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 65,
-    remedy: 'Check the job that this job depends on, and retry it if possible. Then enqueue or retry the dependent job.',
+    remedy:
+      'Check the job that this job depends on, and retry it if possible. Then enqueue or retry the dependent job.',
   },
   JOB_NOT_ALLOWED: {
     http: 409,
@@ -232,7 +299,8 @@ export const errorTable = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 10,
-    remedy: 'Check the cause with "quorate job show" and "quorate job logs". To run the job again, use "quorate job retry".',
+    remedy:
+      'Check the cause with "quorate job show" and "quorate job logs". To run the job again, use "quorate job retry".',
   },
   JOB_CANCELLED: {
     http: 409,
@@ -244,9 +312,15 @@ export const errorTable = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 12,
-    remedy: 'The job was quarantined because it repeatedly crashed its worker or its record is unreadable. Inspect the job, then retry, cancel or delete it.',
+    remedy:
+      'The job was quarantined because it repeatedly crashed its worker or its record is unreadable. Inspect the job, then retry, cancel or delete it.',
   },
-  JOB_LEASE_LOST: { http: 409, trpc: 'CONFLICT', exit: 65, remedy: 'This worker no longer owns the job attempt. Discard the result and claim another job.' },
+  JOB_LEASE_LOST: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 65,
+    remedy: 'This worker no longer owns the job attempt. Discard the result and claim another job.',
+  },
   WORKER_UNKNOWN: {
     http: 404,
     trpc: 'NOT_FOUND',
@@ -269,18 +343,44 @@ export const errorTable = {
     exit: 69,
     remedy: 'Check that quorated is running, or connect to another replica with --endpoint.',
   },
-  STARTING: { http: 503, trpc: 'SERVICE_UNAVAILABLE', exit: 75, remedy: 'This replica is still starting. Retry in a few seconds, or use another replica.' },
-  STOPPING: { http: 503, trpc: 'SERVICE_UNAVAILABLE', exit: 75, remedy: 'This replica is shutting down. Use another replica.' },
-  TIMEOUT: { http: 504, trpc: 'TIMEOUT', exit: 75, remedy: 'Retry the request. If the problem persists, run "quorate cluster status".' },
+  STARTING: {
+    http: 503,
+    trpc: 'SERVICE_UNAVAILABLE',
+    exit: 75,
+    remedy: 'This replica is still starting. Retry in a few seconds, or use another replica.',
+  },
+  STOPPING: {
+    http: 503,
+    trpc: 'SERVICE_UNAVAILABLE',
+    exit: 75,
+    remedy: 'This replica is shutting down. Use another replica.',
+  },
+  TIMEOUT: {
+    http: 504,
+    trpc: 'TIMEOUT',
+    exit: 75,
+    remedy: 'Retry the request. If the problem persists, run "quorate cluster status".',
+  },
   OUTCOME_UNKNOWN: {
     http: 504,
     trpc: 'TIMEOUT',
     exit: 13,
-    remedy: 'The change may have been applied. When the cluster responds again, check "quorate audit list" before you run the command again.',
+    remedy:
+      'The change may have been applied. When the cluster responds again, check "quorate audit list" before you run the command again.',
   },
   CANCELLED: { http: 499, trpc: 'TIMEOUT', exit: 130, remedy: 'The operation was canceled. Run it again if needed.' },
-  UNSUPPORTED: { http: 501, trpc: 'PRECONDITION_FAILED', exit: 69, remedy: 'This host does not meet a requirement. See the error message for details.' },
-  INTERNAL: { http: 500, trpc: 'INTERNAL_SERVER_ERROR', exit: 70, remedy: "This is a bug in Quorate. Report it with the request ID and the daemon's log." },
+  UNSUPPORTED: {
+    http: 501,
+    trpc: 'PRECONDITION_FAILED',
+    exit: 69,
+    remedy: 'This host does not meet a requirement. See the error message for details.',
+  },
+  INTERNAL: {
+    http: 500,
+    trpc: 'INTERNAL_SERVER_ERROR',
+    exit: 70,
+    remedy: "This is a bug in Quorate. Report it with the request ID and the daemon's log.",
+  },
 } as const satisfies Record<string, ErrorRow>;
 
 export type ErrorCode = keyof typeof errorTable;

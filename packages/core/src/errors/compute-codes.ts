@@ -12,29 +12,57 @@ export const computeRows = {
   },
   NODE_UNSCHEDULABLE: { ...refused, remedy: 'Choose another node, or fix the problem described in the error message.' },
   QEMU_MISSING: { ...refused, remedy: 'Run "sudo quorated node enable" on that host. The command installs QEMU.' },
-  QEMU_FAILED: { http: 502, trpc: 'INTERNAL_SERVER_ERROR', exit: 70, remedy: 'Fix the problem that QEMU reported, then retry.' },
-  VM_BUSY: { ...refused, exit: 75, remedy: 'Another job is in progress for this VM. Find the job with "quorate vm show", then wait for it or cancel it.' },
-  VM_STATE: { ...refused, remedy: 'The VM does not allow this operation in its current state. Check the state with "quorate vm show".' },
-  VM_SHUTDOWN_TIMEOUT: { ...refused, remedy: 'Shut down the VM from inside the guest, use a longer timeout, or power it off with "quorate vm poweroff".' },
+  QEMU_FAILED: {
+    http: 502,
+    trpc: 'INTERNAL_SERVER_ERROR',
+    exit: 70,
+    remedy: 'Fix the problem that QEMU reported, then retry.',
+  },
+  VM_BUSY: {
+    ...refused,
+    exit: 75,
+    remedy:
+      'Another job is in progress for this VM. Find the job with "quorate vm show", then wait for it or cancel it.',
+  },
+  VM_STATE: {
+    ...refused,
+    remedy: 'The VM does not allow this operation in its current state. Check the state with "quorate vm show".',
+  },
+  VM_SHUTDOWN_TIMEOUT: {
+    ...refused,
+    remedy: 'Shut down the VM from inside the guest, use a longer timeout, or power it off with "quorate vm poweroff".',
+  },
   POOL_FULL: {
     http: 507,
     trpc: 'PRECONDITION_FAILED',
     exit: 73,
-    remedy: 'Free up space in the storage pool, choose another pool ("quorate pool list"), or migrate a VM with "quorate vm migrate NAME --pool OTHER".',
+    remedy:
+      'Free up space in the storage pool, choose another pool ("quorate pool list"), or migrate a VM with "quorate vm migrate NAME --pool OTHER".',
   },
   POOL_UNUSABLE: {
     ...refused,
     exit: 73,
-    remedy: 'Make sure that the directory of the storage pool exists on the node, is mounted and is writable by Quorate.',
+    remedy:
+      'Make sure that the directory of the storage pool exists on the node, is mounted and is writable by Quorate.',
   },
-  IMAGE_INVALID: { http: 422, trpc: 'BAD_REQUEST', exit: 65, remedy: 'Use a qcow2, raw or ISO image that has no backing file or external data file.' },
+  IMAGE_INVALID: {
+    http: 422,
+    trpc: 'BAD_REQUEST',
+    exit: 65,
+    remedy: 'Use a qcow2, raw or ISO image that has no backing file or external data file.',
+  },
   BACKUP_VERIFICATION_FAILED: {
     ...refused,
-    remedy: 'Run "quorate vm backup show" to see the verification result. If the VM itself is the cause, fix it and create a new backup.',
+    remedy:
+      'Run "quorate vm backup show" to see the verification result. If the VM itself is the cause, fix it and create a new backup.',
   },
   BACKUP_UNAUTHENTICATED: {
     ...refused,
-    remedy: 'Choose another backup. If you trust this one, an administrator can restore it with "quorate vm backup restore --allow-unauthenticated".',
+    remedy:
+      'Choose another backup. If you trust this one, an administrator can restore it with "quorate vm backup restore --allow-unauthenticated".',
   },
-  IN_USE: { ...refused, remedy: 'The resource is still in use. Delete or move the resources listed in the error message first.' },
+  IN_USE: {
+    ...refused,
+    remedy: 'The resource is still in use. Delete or move the resources listed in the error message first.',
+  },
 } as const satisfies Record<string, ErrorRow>;

@@ -2,7 +2,15 @@ import { describe, expect, it } from 'vitest';
 import type { QuorateEvent } from './event';
 import { type EventFilter, eventMatcher, expandTypes, isEmptyFilter } from './event-filter';
 
-const event: QuorateEvent = { v: 1, id: '0a', type: 'leader.changed', event_src_id: 'n1', at: '2026-03-01T12:00:00.000Z', subject: 'n2', detail: 'term 7' };
+const event: QuorateEvent = {
+  v: 1,
+  id: '0a',
+  type: 'leader.changed',
+  event_src_id: 'n1',
+  at: '2026-03-01T12:00:00.000Z',
+  subject: 'n2',
+  detail: 'term 7',
+};
 
 describe('a filter of events', () => {
   it.each<[string, EventFilter, boolean]>([

@@ -24,7 +24,10 @@ export const eventMatcher = (filter: EventFilter): ((event: QuorateEvent) => boo
     if (types !== null && !types.has(event.type)) return false;
     if (filter.subject !== undefined && event.subject !== filter.subject) return false;
     if (filter.replica !== undefined && event.event_src_id !== filter.replica) return false;
-    return text === undefined || `${event.type} ${event.subject} ${event.detail} ${event.event_src_id}`.toLowerCase().includes(text);
+    return (
+      text === undefined ||
+      `${event.type} ${event.subject} ${event.detail} ${event.event_src_id}`.toLowerCase().includes(text)
+    );
   };
 };
 

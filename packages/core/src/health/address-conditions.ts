@@ -4,7 +4,12 @@ import { list } from './list';
 
 export type AddressFacts = {
   /** `others` hold names. */
-  ADDRESS_CHANGED: { readonly name: string; readonly from: string; readonly to: string; readonly others: readonly string[] };
+  ADDRESS_CHANGED: {
+    readonly name: string;
+    readonly from: string;
+    readonly to: string;
+    readonly others: readonly string[];
+  };
   ADDRESS_MISSING: { readonly name: string; readonly formerUrl: string | null; readonly isAlone: boolean };
   ADDRESS_REFUSED: { readonly name: string; readonly url: string; readonly why: string };
   VIRTUAL_IP_FAILING: { readonly name: string; readonly why: string };
@@ -42,7 +47,8 @@ export const aboutAddresses = {
     title: `The cluster rejected the new address of ${name}.`,
     why: 'The other replicas still use its old address. The update is retried automatically.',
     evidence: `${url}: ${why}`,
-    remedy: 'If two hosts have the same IP address or the same etcd.peer_url, change one of them. Otherwise, wait for the next retry.',
+    remedy:
+      'If two hosts have the same IP address or the same etcd.peer_url, change one of them. Otherwise, wait for the next retry.',
     subject: name,
   }),
 } satisfies { [Code in keyof AddressFacts]: (facts: AddressFacts[Code]) => Omit<Condition, 'code'> };

@@ -11,7 +11,10 @@ describe('backups that are older than promised', () => {
   });
   it('begin behind the promise', () => {
     expect(staleBackups({ ...health, newestVerifiedAtMs: NOW - 12 * HOUR }, NOW)).toBeNull();
-    expect(staleBackups({ ...health, newestVerifiedAtMs: NOW - 12 * HOUR - 1 }, NOW)).toEqual({ ageMs: 12 * HOUR + 1, targetAgeMs: 12 * HOUR });
+    expect(staleBackups({ ...health, newestVerifiedAtMs: NOW - 12 * HOUR - 1 }, NOW)).toEqual({
+      ageMs: 12 * HOUR + 1,
+      targetAgeMs: 12 * HOUR,
+    });
   });
   it('are told of when there is none at all, not before ten minutes', () => {
     expect(staleBackups({ ...health, sinceMs: NOW - 600_000 }, NOW)).toBeNull();

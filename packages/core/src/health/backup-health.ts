@@ -62,10 +62,14 @@ export const NO_BACKUPS: BackupHealth = {
 const FIRST_MS = 600_000;
 
 /** How much older than promised the newest verified snapshot is; null: it is not, or nothing is promised. */
-export const staleBackups = (health: BackupHealth, nowMs: number): { readonly ageMs: number | null; readonly targetAgeMs: number } | null => {
+export const staleBackups = (
+  health: BackupHealth,
+  nowMs: number,
+): { readonly ageMs: number | null; readonly targetAgeMs: number } | null => {
   const { newestVerifiedAtMs, targetAgeMs, sinceMs } = health;
   if (targetAgeMs === null) return null;
-  if (newestVerifiedAtMs === null) return nowMs - sinceMs > Math.min(FIRST_MS, targetAgeMs) ? { ageMs: null, targetAgeMs } : null;
+  if (newestVerifiedAtMs === null)
+    return nowMs - sinceMs > Math.min(FIRST_MS, targetAgeMs) ? { ageMs: null, targetAgeMs } : null;
   const ageMs = nowMs - newestVerifiedAtMs;
   return ageMs > targetAgeMs ? { ageMs, targetAgeMs } : null;
 };

@@ -6,7 +6,13 @@ import type { Condition } from './condition';
 import { list } from './list';
 import { ago } from './spans';
 
-type Failing = { readonly name: string; readonly message: string; readonly hint?: string | undefined; readonly failuresInRow: number; readonly agoMs: number };
+type Failing = {
+  readonly name: string;
+  readonly message: string;
+  readonly hint?: string | undefined;
+  readonly failuresInRow: number;
+  readonly agoMs: number;
+};
 
 export type BackupFacts = {
   BACKUP_FAILING: Failing;
@@ -57,7 +63,8 @@ export const aboutBackups = {
     title: 'The latest verified cluster backups are stored only on removed replicas.',
     why: `${list(names)} ${names.length === 1 ? 'is' : 'are'} no longer in the cluster, so the backups stored there are not available for a restore.`,
     evidence: `no current replica has an equally recent verified backup`,
-    remedy: 'Run "quorate backup create". After the new backup is verified, the unavailable backups are removed from the list.',
+    remedy:
+      'Run "quorate backup create". After the new backup is verified, the unavailable backups are removed from the list.',
     subject: null,
   }),
   BACKUP_RETENTION_SUSPENDED: ({ kept, wanted }) => ({
@@ -73,15 +80,20 @@ export const aboutBackups = {
     title: 'There is no recovery kit.',
     why: 'If all hosts are lost, restoring a backup requires the CA and the cluster key. Backups do not contain these keys.',
     evidence: 'no recovery kit has been created',
-    remedy: 'Create a recovery kit on the Certificates page or with "quorate recovery-kit create". Store it separately from the backups.',
+    remedy:
+      'Create a recovery kit on the Certificates page or with "quorate recovery-kit create". Store it separately from the backups.',
     subject: null,
   }),
   RECOVERY_KIT_OUTDATED: ({ problem }) => ({
     severity: 'warning',
     title: 'The latest recovery kit is out of date.',
     why: 'If all hosts are lost, the kit cannot be used to restore new backups.',
-    evidence: problem === 'older-ca' ? 'the cluster CA was rotated after the kit was created' : 'the cluster key was rotated after the kit was created',
-    remedy: 'Create a new recovery kit on the Certificates page or with "quorate recovery-kit create". Store it separately from the backups.',
+    evidence:
+      problem === 'older-ca'
+        ? 'the cluster CA was rotated after the kit was created'
+        : 'the cluster key was rotated after the kit was created',
+    remedy:
+      'Create a new recovery kit on the Certificates page or with "quorate recovery-kit create". Store it separately from the backups.',
     subject: null,
   }),
   BACKUP_OFF_SITE_FAILING: ({ name, place, message, hint, failuresInRow, agoMs }) => ({
@@ -113,10 +125,13 @@ export const aboutBackups = {
   }),
 } satisfies { [Code in keyof BackupFacts]: (facts: BackupFacts[Code]) => Omit<Condition, 'code'> };
 
-const FLAGS = { newest: 'retention', hourly: 'keep-hourly', daily: 'keep-daily', weekly: 'keep-weekly', monthly: 'keep-monthly' } as const satisfies Record<
-  keyof Retention,
-  string
->;
+const FLAGS = {
+  newest: 'retention',
+  hourly: 'keep-hourly',
+  daily: 'keep-daily',
+  weekly: 'keep-weekly',
+  monthly: 'keep-monthly',
+} as const satisfies Record<keyof Retention, string>;
 const TIERS = Object.keys(FLAGS) as (keyof Retention)[];
 
 /** "60 latest, 14 daily". */
@@ -124,7 +139,8 @@ const retentionWords = (retention: Retention): string =>
   TIERS.filter((tier) => tier === 'newest' || retention[tier] > 0)
     .map((tier) => `${retention[tier]} ${tier === 'newest' ? 'latest' : tier}`)
     .join(', ');
-const retentionFlags = (retention: Retention): string => TIERS.map((tier) => `--${FLAGS[tier]} ${retention[tier]}`).join(' ');
+const retentionFlags = (retention: Retention): string =>
+  TIERS.map((tier) => `--${FLAGS[tier]} ${retention[tier]}`).join(' ');
 
 /** To the minute. */
 const roughly = (ms: number): number => Math.max(1, Math.floor(ms / 60_000)) * 60_000;

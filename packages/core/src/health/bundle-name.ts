@@ -1,2 +1,3 @@
 /** What a debug bundle is saved as. */
-export const bundleFileName = ({ takenAt }: { readonly takenAt: string }): string => `quorate-debug-${takenAt.replaceAll(/[-:]|\.\d+/g, '')}.json`;
+export const bundleFileName = ({ takenAt }: { readonly takenAt: string }): string =>
+  `quorate-debug-${takenAt.replaceAll(/[-:]|\.\d+/g, '')}.json`;

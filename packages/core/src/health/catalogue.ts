@@ -49,7 +49,12 @@ export type ConditionFacts = AddressFacts &
     LEARNER_DANGLING: { readonly id: string; readonly name: string; readonly peerUrl: string };
     JOIN_ROLLED_BACK: { readonly name: string; readonly reason: string; readonly agoMs: number };
     /** `fullInMs`: until it is full if it goes on as it did; null: not known, or it does not grow. */
-    DATABASE_NEARLY_FULL: { readonly name: string; readonly sizeBytes: number; readonly quotaBytes: number; readonly fullInMs: number | null };
+    DATABASE_NEARLY_FULL: {
+      readonly name: string;
+      readonly sizeBytes: number;
+      readonly quotaBytes: number;
+      readonly fullInMs: number | null;
+    };
     ALARM_NOSPACE: { readonly message: string };
     ALARM_CORRUPT: { readonly message: string };
     MEMBER_CORRUPT: {
@@ -60,20 +65,45 @@ export type ConditionFacts = AddressFacts &
       readonly majority: readonly string[];
     };
     /** `remedy`: where the reason is known. */
-    ETCD_RESTARTING: { readonly name: string; readonly restarts: number; readonly reason: string; readonly remedy: string | null };
+    ETCD_RESTARTING: {
+      readonly name: string;
+      readonly restarts: number;
+      readonly reason: string;
+      readonly remedy: string | null;
+    };
     TLS_FILES_INVALID: { readonly name: string; readonly reason: string };
     CA_KEY_MISSING: { readonly name: string };
     NODE_NOT_READY: { readonly name: string; readonly since: string };
     NODE_SHARED_USER: { readonly name: string };
-    FILES_UNDER_REPLICATED: { readonly name: string; readonly files: readonly { readonly file: string; readonly why: string }[] };
+    FILES_UNDER_REPLICATED: {
+      readonly name: string;
+      readonly files: readonly { readonly file: string; readonly why: string }[];
+    };
     CLUSTER_KEY_MISSING: { readonly name: string };
     /** `stoppedWhy`: nobody restarts until a person lets it go on; null: it goes on by itself. */
-    UPGRADE_RUNNING: { readonly to: string; readonly now: string | null; readonly stoppedWhy: string | null; readonly sinceMs: number };
+    UPGRADE_RUNNING: {
+      readonly to: string;
+      readonly now: string | null;
+      readonly stoppedWhy: string | null;
+      readonly sinceMs: number;
+    };
     MODE_IGNORED: { readonly name: string };
-    BACKUP_CORRUPT: { readonly replica: string; readonly name: string; readonly check: string; readonly detail: string; readonly hasOther: boolean };
+    BACKUP_CORRUPT: {
+      readonly replica: string;
+      readonly name: string;
+      readonly check: string;
+      readonly detail: string;
+      readonly hasOther: boolean;
+    };
     RECORD_UNREADABLE: { readonly keys: readonly string[] };
     /** `name`: of the snapshot; null: an earlier restore is taken back. */
-    RESTORE_RUNNING: { readonly id: string; readonly name: string | null; readonly phase: RestorePhase; readonly coordinator: string; readonly agoMs: number };
+    RESTORE_RUNNING: {
+      readonly id: string;
+      readonly name: string | null;
+      readonly phase: RestorePhase;
+      readonly coordinator: string;
+      readonly agoMs: number;
+    };
   };
 
 type Entry<Code extends ConditionCode> = (facts: ConditionFacts[Code]) => Omit<Condition, 'code'>;
@@ -92,7 +122,8 @@ const aboutQuorum = {
     title: 'The cluster has no leader, so writes are blocked.',
     why: 'A leader election is in progress or is failing. An election usually takes one or two election timeouts.',
     evidence: `${reachable} of ${voters} voters are up, but none is the leader`,
-    remedy: 'Wait a few seconds. If the problem persists, check the network between the replicas, and their clocks and disks.',
+    remedy:
+      'Wait a few seconds. If the problem persists, check the network between the replicas, and their clocks and disks.',
     subject: null,
   }),
   TOLERANCE_ZERO: ({ voters, reachable, down }) =>
@@ -102,7 +133,8 @@ const aboutQuorum = {
           title: 'The cluster has only one replica and is not highly available.',
           why: 'If this replica fails, the cluster will be unavailable. If its disk fails, the cluster data will be lost.',
           evidence: '1 voter',
-          remedy: 'Add two replicas. Run "quorate cluster join-token create --max-uses 2", then run "quorated join" on each new host.',
+          remedy:
+            'Add two replicas. Run "quorate cluster join-token create --max-uses 2", then run "quorated join" on each new host.',
           subject: null,
         }
       : {
@@ -152,7 +184,11 @@ const aboutMembers = {
           severity: 'warning',
           title: told === null ? `${name} is unreachable.` : `etcd on ${name} is unavailable.`,
           why: `${told === null ? 'The replica or its network connection may be down' : 'quorated is running on that host and has reported the cause'}. ${isStandby ? 'The replica is a standby, so quorum is not affected' : 'Failure tolerance is reduced by one until the replica recovers'}.`,
-          evidence: told?.reason ?? (lastContactAt === null ? 'no contact since this replica started' : `last seen at ${formatTime(lastContactAt)}`),
+          evidence:
+            told?.reason ??
+            (lastContactAt === null
+              ? 'no contact since this replica started'
+              : `last seen at ${formatTime(lastContactAt)}`),
           remedy:
             told?.remedy ??
             `Check that quorated is running on ${name} and that its replica port is open. If its data is intact, the replica reconnects automatically, even after a long outage. If its data is corrupt, it requests to rejoin, and a health check reports the request.`,
@@ -270,7 +306,10 @@ const aboutMembers = {
 const aboutThisReplica = {
   DATABASE_NEARLY_FULL: ({ name, sizeBytes, quotaBytes, fullInMs }) => ({
     severity: sizeBytes >= DATABASE_CRITICAL_PART * quotaBytes ? 'critical' : 'warning',
-    title: fullInMs === null ? `The database on ${name} is nearly full.` : `The database on ${name} is expected to be full in ${duration(fullInMs)}.`,
+    title:
+      fullInMs === null
+        ? `The database on ${name} is nearly full.`
+        : `The database on ${name} is expected to be full in ${duration(fullInMs)}.`,
     why: 'When the database reaches its quota, the cluster will reject all writes.',
     evidence: `${formatBytes(sizeBytes)} of ${formatBytes(quotaBytes)} used (${Math.floor((100 * sizeBytes) / quotaBytes)}%)${fullInMs === null ? '' : `; full in ${duration(fullInMs)} at the current growth rate`}`,
     remedy:
@@ -291,7 +330,8 @@ const aboutThisReplica = {
     title: 'etcd detected data corruption on a member.',
     why: 'The data hashes of the members differ, so etcd raised the CORRUPT alarm and rejects all writes. Reads still work, but may return corrupt data.',
     evidence: message,
-    remedy: 'Identify the corrupt member, remove it from the cluster, move its data directory to a backup location, and join it again.',
+    remedy:
+      'Identify the corrupt member, remove it from the cluster, move its data directory to a backup location, and join it again.',
     subject: null,
   }),
   TLS_FILES_INVALID: ({ name, reason }) => ({
@@ -299,7 +339,8 @@ const aboutThisReplica = {
     title: `${name} cannot load its TLS certificate or key.`,
     why: 'The public listener keeps using the previous certificate, or a certificate from the cluster CA if there was none. That certificate may expire, or browsers may not trust it.',
     evidence: reason,
-    remedy: 'Fix the files set in listeners.public.cert_file and key_file. They are reloaded within a minute, without a restart.',
+    remedy:
+      'Fix the files set in listeners.public.cert_file and key_file. They are reloaded within a minute, without a restart.',
     subject: name,
   }),
   MODE_IGNORED: ({ name }) => ({
@@ -327,7 +368,8 @@ const aboutThisReplica = {
     title: 'Some stored records have an invalid format.',
     why: 'Quorate ignores these records. They were written by a different version or edited manually.',
     evidence: list(keys),
-    remedy: 'Upgrade all replicas to the same version. If the problem persists, report it as a bug and include the listed keys.',
+    remedy:
+      'Upgrade all replicas to the same version. If the problem persists, report it as a bug and include the listed keys.',
     subject: null,
   }),
 } satisfies Partial<{ [Code in ConditionCode]: Entry<Code> }>;
@@ -367,4 +409,7 @@ const catalogue: { readonly [Code in ConditionCode]: Entry<Code> } = {
 };
 
 /** The condition of this code with its words filled in. */
-export const buildCondition = <Code extends ConditionCode>(code: Code, facts: ConditionFacts[Code]): Condition => ({ code, ...catalogue[code](facts) });
+export const buildCondition = <Code extends ConditionCode>(code: Code, facts: ConditionFacts[Code]): Condition => ({
+  code,
+  ...catalogue[code](facts),
+});

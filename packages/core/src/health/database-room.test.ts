@@ -13,7 +13,8 @@ describe('a database', () => {
 
   it('has room for what deletes when etcd starts, however full it is', () => {
     const mib = (size: number): number => size * 1024 * 1024;
-    const quotaFor = (databaseMib: number, quotaMib = 1_600): number => quotaAtStart(mib(quotaMib), mib(databaseMib)) / mib(1);
+    const quotaFor = (databaseMib: number, quotaMib = 1_600): number =>
+      quotaAtStart(mib(quotaMib), mib(databaseMib)) / mib(1);
     expect([0, 900, 1_500, 1_600, 5_000].map((size) => quotaFor(size))).toEqual([1_600, 1_600, 1_600, 1_700, 5_100]);
     // A page with records of a megabyte is written anew for a change of some bytes.
     expect(quotaFor(16, 16)).toBe(24);

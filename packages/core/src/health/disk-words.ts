@@ -41,7 +41,10 @@ export const aboutDisks = {
     return {
       severity: isFull && use === 'data' ? 'critical' : 'warning',
       title: `The ${use === 'data' ? 'data' : 'backup'} disk on ${name} is ${isFull ? 'full' : 'nearly full'}.`,
-      why: use === 'data' ? 'etcd stops when it cannot write to disk, which reduces failure tolerance by one.' : 'Backups fail when the disk is full.',
+      why:
+        use === 'data'
+          ? 'etcd stops when it cannot write to disk, which reduces failure tolerance by one.'
+          : 'Backups fail when the disk is full.',
       evidence: `${path}: ${formatBytes(freeBytes)} of ${formatBytes(totalBytes)} free${freeFiles !== null && freeFiles < FEW_FILES ? `, ${pluralize(freeFiles, 'inode')} free` : ''}${soon}`,
       remedy: `Free up disk space on ${name}, or enlarge the disk. ${use === 'data' ? 'etcd restarts automatically.' : 'To keep fewer backups, run "quorate backup policy set --retention N". If workers.backup.retention is set in the configuration file, change it there.'}`,
       subject: name,
@@ -50,7 +53,10 @@ export const aboutDisks = {
   DISK_READ_ONLY: ({ name, disk: { use, path } }) => ({
     severity: use === 'data' ? 'critical' : 'warning',
     title: `The ${use === 'data' ? 'data' : 'backup'} disk on ${name} is read-only.`,
-    why: use === 'data' ? 'etcd stops when it cannot write to disk, which reduces failure tolerance by one.' : 'Backups cannot be written to this disk.',
+    why:
+      use === 'data'
+        ? 'etcd stops when it cannot write to disk, which reduces failure tolerance by one.'
+        : 'Backups cannot be written to this disk.',
     evidence: `${path} is on a read-only file system`,
     remedy: `Run "dmesg" on ${name} to check for disk errors, then remount the file system read-write. The replica recovers automatically.`,
     subject: name,

@@ -34,7 +34,8 @@ const FORECAST_PART = 0.5;
 export type DiskVerdict = 'fine' | 'nearly-full' | 'full' | 'read-only';
 
 /** With less than so much left a disk is nearly full. */
-export const lowBytesOf = (totalBytes: number): number => Math.max(WARN_BYTES, Math.min(WARN_PART * totalBytes, WARN_BYTES_MAX));
+export const lowBytesOf = (totalBytes: number): number =>
+  Math.max(WARN_BYTES, Math.min(WARN_PART * totalBytes, WARN_BYTES_MAX));
 
 /** `full`: etcd, or the next backup, may stop at any moment. */
 export const judgeDisk = ({ totalBytes, freeBytes, freeFiles, isReadOnly, fullInMs }: Disk): DiskVerdict => {

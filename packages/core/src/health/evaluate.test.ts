@@ -51,13 +51,23 @@ const join: JoinProgress = {
 const restoring = { id: '00112233445566aa', name: 's.db', phase: 'prepared', coordinator: 'n1' } as const;
 const three = [member('n0'), member('n1'), member('n2')];
 
-const disk = { use: 'data', path: '/data', totalBytes: 20 * GiB, freeBytes: 10 * GiB, freeFiles: null, isReadOnly: false, fullInMs: null } as const;
+const disk = {
+  use: 'data',
+  path: '/data',
+  totalBytes: 20 * GiB,
+  freeBytes: 10 * GiB,
+  freeFiles: null,
+  isReadOnly: false,
+  fullInMs: null,
+} as const;
 
 const view = (over: Partial<HealthView> = {}): HealthView => {
   const members = over.members ?? three;
   return {
     nowMs: NOW,
-    quorum: reportQuorum(members.map(({ id, name, role, phase, isLeader }) => ({ id, name, role, isLeader, up: phase === 'ready' }))),
+    quorum: reportQuorum(
+      members.map(({ id, name, role, phase, isLeader }) => ({ id, name, role, isLeader, up: phase === 'ready' })),
+    ),
     hasLeader: true,
     members,
     clocks: [],
@@ -98,8 +108,16 @@ const view = (over: Partial<HealthView> = {}): HealthView => {
 const found = (over: Partial<HealthView> = {}): string[] =>
   evaluateConditions(view(over)).map(({ code, severity, evidence }) => `${code} ${severity}: ${evidence}`);
 const keeps = (newest: number, daily = 0) => ({ newest, hourly: 0, daily, weekly: 0, monthly: 0 });
-const following = (what: 'off-site' | 'ping', place: string) => ({ what, name: 'n1', place, message: 'no answer', failuresInRow: 1, atMs: NOW - 1_000 });
-const replace = (name: string, over: Partial<Member>): Member[] => three.map((each) => (each.name === name ? { ...each, ...over } : each));
+const following = (what: 'off-site' | 'ping', place: string) => ({
+  what,
+  name: 'n1',
+  place,
+  message: 'no answer',
+  failuresInRow: 1,
+  atMs: NOW - 1_000,
+});
+const replace = (name: string, over: Partial<Member>): Member[] =>
+  three.map((each) => (each.name === name ? { ...each, ...over } : each));
 
 describe('evaluateConditions', () => {
   it('finds nothing in a healthy cluster of three', () => {
@@ -108,16 +126,31 @@ describe('evaluateConditions', () => {
 
   it.each<[string, Partial<HealthView>, string[]]>([
     ['a single replica', { members: [member('n0')] }, ['TOLERANCE_ZERO info: 1 voter']],
-    ['two voters', { members: three.slice(0, 2) }, ['TOLERANCE_ZERO warning: 2 of 2 voters are up', 'EVEN_VOTERS info: 2 voters, failure tolerance 0']],
+    [
+      'two voters',
+      { members: three.slice(0, 2) },
+      ['TOLERANCE_ZERO warning: 2 of 2 voters are up', 'EVEN_VOTERS info: 2 voters, failure tolerance 0'],
+    ],
     [
       'one of three down',
       { members: replace('n2', { phase: 'unreachable' }) },
-      ['TOLERANCE_ZERO warning: 2 of 3 voters are up; down: n2', 'MEMBER_UNREACHABLE warning: last seen at 2026-03-01 11:59:59 UTC'],
+      [
+        'TOLERANCE_ZERO warning: 2 of 3 voters are up; down: n2',
+        'MEMBER_UNREACHABLE warning: last seen at 2026-03-01 11:59:59 UTC',
+      ],
     ],
     [
       'one of three down under maintenance',
-      { members: replace('n2', { phase: 'unreachable', maintenance: { until: '2026-03-01T13:00:00.000Z', reason: 'new disk', by: 'ada' } }) },
-      ['TOLERANCE_ZERO info: 2 of 3 voters are up; down: n2', 'MEMBER_IN_MAINTENANCE info: new disk; set by ada until 2026-03-01 13:00:00 UTC'],
+      {
+        members: replace('n2', {
+          phase: 'unreachable',
+          maintenance: { until: '2026-03-01T13:00:00.000Z', reason: 'new disk', by: 'ada' },
+        }),
+      },
+      [
+        'TOLERANCE_ZERO info: 2 of 3 voters are up; down: n2',
+        'MEMBER_IN_MAINTENANCE info: new disk; set by ada until 2026-03-01 13:00:00 UTC',
+      ],
     ],
     [
       'one down beside one under maintenance that is up',
@@ -136,7 +169,13 @@ describe('evaluateConditions', () => {
     ],
     [
       'two of three down',
-      { members: [member('n0'), ...three.slice(1).map((each) => ({ ...each, phase: 'unreachable' as const, lastContactAt: null }))], hasLeader: false },
+      {
+        members: [
+          member('n0'),
+          ...three.slice(1).map((each) => ({ ...each, phase: 'unreachable' as const, lastContactAt: null })),
+        ],
+        hasLeader: false,
+      },
       [
         'NO_QUORUM critical: 1 of 3 voters is up, but quorum requires 2; down: n1, n2',
         'MEMBER_UNREACHABLE warning: no contact since this replica started',
@@ -150,11 +189,16 @@ describe('evaluateConditions', () => {
         hasLeader: false,
         restore: { ...restoring, phase: 'switched', beganAtMs: NOW },
       },
-      ['RESTORE_RUNNING info: s.db (ID 00112233445566aa), requested on n1 less than a minute ago; phase on this replica: switched'],
+      [
+        'RESTORE_RUNNING info: s.db (ID 00112233445566aa), requested on n1 less than a minute ago; phase on this replica: switched',
+      ],
     ],
     [
       'a damaged replica that waits for a word',
-      { members: replace('n2', { phase: 'unreachable' }), rejoins: [{ name: 'n2', reason: 'damaged', askedAtMs: NOW - 120_000 }] },
+      {
+        members: replace('n2', { phase: 'unreachable' }),
+        rejoins: [{ name: 'n2', reason: 'damaged', askedAtMs: NOW - 120_000 }],
+      },
       [
         'TOLERANCE_ZERO warning: 2 of 3 voters are up; down: n2',
         'MEMBER_UNREACHABLE warning: the replica has requested to rejoin the cluster',
@@ -179,16 +223,27 @@ describe('evaluateConditions', () => {
     [
       'a restore that was left undone',
       { restore: { ...restoring, phase: 'switched', beganAtMs: NOW - 900_000 } },
-      ['RESTORE_RUNNING warning: s.db (ID 00112233445566aa), requested on n1 15 min ago; phase on this replica: switched'],
+      [
+        'RESTORE_RUNNING warning: s.db (ID 00112233445566aa), requested on n1 15 min ago; phase on this replica: switched',
+      ],
     ],
     [
       'the undo of a restore',
       { restore: { ...restoring, name: null, beganAtMs: NOW } },
-      ['RESTORE_RUNNING info: undo (ID 00112233445566aa), requested on n1 less than a minute ago; phase on this replica: prepared'],
+      [
+        'RESTORE_RUNNING info: undo (ID 00112233445566aa), requested on n1 less than a minute ago; phase on this replica: prepared',
+      ],
     ],
     [
       'backups that fail',
-      { backups: { ...NO_BACKUPS, failing: [{ name: 'n1', code: 'DISK_FULL', message: 'the disk of /b is full', failuresInRow: 3, atMs: NOW - 120_000 }] } },
+      {
+        backups: {
+          ...NO_BACKUPS,
+          failing: [
+            { name: 'n1', code: 'DISK_FULL', message: 'the disk of /b is full', failuresInRow: 3, atMs: NOW - 120_000 },
+          ],
+        },
+      },
       ['BACKUP_FAILING warning: the disk of /b is full; failed 3 times in a row, most recently 2 min ago'],
     ],
     [
@@ -196,15 +251,29 @@ describe('evaluateConditions', () => {
       { backups: { ...NO_BACKUPS, targetAgeMs: 3_600_000, newestVerifiedAtMs: NOW - 5_400_000 } },
       ['BACKUP_STALE warning: the latest verified backup is 90m old; the target age is 1h'],
     ],
-    ['no verified backup', { backups: { ...NO_BACKUPS, targetAgeMs: 3_600_000 } }, ['BACKUP_STALE warning: no backup has been verified; the target age is 1h']],
+    [
+      'no verified backup',
+      { backups: { ...NO_BACKUPS, targetAgeMs: 3_600_000 } },
+      ['BACKUP_STALE warning: no backup has been verified; the target age is 1h'],
+    ],
     [
       'backups on one disk of three',
       { backups: { ...NO_BACKUPS, targetAgeMs: 3_600_000, newestVerifiedAtMs: NOW, loneReplica: 'n1' } },
-      ['BACKUP_ON_ONE_DISK warning: no recent verified copy exists on another replica, on another disk or in an object store'],
+      [
+        'BACKUP_ON_ONE_DISK warning: no recent verified copy exists on another replica, on another disk or in an object store',
+      ],
     ],
     [
       'backups on one disk, a moment after the start',
-      { backups: { ...NO_BACKUPS, targetAgeMs: 3_600_000, newestVerifiedAtMs: NOW, loneReplica: 'n1', sinceMs: NOW - 60_000 } },
+      {
+        backups: {
+          ...NO_BACKUPS,
+          targetAgeMs: 3_600_000,
+          newestVerifiedAtMs: NOW,
+          loneReplica: 'n1',
+          sinceMs: NOW - 60_000,
+        },
+      },
       [],
     ],
     [
@@ -215,7 +284,9 @@ describe('evaluateConditions', () => {
     [
       'a stricter policy that a restore brought back',
       { backups: { ...NO_BACKUPS, heldRetention: { kept: keeps(60, 14), wanted: keeps(7) } } },
-      ['BACKUP_RETENTION_SUSPENDED warning: retention before the restore: 60 latest, 14 daily; restored retention: 7 latest'],
+      [
+        'BACKUP_RETENTION_SUSPENDED warning: retention before the restore: 60 latest, 14 daily; restored retention: 7 latest',
+      ],
     ],
     ['no recovery kit where nothing is backed up', { backups: { ...NO_BACKUPS, kit: 'never' } }, []],
     [
@@ -235,17 +306,31 @@ describe('evaluateConditions', () => {
     ],
     [
       'a continuous copy that keeps up',
-      { backups: { ...NO_BACKUPS, continuous: { replica: 'n0', place: 's3:b', base: 's', lagMs: 900, problem: null, isBehind: false } } },
+      {
+        backups: {
+          ...NO_BACKUPS,
+          continuous: { replica: 'n0', place: 's3:b', base: 's', lagMs: 900, problem: null, isBehind: false },
+        },
+      },
       [],
     ],
     [
       'a continuous copy that is behind',
-      { backups: { ...NO_BACKUPS, continuous: { replica: 'n0', place: 's3:b', base: 's', lagMs: 45_000, problem: 'no answer', isBehind: true } } },
+      {
+        backups: {
+          ...NO_BACKUPS,
+          continuous: { replica: 'n0', place: 's3:b', base: 's', lagMs: 45_000, problem: 'no answer', isBehind: true },
+        },
+      },
       ['CONTINUOUS_BACKUP_LAGGING warning: the last 45s of changes have not been uploaded: no answer'],
     ],
     ['an election', { hasLeader: false }, ['NO_LEADER critical: 3 of 3 voters are up, but none is the leader']],
     ['four voters', { members: [...three, member('n3')] }, ['EVEN_VOTERS info: 4 voters, failure tolerance 1']],
-    ['a learner that catches up', { members: [...three, member('n3', { role: 'learner', phase: 'catching-up', join })] }, []],
+    [
+      'a learner that catches up',
+      { members: [...three, member('n3', { role: 'learner', phase: 'catching-up', join })] },
+      [],
+    ],
     [
       'a learner that stalls',
       { members: [...three, member('n3', { role: 'learner', phase: 'stalled', join })] },
@@ -262,18 +347,33 @@ describe('evaluateConditions', () => {
       ['JOIN_ROLLED_BACK warning: no progress; 10 min ago'],
     ],
     ['a join undone yesterday', { undoneJoins: [{ name: 'n3', reason: 'no progress', atMs: NOW - DAY }] }, []],
-    ['a database at 80 %', { members: replace('n1', { dbSizeBytes: 1.6 * GiB }) }, ['DATABASE_NEARLY_FULL warning: 1.6 GiB of 2 GiB used (80%)']],
-    ['a database at 96 %', { members: replace('n1', { dbSizeBytes: 1.92 * GiB }) }, ['DATABASE_NEARLY_FULL critical: 1.92 GiB of 2 GiB used (96%)']],
+    [
+      'a database at 80 %',
+      { members: replace('n1', { dbSizeBytes: 1.6 * GiB }) },
+      ['DATABASE_NEARLY_FULL warning: 1.6 GiB of 2 GiB used (80%)'],
+    ],
+    [
+      'a database at 96 %',
+      { members: replace('n1', { dbSizeBytes: 1.92 * GiB }) },
+      ['DATABASE_NEARLY_FULL critical: 1.92 GiB of 2 GiB used (96%)'],
+    ],
     [
       'a database that is full the day after tomorrow',
       { members: replace('n0', { dbSizeBytes: 0.7 * GiB }), fullInMs: 2.5 * DAY },
       ['DATABASE_NEARLY_FULL warning: 717 MiB of 2 GiB used (35%); full in 2 days at the current growth rate'],
     ],
-    ['a fast growth at the very beginning, by nothing', { members: replace('n0', { dbSizeBytes: 0.2 * GiB }), fullInMs: 1 * DAY }, []],
+    [
+      'a fast growth at the very beginning, by nothing',
+      { members: replace('n0', { dbSizeBytes: 0.2 * GiB }), fullInMs: 1 * DAY },
+      [],
+    ],
     ['a slow growth, by nothing', { members: replace('n0', { dbSizeBytes: 0.7 * GiB }), fullInMs: 20 * DAY }, []],
     [
       'the growth of this replica at that of this replica alone',
-      { members: [member('n0', { dbSizeBytes: 1.7 * GiB }), member('n1', { dbSizeBytes: 1.7 * GiB }), member('n2')], fullInMs: 1.5 * 3_600_000 },
+      {
+        members: [member('n0', { dbSizeBytes: 1.7 * GiB }), member('n1', { dbSizeBytes: 1.7 * GiB }), member('n2')],
+        fullInMs: 1.5 * 3_600_000,
+      },
       [
         'DATABASE_NEARLY_FULL warning: 1.7 GiB of 2 GiB used (85%); full in 1 hour at the current growth rate',
         'DATABASE_NEARLY_FULL warning: 1.7 GiB of 2 GiB used (85%)',
@@ -296,7 +396,19 @@ describe('evaluateConditions', () => {
     ],
     [
       'records that an earlier etcd left',
-      { etcdData: [{ name: 'n1', data: { clusterVersion: '3.5', storageVersion: null, downgradeTo: null, flaws: [{ id: '1a', flaw: 'learner' }] } }] },
+      {
+        etcdData: [
+          {
+            name: 'n1',
+            data: {
+              clusterVersion: '3.5',
+              storageVersion: null,
+              downgradeTo: null,
+              flaws: [{ id: '1a', flaw: 'learner' }],
+            },
+          },
+        ],
+      },
       ['ETCD_ADVISORY info: outdated records found in the database of n1'],
     ],
     [
@@ -308,9 +420,16 @@ describe('evaluateConditions', () => {
           { name: 'n3', disk },
         ],
       },
-      ['DISK_NEARLY_FULL warning: /data: 205 MiB of 20 GiB free', 'DISK_READ_ONLY warning: /data is on a read-only file system'],
+      [
+        'DISK_NEARLY_FULL warning: /data: 205 MiB of 20 GiB free',
+        'DISK_READ_ONLY warning: /data is on a read-only file system',
+      ],
     ],
-    ['an etcd with known defects', { members: three.map((each) => ({ ...each, etcdVersion: '3.5.16' })) }, ['ETCD_ADVISORY info: etcd 3.5.16 on n0, n1, n2']],
+    [
+      'an etcd with known defects',
+      { members: three.map((each) => ({ ...each, etcdVersion: '3.5.16' })) },
+      ['ETCD_ADVISORY info: etcd 3.5.16 on n0, n1, n2'],
+    ],
     [
       'an upgrade under way',
       { members: replace('n1', { quorateVersion: '0.10.0', etcdVersion: '3.6.1' }) },
@@ -352,19 +471,33 @@ describe('evaluateConditions', () => {
       { caRotation: { phase: 'drop-old', now: null, isHeld: false, phaseAtMs: NOW - 2 * 3_600_000 } },
       ['CA_ROTATION_RUNNING warning: in phase drop-old for 2 hours'],
     ],
-    ['TLS files that do not fit together', { tlsFilesProblem: 'a is not the key of b' }, ['TLS_FILES_INVALID warning: a is not the key of b']],
-    ['a voter without the CA key', { hasCaKey: false }, ['CA_KEY_MISSING warning: the CA key file is missing; a new voter downloads it from another voter']],
+    [
+      'TLS files that do not fit together',
+      { tlsFilesProblem: 'a is not the key of b' },
+      ['TLS_FILES_INVALID warning: a is not the key of b'],
+    ],
+    [
+      'a voter without the CA key',
+      { hasCaKey: false },
+      ['CA_KEY_MISSING warning: the CA key file is missing; a new voter downloads it from another voter'],
+    ],
     [
       'a voter without the cluster key',
       { hasClusterKey: false },
-      ['CLUSTER_KEY_MISSING warning: the file cluster.key is missing and has not been downloaded from another voter yet'],
+      [
+        'CLUSTER_KEY_MISSING warning: the file cluster.key is missing and has not been downloaded from another voter yet',
+      ],
     ],
     [
       'a learner without either key',
       {
         hasCaKey: false,
         hasClusterKey: false,
-        members: [member('n0', { role: 'learner', phase: 'catching-up', join, isLeader: false }), ...three.slice(1), member('n3')],
+        members: [
+          member('n0', { role: 'learner', phase: 'catching-up', join, isLeader: false }),
+          ...three.slice(1),
+          member('n3'),
+        ],
       },
       [],
     ],
@@ -381,7 +514,10 @@ describe('evaluateConditions', () => {
     ],
     [
       'a CA that has expired, and not of the certificates that ended with it',
-      { ca: { validFromMs: 0, validToMs: NOW - 1 }, certificates: [{ file: 'peer.crt', notAfterMs: NOW - 1, isRenewed: true }] },
+      {
+        ca: { validFromMs: 0, validToMs: NOW - 1 },
+        certificates: [{ file: 'peer.crt', notAfterMs: NOW - 1, isRenewed: true }],
+      },
       ['CA_VALIDITY critical: valid from 1970-01-01 00:00:00 UTC to 2026-03-01 11:59:59 UTC'],
     ],
     [
@@ -389,7 +525,11 @@ describe('evaluateConditions', () => {
       { ca: { validFromMs: NOW + 1, validToMs: NOW * 2 } },
       ['CA_VALIDITY critical: valid from 2026-03-01 12:00:00 UTC to 2082-04-30 00:00:00 UTC'],
     ],
-    ['a mode that has no effect', { modeIgnored: true }, ['MODE_IGNORED info: etcd.mode is "join", but the data directory was not created by a join']],
+    [
+      'a mode that has no effect',
+      { modeIgnored: true },
+      ['MODE_IGNORED info: etcd.mode is "join", but the data directory was not created by a join'],
+    ],
     [
       'a member that holds other data',
       { corrupt: [{ name: 'n1', revision: '9', hash: '00000001', majorityHash: '00000002', majority: ['n0', 'n2'] }] },
@@ -397,13 +537,26 @@ describe('evaluateConditions', () => {
     ],
     [
       'a broken snapshot',
-      { brokenSnapshots: [{ replica: 'n1', name: 'quorate-20260606T031500Z.db', check: 'footer', detail: 'it is truncated', hasOther: false }] },
+      {
+        brokenSnapshots: [
+          {
+            replica: 'n1',
+            name: 'quorate-20260606T031500Z.db',
+            check: 'footer',
+            detail: 'it is truncated',
+            hasOther: false,
+          },
+        ],
+      },
       ['BACKUP_CORRUPT warning: the check "footer" failed: it is truncated'],
     ],
     [
       'a replica that goes on alone since a recovery',
       { recovered: { atMs: NOW, fromGeneration: 1 }, members: [member('n0')] },
-      ['RECOVERED_SINGLE_REPLICA warning: recovered from generation 1 at 2026-03-01 12:00:00 UTC; 1 voter', 'TOLERANCE_ZERO info: 1 voter'],
+      [
+        'RECOVERED_SINGLE_REPLICA warning: recovered from generation 1 at 2026-03-01 12:00:00 UTC; 1 voter',
+        'TOLERANCE_ZERO info: 1 voter',
+      ],
     ],
     ['nothing of a recovery once the cluster has grown again', { recovered: { atMs: NOW, fromGeneration: 1 } }, []],
     ['records that cannot be read', { unreadableKeys: ['a', 'b'] }, ['RECORD_UNREADABLE warning: a, b']],
@@ -425,14 +578,17 @@ describe('the address of this replica', () => {
   const to = 'https://10.0.1.1:2380';
 
   it('names old and new one and the command that helps, when all have moved and nobody finds anybody', () => {
-    const found = evaluateConditions(view({ address: { state: 'moved', from, to } })).find(({ code }) => code === 'ADDRESS_CHANGED');
+    const found = evaluateConditions(view({ address: { state: 'moved', from, to } })).find(
+      ({ code }) => code === 'ADDRESS_CHANGED',
+    );
     expect(found).toMatchObject({ evidence: expect.stringMatching(/10\.0\.0\.1.*10\.0\.1\.1/), severity: 'critical' });
     expect(found?.remedy).toContain('quorated address set n1=ADDRESS n2=ADDRESS');
   });
 
   it('is waited for, which is bad news only where there are others', () => {
     const address = { state: 'missing', formerUrl: from } as const;
-    const severity = (members: readonly Member[]) => evaluateConditions(view({ address, members })).find(({ code }) => code === 'ADDRESS_MISSING')?.severity;
+    const severity = (members: readonly Member[]) =>
+      evaluateConditions(view({ address, members })).find(({ code }) => code === 'ADDRESS_MISSING')?.severity;
     expect([severity(three), severity([member('n0')])]).toEqual(['critical', 'info']);
   });
 });
@@ -449,6 +605,8 @@ describe('the catalogue', () => {
   });
 
   it('shortens long lists', () => {
-    expect(buildCondition('RECORD_UNREADABLE', exampleFacts.RECORD_UNREADABLE).evidence).toBe('a, b, c, d, e and 2 more');
+    expect(buildCondition('RECORD_UNREADABLE', exampleFacts.RECORD_UNREADABLE).evidence).toBe(
+      'a, b, c, d, e and 2 more',
+    );
   });
 });

@@ -121,9 +121,13 @@ export const evaluateConditions = (view: HealthView): Condition[] =>
     ...evaluateQuorum(view),
     ...evaluateMembers(view),
     ...evaluateSlowness(view),
-    ...view.rejoins.map(({ name, reason, askedAtMs }) => buildCondition('REJOIN_WAITING', { name, reason, agoMs: Math.max(0, view.nowMs - askedAtMs) })),
+    ...view.rejoins.map(({ name, reason, askedAtMs }) =>
+      buildCondition('REJOIN_WAITING', { name, reason, agoMs: Math.max(0, view.nowMs - askedAtMs) }),
+    ),
     ...view.boundWork.flatMap((work) =>
-      work.kind === undefined && view.members.some(({ name }) => name === work.replica) ? [] : [buildCondition('JOBS_WITHOUT_WORKER', work)],
+      work.kind === undefined && view.members.some(({ name }) => name === work.replica)
+        ? []
+        : [buildCondition('JOBS_WITHOUT_WORKER', work)],
     ),
     ...view.failingChannels.map((failing) => buildCondition('ALERTS_FAILING', failing)),
     ...evaluateUpgrade(view),
@@ -151,7 +155,9 @@ export const evaluateConditions = (view: HealthView): Condition[] =>
 
 /** Whoever repairs a replica knows what is wrong with it, and that the cluster does without it meanwhile. What is critical is told all the same. */
 const underMaintenance = ({ members }: HealthView, conditions: Condition[]): Condition[] => {
-  const marks = members.flatMap(({ name, phase, maintenance }) => (maintenance === null ? [] : [{ ...maintenance, name, isUp: isUp({ phase }) }]));
+  const marks = members.flatMap(({ name, phase, maintenance }) =>
+    maintenance === null ? [] : [{ ...maintenance, name, isUp: isUp({ phase }) }],
+  );
   const down = members.filter(({ role, phase }) => role === 'voter' && !isUp({ phase }));
   const isForeseen = down.length > 0 && down.every(({ maintenance }) => maintenance !== null);
   return [
@@ -166,7 +172,9 @@ const RANK = { critical: 0, warning: 1, info: 2 } as const satisfies Record<Seve
 
 /** All replicas restart with other data: that they are no quorum for some seconds is told as the restore that it is. */
 const isChangingOver = ({ restore, nowMs }: HealthView): boolean =>
-  restore !== null && (restore.phase === 'committed' || restore.phase === 'switched') && nowMs - restore.beganAtMs < RESTORE_LEFT_MS;
+  restore !== null &&
+  (restore.phase === 'committed' || restore.phase === 'switched') &&
+  nowMs - restore.beganAtMs < RESTORE_LEFT_MS;
 
 const evaluateQuorum = (view: HealthView): Condition[] => {
   const { quorum, hasLeader, members } = view;
@@ -174,33 +182,52 @@ const evaluateQuorum = (view: HealthView): Condition[] => {
   if (voters === 0) return [];
   const down = members.filter(({ role, phase }) => role === 'voter' && !isUp({ phase })).map(labelOf);
   // Without quorum there is no leader and no tolerance either: one finding says it all.
-  const isOwnEtcd = voters === 1 && members.some(({ isSelf, role, phase }) => isSelf && role === 'voter' && !isUp({ phase }));
-  if (!quorum.hasQuorum) return isChangingOver(view) ? [] : [buildCondition('NO_QUORUM', { voters, needed, reachable, down, isOwnEtcd })];
+  const isOwnEtcd =
+    voters === 1 && members.some(({ isSelf, role, phase }) => isSelf && role === 'voter' && !isUp({ phase }));
+  if (!quorum.hasQuorum)
+    return isChangingOver(view) ? [] : [buildCondition('NO_QUORUM', { voters, needed, reachable, down, isOwnEtcd })];
   const found: Condition[] = [];
   if (!hasLeader) found.push(buildCondition('NO_LEADER', { reachable, voters }));
   if (quorum.toleranceNow === 0) found.push(buildCondition('TOLERANCE_ZERO', { voters, reachable, down }));
-  if (voters % 2 === 0) found.push(buildCondition('EVEN_VOTERS', { voters, toleranceNominal: quorum.toleranceNominal }));
+  if (voters % 2 === 0)
+    found.push(buildCondition('EVEN_VOTERS', { voters, toleranceNominal: quorum.toleranceNominal }));
   return found;
 };
 
 /** Its quorated runs, and waits for a word. */
 const asksBack = (rejoins: HealthView['rejoins'], name: string) =>
   rejoins.some((one) => one.name === name)
-    ? { reason: 'the replica has requested to rejoin the cluster', remedy: `Approve the request with "quorate cluster rejoin approve ${name}".` }
+    ? {
+        reason: 'the replica has requested to rejoin the cluster',
+        remedy: `Approve the request with "quorate cluster rejoin approve ${name}".`,
+      }
     : null;
 
 const evaluateMembers = ({ members, troubles, rejoins }: HealthView): Condition[] =>
   members.flatMap((member) => {
     const name = labelOf(member);
-    const away = { name, lastContactAt: member.lastContactAt, told: troubles.get(member.id) ?? asksBack(rejoins, name), isStandby: member.role === 'standby' };
-    if (member.role !== 'learner') return member.phase === 'unreachable' ? [buildCondition('MEMBER_UNREACHABLE', { ...away, isSelf: member.isSelf })] : [];
-    if (member.join === null) return [buildCondition('LEARNER_DANGLING', { id: member.id, name: member.name, peerUrl: member.peerUrls.join(', ') })];
+    const away = {
+      name,
+      lastContactAt: member.lastContactAt,
+      told: troubles.get(member.id) ?? asksBack(rejoins, name),
+      isStandby: member.role === 'standby',
+    };
+    if (member.role !== 'learner')
+      return member.phase === 'unreachable'
+        ? [buildCondition('MEMBER_UNREACHABLE', { ...away, isSelf: member.isSelf })]
+        : [];
+    if (member.join === null)
+      return [
+        buildCondition('LEARNER_DANGLING', { id: member.id, name: member.name, peerUrl: member.peerUrls.join(', ') }),
+      ];
     if (member.phase !== 'stalled') return [];
     return [buildCondition('LEARNER_STALLED', { name, reason: member.join.stallReason ?? 'no progress' })];
   });
 
 const evaluateSlowness = ({ members, recentlySlow = [], quorum }: HealthView): Condition[] => {
-  const names = members.filter(({ id, role, maintenance }) => recentlySlow.includes(id) && role !== 'learner' && maintenance === null).map(labelOf);
+  const names = members
+    .filter(({ id, role, maintenance }) => recentlySlow.includes(id) && role !== 'learner' && maintenance === null)
+    .map(labelOf);
   return names.length > 0 && quorum.hasQuorum ? [buildCondition('REPLICAS_SLOW', { names })] : [];
 };
 
@@ -217,12 +244,15 @@ const evaluateVersionsOf = ({ members, etcdData }: HealthView): Condition[] => {
   const defective = members.filter(({ etcdVersion }) => etcdVersion !== null && !isSoundEtcd(etcdVersion));
   const stale = etcdData.filter(({ data }) => blocksUpgrade(data)).map(({ name }) => name);
   const defects = distinct(defective.map(({ etcdVersion }) => etcdVersion));
-  if (defective.length + stale.length > 0) found.push(buildCondition('ETCD_ADVISORY', { versions: defects, names: defective.map(labelOf), stale }));
+  if (defective.length + stale.length > 0)
+    found.push(buildCondition('ETCD_ADVISORY', { versions: defects, names: defective.map(labelOf), stale }));
   const etcd = distinct(members.map(({ etcdVersion }) => etcdVersion));
   const quorate = distinct(members.map(({ quorateVersion }) => quorateVersion));
-  if (quorate.length > 1) found.push(buildCondition('VERSION_SKEW', { what: 'Quorate', versions: quorate, downgradeTo: null, defects: [] }));
+  if (quorate.length > 1)
+    found.push(buildCondition('VERSION_SKEW', { what: 'Quorate', versions: quorate, downgradeTo: null, defects: [] }));
   const downgradeTo = etcdData.find(({ data }) => data.downgradeTo !== null)?.data.downgradeTo ?? null;
-  if (etcd.length > 1) found.push(buildCondition('VERSION_SKEW', { what: 'etcd', versions: etcd, downgradeTo, defects }));
+  if (etcd.length > 1)
+    found.push(buildCondition('VERSION_SKEW', { what: 'etcd', versions: etcd, downgradeTo, defects }));
   return found;
 };
 
@@ -232,22 +262,41 @@ const evaluateClocks = ({ members, clocks }: HealthView): Condition[] => {
   return clocks.flatMap(({ memberId, offsetMs, errorMs }) => {
     const member = members.find(({ id }) => id === memberId);
     if (member === undefined || Math.abs(offsetMs) - errorMs <= CLOCK_WARN_MS) return [];
-    const others = members.filter((other) => other !== member && clocks.some((clock) => clock.memberId === other.id)).map(labelOf);
-    return [buildCondition('CLOCK_SKEW', { name: labelOf(member), offsetMs, others, isOutvoted: voters > 2 || member.role !== 'voter' })];
+    const others = members
+      .filter((other) => other !== member && clocks.some((clock) => clock.memberId === other.id))
+      .map(labelOf);
+    return [
+      buildCondition('CLOCK_SKEW', {
+        name: labelOf(member),
+        offsetMs,
+        others,
+        isOutvoted: voters > 2 || member.role !== 'voter',
+      }),
+    ];
   });
 };
 
 /** A single replica has no other clock to compare with, but its own data show what time it has been already. */
 const evaluateLoneClock = ({ members, latestEventAtMs, nowMs }: HealthView): Condition[] => {
   const [only, ...others] = members;
-  if (only === undefined || others.length > 0 || !latestEventAtMs || latestEventAtMs - nowMs < BEHIND_DATA_MS) return [];
-  return [buildCondition('CLOCK_BEHIND_DATA', { name: labelOf(only), behindMs: latestEventAtMs - nowMs, latestAt: new Date(latestEventAtMs).toISOString() })];
+  if (only === undefined || others.length > 0 || !latestEventAtMs || latestEventAtMs - nowMs < BEHIND_DATA_MS)
+    return [];
+  return [
+    buildCondition('CLOCK_BEHIND_DATA', {
+      name: labelOf(only),
+      behindMs: latestEventAtMs - nowMs,
+      latestAt: new Date(latestEventAtMs).toISOString(),
+    }),
+  ];
 };
 
 const evaluateStorage = ({ members, etcdErrors, quotaBytes, fullInMs, unreadableKeys }: HealthView): Condition[] => {
   const found: Condition[] = [];
   // etcd writes an alarm as "memberID:<decimal id> alarm:NOSPACE".
-  const alarms = { NOSPACE: etcdErrors.find((text) => text.includes('alarm:NOSPACE')), CORRUPT: etcdErrors.find((text) => text.includes('alarm:CORRUPT')) };
+  const alarms = {
+    NOSPACE: etcdErrors.find((text) => text.includes('alarm:NOSPACE')),
+    CORRUPT: etcdErrors.find((text) => text.includes('alarm:CORRUPT')),
+  };
   if (alarms.CORRUPT !== undefined) found.push(buildCondition('ALARM_CORRUPT', { message: alarms.CORRUPT.trim() }));
   if (alarms.NOSPACE !== undefined) found.push(buildCondition('ALARM_NOSPACE', { message: alarms.NOSPACE.trim() }));
   for (const member of members) {
@@ -255,9 +304,12 @@ const evaluateStorage = ({ members, etcdErrors, quotaBytes, fullInMs, unreadable
     if (sizeBytes === null) continue;
     // Only the own growth is known here; what is replicated grows alike everywhere.
     const ownFullInMs = member.isSelf ? fullInMs : null;
-    const isSoon = ownFullInMs !== null && ownFullInMs <= DATABASE_WARN_FULL_MS && sizeBytes >= DATABASE_FORECAST_PART * quotaBytes;
+    const isSoon =
+      ownFullInMs !== null && ownFullInMs <= DATABASE_WARN_FULL_MS && sizeBytes >= DATABASE_FORECAST_PART * quotaBytes;
     if (sizeBytes >= DATABASE_WARN_PART * quotaBytes || isSoon)
-      found.push(buildCondition('DATABASE_NEARLY_FULL', { name: labelOf(member), sizeBytes, quotaBytes, fullInMs: ownFullInMs }));
+      found.push(
+        buildCondition('DATABASE_NEARLY_FULL', { name: labelOf(member), sizeBytes, quotaBytes, fullInMs: ownFullInMs }),
+      );
   }
   if (unreadableKeys.length > 0) found.push(buildCondition('RECORD_UNREADABLE', { keys: unreadableKeys }));
   return found;
@@ -277,8 +329,24 @@ const evaluateRestore = ({ restore, nowMs }: HealthView): Condition[] => {
 };
 
 const evaluateOutward = ({ outward: { hold, contested, waiting }, nowMs }: HealthView): Condition[] => [
-  ...(hold === null ? [] : [buildCondition('CLONE_SUSPENDED', { why: hold.why, what: hold.what, agoMs: Math.max(0, nowMs - hold.sinceMs), ...waiting })]),
-  ...(contested === null ? [] : [buildCondition('BACKUP_LOCATION_CONFLICT', { what: contested.what, agoMs: Math.max(0, nowMs - contested.sinceMs) })]),
+  ...(hold === null
+    ? []
+    : [
+        buildCondition('CLONE_SUSPENDED', {
+          why: hold.why,
+          what: hold.what,
+          agoMs: Math.max(0, nowMs - hold.sinceMs),
+          ...waiting,
+        }),
+      ]),
+  ...(contested === null
+    ? []
+    : [
+        buildCondition('BACKUP_LOCATION_CONFLICT', {
+          what: contested.what,
+          agoMs: Math.max(0, nowMs - contested.sinceMs),
+        }),
+      ]),
 ];
 
 const evaluateBackups = ({ backups, members, nowMs }: HealthView): Condition[] => {
@@ -296,14 +364,20 @@ const evaluateBackups = ({ backups, members, nowMs }: HealthView): Condition[] =
     ...(backups.continuous?.isBehind ? [buildCondition('CONTINUOUS_BACKUP_LAGGING', backups.continuous)] : []),
     ...backups.following.map(({ what, place, atMs, ...rest }) => {
       const facts = { ...rest, agoMs: Math.max(0, nowMs - atMs) };
-      return what === 'ping' ? buildCondition('BACKUP_PING_FAILING', facts) : buildCondition('BACKUP_OFF_SITE_FAILING', { ...facts, place });
+      return what === 'ping'
+        ? buildCondition('BACKUP_PING_FAILING', facts)
+        : buildCondition('BACKUP_OFF_SITE_FAILING', { ...facts, place });
     }),
   ];
 };
 
 const aboutKit = (problem: BackupHealth['kit']): Condition[] => {
   if (problem === null) return [];
-  return [problem === 'never' ? buildCondition('RECOVERY_KIT_MISSING', {}) : buildCondition('RECOVERY_KIT_OUTDATED', { problem })];
+  return [
+    problem === 'never'
+      ? buildCondition('RECOVERY_KIT_MISSING', {})
+      : buildCondition('RECOVERY_KIT_OUTDATED', { problem }),
+  ];
 };
 
 const evaluateCaRotation = ({ caRotation, nowMs }: HealthView): Condition[] => {
@@ -332,10 +406,15 @@ const evaluateSelf = (view: HealthView): Condition[] => {
   const found: Condition[] = [];
   if (view.recovered !== null && view.quorum.voters === 1)
     found.push(
-      buildCondition('RECOVERED_SINGLE_REPLICA', { name, at: new Date(view.recovered.atMs).toISOString(), fromGeneration: view.recovered.fromGeneration }),
+      buildCondition('RECOVERED_SINGLE_REPLICA', {
+        name,
+        at: new Date(view.recovered.atMs).toISOString(),
+        fromGeneration: view.recovered.fromGeneration,
+      }),
     );
   found.push(...evaluateAddress(view, name));
-  if (view.virtualProblem !== null) found.push(buildCondition('VIRTUAL_IP_FAILING', { name, why: view.virtualProblem }));
+  if (view.virtualProblem !== null)
+    found.push(buildCondition('VIRTUAL_IP_FAILING', { name, why: view.virtualProblem }));
   if (view.etcdRestarting) found.push(buildCondition('ETCD_RESTARTING', { name, ...view.etcdRestarting }));
   if (view.etcdUnfit) found.push(buildCondition('ETCD_BINARY_INCOMPATIBLE', { name, ...view.etcdUnfit }));
   const caDates = evaluateCaDates(view);
@@ -345,13 +424,24 @@ const evaluateSelf = (view: HealthView): Condition[] => {
     // They end with the CA, and nothing but another one helps.
     if (isRenewed && caDates.length > 0) continue;
     if (leftMs < (isRenewed ? CERTIFICATE_WARN_MS : OWN_CERTIFICATE_WARN_MS))
-      found.push(buildCondition('CERTIFICATE_EXPIRING', { name, file, leftMs, notAfter: new Date(notAfterMs).toISOString(), isRenewed }));
+      found.push(
+        buildCondition('CERTIFICATE_EXPIRING', {
+          name,
+          file,
+          leftMs,
+          notAfter: new Date(notAfterMs).toISOString(),
+          isRenewed,
+        }),
+      );
   }
-  if (view.tlsFilesProblem !== null) found.push(buildCondition('TLS_FILES_INVALID', { name, reason: view.tlsFilesProblem }));
-  if (view.permissionProblems?.length) found.push(buildCondition('FILE_PERMISSIONS_UNSAFE', { name, problems: view.permissionProblems }));
+  if (view.tlsFilesProblem !== null)
+    found.push(buildCondition('TLS_FILES_INVALID', { name, reason: view.tlsFilesProblem }));
+  if (view.permissionProblems?.length)
+    found.push(buildCondition('FILE_PERMISSIONS_UNSAFE', { name, problems: view.permissionProblems }));
   found.push(...evaluateRuntime(view, name));
   found.push(...evaluateNodes(view));
-  if (view.lackingFiles?.length) found.push(buildCondition('FILES_UNDER_REPLICATED', { name, files: view.lackingFiles }));
+  if (view.lackingFiles?.length)
+    found.push(buildCondition('FILES_UNDER_REPLICATED', { name, files: view.lackingFiles }));
   if (self?.role === 'voter' && !view.hasCaKey) found.push(buildCondition('CA_KEY_MISSING', { name }));
   if (self?.role === 'voter' && !view.hasClusterKey) found.push(buildCondition('CLUSTER_KEY_MISSING', { name }));
   if (view.modeIgnored) found.push(buildCondition('MODE_IGNORED', { name }));
@@ -366,13 +456,16 @@ const evaluateAddress = ({ address, members }: HealthView, name: string): Condit
     case 'missing':
       return [buildCondition('ADDRESS_MISSING', { name, formerUrl: address.formerUrl, isAlone: others.length === 0 })];
     case 'moved':
-      return others.length === 0 ? [] : [buildCondition('ADDRESS_CHANGED', { name, from: address.from, to: address.to, others })];
+      return others.length === 0
+        ? []
+        : [buildCondition('ADDRESS_CHANGED', { name, from: address.from, to: address.to, others })];
     case 'refused':
       return [buildCondition('ADDRESS_REFUSED', { name, url: address.url, why: address.why })];
   }
 };
 
 /** Known versions, each once, oldest first. */
-const distinct = (versions: readonly (string | null)[]): string[] => [...new Set(versions.filter((version) => version !== null))].sort(inNaturalOrder);
+const distinct = (versions: readonly (string | null)[]): string[] =>
+  [...new Set(versions.filter((version) => version !== null))].sort(inNaturalOrder);
 
 const labelOf = (member: Member): string => member.name || member.id;

@@ -8,7 +8,10 @@ const START = Date.parse('2026-03-01T00:00:00Z');
 
 /** One point a minute for `hours`, by a function of the hour. */
 const over = (hours: number, inUse: (hour: number) => number): SizePoint[] =>
-  Array.from({ length: hours * 60 + 1 }, (_, minute) => ({ atMs: START + minute * MINUTE, inUseBytes: inUse(minute / 60) }));
+  Array.from({ length: hours * 60 + 1 }, (_, minute) => ({
+    atMs: START + minute * MINUTE,
+    inUseBytes: inUse(minute / 60),
+  }));
 
 describe('forecastFull', () => {
   it('says when a steady growth reaches the quota', () => {

@@ -16,7 +16,13 @@ export type OutwardHealth = {
 export const ACTS: OutwardHealth = { hold: null, contested: null, waiting: { schedules: 0, jobs: 0 } };
 
 export type OutwardFacts = {
-  CLONE_SUSPENDED: { readonly why: Reason; readonly what: string; readonly agoMs: number; readonly schedules: number; readonly jobs: number };
+  CLONE_SUSPENDED: {
+    readonly why: Reason;
+    readonly what: string;
+    readonly agoMs: number;
+    readonly schedules: number;
+    readonly jobs: number;
+  };
   BACKUP_LOCATION_CONFLICT: { readonly what: string; readonly agoMs: number };
 };
 

@@ -56,9 +56,13 @@ export const describeOwnEtcdDown = (name: string): Text => ({
 
 export const describeSlowReplicas = ({ names }: { readonly names: readonly string[] }): Text => ({
   severity: 'warning',
-  title: names.length === 1 ? `${list(names)} is responding slowly.` : `Several replicas are responding slowly: ${list(names)}.`,
+  title:
+    names.length === 1
+      ? `${list(names)} is responding slowly.`
+      : `Several replicas are responding slowly: ${list(names)}.`,
   why: 'The cluster has quorum, but requests take longer than usual and some may time out.',
   evidence: 'status requests took longer than 0.9 s for at least three seconds',
-  remedy: 'Check the CPU load, disk latency and network of these hosts. Do not restart or remove a replica because it is slow.',
+  remedy:
+    'Check the CPU load, disk latency and network of these hosts. Do not restart or remove a replica because it is slow.',
   subject: null,
 });

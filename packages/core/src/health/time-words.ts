@@ -5,11 +5,21 @@ import { list } from './list';
 
 export type TimeFacts = {
   /** `offsetMs`: ahead of the time of the cluster. `others`: whose clocks it was compared with. `isOutvoted`: they are the majority. */
-  CLOCK_SKEW: { readonly name: string; readonly offsetMs: number; readonly others: readonly string[]; readonly isOutvoted: boolean };
+  CLOCK_SKEW: {
+    readonly name: string;
+    readonly offsetMs: number;
+    readonly others: readonly string[];
+    readonly isOutvoted: boolean;
+  };
   /** `latestAt`: the time of the newest event, ISO 8601. */
   CLOCK_BEHIND_DATA: { readonly name: string; readonly behindMs: number; readonly latestAt: string };
   /** Milliseconds until it holds (above 0: it does not yet), and until it ends. */
-  CA_VALIDITY: { readonly untilValidMs: number; readonly leftMs: number; readonly notBefore: string; readonly notAfter: string };
+  CA_VALIDITY: {
+    readonly untilValidMs: number;
+    readonly leftMs: number;
+    readonly notBefore: string;
+    readonly notAfter: string;
+  };
   CERTIFICATE_EXPIRING: {
     readonly name: string;
     readonly file: string;
@@ -45,7 +55,10 @@ export const aboutTime = {
   }),
   CA_VALIDITY: ({ untilValidMs, leftMs, notBefore, notAfter }) => {
     const isValid = untilValidMs <= 0 && leftMs > 0;
-    const title = leftMs <= 0 ? 'The cluster CA has expired.' : `The cluster CA is ${isValid ? 'about to expire' : 'not valid yet'}.`;
+    const title =
+      leftMs <= 0
+        ? 'The cluster CA has expired.'
+        : `The cluster CA is ${isValid ? 'about to expire' : 'not valid yet'}.`;
     return {
       severity: isValid && leftMs > 30 * DAY_MS ? 'warning' : 'critical',
       title,

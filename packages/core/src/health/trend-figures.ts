@@ -5,16 +5,76 @@ export const TREND_DAYS = 60;
 
 /** `ofMany`: what stands for several minutes. A file holds them in this order: a new one goes to the end, and fifteen fit. */
 export const TREND_FIGURES = [
-  { id: 'cpuPercent', title: 'CPU usage', unit: 'percent', ofMany: 'mean', meaning: 'Average across all CPUs of the host' },
-  { id: 'memoryFreeBytes', title: 'Available memory', unit: 'bytes', ofMany: 'least', meaning: 'Memory available to processes on the host' },
-  { id: 'diskFreeBytes', title: 'Free disk space', unit: 'bytes', ofMany: 'least', meaning: 'Free space on the disk that contains the data directory' },
-  { id: 'daemonBytes', title: 'Daemon memory', unit: 'bytes', ofMany: 'most', meaning: 'Resident memory of quorated, excluding etcd' },
-  { id: 'writesPerSecond', title: 'Writes per second', unit: 'count', ofMany: 'mean', meaning: 'Writes acknowledged by each replica' },
-  { id: 'writeP99Ms', title: 'Write latency (p99)', unit: 'ms', ofMany: 'most', meaning: '99th percentile over 5-second windows' },
-  { id: 'confirmedReadMs', title: 'Read latency', unit: 'ms', ofMany: 'most', meaning: 'Duration of a linearizable read' },
-  { id: 'fsyncMs', title: 'Fsync latency', unit: 'ms', ofMany: 'mean', meaning: 'Time that etcd takes to sync its write-ahead log to disk' },
-  { id: 'lagEntries', title: 'Commit lag', unit: 'count', ofMany: 'most', meaning: 'Number of Raft log entries by which the replica lags behind the leader' },
-  { id: 'dbSizeBytes', title: 'Database size', unit: 'bytes', ofMany: 'most', meaning: 'Size of the etcd database on disk' },
+  {
+    id: 'cpuPercent',
+    title: 'CPU usage',
+    unit: 'percent',
+    ofMany: 'mean',
+    meaning: 'Average across all CPUs of the host',
+  },
+  {
+    id: 'memoryFreeBytes',
+    title: 'Available memory',
+    unit: 'bytes',
+    ofMany: 'least',
+    meaning: 'Memory available to processes on the host',
+  },
+  {
+    id: 'diskFreeBytes',
+    title: 'Free disk space',
+    unit: 'bytes',
+    ofMany: 'least',
+    meaning: 'Free space on the disk that contains the data directory',
+  },
+  {
+    id: 'daemonBytes',
+    title: 'Daemon memory',
+    unit: 'bytes',
+    ofMany: 'most',
+    meaning: 'Resident memory of quorated, excluding etcd',
+  },
+  {
+    id: 'writesPerSecond',
+    title: 'Writes per second',
+    unit: 'count',
+    ofMany: 'mean',
+    meaning: 'Writes acknowledged by each replica',
+  },
+  {
+    id: 'writeP99Ms',
+    title: 'Write latency (p99)',
+    unit: 'ms',
+    ofMany: 'most',
+    meaning: '99th percentile over 5-second windows',
+  },
+  {
+    id: 'confirmedReadMs',
+    title: 'Read latency',
+    unit: 'ms',
+    ofMany: 'most',
+    meaning: 'Duration of a linearizable read',
+  },
+  {
+    id: 'fsyncMs',
+    title: 'Fsync latency',
+    unit: 'ms',
+    ofMany: 'mean',
+    meaning: 'Time that etcd takes to sync its write-ahead log to disk',
+  },
+  {
+    id: 'lagEntries',
+    title: 'Commit lag',
+    unit: 'count',
+    ofMany: 'most',
+    meaning: 'Number of Raft log entries by which the replica lags behind the leader',
+  },
+  {
+    id: 'dbSizeBytes',
+    title: 'Database size',
+    unit: 'bytes',
+    ofMany: 'most',
+    meaning: 'Size of the etcd database on disk',
+  },
 ] as const;
 export type TrendFigure = (typeof TREND_FIGURES)[number];
 

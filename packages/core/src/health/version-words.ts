@@ -5,9 +5,18 @@ import soundEtcd from './sound-etcd.json';
 
 export type VersionFacts = {
   /** `version`: of the etcd that is installed; another one still runs. */
-  ETCD_BINARY_INCOMPATIBLE: { readonly name: string; readonly version: string; readonly why: string; readonly fix: string };
+  ETCD_BINARY_INCOMPATIBLE: {
+    readonly name: string;
+    readonly version: string;
+    readonly why: string;
+    readonly fix: string;
+  };
   /** `versions`: with defects, run by `names`. `stale`: whose database lists members wrongly because of them. */
-  ETCD_ADVISORY: { readonly versions: readonly string[]; readonly names: readonly string[]; readonly stale: readonly string[] };
+  ETCD_ADVISORY: {
+    readonly versions: readonly string[];
+    readonly names: readonly string[];
+    readonly stale: readonly string[];
+  };
   /** `downgradeTo`: where the cluster is being led back to; `defects`: which of the versions have known ones. */
   VERSION_SKEW: {
     readonly what: 'Quorate' | 'etcd';
@@ -19,7 +28,9 @@ export type VersionFacts = {
   RUNTIME_END_OF_LIFE: { readonly name: string; readonly version: string; readonly endOfLife: string };
 };
 
-export const aboutVersions: { readonly [Code in keyof VersionFacts]: (facts: VersionFacts[Code]) => Omit<Condition, 'code'> } = {
+export const aboutVersions: {
+  readonly [Code in keyof VersionFacts]: (facts: VersionFacts[Code]) => Omit<Condition, 'code'>;
+} = {
   ETCD_BINARY_INCOMPATIBLE: ({ name, version, why, fix }) => ({
     severity: 'warning',
     title: `etcd ${version} is installed on ${name}, but is incompatible with the existing data.`,
@@ -70,7 +81,8 @@ export const aboutVersions: { readonly [Code in keyof VersionFacts]: (facts: Ver
 
 /** Where to: the newest, unless the cluster goes the other way, or some have to take a step before. */
 const remedyOfSkew = ({ versions, downgradeTo, defects }: Omit<VersionFacts['VERSION_SKEW'], 'what'>): string => {
-  if (downgradeTo !== null) return `Downgrade all replicas to ${versions.findLast((version) => version.startsWith(`${downgradeTo}.`)) ?? downgradeTo}.`;
+  if (downgradeTo !== null)
+    return `Downgrade all replicas to ${versions.findLast((version) => version.startsWith(`${downgradeTo}.`)) ?? downgradeTo}.`;
   if (defects.length === 0) return `Upgrade all replicas to ${versions.at(-1)}.`;
   return `First upgrade the replicas that run ${list(defects)} to ${soundEtcd.version} or a newer 3.5 release. Then upgrade all replicas to ${versions.at(-1)}.`;
 };

@@ -9,7 +9,12 @@ export type WaitsFacts = {
   JOBS_WITHOUT_WORKER: BoundWork;
   ALERTS_FAILING: { readonly channel: string; readonly failure: string };
   /** `now`: what it does or waits for; null: not known here. `isHeld`: somebody has to let it go on. */
-  CA_ROTATION_RUNNING: { readonly phase: string; readonly now: string | null; readonly isHeld: boolean; readonly sinceMs: number };
+  CA_ROTATION_RUNNING: {
+    readonly phase: string;
+    readonly now: string | null;
+    readonly isHeld: boolean;
+    readonly sinceMs: number;
+  };
 };
 
 /** A phase takes seconds; one that takes this long waits for somebody. */
@@ -24,7 +29,8 @@ export const aboutWaits = {
     why: {
       removed: 'The replica was removed from the cluster, either while it was offline or by mistake.',
       fenced: 'The cluster was recovered or restored without this replica.',
-      damaged: 'The data of this replica is corrupt. The replica must rejoin as a new member and copy the data from the leader.',
+      damaged:
+        'The data of this replica is corrupt. The replica must rejoin as a new member and copy the data from the leader.',
     }[reason],
     evidence: `last requested ${ago(agoMs)}; waiting for approval`,
     remedy: `To approve the request, run "quorate cluster rejoin approve ${name}". The replica moves its old data to the set-aside directory and joins as a learner. To deny the request, run "quorate cluster rejoin deny ${name}".`,

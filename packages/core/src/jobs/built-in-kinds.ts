@@ -60,10 +60,12 @@ export const BUILT_IN_KINDS = {
 export type BuiltInKind = keyof typeof BUILT_IN_KINDS;
 
 /** Returns the rule of a built-in kind, or null for any other name. */
-export const builtInRule = (kind: string): KindRule | null => (Object.hasOwn(BUILT_IN_KINDS, kind) ? BUILT_IN_KINDS[kind as BuiltInKind] : null);
+export const builtInRule = (kind: string): KindRule | null =>
+  Object.hasOwn(BUILT_IN_KINDS, kind) ? BUILT_IN_KINDS[kind as BuiltInKind] : null;
 
 /** Returns the queue in which a job runs: the system queue of its kind if it has one, otherwise the requested queue. */
-export const effectiveQueue = ({ kind, queue }: { readonly kind: string; readonly queue: string }): string => builtInRule(kind)?.queue ?? queue;
+export const effectiveQueue = ({ kind, queue }: { readonly kind: string; readonly queue: string }): string =>
+  builtInRule(kind)?.queue ?? queue;
 
 /** Returns false for destructive kinds. Their command must be run again instead, which checks the current state. */
 export const canRetryKind = (kind: string): boolean => builtInRule(kind)?.isDestructive !== true;

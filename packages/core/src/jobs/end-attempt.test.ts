@@ -13,13 +13,18 @@ const job: JobRecord = {
   retry: { attempts: 3, first: 1_000, factor: 2, cap: 300_000 },
 };
 const attempt = { number: 2, replica: 'n1', worker: 'n1-1', startedAtMs: 10 };
-const ended = (of: JobRecord, end: AttemptEnd, number = 2) => endAttempt(of, { attempt: { ...attempt, number }, end, nowMs: 1_000 }, 0.5);
+const ended = (of: JobRecord, end: AttemptEnd, number = 2) =>
+  endAttempt(of, { attempt: { ...attempt, number }, end, nowMs: 1_000 }, 0.5);
 const LOST = { kind: 'worker-lost', wasClusterAway: false } as const;
 const failed = { kind: 'failed', error: { code: 'X', message: 'no' }, isFinal: false } as const;
 
 describe('the end of an attempt', () => {
   it('that failed lets the job wait for the next one, and counts it', () => {
-    expect(ended(job, failed)).toMatchObject({ phase: 'retrying', dueAtMs: 3_000, record: { attempts: 2, runAtMs: 3_000, error: { code: 'X' } } });
+    expect(ended(job, failed)).toMatchObject({
+      phase: 'retrying',
+      dueAtMs: 3_000,
+      record: { attempts: 2, runAtMs: 3_000, error: { code: 'X' } },
+    });
   });
 
   it('waits at least as long as Retry-After asks, without adding attempts', () => {
@@ -50,7 +55,11 @@ describe('the end of an attempt', () => {
     const away = ended(once.record, { ...LOST, wasClusterAway: true });
     expect(away).toMatchObject({
       phase: 'queued',
-      record: { attempts: once.record.attempts, lost: 1, error: { message: expect.stringContaining('cluster was unavailable') } },
+      record: {
+        attempts: once.record.attempts,
+        lost: 1,
+        error: { message: expect.stringContaining('cluster was unavailable') },
+      },
     });
   });
 

@@ -78,13 +78,23 @@ const eventOf = (end: AttemptEnd, { delayMs, lost }: { delayMs: number | null; l
 };
 
 /** An attempt that came to nothing through no fault of the job or its worker does not count. */
-const isCounted = (end: AttemptEnd): boolean => end.kind !== 'handed-back' && !(end.kind === 'worker-lost' && end.wasClusterAway);
+const isCounted = (end: AttemptEnd): boolean =>
+  end.kind !== 'handed-back' && !(end.kind === 'worker-lost' && end.wasClusterAway);
 
 /** The job with this attempt in its history. What the attempt before this one left is gone. */
 const withAttempt = (job: JobRecord, { attempt, end, nowMs }: Ending): JobRecord => {
   const { number, replica, worker, startedAtMs, fence } = attempt;
   const error = errorOf(end);
-  const entry: AttemptRecord = { number, replica, worker, startedAtMs, endedAtMs: nowMs, outcome: end.kind, error, fence };
+  const entry: AttemptRecord = {
+    number,
+    replica,
+    worker,
+    startedAtMs,
+    endedAtMs: nowMs,
+    outcome: end.kind,
+    error,
+    fence,
+  };
   return changeJob(job, {
     attempts: isCounted(end) ? number : job.attempts,
     history: job.history === undefined ? [entry] : [...job.history, entry].slice(-HISTORY_LIMIT),

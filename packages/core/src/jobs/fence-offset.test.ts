@@ -5,7 +5,14 @@ const NOW_MS = 1_800_000_000_000;
 const NOW = 1_800_000_000_000_000n;
 const HOUR = 3_600_000_000n;
 const storedAt = (floor: bigint) => ({ generation: 1, floor, offset: floor - 100n });
-const facts = { stored: storedAt(NOW - HOUR), generation: 1, revision: 500n, nowMs: NOW_MS, highestKnown: 0n, isStart: true };
+const facts = {
+  stored: storedAt(NOW - HOUR),
+  generation: 1,
+  revision: 500n,
+  nowMs: NOW_MS,
+  highestKnown: 0n,
+  isStart: true,
+};
 
 describe('the fencing offset', () => {
   it('is raised to the clock when a replica starts, and left alone afterwards', () => {
@@ -25,8 +32,12 @@ describe('the fencing offset', () => {
   });
 
   it('skips past a known token when the data went back and the clock is behind', () => {
-    expect(planFenceLevel({ ...facts, highestKnown: NOW + HOUR, isStart: false })?.floor).toBe(NOW + HOUR + 1_000_000_000n);
-    expect(planFenceLevel({ ...facts, stored: storedAt(NOW + HOUR), generation: 2 })?.floor).toBe(NOW + HOUR + 1_000_000_000n);
+    expect(planFenceLevel({ ...facts, highestKnown: NOW + HOUR, isStart: false })?.floor).toBe(
+      NOW + HOUR + 1_000_000_000n,
+    );
+    expect(planFenceLevel({ ...facts, stored: storedAt(NOW + HOUR), generation: 2 })?.floor).toBe(
+      NOW + HOUR + 1_000_000_000n,
+    );
   });
 
   it('ignores a clock that is far in the future', () => {

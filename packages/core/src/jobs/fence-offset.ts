@@ -37,7 +37,14 @@ type FenceFacts = {
  *
  * @returns The level to store, or null if the stored one is sufficient.
  */
-export const planFenceLevel = ({ stored, generation, revision, nowMs, highestKnown, isStart }: FenceFacts): FenceLevel | null => {
+export const planFenceLevel = ({
+  stored,
+  generation,
+  revision,
+  nowMs,
+  highestKnown,
+  isStart,
+}: FenceFacts): FenceLevel | null => {
   // The offset of another generation is not reused. No token of this generation exists yet, and adding the revisions
   // that a restore skips would push tokens ahead of the clock.
   const isCurrent = stored?.generation === generation;

@@ -25,6 +25,8 @@ describe('the permissions of job kinds', () => {
   });
 
   it('treat the name of an object property as an external kind', () => {
-    expect(() => requireCreateJob({ ...admin, scopes: ['jobs'] }, { kind: 'constructor', queue: 'constructor' })).not.toThrow();
+    expect(() =>
+      requireCreateJob({ ...admin, scopes: ['jobs'] }, { kind: 'constructor', queue: 'constructor' }),
+    ).not.toThrow();
   });
 });

@@ -22,9 +22,11 @@ const SYSTEM_QUEUE_RULES: ReadonlyMap<string, readonly Permission[]> = new Map(
   SYSTEM_QUEUES.map((queue) => [queue, Object.values<KindRule>(BUILT_IN_KINDS).filter((rule) => rule.queue === queue)]),
 );
 
-const permissionOf = (kind: string): Permission => builtInRule(kind) ?? (isBuiltInKind(kind) ? UNDECLARED_KIND : EXTERNAL_KIND);
+const permissionOf = (kind: string): Permission =>
+  builtInRule(kind) ?? (isBuiltInKind(kind) ? UNDECLARED_KIND : EXTERNAL_KIND);
 
-const hasScope = ({ scopes }: JobCaller, scope: Scope | null): boolean => (scope === null ? scopes === null : scopeAllows(scopes, scope));
+const hasScope = ({ scopes }: JobCaller, scope: Scope | null): boolean =>
+  scope === null ? scopes === null : scopeAllows(scopes, scope);
 
 const requirePermission = (caller: JobCaller, { role, scope }: Permission, subject: string): void => {
   if (!roleAllows(caller.role, role))
@@ -35,7 +37,10 @@ const requirePermission = (caller: JobCaller, { role, scope }: Permission, subje
   if (hasScope(caller, scope)) return;
   throw new AppError('FORBIDDEN', {
     message: `${subject} requires ${scope === null ? 'all scopes' : `the scope ${scope}`}, which the API token ${caller.name} does not have`,
-    hint: scope === null ? 'Use an API token that is not limited to scopes.' : `Use an API token whose scopes include ${scope}. See "quorate token create".`,
+    hint:
+      scope === null
+        ? 'Use an API token that is not limited to scopes.'
+        : `Use an API token whose scopes include ${scope}. See "quorate token create".`,
     data: { neededScope: scope, scopes: caller.scopes },
   });
 };
@@ -48,7 +53,8 @@ export const requireReadKind = (caller: JobCaller, kind: string): void =>
   requirePermission(caller, { role: 'viewer', scope: permissionOf(kind).scope }, `the job kind ${kind}`);
 
 /** @throws AppError `FORBIDDEN` unless the caller may change jobs and schedules of this kind. */
-export const requireChangeKind = (caller: JobCaller, kind: string): void => requirePermission(caller, permissionOf(kind), `the job kind ${kind}`);
+export const requireChangeKind = (caller: JobCaller, kind: string): void =>
+  requirePermission(caller, permissionOf(kind), `the job kind ${kind}`);
 
 /**
  * Checks that the caller may pause, resume, drain or limit a queue. Controlling a system queue affects all of its kinds,
@@ -58,7 +64,8 @@ export const requireChangeKind = (caller: JobCaller, kind: string): void => requ
  */
 export const requireControlQueue = (caller: JobCaller, queue: string): void => {
   const subject = `the queue ${queue}`;
-  for (const permission of SYSTEM_QUEUE_RULES.get(queue) ?? [EXTERNAL_KIND]) requirePermission(caller, permission, subject);
+  for (const permission of SYSTEM_QUEUE_RULES.get(queue) ?? [EXTERNAL_KIND])
+    requirePermission(caller, permission, subject);
 };
 
 /**
@@ -71,7 +78,10 @@ export const requireCreateJob = (caller: JobCaller, job: { readonly kind: string
   const rule = builtInRule(kind);
   if (rule === null && isBuiltInKind(kind)) {
     const available = Object.keys(BUILT_IN_KINDS).filter((name) => builtInRule(name)?.command === undefined);
-    throw new AppError('INVALID_INPUT', { message: `unknown job kind ${kind}`, hint: `Known kinds: ${available.join(', ')}.` });
+    throw new AppError('INVALID_INPUT', {
+      message: `unknown job kind ${kind}`,
+      hint: `Known kinds: ${available.join(', ')}.`,
+    });
   }
   requireChangeKind(caller, kind);
   if (rule?.command !== undefined)

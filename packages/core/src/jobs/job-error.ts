@@ -5,7 +5,11 @@ import { builtInRule, canRetryKind } from './built-in-kinds';
 import type { JobRecord } from './job-record';
 import type { JobPhase } from './phase';
 
-type JobState = { readonly id: string; readonly phase: JobPhase; readonly record: Pick<JobRecord, 'kind' | 'payload' | 'error'> };
+type JobState = {
+  readonly id: string;
+  readonly phase: JobPhase;
+  readonly record: Pick<JobRecord, 'kind' | 'payload' | 'error'>;
+};
 
 /** Returns the job's last error with the hint that fits the job's current phase, or null if the job has no error. */
 export const jobErrorOf = (job: JobState): NonNullable<JobRecord['error']> | null => {
@@ -17,11 +21,13 @@ export const jobErrorOf = (job: JobState): NonNullable<JobRecord['error']> | nul
 
 const queueHint = ({ id, phase, record: { kind, payload } }: JobState, code: string): string | null => {
   const repeatCommand = `run "${builtInRule(kind)?.command}" again`;
-  if (phase === 'cancelled') return canRetryKind(kind) ? null : `This job cannot be retried. To repeat the operation, ${repeatCommand}.`;
+  if (phase === 'cancelled')
+    return canRetryKind(kind) ? null : `This job cannot be retried. To repeat the operation, ${repeatCommand}.`;
   if (code !== 'WORKER_LOST') return null;
   if (phase !== 'quarantined') return 'The job will run again automatically.';
   const cause = 'Check whether the replica that ran the job is overloaded or was restarted.';
-  if (!hasTaskTrait(kind, 'createsVm')) return `${cause} Then ${canRetryKind(kind) ? `run "quorate job retry ${id}"` : repeatCommand}.`;
+  if (!hasTaskTrait(kind, 'createsVm'))
+    return `${cause} Then ${canRetryKind(kind) ? `run "quorate job retry ${id}"` : repeatCommand}.`;
   const name = String(payload['name']);
   return [
     `The VM ${name} exists and may be running, so do not create it again. See "quorate vm show ${name}".`,

@@ -1,5 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { createPageNames, enqueuedAtOf, idInPage, newestFirst, pageOf, parseJobId, queueIdOf, rankOf, slotOf } from './job-id';
+import {
+  createPageNames,
+  enqueuedAtOf,
+  idInPage,
+  newestFirst,
+  pageOf,
+  parseJobId,
+  queueIdOf,
+  rankOf,
+  slotOf,
+} from './job-id';
 import { chooseByWeight } from './rendezvous';
 import { countSlots, listSlots, runsOf } from './slots';
 
@@ -19,7 +29,13 @@ describe('a job id', () => {
     const first = make(5, 1_000);
     const second = make(5, 1_000);
     const urgent = make(0, 3_000);
-    const ranks = [idInPage(urgent, 0), idInPage(first, 9), idInPage(first, 36), idInPage(second, 0), idInPage(late, 0)].map(rankOf);
+    const ranks = [
+      idInPage(urgent, 0),
+      idInPage(first, 9),
+      idInPage(first, 36),
+      idInPage(second, 0),
+      idInPage(late, 0),
+    ].map(rankOf);
     expect(ranks.toSorted()).toEqual(ranks);
     expect(ranks.map(newestFirst).sort()).toEqual(ranks.map(newestFirst).reverse());
   });
@@ -30,7 +46,8 @@ describe('a job id', () => {
   });
 
   it('is told from other texts', () => {
-    for (const text of ['', 'job', 'abc12340w5000000001aaaabbbb', 'abc12340v5000000001aaaabb']) expect(parseJobId(text)).toBeNull();
+    for (const text of ['', 'job', 'abc12340w5000000001aaaabbbb', 'abc12340v5000000001aaaabb'])
+      expect(parseJobId(text)).toBeNull();
   });
 });
 

@@ -32,8 +32,13 @@ export const timeText = (ms: number): string => base36(Math.max(0, Math.trunc(ms
 export const timeOfText = (text: string): number => Number.parseInt(text, 36);
 
 /** `tail` tells apart what one millisecond brought: 8 characters that sort in the order of enqueueing. */
-export const makeJobId = (parts: { queueId: string; shard: string; priority: number; nowMs: number; tail: string }): string =>
-  `${parts.queueId}${parts.shard}${parts.priority}${timeText(parts.nowMs)}${parts.tail}`;
+export const makeJobId = (parts: {
+  queueId: string;
+  shard: string;
+  priority: number;
+  nowMs: number;
+  tail: string;
+}): string => `${parts.queueId}${parts.shard}${parts.priority}${timeText(parts.nowMs)}${parts.tail}`;
 
 /** The queue id in an id of a job. */
 export const queueIdIn = (id: string): string => id.slice(0, QUEUE_CHARS);
@@ -54,7 +59,8 @@ export const rankOf = (id: string): string => id.slice(QUEUE_CHARS + SHARD_CHARS
 /** The page that a job was taken in with; one that never lay in a page is alone with this name. */
 export const pageOf = (id: string): string => id.slice(0, PAGE_CHARS);
 export const slotOf = (id: string): number => Number.parseInt(id.slice(PAGE_CHARS), 36);
-export const idInPage = (page: string, slot: number): string => page + (DIGITS.charAt(slot / 36) + DIGITS.charAt(slot % 36));
+export const idInPage = (page: string, slot: number): string =>
+  page + (DIGITS.charAt(slot / 36) + DIGITS.charAt(slot % 36));
 
 /** A number that goes round as pages are made: for sharing them out. */
 export const lotOf = (id: string): number => Number.parseInt(id.slice(PAGE_CHARS - COUNT_CHARS, PAGE_CHARS), 36);
@@ -63,13 +69,21 @@ export const lotOf = (id: string): number => Number.parseInt(id.slice(PAGE_CHARS
  * A maker of names for pages: random characters, so that two processes never make the same, then a count. The characters are drawn anew whenever the count
  * begins again, so a clock that is set back brings no name a second time.
  */
-export const createPageNames = (random: () => number): ((parts: { queueId: string; priority: number; nowMs: number }) => string) => {
+export const createPageNames = (
+  random: () => number,
+): ((parts: { queueId: string; priority: number; nowMs: number }) => string) => {
   let own = '';
   let count = -1;
   return ({ queueId, priority, nowMs }) => {
     count = (count + 1) % 36 ** COUNT_CHARS;
     if (count === 0) own = base36(Math.floor(random() * 36 ** OWN_CHARS), OWN_CHARS);
-    return makeJobId({ queueId, shard: base36(count % SHARD_COUNT, SHARD_CHARS), priority, nowMs, tail: own + base36(count, COUNT_CHARS) });
+    return makeJobId({
+      queueId,
+      shard: base36(count % SHARD_COUNT, SHARD_CHARS),
+      priority,
+      nowMs,
+      tail: own + base36(count, COUNT_CHARS),
+    });
   };
 };
 
@@ -82,9 +96,11 @@ export const newestFirst = (text: string): string => {
 const DIGITS = '0123456789abcdefghijklmnopqrstuvwxyz';
 
 /** Seven base-36 characters that stand for a queue in ids; `digest` is the SHA-256 of its name in hex. */
-export const queueIdOf = (digest: string): string => base36(Number.parseInt(digest.slice(0, 13), 16) % 36 ** QUEUE_CHARS, QUEUE_CHARS);
+export const queueIdOf = (digest: string): string =>
+  base36(Number.parseInt(digest.slice(0, 13), 16) % 36 ** QUEUE_CHARS, QUEUE_CHARS);
 
 const base36 = (value: number, chars: number): string => value.toString(36).padStart(chars, '0').slice(-chars);
 
 /** All shards, in order. */
-export const allShards = (): readonly string[] => Array.from({ length: SHARD_COUNT }, (_, at) => base36(at, SHARD_CHARS));
+export const allShards = (): readonly string[] =>
+  Array.from({ length: SHARD_COUNT }, (_, at) => base36(at, SHARD_CHARS));

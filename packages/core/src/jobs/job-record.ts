@@ -59,7 +59,10 @@ export type JobRecord = z.infer<typeof JobRecordSchema>;
  * A job with these fields changed, as one literal: records pass by the ten thousand a second, and a copy by spread takes several times as long. What is not
  * changed stays, `undefined` takes a field away; one that is missing here does not compile.
  */
-export const changeJob = (job: JobRecord, changes: Pick<JobRecord, 'attempts' | 'history' | 'error' | 'lost' | 'runAtMs'>): AllFields<JobRecord> =>
+export const changeJob = (
+  job: JobRecord,
+  changes: Pick<JobRecord, 'attempts' | 'history' | 'error' | 'lost' | 'runAtMs'>,
+): AllFields<JobRecord> =>
   takeUnknown(job, {
     v: job.v,
     kind: job.kind,
@@ -94,7 +97,10 @@ export const OverRecordSchema = JobRecordSchema.extend({
 export type OverRecord = z.infer<typeof OverRecordSchema>;
 
 /** The record of a job that is over; a literal for the same reason. */
-export const overRecordOf = (job: JobRecord, end: Pick<OverRecord, 'phase' | 'startedAtMs' | 'endedAtMs' | 'result' | 'fence'>): AllFields<OverRecord> =>
+export const overRecordOf = (
+  job: JobRecord,
+  end: Pick<OverRecord, 'phase' | 'startedAtMs' | 'endedAtMs' | 'result' | 'fence'>,
+): AllFields<OverRecord> =>
   takeUnknown(job, {
     v: job.v,
     kind: job.kind,
@@ -146,7 +152,15 @@ export const ClaimRecordSchema = z.object({
 });
 
 /** What the jobs of a page have in common. */
-export const PageHeadSchema = JobRecordSchema.pick({ v: true, kind: true, queue: true, createdBy: true, retry: true, timeoutMs: true, replica: true });
+export const PageHeadSchema = JobRecordSchema.pick({
+  v: true,
+  kind: true,
+  queue: true,
+  createdBy: true,
+  retry: true,
+  timeoutMs: true,
+  replica: true,
+});
 export type PageHead = z.infer<typeof PageHeadSchema>;
 
 /** What may be claimed: slots of a page, or one job with a record of its own. It tells all that a claim needs to know. */

@@ -16,11 +16,16 @@ describe('a payload that is shown', () => {
       headers: { 'Content-Type': 'text/plain', 'X-Gitlab-Token': '…', authorization: '…', cookie: '' },
       body: { text: 'hello', nested: [{ apiKey: '…', to: 'ada@example.org' }] },
     });
-    expect(shownPayload({ kind: 'http.request', payload: { url: 'https://hooks.example' } })).toEqual({ url: 'https://hooks.example' });
+    expect(shownPayload({ kind: 'http.request', payload: { url: 'https://hooks.example' } })).toEqual({
+      url: 'https://hooks.example',
+    });
   });
 
   it('has no environment of a command, no field that was marked, and no secret by its name in any kind', () => {
-    expect(shownPayload({ kind: 'command.run', payload: { command: '/bin/a', env: { JOB_A: 'x' } } })).toEqual({ command: '/bin/a', env: { JOB_A: '…' } });
+    expect(shownPayload({ kind: 'command.run', payload: { command: '/bin/a', env: { JOB_A: 'x' } } })).toEqual({
+      command: '/bin/a',
+      env: { JOB_A: '…' },
+    });
     const payload = { from: 'postgres://ada:pw@db/x', db_password: 'x', pin: 7, keep: true, tokens: 5 };
     expect(shownPayload({ kind: 'report.make', payload, marked: ['pin'] })).toEqual({
       from: 'postgres://…@db/x',
@@ -45,7 +50,11 @@ describe('a payload that is split', () => {
     expect({ ...shown, ...secret }).toEqual(hook);
     expect(Object.keys(secret ?? {})).toEqual(['url', 'headers', 'body']);
     expect(isBlank).toBe(false);
-    expect(splitPayload({ kind: 'report.make', payload: { n: 1 } })).toEqual({ shown: { n: 1 }, secret: null, isBlank: false });
+    expect(splitPayload({ kind: 'report.make', payload: { n: 1 } })).toEqual({
+      shown: { n: 1 },
+      secret: null,
+      isBlank: false,
+    });
   });
 
   it('tells when the sign stands where a secret belongs', () => {

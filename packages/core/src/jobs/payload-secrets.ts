@@ -13,7 +13,8 @@ export const HIDDEN = '…';
 
 /** Everything else in a request may open something; these never do. */
 const PLAIN_HEADERS = /^(accept(-.*)?|cache-control|content-(type|language|encoding)|user-agent|prefer|date)$/i;
-const SECRET_NAME = /(password|passwd|passphrase|secret|token|apikey|accesskey|privatekey|authorization|cookie|credentials?)$/i;
+const SECRET_NAME =
+  /(password|passwd|passphrase|secret|token|apikey|accesskey|privatekey|authorization|cookie|credentials?)$/i;
 /** Name and password before the host of any URL. */
 const USER_INFO = /\b([a-z][a-z0-9+.-]*:\/\/)[^\s/?#@]+@/gi;
 
@@ -22,9 +23,12 @@ const hideUrl = (value: Json, hide: Hide): Json => {
   if (typeof value !== 'string' || !URL.canParse(value)) return hide(value);
   const { protocol, host, pathname, search, hash, username, password } = new URL(value);
   if (`${search}${hash}${username}${password}` === '' && pathname === '/') return value;
-  return hide(value === `${protocol}//${host}/${HIDDEN}` ? HIDDEN : value) === HIDDEN ? `${protocol}//${host}/${HIDDEN}` : value;
+  return hide(value === `${protocol}//${host}/${HIDDEN}` ? HIDDEN : value) === HIDDEN
+    ? `${protocol}//${host}/${HIDDEN}`
+    : value;
 };
-const hideHeaders = (value: Json, hide: Hide): Json => mapFields(value, (header, name) => (PLAIN_HEADERS.test(name) ? header : hide(header)));
+const hideHeaders = (value: Json, hide: Hide): Json =>
+  mapFields(value, (header, name) => (PLAIN_HEADERS.test(name) ? header : hide(header)));
 const hideAll = (value: Json, hide: Hide): Json => mapFields(value, hide);
 
 /** What each kind says of its own fields. */
@@ -52,7 +56,9 @@ const hideNamed = (value: Json, name: string, hide: Hide): Json => {
 
 const hideWith = (hide: Hide, { kind, payload, marked = [] }: Job): Payload => {
   const change = (value: Json, name: string): Json =>
-    marked.includes(name) ? hide(value) : (FIELDS.get(`${kind} ${name}`)?.(value, hide) ?? hideNamed(value, name, hide));
+    marked.includes(name)
+      ? hide(value)
+      : (FIELDS.get(`${kind} ${name}`)?.(value, hide) ?? hideNamed(value, name, hide));
   return mapFields(payload, change) as Payload;
 };
 
@@ -67,7 +73,9 @@ export const shownPayload = (job: Job): Payload => hideWith((value) => (isTellin
  * The payload as it is shown, and the fields that hold more than that, whole; null: none does. `isBlank`: somebody gave the sign in place of a secret, as
  * whoever copies a payload that was shown.
  */
-export const splitPayload = (job: Job): { readonly shown: Payload; readonly secret: Payload | null; readonly isBlank: boolean } => {
+export const splitPayload = (
+  job: Job,
+): { readonly shown: Payload; readonly secret: Payload | null; readonly isBlank: boolean } => {
   let isBlank = false;
   const hide: Hide = (value) => {
     isBlank ||= value === HIDDEN;
@@ -81,7 +89,8 @@ export const splitPayload = (job: Job): { readonly shown: Payload; readonly secr
 /** A record or a request that holds the payload of a job, with that as it is shown; every other object as it is. */
 export const withShownPayload = <T extends Readonly<Record<string, unknown>>>(fields: T): T => {
   const { kind, payload, secrets } = fields;
-  if (typeof kind !== 'string' || typeof payload !== 'object' || payload === null || Array.isArray(payload)) return fields;
+  if (typeof kind !== 'string' || typeof payload !== 'object' || payload === null || Array.isArray(payload))
+    return fields;
   const marked = Array.isArray(secrets) ? secrets.map(String) : [];
   return { ...fields, payload: shownPayload({ kind, payload: payload as Payload, marked }) };
 };

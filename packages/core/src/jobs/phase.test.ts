@@ -13,7 +13,8 @@ describe('the life of a job', () => {
   });
 
   it('never leaves the end but by the wish of a person', () => {
-    for (const phase of JOB_PHASES.filter(isJobOver)) for (const event of JOB_EVENTS) if (nextJobPhase(phase, event) !== null) expect(event).toBe('retry');
+    for (const phase of JOB_PHASES.filter(isJobOver))
+      for (const event of JOB_EVENTS) if (nextJobPhase(phase, event) !== null) expect(event).toBe('retry');
   });
 
   it('allows people exactly what the table allows', () => {
@@ -26,7 +27,10 @@ describe('the life of a job', () => {
   it('can bring every job to an end from wherever events have led it', () => {
     fc.assert(
       fc.property(fc.array(fc.constantFrom(...JOB_EVENTS), { maxLength: 30 }), (events) => {
-        const phase = events.reduce<(typeof JOB_PHASES)[number]>((now, event) => nextJobPhase(now, event) ?? now, 'scheduled');
+        const phase = events.reduce<(typeof JOB_PHASES)[number]>(
+          (now, event) => nextJobPhase(now, event) ?? now,
+          'scheduled',
+        );
         expect(isJobOver(phase) || nextJobPhase(phase, 'cancel') === 'cancelled').toBe(true);
       }),
     );

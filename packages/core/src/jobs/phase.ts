@@ -12,12 +12,32 @@ import { z } from 'zod';
  * - `succeeded`, `failed`, `cancelled`: over
  * - `quarantined`: set aside, because it killed its process repeatedly or cannot be read; a person decides
  */
-export const JOB_PHASES = ['scheduled', 'queued', 'running', 'retrying', 'succeeded', 'failed', 'cancelled', 'quarantined'] as const;
+export const JOB_PHASES = [
+  'scheduled',
+  'queued',
+  'running',
+  'retrying',
+  'succeeded',
+  'failed',
+  'cancelled',
+  'quarantined',
+] as const;
 export const JobPhaseSchema = z.enum(JOB_PHASES);
 export type JobPhase = z.infer<typeof JobPhaseSchema>;
 
 /** What can happen to a job. */
-export const JOB_EVENTS = ['due', 'claim', 'succeed', 'fail', 'give-up', 'hand-back', 'lose-worker', 'quarantine', 'cancel', 'retry'] as const;
+export const JOB_EVENTS = [
+  'due',
+  'claim',
+  'succeed',
+  'fail',
+  'give-up',
+  'hand-back',
+  'lose-worker',
+  'quarantine',
+  'cancel',
+  'retry',
+] as const;
 export type JobEvent = (typeof JOB_EVENTS)[number];
 
 /**

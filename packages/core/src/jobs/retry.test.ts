@@ -6,7 +6,9 @@ const policy = RetryPolicySchema.parse({});
 
 describe('the pause before the next attempt', () => {
   it('doubles from one second to five minutes', () => {
-    expect([1, 2, 3, 8, 9, 10, 24].map((attempt) => retryDelayMs(policy, attempt, 0.5))).toEqual([1_000, 2_000, 4_000, 128_000, 256_000, 300_000, 300_000]);
+    expect([1, 2, 3, 8, 9, 10, 24].map((attempt) => retryDelayMs(policy, attempt, 0.5))).toEqual([
+      1_000, 2_000, 4_000, 128_000, 256_000, 300_000, 300_000,
+    ]);
   });
 
   it('is none after the last attempt', () => {
@@ -16,12 +18,16 @@ describe('the pause before the next attempt', () => {
 
   it('stays within a fifth of the planned pause', () => {
     fc.assert(
-      fc.property(fc.integer({ min: 1, max: 24 }), fc.double({ min: 0, max: 0.999, noNaN: true }), (attempt, random) => {
-        const planned = retryDelayMs(policy, attempt, 0.5) ?? 0;
-        const delay = retryDelayMs(policy, attempt, random) ?? 0;
-        expect(delay).toBeGreaterThanOrEqual(Math.floor(planned * 0.8));
-        expect(delay).toBeLessThanOrEqual(Math.ceil(planned * 1.2));
-      }),
+      fc.property(
+        fc.integer({ min: 1, max: 24 }),
+        fc.double({ min: 0, max: 0.999, noNaN: true }),
+        (attempt, random) => {
+          const planned = retryDelayMs(policy, attempt, 0.5) ?? 0;
+          const delay = retryDelayMs(policy, attempt, random) ?? 0;
+          expect(delay).toBeGreaterThanOrEqual(Math.floor(planned * 0.8));
+          expect(delay).toBeLessThanOrEqual(Math.ceil(planned * 1.2));
+        },
+      ),
     );
   });
 });

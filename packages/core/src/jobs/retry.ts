@@ -5,9 +5,20 @@ import { DurationSchema } from '../config/duration';
 export const RETRY_DEFAULTS = { attempts: 25, firstMs: 1_000, factor: 2, capMs: 300_000, jitter: 0.2 } as const;
 
 export const RetryPolicySchema = z.object({
-  attempts: z.number().int().min(1).max(1_000).default(RETRY_DEFAULTS.attempts).describe('Maximum number of attempts, including the first.'),
+  attempts: z
+    .number()
+    .int()
+    .min(1)
+    .max(1_000)
+    .default(RETRY_DEFAULTS.attempts)
+    .describe('Maximum number of attempts, including the first.'),
   first: DurationSchema.prefault('1s').describe('Delay before the first retry.'),
-  factor: z.number().min(1).max(10).default(RETRY_DEFAULTS.factor).describe('Factor by which the delay grows after each retry (exponential backoff).'),
+  factor: z
+    .number()
+    .min(1)
+    .max(10)
+    .default(RETRY_DEFAULTS.factor)
+    .describe('Factor by which the delay grows after each retry (exponential backoff).'),
   cap: DurationSchema.prefault('5m').describe('Maximum delay between attempts.'),
 });
 export type RetryPolicy = z.output<typeof RetryPolicySchema>;

@@ -28,7 +28,10 @@ export type BoundWork = {
 
 /** "the schedule nightly and 2 waiting jobs". */
 export const describeBoundWork = ({ schedules, waitingJobs }: Pick<BoundWork, 'schedules' | 'waitingJobs'>): string => {
-  const named = schedules.length > 5 ? `${schedules.slice(0, 5).join(', ')} and ${schedules.length - 5} more` : schedules.join(', ');
+  const named =
+    schedules.length > 5
+      ? `${schedules.slice(0, 5).join(', ')} and ${schedules.length - 5} more`
+      : schedules.join(', ');
   const parts = [
     ...(schedules.length === 0 ? [] : [`the schedule${schedules.length === 1 ? '' : 's'} ${named}`]),
     ...(waitingJobs === 0 ? [] : [`${waitingJobs} waiting job${waitingJobs === 1 ? '' : 's'}`]),
@@ -40,4 +43,6 @@ export const describeBoundWork = ({ schedules, waitingJobs }: Pick<BoundWork, 's
 export const isStranded = (
   { kind, replica }: { readonly kind?: string | undefined; readonly replica?: string | null | undefined },
   { members, idleKinds }: { readonly members: readonly Pick<Member, 'name'>[]; readonly idleKinds: readonly string[] },
-): boolean => (kind !== undefined && idleKinds.includes(kind)) || (replica != null && !members.some(({ name }) => name === replica));
+): boolean =>
+  (kind !== undefined && idleKinds.includes(kind)) ||
+  (replica != null && !members.some(({ name }) => name === replica));

@@ -30,11 +30,26 @@ const versions = (etcd: string, quorate = '0.1.0') => ({ etcd, quorate });
 const clock = (offsetMs: number, roundTripMs = 2) =>
   evaluateClock({ side: 'joiner', joinerMs: 1_000_000_000 + offsetMs, clusterMs: 1_000_000_000, roundTripMs });
 const dial = (...results: Dial['result'][]) =>
-  evaluateDial({ id: 'dial-peer', side: 'joiner', dials: results.map((result, n) => ({ target: `https://10.0.0.1${n}:2380`, result })) });
+  evaluateDial({
+    id: 'dial-peer',
+    side: 'joiner',
+    dials: results.map((result, n) => ({ target: `https://10.0.0.1${n}:2380`, result })),
+  });
 const ok = { kind: 'ok', rttMs: 0.42 } as const;
 
-const cases: readonly [title: string, check: JoinCheck, verdict: JoinCheck['verdict'], detail: RegExp, code?: string][] = [
-  ['the same cluster token', evaluateClusterToken({ joiner: 'a', cluster: 'a' }), 'pass', /both use the cluster token "a"/],
+const cases: readonly [
+  title: string,
+  check: JoinCheck,
+  verdict: JoinCheck['verdict'],
+  detail: RegExp,
+  code?: string,
+][] = [
+  [
+    'the same cluster token',
+    evaluateClusterToken({ joiner: 'a', cluster: 'a' }),
+    'pass',
+    /both use the cluster token "a"/,
+  ],
   [
     'another cluster token',
     evaluateClusterToken({ joiner: 'a', cluster: 'b' }),
@@ -42,9 +57,19 @@ const cases: readonly [title: string, check: JoinCheck, verdict: JoinCheck['verd
     /this host uses the cluster token "a", but the cluster uses "b"/,
     'JOIN_CLUSTER_TOKEN_MISMATCH',
   ],
-  ['a request that was slow to reach the cluster', evaluateClockOfRequest({ sentMs: 0, nowMs: 1_300 }), 'pass', /clocks differ by at most 1300 ms/],
+  [
+    'a request that was slow to reach the cluster',
+    evaluateClockOfRequest({ sentMs: 0, nowMs: 1_300 }),
+    'pass',
+    /clocks differ by at most 1300 ms/,
+  ],
   ['a request from the future', evaluateClockOfRequest({ sentMs: 1_300, nowMs: 0 }), 'warn', /1.3 s ahead/],
-  ['a request that is older than any call can take', evaluateClockOfRequest({ sentMs: 0, nowMs: 60_000 }), 'warn', /60 s behind/],
+  [
+    'a request that is older than any call can take',
+    evaluateClockOfRequest({ sentMs: 0, nowMs: 60_000 }),
+    'warn',
+    /60 s behind/,
+  ],
   ['a free name', evaluateName({ name: 'n1', members }), 'pass', /the name n1 is available/],
   [
     'a name that differs from a taken one in capitals alone',
@@ -53,7 +78,13 @@ const cases: readonly [title: string, check: JoinCheck, verdict: JoinCheck['verd
     /n0 is already used by voter a1 \(names are case-insensitive/,
     'JOIN_NAME_TAKEN',
   ],
-  ['a name that the other side does not know', dial({ kind: 'failed', reason: 'dns' }), 'fail', /cannot be resolved/, 'JOIN_CHECK_FAILED'],
+  [
+    'a name that the other side does not know',
+    dial({ kind: 'failed', reason: 'dns' }),
+    'fail',
+    /cannot be resolved/,
+    'JOIN_CHECK_FAILED',
+  ],
   ['a taken name', evaluateName({ name: 'n0', members }), 'fail', /n0 is already used by voter a1/, 'JOIN_NAME_TAKEN'],
   ['a free peer URL', evaluatePeerUrl({ peerUrl: 'https://10.0.0.11:2380', members }), 'pass', /no other member uses/],
   [
@@ -63,9 +94,24 @@ const cases: readonly [title: string, check: JoinCheck, verdict: JoinCheck['verd
     /peer URL of voter n0/,
     'JOIN_PEER_URL_TAKEN',
   ],
-  ['equal versions', evaluateVersions({ joiner: versions('3.5.16'), cluster: versions('3.5.16') }), 'pass', /etcd 3\.5\.16 \(cluster: 3\.5\.16/],
-  ['another patch version', evaluateVersions({ joiner: versions('3.5.9'), cluster: versions('3.5.30', '0.1.9') }), 'pass', /3\.5\.9 \(cluster: 3\.5\.30/],
-  ['the next minor version of etcd', evaluateVersions({ joiner: versions('3.6.1'), cluster: versions('3.5.30') }), 'warn', /3\.6\.1/],
+  [
+    'equal versions',
+    evaluateVersions({ joiner: versions('3.5.16'), cluster: versions('3.5.16') }),
+    'pass',
+    /etcd 3\.5\.16 \(cluster: 3\.5\.16/,
+  ],
+  [
+    'another patch version',
+    evaluateVersions({ joiner: versions('3.5.9'), cluster: versions('3.5.30', '0.1.9') }),
+    'pass',
+    /3\.5\.9 \(cluster: 3\.5\.30/,
+  ],
+  [
+    'the next minor version of etcd',
+    evaluateVersions({ joiner: versions('3.6.1'), cluster: versions('3.5.30') }),
+    'warn',
+    /3\.6\.1/,
+  ],
   [
     'an older minor version of etcd',
     evaluateVersions({ joiner: versions('3.5.30'), cluster: versions('3.6.0') }),
@@ -87,7 +133,13 @@ const cases: readonly [title: string, check: JoinCheck, verdict: JoinCheck['verd
     /4\.5\.0/,
     'JOIN_VERSION_INCOMPATIBLE',
   ],
-  ['an unreadable version', evaluateVersions({ joiner: versions('main'), cluster: versions('3.5.0') }), 'fail', /main/, 'JOIN_VERSION_INCOMPATIBLE'],
+  [
+    'an unreadable version',
+    evaluateVersions({ joiner: versions('main'), cluster: versions('3.5.0') }),
+    'fail',
+    /main/,
+    'JOIN_VERSION_INCOMPATIBLE',
+  ],
   [
     'another minor version of Quorate',
     evaluateVersions({ joiner: versions('3.5.0', '0.2.0'), cluster: versions('3.5.0') }),
@@ -96,7 +148,13 @@ const cases: readonly [title: string, check: JoinCheck, verdict: JoinCheck['verd
     'JOIN_VERSION_INCOMPATIBLE',
   ],
   ['equal timers', evaluateTimers({ joiner: standard, cluster: standard }), 'pass', /100\/1000 ms/],
-  ['other timers', evaluateTimers({ joiner: fast, cluster: standard }), 'fail', /20\/250 ms on this host but 100\/1000 ms in the cluster/, 'JOIN_CHECK_FAILED'],
+  [
+    'other timers',
+    evaluateTimers({ joiner: fast, cluster: standard }),
+    'fail',
+    /20\/250 ms on this host but 100\/1000 ms in the cluster/,
+    'JOIN_CHECK_FAILED',
+  ],
   ['clocks that agree', clock(-40), 'pass', /differ by at most 40 ms/],
   ['a clock whose offset the line may explain', clock(1500, 1200), 'pass', /1500 ms/],
   ['a clock two seconds ahead', clock(2000), 'warn', /is 2 s ahead of/],
@@ -110,8 +168,20 @@ const cases: readonly [title: string, check: JoinCheck, verdict: JoinCheck['verd
   ],
   ['a round trip of half a heartbeat', evaluateRoundTrip({ rttMs: 50, timers: standard }), 'pass', /50 ms/],
   ['a round trip that is long for a heartbeat', evaluateRoundTrip({ rttMs: 100, timers: standard }), 'warn', /100 ms/],
-  ['a round trip that elections cannot stand', evaluateRoundTrip({ rttMs: 101, timers: standard }), 'fail', /101 ms/, 'JOIN_CHECK_FAILED'],
-  ['the same line with fast timers', evaluateRoundTrip({ rttMs: 26, timers: fast }), 'fail', /26 ms/, 'JOIN_CHECK_FAILED'],
+  [
+    'a round trip that elections cannot stand',
+    evaluateRoundTrip({ rttMs: 101, timers: standard }),
+    'fail',
+    /101 ms/,
+    'JOIN_CHECK_FAILED',
+  ],
+  [
+    'the same line with fast timers',
+    evaluateRoundTrip({ rttMs: 26, timers: fast }),
+    'fail',
+    /26 ms/,
+    'JOIN_CHECK_FAILED',
+  ],
   ['a fast disk', evaluateFsync({ p99Ms: 25, timers: standard }), 'pass', /p99 .* 25 ms \(heartbeat interval 100 ms/],
   ['a terribly slow disk with default timers', evaluateFsync({ p99Ms: 4000, timers: standard }), 'warn', /4000 ms/],
   ['a slowish disk with fast timers', evaluateFsync({ p99Ms: 10, timers: fast }), 'warn', /10 ms/],
@@ -144,9 +214,27 @@ const cases: readonly [title: string, check: JoinCheck, verdict: JoinCheck['verd
   ],
   ['an address that answers', dial(ok), 'pass', /https:\/\/10\.0\.0\.10:2380 responded in 0\.4 ms/],
   ['an address that refuses', dial({ kind: 'refused' }), 'fail', /refused the connection/, 'JOIN_CHECK_FAILED'],
-  ['an address that is silent', dial({ kind: 'timeout', afterMs: 2000 }), 'fail', /did not respond within 2000 ms/, 'JOIN_CHECK_FAILED'],
-  ['an address of another host', dial({ kind: 'wrong-host' }), 'fail', /belongs to a different host/, 'JOIN_CHECK_FAILED'],
-  ['one of two that is unreachable', dial(ok, { kind: 'failed', reason: 'no route to host' }), 'fail', /no route to host/, 'JOIN_CHECK_FAILED'],
+  [
+    'an address that is silent',
+    dial({ kind: 'timeout', afterMs: 2000 }),
+    'fail',
+    /did not respond within 2000 ms/,
+    'JOIN_CHECK_FAILED',
+  ],
+  [
+    'an address of another host',
+    dial({ kind: 'wrong-host' }),
+    'fail',
+    /belongs to a different host/,
+    'JOIN_CHECK_FAILED',
+  ],
+  [
+    'one of two that is unreachable',
+    dial(ok, { kind: 'failed', reason: 'no route to host' }),
+    'fail',
+    /no route to host/,
+    'JOIN_CHECK_FAILED',
+  ],
   ['one of three that is down', dial(ok, ok, { kind: 'refused' }), 'warn', /10\.0\.0\.12:2380 refused/],
   ['no address at all', dial(), 'fail', /no address to test/, 'JOIN_CHECK_FAILED'],
   ['an empty queue', evaluateQueue({ position: null, joining: null }), 'pass', /no other replica is joining/],
@@ -177,8 +265,12 @@ describe('join checks', () => {
         fc.constantFrom(standard, fast),
         (a, b, timers) => {
           const [less, more] = a < b ? [a, b] : [b, a];
-          expect(rank[evaluateRoundTrip({ rttMs: more, timers }).verdict]).toBeGreaterThanOrEqual(rank[evaluateRoundTrip({ rttMs: less, timers }).verdict]);
-          expect(rank[evaluateFsync({ p99Ms: more, timers }).verdict]).toBeGreaterThanOrEqual(rank[evaluateFsync({ p99Ms: less, timers }).verdict]);
+          expect(rank[evaluateRoundTrip({ rttMs: more, timers }).verdict]).toBeGreaterThanOrEqual(
+            rank[evaluateRoundTrip({ rttMs: less, timers }).verdict],
+          );
+          expect(rank[evaluateFsync({ p99Ms: more, timers }).verdict]).toBeGreaterThanOrEqual(
+            rank[evaluateFsync({ p99Ms: less, timers }).verdict],
+          );
         },
       ),
     );
@@ -204,7 +296,10 @@ describe('firstFailure', () => {
 
 describe('evaluateVoters', () => {
   it('passes while every voter is in contact', () => {
-    expect(evaluateVoters({ voters: 3, down: [] })).toMatchObject({ verdict: 'pass', detail: 'all 3 voters are reachable' });
+    expect(evaluateVoters({ voters: 3, down: [] })).toMatchObject({
+      verdict: 'pass',
+      detail: 'all 3 voters are reachable',
+    });
   });
 
   it('fails with the names of those that are not, before anything is spent', () => {

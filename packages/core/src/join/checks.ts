@@ -26,11 +26,23 @@ export const FREE_SPACE_PER_DB = 2;
 export const FREE_SPACE_EXTRA_BYTES = 256 * 1024 * 1024;
 
 /** A member that exists already. Leave out the joiner's own learner when a join continues. */
-export type TakenMember = { readonly id: string; readonly name: string; readonly role: MemberRole; readonly peerUrls: readonly string[] };
+export type TakenMember = {
+  readonly id: string;
+  readonly name: string;
+  readonly role: MemberRole;
+  readonly peerUrls: readonly string[];
+};
 
-export const evaluateClusterToken = ({ joiner, cluster }: { readonly joiner: string; readonly cluster: string }): JoinCheck => {
+export const evaluateClusterToken = ({
+  joiner,
+  cluster,
+}: {
+  readonly joiner: string;
+  readonly cluster: string;
+}): JoinCheck => {
   const common = { id: 'cluster-token', side: 'cluster' } as const;
-  if (joiner === cluster) return passCheck({ ...common, detail: `this host and the cluster both use the cluster token "${cluster}"` });
+  if (joiner === cluster)
+    return passCheck({ ...common, detail: `this host and the cluster both use the cluster token "${cluster}"` });
   return failCheck({
     ...common,
     detail: `this host uses the cluster token "${joiner}", but the cluster uses "${cluster}"`,
@@ -39,7 +51,13 @@ export const evaluateClusterToken = ({ joiner, cluster }: { readonly joiner: str
   });
 };
 
-export const evaluateName = ({ name, members }: { readonly name: string; readonly members: readonly TakenMember[] }): JoinCheck => {
+export const evaluateName = ({
+  name,
+  members,
+}: {
+  readonly name: string;
+  readonly members: readonly TakenMember[];
+}): JoinCheck => {
   const common = { id: 'name', side: 'cluster' } as const;
   const taken = members.find((member) => member.name.toLowerCase() === name.toLowerCase());
   if (!taken) return passCheck({ ...common, detail: `the name ${name} is available` });
@@ -51,7 +69,13 @@ export const evaluateName = ({ name, members }: { readonly name: string; readonl
   });
 };
 
-export const evaluatePeerUrl = ({ peerUrl, members }: { readonly peerUrl: string; readonly members: readonly TakenMember[] }): JoinCheck => {
+export const evaluatePeerUrl = ({
+  peerUrl,
+  members,
+}: {
+  readonly peerUrl: string;
+  readonly members: readonly TakenMember[];
+}): JoinCheck => {
   const common = { id: 'peer-url', side: 'cluster' } as const;
   const taken = members.find((member) => member.peerUrls.some((url) => normalizeUrl(url) === normalizeUrl(peerUrl)));
   if (!taken) return passCheck({ ...common, detail: `no other member uses ${peerUrl}` });
@@ -64,9 +88,19 @@ export const evaluatePeerUrl = ({ peerUrl, members }: { readonly peerUrl: string
 };
 
 /** etcd refuses to add a member, also a learner, unless every voter is connected: said before the token is spent. `down` holds names. */
-export const evaluateVoters = ({ voters, down }: { readonly voters: number; readonly down: readonly string[] }): JoinCheck => {
+export const evaluateVoters = ({
+  voters,
+  down,
+}: {
+  readonly voters: number;
+  readonly down: readonly string[];
+}): JoinCheck => {
   const common = { id: 'voters', side: 'cluster' } as const;
-  if (down.length === 0) return passCheck({ ...common, detail: voters === 1 ? 'the only voter is reachable' : `all ${voters} voters are reachable` });
+  if (down.length === 0)
+    return passCheck({
+      ...common,
+      detail: voters === 1 ? 'the only voter is reachable' : `all ${voters} voters are reachable`,
+    });
   const names = down.join(' and ');
   return failCheck({
     ...common,
@@ -77,23 +111,46 @@ export const evaluateVoters = ({ voters, down }: { readonly voters: number; read
 };
 
 /** etcd lets a member of the cluster's minor version or the next one in; Quorate replicas speak to each other within one minor version. */
-export const evaluateVersions = ({ joiner, cluster }: { readonly joiner: Versions; readonly cluster: Versions }): JoinCheck => {
+export const evaluateVersions = ({
+  joiner,
+  cluster,
+}: {
+  readonly joiner: Versions;
+  readonly cluster: Versions;
+}): JoinCheck => {
   const common = { id: 'versions', side: 'cluster' } as const;
-  const fail = (detail: string, fix: string): JoinCheck => failCheck({ ...common, detail, fix, code: 'JOIN_VERSION_INCOMPATIBLE' });
+  const fail = (detail: string, fix: string): JoinCheck =>
+    failCheck({ ...common, detail, fix, code: 'JOIN_VERSION_INCOMPATIBLE' });
   const etcd = { joiner: parseVersion(joiner.etcd), cluster: parseVersion(cluster.etcd) };
   const quorate = { joiner: parseVersion(joiner.quorate), cluster: parseVersion(cluster.quorate) };
   const quorateMismatch = `Quorate ${joiner.quorate} cannot join a cluster that runs Quorate ${cluster.quorate}`;
   if (isUnsupportedVersion(cluster.quorate) && !isUnsupportedVersion(joiner.quorate))
-    return fail(quorateMismatch, `Upgrade the cluster to ${OLDEST_SUPPORTED_VERSION} first, and then to ${releaseSeriesOf(joiner.quorate)}.`);
+    return fail(
+      quorateMismatch,
+      `Upgrade the cluster to ${OLDEST_SUPPORTED_VERSION} first, and then to ${releaseSeriesOf(joiner.quorate)}.`,
+    );
   if (isUnsupportedVersion(joiner.quorate) && !isUnsupportedVersion(cluster.quorate))
     return fail(
       quorateMismatch,
       `Install Quorate ${releaseSeriesOf(cluster.quorate)} on this host. ` +
         `If the host already runs a replica, upgrade it to ${OLDEST_SUPPORTED_VERSION} first.`,
     );
-  if (!etcd.joiner || !etcd.cluster || etcd.joiner.major !== etcd.cluster.major || ![0, 1].includes(etcd.joiner.minor - etcd.cluster.minor))
-    return fail(`etcd ${joiner.etcd} cannot join a cluster that runs etcd ${cluster.etcd}`, `Install etcd ${releaseSeriesOf(cluster.etcd)} on this host.`);
-  if (!quorate.joiner || !quorate.cluster || quorate.joiner.major !== quorate.cluster.major || quorate.joiner.minor !== quorate.cluster.minor)
+  if (
+    !etcd.joiner ||
+    !etcd.cluster ||
+    etcd.joiner.major !== etcd.cluster.major ||
+    ![0, 1].includes(etcd.joiner.minor - etcd.cluster.minor)
+  )
+    return fail(
+      `etcd ${joiner.etcd} cannot join a cluster that runs etcd ${cluster.etcd}`,
+      `Install etcd ${releaseSeriesOf(cluster.etcd)} on this host.`,
+    );
+  if (
+    !quorate.joiner ||
+    !quorate.cluster ||
+    quorate.joiner.major !== quorate.cluster.major ||
+    quorate.joiner.minor !== quorate.cluster.minor
+  )
     return fail(quorateMismatch, `Install Quorate ${releaseSeriesOf(cluster.quorate)} on this host.`);
   const detail = `etcd ${joiner.etcd} (cluster: ${cluster.etcd}), Quorate ${joiner.quorate} (cluster: ${cluster.quorate})`;
   if (etcd.joiner.minor === etcd.cluster.minor) return passCheck({ ...common, detail });
@@ -104,11 +161,20 @@ export const evaluateVersions = ({ joiner, cluster }: { readonly joiner: Version
   });
 };
 
-export const evaluateTimers = ({ joiner, cluster }: { readonly joiner: Timers; readonly cluster: Timers }): JoinCheck => {
+export const evaluateTimers = ({
+  joiner,
+  cluster,
+}: {
+  readonly joiner: Timers;
+  readonly cluster: Timers;
+}): JoinCheck => {
   const common = { id: 'timers', side: 'cluster' } as const;
   const show = ({ heartbeatMs, electionMs }: Timers): string => `${heartbeatMs}/${electionMs} ms`;
   if (joiner.heartbeatMs === cluster.heartbeatMs && joiner.electionMs === cluster.electionMs)
-    return passCheck({ ...common, detail: `the heartbeat interval and election timeout match the cluster (${show(cluster)})` });
+    return passCheck({
+      ...common,
+      detail: `the heartbeat interval and election timeout match the cluster (${show(cluster)})`,
+    });
   return failCheck({
     ...common,
     detail: `the heartbeat interval and election timeout are ${show(joiner)} on this host but ${show(cluster)} in the cluster, which would cause unnecessary elections`,
@@ -127,10 +193,16 @@ export const evaluateClock = (facts: {
   const common = { id: 'clock', side: facts.side } as const;
   const offsetMs = facts.joinerMs - facts.clusterMs;
   const sureMs = Math.max(0, Math.abs(offsetMs) - facts.roundTripMs / 2);
-  if (sureMs <= CLOCK_WARN_MS) return passCheck({ ...common, detail: `the clocks differ by at most ${Math.max(1, Math.round(Math.abs(offsetMs)))} ms` });
+  if (sureMs <= CLOCK_WARN_MS)
+    return passCheck({
+      ...common,
+      detail: `the clocks differ by at most ${Math.max(1, Math.round(Math.abs(offsetMs)))} ms`,
+    });
   const detail = `the clock of this host is ${Math.round(Math.abs(offsetMs) / 100) / 10} s ${offsetMs > 0 ? 'ahead of' : 'behind'} the cluster's`;
   const fix = 'Synchronize the clock of this host with chrony or systemd-timesyncd.';
-  return sureMs > CLOCK_FAIL_MS ? failCheck({ ...common, detail, fix, code: 'JOIN_CLOCK_SKEW' }) : warnCheck({ ...common, detail, fix });
+  return sureMs > CLOCK_FAIL_MS
+    ? failCheck({ ...common, detail, fix, code: 'JOIN_CLOCK_SKEW' })
+    : warnCheck({ ...common, detail, fix });
 };
 
 /** How long a joiner waits for the response to its `prepare` request. */
@@ -140,15 +212,37 @@ export const PREPARE_TIMEOUT_MS = 15_000;
  * The cluster's clock check. The cluster knows only when the request was sent, not how long it took, so a slow request looks like
  * a clock that is behind. It therefore allows for the longest possible request. The joiner's own check measures the round trip.
  */
-export const evaluateClockOfRequest = ({ sentMs, nowMs }: { readonly sentMs: number; readonly nowMs: number }): JoinCheck =>
-  evaluateClock({ side: 'cluster', joinerMs: sentMs, clusterMs: nowMs, roundTripMs: sentMs < nowMs ? 2 * PREPARE_TIMEOUT_MS : 0 });
+export const evaluateClockOfRequest = ({
+  sentMs,
+  nowMs,
+}: {
+  readonly sentMs: number;
+  readonly nowMs: number;
+}): JoinCheck =>
+  evaluateClock({
+    side: 'cluster',
+    joinerMs: sentMs,
+    clusterMs: nowMs,
+    roundTripMs: sentMs < nowMs ? 2 * PREPARE_TIMEOUT_MS : 0,
+  });
 
-export const evaluateRoundTrip = ({ rttMs, timers }: { readonly rttMs: number; readonly timers: Timers }): JoinCheck => {
+export const evaluateRoundTrip = ({
+  rttMs,
+  timers,
+}: {
+  readonly rttMs: number;
+  readonly timers: Timers;
+}): JoinCheck => {
   const common = { id: 'round-trip', side: 'joiner' } as const;
   const limitMs = timers.electionMs / ELECTION_PER_ROUND_TRIP;
   const detail = `the round-trip time to the cluster is ${figure(rttMs)} (heartbeat interval ${timers.heartbeatMs} ms, election timeout ${timers.electionMs} ms)`;
   if (rttMs <= timers.heartbeatMs * ROUND_TRIP_PER_HEARTBEAT) return passCheck({ ...common, detail });
-  if (rttMs <= limitMs) return warnCheck({ ...common, detail, fix: 'Use a slower etcd.timer_profile on all replicas, or reduce the network latency.' });
+  if (rttMs <= limitMs)
+    return warnCheck({
+      ...common,
+      detail,
+      fix: 'Use a slower etcd.timer_profile on all replicas, or reduce the network latency.',
+    });
   const fix = `The configured election timeout allows a round-trip time of at most ${figure(limitMs)}. Increase etcd.heartbeat_interval and etcd.election_timeout on all replicas, or reduce the network latency.`;
   return failCheck({ ...common, detail, fix, code: 'JOIN_CHECK_FAILED' });
 };
@@ -171,15 +265,24 @@ export const evaluateFsync = ({
   if (p99Ms <= timers.heartbeatMs * FSYNC_COMFORT_PER_HEARTBEAT) return passCheck({ ...common, detail });
   const fix = `Move ${place} to a faster disk (SSD) or to a dedicated disk.`;
   const isFast = timers.heartbeatMs < TIMER_PROFILES.default.heartbeatMs;
-  if (isFast && p99Ms > timers.heartbeatMs * FSYNC_PER_HEARTBEAT) return failCheck({ ...common, detail, fix, code: 'TIMER_PROFILE_UNSAFE' });
+  if (isFast && p99Ms > timers.heartbeatMs * FSYNC_PER_HEARTBEAT)
+    return failCheck({ ...common, detail, fix, code: 'TIMER_PROFILE_UNSAFE' });
   return warnCheck({ ...common, detail, fix });
 };
 
 /** Every place is judged against the same need: etcd's data grow in one, snapshots and what is set aside lie in the other. */
-export const evaluateFreeSpace = ({ places, dbSizeBytes }: { readonly places: readonly DiskSpace[]; readonly dbSizeBytes: number }): JoinCheck => {
+export const evaluateFreeSpace = ({
+  places,
+  dbSizeBytes,
+}: {
+  readonly places: readonly DiskSpace[];
+  readonly dbSizeBytes: number;
+}): JoinCheck => {
   const common = { id: 'free-space', side: 'joiner' } as const;
   const neededBytes = FREE_SPACE_PER_DB * dbSizeBytes + FREE_SPACE_EXTRA_BYTES;
-  const free = places.map(({ place, freeBytes }) => `${mebibytes(freeBytes)} free${places.length > 1 ? ` in ${place}` : ''}`).join(', ');
+  const free = places
+    .map(({ place, freeBytes }) => `${mebibytes(freeBytes)} free${places.length > 1 ? ` in ${place}` : ''}`)
+    .join(', ');
   const detail = `${free}; a ${mebibytes(dbSizeBytes)} database requires ${mebibytes(neededBytes)}`;
   const short = places.filter(({ freeBytes }) => freeBytes < neededBytes);
   if (short.length === 0) return passCheck({ ...common, detail });
@@ -219,7 +322,12 @@ export const evaluateDial = ({
   );
   const detail = reached.join('; ') || 'there is no address to test';
   if (dials.length > 0 && good.length === dials.length) return passCheck({ ...common, detail });
-  if (good.length > dials.length / 2) return warnCheck({ ...common, detail, fix: 'Start the unreachable replica, or allow this host to connect to its port.' });
+  if (good.length > dials.length / 2)
+    return warnCheck({
+      ...common,
+      detail,
+      fix: 'Start the unreachable replica, or allow this host to connect to its port.',
+    });
   const isWrongHost = dials.some(({ result }) => result.kind === 'wrong-host');
   const unknown = dials.find(({ result }) => result.kind === 'failed' && result.reason === 'dns')?.target;
   const fix = isWrongHost
@@ -231,7 +339,13 @@ export const evaluateDial = ({
 };
 
 /** `position` counts from 1; null when nobody else is joining. */
-export const evaluateQueue = ({ position, joining }: { readonly position: number | null; readonly joining: string | null }): JoinCheck => {
+export const evaluateQueue = ({
+  position,
+  joining,
+}: {
+  readonly position: number | null;
+  readonly joining: string | null;
+}): JoinCheck => {
   const common = { id: 'queue', side: 'cluster' } as const;
   if (position === null) return passCheck({ ...common, detail: 'no other replica is joining' });
   const detail = `${joining ?? 'another replica'} is joining, and this host is at position ${position} in the join queue`;

@@ -35,10 +35,12 @@ export const takesSeveralLearners = ({ memberIds, seen, joins }: JoinScene, join
 
 const toldBy = ({ name, versions }: Joiner) => ({ name, etcdVersion: versions.etcd });
 
-const allTakeCompany = (replicas: Parameters<typeof whyNoStandbyWith>[0]): boolean => whyNoStandbyWith(replicas) === null;
+const allTakeCompany = (replicas: Parameters<typeof whyNoStandbyWith>[0]): boolean =>
+  whyNoStandbyWith(replicas) === null;
 
 /** Whether the next host may be admitted while this join is not over: its etcd runs, and it has only just come. */
-export const makesRoom = (join: JoinRecord, nowMs: number): boolean => join.phase === 'catching-up' && ageOf(join, nowMs) < TOGETHER_MS;
+export const makesRoom = (join: JoinRecord, nowMs: number): boolean =>
+  join.phase === 'catching-up' && ageOf(join, nowMs) < TOGETHER_MS;
 
 /**
  * Why the learner of this join gets no vote at this moment, for the sake of others; null: nothing of that kind holds it up. `servedAtMs`: when it last reported
@@ -52,11 +54,15 @@ export const whyNotYet = (scene: JoinScene, join: JoinRecord, servedAtMs: number
   if (ageMs >= 2 * TOGETHER_MS) return null;
   // By what the two said of themselves, which does not change: that a member is not known at this moment does not mean that nobody has waited.
   const company = scene.joins.filter(
-    (other) => other.id !== join.id && nowMs - other.updatedAtMs <= ageMs + AT_THE_DOOR_MS && allTakeCompany([toldBy(join.joiner), toldBy(other.joiner)]),
+    (other) =>
+      other.id !== join.id &&
+      nowMs - other.updatedAtMs <= ageMs + AT_THE_DOOR_MS &&
+      allTakeCompany([toldBy(join.joiner), toldBy(other.joiner)]),
   );
   if (company.length === 0) return null;
   const next = company.find(
-    ({ phase, updatedAtMs, joiner }) => phase === 'checked' && nowMs - updatedAtMs <= AT_THE_DOOR_MS && takesSeveralLearners(scene, joiner),
+    ({ phase, updatedAtMs, joiner }) =>
+      phase === 'checked' && nowMs - updatedAtMs <= AT_THE_DOOR_MS && takesSeveralLearners(scene, joiner),
   );
   if (next !== undefined && ageMs < TOGETHER_MS)
     return `${next.joiner.name} must be added before this learner is promoted, because etcd rejects new members for 5 seconds after a promotion`;
@@ -66,4 +72,5 @@ export const whyNotYet = (scene: JoinScene, join: JoinRecord, servedAtMs: number
     : 'the learner joined together with other replicas and has not recently confirmed that its etcd is responding';
 };
 
-const ageOf = ({ admittedAtMs }: JoinRecord, nowMs: number): number => (admittedAtMs === null ? Number.POSITIVE_INFINITY : nowMs - admittedAtMs);
+const ageOf = ({ admittedAtMs }: JoinRecord, nowMs: number): number =>
+  admittedAtMs === null ? Number.POSITIVE_INFINITY : nowMs - admittedAtMs;

@@ -27,12 +27,16 @@ describe('invitation', () => {
   it('comes back from its text, with any addresses and cluster token', () => {
     const arbitrary = fc.record(
       {
-        token: fc.uint8Array({ minLength: 32, maxLength: 32 }).map((secret) => formatJoinToken({ id: 'abcdefghij', secret })),
+        token: fc
+          .uint8Array({ minLength: 32, maxLength: 32 })
+          .map((secret) => formatJoinToken({ id: 'abcdefghij', secret })),
         urls: fc.array(
           fc.tuple(fc.ipV4(), fc.integer({ min: 1, max: 65_535 })).map(([host, port]) => `https://${host}:${port}`),
           { minLength: 1, maxLength: 16 },
         ),
-        caFingerprint: fc.uint8Array({ minLength: 32, maxLength: 32 }).map((bytes) => `sha256:${Buffer.from(bytes).toString('hex')}`),
+        caFingerprint: fc
+          .uint8Array({ minLength: 32, maxLength: 32 })
+          .map((bytes) => `sha256:${Buffer.from(bytes).toString('hex')}`),
         clusterToken: fc.string({ minLength: 1, maxLength: 40, unit: 'grapheme' }).filter((text) => text.length <= 128),
       },
       { requiredKeys: ['token', 'urls', 'caFingerprint'] },
@@ -56,7 +60,9 @@ describe('invitation', () => {
     fc.assert(
       fc.property(fc.integer({ min: 4, max: text.length - 1 }), fc.constantFrom('a', 'Z', '0', '_'), (at, letter) => {
         fc.pre(text[at] !== letter);
-        expect(refusal(() => parseInvitation(text.slice(0, at) + letter + text.slice(at + 1))).message).toMatch(/incomplete or mistyped/);
+        expect(refusal(() => parseInvitation(text.slice(0, at) + letter + text.slice(at + 1))).message).toMatch(
+          /incomplete or mistyped/,
+        );
       }),
     );
   });
@@ -87,7 +93,9 @@ describe('invitation', () => {
   });
 
   it('is not made from wrong parts or beyond its size', () => {
-    expect(refusal(() => formatInvitation({ ...invitation, urls: ['https://h:8443/path'] })).message).toMatch(/urls\.0/);
+    expect(refusal(() => formatInvitation({ ...invitation, urls: ['https://h:8443/path'] })).message).toMatch(
+      /urls\.0/,
+    );
     const urls = Array.from({ length: 16 }, (_, n) => `https://${'h'.repeat(240)}${n}:8443`);
     expect(refusal(() => formatInvitation({ ...invitation, urls })).message).toMatch(/the limit is 4096/);
   });

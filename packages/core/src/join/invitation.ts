@@ -18,12 +18,18 @@ export const INVITATION_MAX_LENGTH = 4096;
 const PREFIX = 'qri_';
 const SHAPE = new RegExp(`^${PREFIX}[A-Za-z0-9_-]+$`);
 
-const ReplicaUrlSchema = z.string().max(256).refine(isReplicaUrl, 'an address must be https://host:port without a path');
+const ReplicaUrlSchema = z
+  .string()
+  .max(256)
+  .refine(isReplicaUrl, 'an address must be https://host:port without a path');
 const InvitationSchema = z.object({
   v: z.literal(1),
   token: z.string().refine((text) => parseJoinToken(text).ok, 'it does not contain a valid join token'),
   /** Replica listeners of the cluster, at least one. */
-  urls: z.array(ReplicaUrlSchema).min(1, 'it contains no replica address').max(16, 'it contains more than 16 replica addresses'),
+  urls: z
+    .array(ReplicaUrlSchema)
+    .min(1, 'it contains no replica address')
+    .max(16, 'it contains more than 16 replica addresses'),
   caFingerprint: z.string().refine(isFingerprint, `the CA fingerprint ${FINGERPRINT_RULE}`),
   /** etcd.cluster_token of the cluster; absent when it is the default. */
   clusterToken: z.string().min(1).max(128).optional(),
@@ -40,7 +46,8 @@ export const formatInvitation = (invitation: Invitation): string => {
   if (!parsed.success) throw refuse(`cannot create the invitation: ${messageOf(parsed.error)}`);
   const body = PREFIX + encodeBase64Url(JSON.stringify(parsed.data));
   const text = body + checksumOf(body);
-  if (text.length > INVITATION_MAX_LENGTH) throw refuse(`the invitation would be ${text.length} characters long, but the limit is ${INVITATION_MAX_LENGTH}`);
+  if (text.length > INVITATION_MAX_LENGTH)
+    throw refuse(`the invitation would be ${text.length} characters long, but the limit is ${INVITATION_MAX_LENGTH}`);
   return text;
 };
 
@@ -50,12 +57,15 @@ export const formatInvitation = (invitation: Invitation): string => {
  * @throws AppError INVALID_INPUT with what is wrong with it. The message never contains the token.
  */
 export const parseInvitation = (text: string): Invitation => {
-  if (text.length > 2 * INVITATION_MAX_LENGTH) throw refuse(`the invitation is longer than ${INVITATION_MAX_LENGTH} characters`);
+  if (text.length > 2 * INVITATION_MAX_LENGTH)
+    throw refuse(`the invitation is longer than ${INVITATION_MAX_LENGTH} characters`);
   const compact = text.replace(/\s+/g, '');
   if (compact === '') throw refuse('the invitation is empty');
-  if (parseJoinToken(compact).ok) throw refuse('this is a join token, not an invitation; use it with --token-path, --cp-url and --ca-fingerprint');
+  if (parseJoinToken(compact).ok)
+    throw refuse('this is a join token, not an invitation; use it with --token-path, --cp-url and --ca-fingerprint');
   if (!compact.startsWith(PREFIX)) throw refuse(`an invitation must start with "${PREFIX}"`);
-  if (compact.length > INVITATION_MAX_LENGTH) throw refuse(`the invitation is longer than ${INVITATION_MAX_LENGTH} characters`);
+  if (compact.length > INVITATION_MAX_LENGTH)
+    throw refuse(`the invitation is longer than ${INVITATION_MAX_LENGTH} characters`);
   if (!SHAPE.test(compact)) throw refuse('the invitation contains an invalid character');
   if (!hasValidChecksum(compact)) throw refuse('the invitation is incomplete or mistyped: its checksum does not match');
   return decodeBody(compact.slice(PREFIX.length, -CHECKSUM_LENGTH));
@@ -70,7 +80,9 @@ const decodeBody = (body: string): Invitation => {
   }
   const version = z.object({ v: z.number() }).safeParse(decoded);
   if (version.success && version.data.v !== 1)
-    throw refuse(`the invitation uses format version ${version.data.v}, but this release supports only version 1; install the release that the cluster runs`);
+    throw refuse(
+      `the invitation uses format version ${version.data.v}, but this release supports only version 1; install the release that the cluster runs`,
+    );
   const parsed = InvitationSchema.safeParse(decoded);
   if (!parsed.success) throw refuse(`the invitation is invalid: ${messageOf(parsed.error)}`);
   const { v: _, ...invitation } = parsed.data;
@@ -81,12 +93,20 @@ const HINT = 'Copy the invitation again, or create a new one with "quorate clust
 const refuse = (message: string): AppError => new AppError('INVALID_INPUT', { message, hint: HINT });
 
 /** Key and rule of each problem; values stay out, one of them is the token. */
-const messageOf = (error: z.ZodError): string => error.issues.map(({ path, message }) => describeIssue(path.join('.') || 'content', message)).join('; ');
+const messageOf = (error: z.ZodError): string =>
+  error.issues.map(({ path, message }) => describeIssue(path.join('.') || 'content', message)).join('; ');
 
 function isReplicaUrl(text: string): boolean {
   if (!URL.canParse(text)) return false;
   const url = new URL(text);
-  return url.protocol === 'https:' && url.pathname === '/' && url.search === '' && url.hash === '' && url.username === '' && url.password === '';
+  return (
+    url.protocol === 'https:' &&
+    url.pathname === '/' &&
+    url.search === '' &&
+    url.hash === '' &&
+    url.username === '' &&
+    url.password === ''
+  );
 }
 
 const encodeBase64Url = (text: string): string => {
@@ -97,13 +117,24 @@ const encodeBase64Url = (text: string): string => {
 
 const decodeBase64Url = (text: string): string => {
   const binary = atob(text.replaceAll('-', '+').replaceAll('_', '/'));
-  return new TextDecoder('utf-8', { fatal: true }).decode(Uint8Array.from(binary, (character) => character.charCodeAt(0)));
+  return new TextDecoder('utf-8', { fatal: true }).decode(
+    Uint8Array.from(binary, (character) => character.charCodeAt(0)),
+  );
 };
 
 /** On the replica listener. */
-export const INSTALL_PATHS = { ca: '/install/ca.pem', program: '/install/quorate.tar', runtime: '/install/runtime.tar' } as const;
+export const INSTALL_PATHS = {
+  ca: '/install/ca.pem',
+  program: '/install/quorate.tar',
+  runtime: '/install/runtime.tar',
+} as const;
 
-type Installing = { readonly from: string; readonly caSha256: string; readonly invitation: string; readonly isNode?: boolean };
+type Installing = {
+  readonly from: string;
+  readonly caSha256: string;
+  readonly invitation: string;
+  readonly isNode?: boolean;
+};
 
 /**
  * One line that makes a host without Quorate a replica, or a node: it fetches the program from a replica of the cluster.

@@ -13,22 +13,36 @@ const facts = (part: Partial<RejoinFacts> = {}): RejoinFacts => ({
   publicKeySha256: KEY,
   ...part,
 });
-const row = (state: 'waiting' | 'approved' | 'refused', publicKeySha256 = KEY) => ({ state, by: 'ada', publicKeySha256 });
+const row = (state: 'waiting' | 'approved' | 'refused', publicKeySha256 = KEY) => ({
+  state,
+  by: 'ada',
+  publicKeySha256,
+});
 
 describe('a replica that wants to come back', () => {
   it('waits for somebody, unless the policy lets it in within a day of its going', () => {
     expect(decideRejoin(facts())).toEqual({ kind: 'wait' });
     expect(decideRejoin(facts({ policy: 'automatic' }))).toEqual({ kind: 'admit' });
-    expect(decideRejoin(facts({ policy: 'automatic', leftAtMs: NOW - AUTOMATIC_WITHIN_MS }))).toEqual({ kind: 'admit' });
-    expect(decideRejoin(facts({ policy: 'automatic', leftAtMs: NOW - AUTOMATIC_WITHIN_MS - 1 }))).toEqual({ kind: 'wait' });
+    expect(decideRejoin(facts({ policy: 'automatic', leftAtMs: NOW - AUTOMATIC_WITHIN_MS }))).toEqual({
+      kind: 'admit',
+    });
+    expect(decideRejoin(facts({ policy: 'automatic', leftAtMs: NOW - AUTOMATIC_WITHIN_MS - 1 }))).toEqual({
+      kind: 'wait',
+    });
     expect(decideRejoin(facts({ policy: 'automatic', leftAtMs: null }))).toEqual({ kind: 'wait' });
-    expect(decideRejoin(facts({ policy: 'never' }))).toMatchObject({ kind: 'refuse', why: expect.stringContaining('membership.rejoin') });
+    expect(decideRejoin(facts({ policy: 'never' }))).toMatchObject({
+      kind: 'refuse',
+      why: expect.stringContaining('membership.rejoin'),
+    });
   });
 
   it('is let in or refused by what somebody decided, whatever the policy', () => {
     expect(decideRejoin(facts({ row: row('approved') }))).toEqual({ kind: 'admit' });
     expect(decideRejoin(facts({ row: row('waiting') }))).toEqual({ kind: 'wait' });
-    expect(decideRejoin(facts({ policy: 'automatic', row: row('refused') }))).toEqual({ kind: 'refuse', why: 'denied by ada' });
+    expect(decideRejoin(facts({ policy: 'automatic', row: row('refused') }))).toEqual({
+      kind: 'refuse',
+      why: 'denied by ada',
+    });
     expect(decideRejoin(facts({ policy: 'never', row: row('approved') })).kind).toBe('refuse');
   });
 
@@ -40,7 +54,9 @@ describe('a replica that wants to come back', () => {
   it('never takes the place of a member that is there', () => {
     for (const state of ['approved', 'waiting'] as const)
       for (const reason of ['removed', 'fenced'] as const)
-        expect(decideRejoin(facts({ member: 'away', reason, row: row(state), policy: 'automatic' })).kind).toBe('refuse');
+        expect(decideRejoin(facts({ member: 'away', reason, row: row(state), policy: 'automatic' })).kind).toBe(
+          'refuse',
+        );
   });
 
   it('takes the place of a learner that nobody hears of: a way back that was begun and never ended must not bar the next', () => {
@@ -49,10 +65,14 @@ describe('a replica that wants to come back', () => {
   });
 
   it('gives up its own place when its data are damaged, but not that of one that runs', () => {
-    const damaged = (part: Partial<RejoinFacts>) => decideRejoin(facts({ reason: 'damaged', member: 'away', leftAtMs: NOW, ...part })).kind;
-    expect([damaged({}), damaged({ row: row('approved') }), damaged({ policy: 'automatic' }), damaged({ policy: 'never' })]).toEqual([
-      ...['wait', 'admit', 'admit', 'refuse'],
-    ]);
+    const damaged = (part: Partial<RejoinFacts>) =>
+      decideRejoin(facts({ reason: 'damaged', member: 'away', leftAtMs: NOW, ...part })).kind;
+    expect([
+      damaged({}),
+      damaged({ row: row('approved') }),
+      damaged({ policy: 'automatic' }),
+      damaged({ policy: 'never' }),
+    ]).toEqual([...['wait', 'admit', 'admit', 'refuse']]);
     expect(damaged({ member: 'in-contact', row: row('approved'), policy: 'automatic' })).toBe('wait');
   });
 });

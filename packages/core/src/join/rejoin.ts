@@ -70,10 +70,22 @@ export type RejoinFacts = {
   readonly row: Pick<RejoinRow, 'state' | 'by' | 'publicKeySha256'> | null;
   readonly publicKeySha256: string;
 };
-export type RejoinDecision = { readonly kind: 'admit' } | { readonly kind: 'wait' } | { readonly kind: 'refuse'; readonly why: string };
+export type RejoinDecision =
+  | { readonly kind: 'admit' }
+  | { readonly kind: 'wait' }
+  | { readonly kind: 'refuse'; readonly why: string };
 
 /** What somebody decided goes before the policy; what was decided about another host of the same name counts for nothing. */
-export const decideRejoin = ({ policy, reason, nowMs, leftAtMs, demotedAtMs = null, member, row, publicKeySha256 }: RejoinFacts): RejoinDecision => {
+export const decideRejoin = ({
+  policy,
+  reason,
+  nowMs,
+  leftAtMs,
+  demotedAtMs = null,
+  member,
+  row,
+  publicKeySha256,
+}: RejoinFacts): RejoinDecision => {
   // One with damaged data gives its place up for a new one.
   if ((member === 'away' || member === 'in-contact') && reason !== 'damaged')
     return { kind: 'refuse', why: 'a member with this name is still in the cluster and must be removed first' };

@@ -12,7 +12,15 @@ import { currentErrorCode } from '../versions/legacy-names';
  * - `promoted`: it is a voter
  * - `undone`: learner removed, token use given back
  */
-export const JOIN_PHASES = ['reserved', 'checked', 'learner-added', 'started', 'catching-up', 'promoted', 'undone'] as const;
+export const JOIN_PHASES = [
+  'reserved',
+  'checked',
+  'learner-added',
+  'started',
+  'catching-up',
+  'promoted',
+  'undone',
+] as const;
 export const JoinPhaseSchema = z.enum(JOIN_PHASES);
 export type JoinPhase = z.infer<typeof JoinPhaseSchema>;
 
@@ -28,7 +36,8 @@ export const joinTransitions = {
 } as const satisfies Record<JoinPhase, readonly JoinPhase[]>;
 
 /** True when `to` may follow `from`; staying in the same phase is always allowed (every step is repeatable). */
-export const canMoveJoin = (from: JoinPhase, to: JoinPhase): boolean => from === to || (joinTransitions[from] as readonly JoinPhase[]).includes(to);
+export const canMoveJoin = (from: JoinPhase, to: JoinPhase): boolean =>
+  from === to || (joinTransitions[from] as readonly JoinPhase[]).includes(to);
 
 /** What a join has reached that went from one phase to the other, in order: between two reports it may pass several. */
 export const phasesPassed = (from: JoinPhase, to: JoinPhase): readonly JoinPhase[] =>

@@ -25,22 +25,27 @@ describe('encodeBase32', () => {
 describe('checksum', () => {
   it('finds every changed character and every swapped pair of neighbours', () => {
     fc.assert(
-      fc.property(fc.stringMatching(/^[a-z2-7_]{5,80}$/), fc.nat(), fc.constantFrom(...'abcdefghijklmnopqrstuvwxyz234567'), (text, seed, letter) => {
-        const whole = text + checksumOf(text);
-        expect(hasValidChecksum(whole)).toBe(true);
-        const at = seed % whole.length;
-        const changed = whole.slice(0, at) + letter + whole.slice(at + 1);
-        expect(hasValidChecksum(changed)).toBe(changed === whole);
-        const swapped =
-          whole.slice(0, at) +
-          whole
-            .slice(at, at + 2)
-            .split('')
-            .reverse()
-            .join('') +
-          whole.slice(at + 2);
-        expect(hasValidChecksum(swapped)).toBe(swapped === whole);
-      }),
+      fc.property(
+        fc.stringMatching(/^[a-z2-7_]{5,80}$/),
+        fc.nat(),
+        fc.constantFrom(...'abcdefghijklmnopqrstuvwxyz234567'),
+        (text, seed, letter) => {
+          const whole = text + checksumOf(text);
+          expect(hasValidChecksum(whole)).toBe(true);
+          const at = seed % whole.length;
+          const changed = whole.slice(0, at) + letter + whole.slice(at + 1);
+          expect(hasValidChecksum(changed)).toBe(changed === whole);
+          const swapped =
+            whole.slice(0, at) +
+            whole
+              .slice(at, at + 2)
+              .split('')
+              .reverse()
+              .join('') +
+            whole.slice(at + 2);
+          expect(hasValidChecksum(swapped)).toBe(swapped === whole);
+        },
+      ),
     );
   });
 });
@@ -64,20 +69,28 @@ describe('join token', () => {
     fc.assert(
       fc.property(secretOf, secretOf, (one, other) => {
         fc.pre(!Buffer.from(one).equals(Buffer.from(other)));
-        expect(formatJoinToken({ id: 'a'.repeat(10), secret: one })).not.toBe(formatJoinToken({ id: 'a'.repeat(10), secret: other }));
+        expect(formatJoinToken({ id: 'a'.repeat(10), secret: one })).not.toBe(
+          formatJoinToken({ id: 'a'.repeat(10), secret: other }),
+        );
       }),
     );
   });
 
   it('is called mistyped when one character is wrong, whatever it is', () => {
     fc.assert(
-      fc.property(idOf, secretOf, fc.nat({ max: 55 }), fc.constantFrom('a', 'b', 'z', '2', '0', '1', '9', 'A', '-'), (id, secret, at, letter) => {
-        const text = formatJoinToken({ id, secret });
-        const start = text.length - 56;
-        const wrong = text.slice(0, start + at) + letter + text.slice(start + at + 1);
-        fc.pre(wrong !== text);
-        expect(parseJoinToken(wrong)).toEqual({ ok: false, reason: 'mistyped' });
-      }),
+      fc.property(
+        idOf,
+        secretOf,
+        fc.nat({ max: 55 }),
+        fc.constantFrom('a', 'b', 'z', '2', '0', '1', '9', 'A', '-'),
+        (id, secret, at, letter) => {
+          const text = formatJoinToken({ id, secret });
+          const start = text.length - 56;
+          const wrong = text.slice(0, start + at) + letter + text.slice(start + at + 1);
+          fc.pre(wrong !== text);
+          expect(parseJoinToken(wrong)).toEqual({ ok: false, reason: 'mistyped' });
+        },
+      ),
     );
   });
 
@@ -89,6 +102,8 @@ describe('join token', () => {
   );
 
   it('refuses to be made from too few random bytes', () => {
-    expect(() => formatJoinToken({ id: 'a'.repeat(10), secret: new Uint8Array(16) })).toThrow(/expected 32 random bytes, not 16/);
+    expect(() => formatJoinToken({ id: 'a'.repeat(10), secret: new Uint8Array(16) })).toThrow(
+      /expected 32 random bytes, not 16/,
+    );
   });
 });

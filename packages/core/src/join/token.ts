@@ -27,7 +27,8 @@ export type ParsedJoinToken = { readonly ok: true; readonly id: string; readonly
 export type TokenProblem = { readonly ok: false; readonly reason: 'malformed' | 'mistyped' };
 
 /** A token id of 10 characters from `TOKEN_ID_BYTES` random bytes. */
-export const formatTokenId = (random: Uint8Array): string => encodeBase32(checkLength(random, TOKEN_ID_BYTES)).slice(0, ID_LENGTH);
+export const formatTokenId = (random: Uint8Array): string =>
+  encodeBase32(checkLength(random, TOKEN_ID_BYTES)).slice(0, ID_LENGTH);
 
 /** The plaintext of a join token: shown once, never stored. */
 export const formatJoinToken = ({ id, secret }: { readonly id: string; readonly secret: Uint8Array }): string =>

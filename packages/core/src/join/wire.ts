@@ -27,7 +27,10 @@ const UrlSchema = z
 const TokenSchema = z.string().min(1).max(256);
 const PemSchema = z.string().min(1).max(16_384);
 
-export const TimersSchema = z.object({ heartbeatMs: z.number().int().positive(), electionMs: z.number().int().positive() });
+export const TimersSchema = z.object({
+  heartbeatMs: z.number().int().positive(),
+  electionMs: z.number().int().positive(),
+});
 export type Timers = z.infer<typeof TimersSchema>;
 
 export const VersionsSchema = z.object({ quorate: z.string().max(64), etcd: z.string().max(64) });
@@ -53,7 +56,10 @@ export type Joiner = z.infer<typeof JoinerSchema>;
  * cluster proves it reached this very host. A null nonce means that the joiner's own daemon holds the port already: the
  * cluster then only checks that the port answers.
  */
-export const DialBackSchema = z.object({ peerNonce: z.string().max(64).nullable(), replicaNonce: z.string().max(64).nullable() });
+export const DialBackSchema = z.object({
+  peerNonce: z.string().max(64).nullable(),
+  replicaNonce: z.string().max(64).nullable(),
+});
 
 export const PrepareRequestSchema = z.object({
   v: z.literal(1),
@@ -184,13 +190,21 @@ export type DefragmentResponse = z.infer<typeof DefragmentResponseSchema>;
 /** Asks a replica for the hash of its member's records at a revision. */
 export const HashRequestSchema = z.object({ revision: z.string().regex(/^\d{1,19}$/) });
 export type HashRequest = z.infer<typeof HashRequestSchema>;
-export const HashResponseSchema = z.object({ hash: z.number().int().nonnegative(), compactRevision: z.string().regex(/^-?\d{1,19}$/) });
+export const HashResponseSchema = z.object({
+  hash: z.number().int().nonnegative(),
+  compactRevision: z.string().regex(/^-?\d{1,19}$/),
+});
 export type HashResponse = z.infer<typeof HashResponseSchema>;
 
 /** Asks a fenced replica to set its data aside and join again; without a ticket only whether it would. */
 export const RebuildRequestSchema = z.object({
   ticket: z
-    .object({ token: TokenSchema, tokenId: z.string().max(64), cpUrls: z.array(z.string().max(256)).min(1).max(32), caFingerprint: z.string().max(160) })
+    .object({
+      token: TokenSchema,
+      tokenId: z.string().max(64),
+      cpUrls: z.array(z.string().max(256)).min(1).max(32),
+      caFingerprint: z.string().max(160),
+    })
     .nullable(),
 });
 export type RebuildRequest = z.infer<typeof RebuildRequestSchema>;
@@ -208,7 +222,10 @@ export const RotationKeyResponseSchema = z.object({ key: z.string().min(1).max(1
 export type RotationKeyResponse = z.infer<typeof RotationKeyResponseSchema>;
 
 /** `clusterKey` is the text of cluster.key; null when the replica that answers does not hold it (yet), or is of a version without one. */
-export const CaKeyResponseSchema = z.object({ keyPem: PemSchema, clusterKey: z.string().min(1).max(16_384).nullable().default(null) });
+export const CaKeyResponseSchema = z.object({
+  keyPem: PemSchema,
+  clusterKey: z.string().min(1).max(16_384).nullable().default(null),
+});
 export type CaKeyResponse = z.infer<typeof CaKeyResponseSchema>;
 
 /** Where a standby asks for a connection to the leader's etcd, and what it is upgraded to (RFC 9110, 7.8). */
@@ -217,5 +234,7 @@ export const TUNNEL_PROTOCOL = 'quorate-etcd';
 
 /** One replica asks another which connections to the asker's etcd peer port come from the other's etcd. */
 export const PEER_CONNECTIONS_PATH = '/v1/replica/peer-connections';
-export const PeerConnectionsSchema = z.object({ sourcePorts: z.array(z.number().int().min(0).max(65_535)).max(10_000) });
+export const PeerConnectionsSchema = z.object({
+  sourcePorts: z.array(z.number().int().min(0).max(65_535)).max(10_000),
+});
 export type PeerConnections = z.infer<typeof PeerConnectionsSchema>;

@@ -15,9 +15,17 @@ describe('a line of descent', () => {
     const copy = begun(ORIGINAL, { lineage: 'g2-aaaaaa', hold, said: null });
     const taken = { lineage: 'g2-cccccc', said };
     expect(takenOver(copy, taken)).toEqual({ ...copy, hold: null, said });
-    expect(takenOver({ ...copy, hold: { ...hold, why: 'cloned' } }, taken)).toMatchObject({ lineage: 'g2-cccccc', former: ['', 'g2-aaaaaa'], hold: null });
+    expect(takenOver({ ...copy, hold: { ...hold, why: 'cloned' } }, taken)).toMatchObject({
+      lineage: 'g2-cccccc',
+      former: ['', 'g2-aaaaaa'],
+      hold: null,
+    });
     const contested = { place: 'p', what: 'n0 writes there', sinceMs: 1 };
-    expect(takenOver({ ...ORIGINAL, contested }, taken)).toMatchObject({ lineage: 'g2-cccccc', former: [''], contested: null });
+    expect(takenOver({ ...ORIGINAL, contested }, taken)).toMatchObject({
+      lineage: 'g2-cccccc',
+      former: [''],
+      contested: null,
+    });
   });
 
   it('begins anew once with a recovery, which acts at once unless it was held', () => {

@@ -32,7 +32,10 @@ export const ORIGINAL: OutwardRow = { v: 1, lineage: '', former: [], hold: null,
 export const lineageOf = (generation: number, random: string): string => `g${generation}-${random}`;
 
 /** What begins with these data is another line of descent. It keeps what somebody said about it, in the place of what was said before. */
-export const begun = (before: OutwardRow, { lineage, hold, said }: Pick<OutwardRow, 'lineage' | 'hold' | 'said'>): OutwardRow => ({
+export const begun = (
+  before: OutwardRow,
+  { lineage, hold, said }: Pick<OutwardRow, 'lineage' | 'hold' | 'said'>,
+): OutwardRow => ({
   ...before,
   lineage,
   former: [...before.former, before.lineage],
@@ -42,9 +45,19 @@ export const begun = (before: OutwardRow, { lineage, hold, said }: Pick<OutwardR
 });
 
 /** After the word. Where somebody else writes in its place it begins another one. */
-export const takenOver = (before: OutwardRow, { lineage, said }: { readonly lineage: string; readonly said: OutwardRow['said'] }): OutwardRow =>
-  before.contested !== null || before.hold?.why === 'cloned' ? begun(before, { lineage, hold: null, said }) : { ...before, hold: null, said };
+export const takenOver = (
+  before: OutwardRow,
+  { lineage, said }: { readonly lineage: string; readonly said: OutwardRow['said'] },
+): OutwardRow =>
+  before.contested !== null || before.hold?.why === 'cloned'
+    ? begun(before, { lineage, hold: null, said })
+    : { ...before, hold: null, said };
 
 /** A recovery leaves others behind, who may live on somewhere: what follows it is another line, and acts at once. */
-export const recovered = (before: OutwardRow, { generation, random }: { readonly generation: number; readonly random: string }): OutwardRow | undefined =>
-  before.lineage.startsWith(lineageOf(generation, '')) ? undefined : begun(before, { ...before, lineage: lineageOf(generation, random) });
+export const recovered = (
+  before: OutwardRow,
+  { generation, random }: { readonly generation: number; readonly random: string },
+): OutwardRow | undefined =>
+  before.lineage.startsWith(lineageOf(generation, ''))
+    ? undefined
+    : begun(before, { ...before, lineage: lineageOf(generation, random) });

@@ -6,9 +6,12 @@ const windowOf = (max = 4_000) => createAdaptiveWindow({ max, random: () => 0.5 
 const feed = (window: ReturnType<typeof windowOf>, outcome: Outcome, count: number, fromMs = 0) => {
   for (let at = 0; at < count; at += 1) window.record(outcome, fromMs + at);
 };
-const outcomes = fc.array(fc.record({ outcome: fc.constantFrom<Outcome>('success', 'backoff'), pauseMs: fc.integer({ min: 0, max: 2_000 }) }), {
-  maxLength: 2_000,
-});
+const outcomes = fc.array(
+  fc.record({ outcome: fc.constantFrom<Outcome>('success', 'backoff'), pauseMs: fc.integer({ min: 0, max: 2_000 }) }),
+  {
+    maxLength: 2_000,
+  },
+);
 
 describe('the window', () => {
   it('starts at 250, or at its maximum when that is less', () => {

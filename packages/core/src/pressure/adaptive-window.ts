@@ -38,11 +38,14 @@ export const createAdaptiveWindow = ({ max, random }: { max: number; random: () 
       seen[outcome] += 1;
       if (seen[outcome] % EACH !== 0) return;
       const mean = sample.mean() ?? 0;
-      if (outcome === 'success' && mean > THRESHOLD) size = Math.min(ceiling, Math.max(size + 1, Math.floor(size * WIDER)));
-      if (outcome === 'backoff' && mean < THRESHOLD) size = Math.max(WINDOW_FLOOR, Math.min(size - 1, Math.floor(size * NARROWER)));
+      if (outcome === 'success' && mean > THRESHOLD)
+        size = Math.min(ceiling, Math.max(size + 1, Math.floor(size * WIDER)));
+      if (outcome === 'backoff' && mean < THRESHOLD)
+        size = Math.max(WINDOW_FLOOR, Math.min(size - 1, Math.floor(size * NARROWER)));
     },
   };
 };
 
 /** What work that took this long counts as. */
-export const outcomeOf = ({ isDone, tookMs }: { isDone: boolean; tookMs: number }): Outcome => (isDone && tookMs <= WINDOW_OLD_MS ? 'success' : 'backoff');
+export const outcomeOf = ({ isDone, tookMs }: { isDone: boolean; tookMs: number }): Outcome =>
+  isDone && tookMs <= WINDOW_OLD_MS ? 'success' : 'backoff';

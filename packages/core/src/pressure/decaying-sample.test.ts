@@ -20,7 +20,10 @@ describe('a decaying sample', () => {
   it('never keeps more than it may, and its mean lies within what it was given', () => {
     fc.assert(
       fc.property(
-        fc.array(fc.tuple(fc.double({ min: 0, max: 1, noNaN: true }), fc.integer({ min: 0, max: 5_000 })), { minLength: 1, maxLength: 300 }),
+        fc.array(fc.tuple(fc.double({ min: 0, max: 1, noNaN: true }), fc.integer({ min: 0, max: 5_000 })), {
+          minLength: 1,
+          maxLength: 300,
+        }),
         (steps) => {
           const sample = sampleOf(16);
           let nowMs = 0;

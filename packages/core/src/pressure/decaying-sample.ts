@@ -13,11 +13,20 @@ export type DecayingSample = {
 type Entry = { readonly value: number; readonly logWeight: number; readonly logPriority: number };
 
 /** `random` in [0, 1). */
-export const createDecayingSample = ({ capacity, alpha, random }: { capacity: number; alpha: number; random: () => number }): DecayingSample => {
+export const createDecayingSample = ({
+  capacity,
+  alpha,
+  random,
+}: {
+  capacity: number;
+  alpha: number;
+  random: () => number;
+}): DecayingSample => {
   const entries: Entry[] = [];
   let newestMs = Number.NEGATIVE_INFINITY;
 
-  const leastAt = (): number => entries.reduce((least, entry, at) => (entry.logPriority < (entries[least]?.logPriority ?? 0) ? at : least), 0);
+  const leastAt = (): number =>
+    entries.reduce((least, entry, at) => (entry.logPriority < (entries[least]?.logPriority ?? 0) ? at : least), 0);
 
   return {
     add: (value, nowMs) => {

@@ -13,7 +13,8 @@ export const GenerationMarkSchema = z.object({
   sinceMs: z.number().int().nullable(),
 });
 export type GenerationMark = z.output<typeof GenerationMarkSchema>;
-export const isSameGeneration = (one: GenerationMark, other: GenerationMark): boolean => one.generation === other.generation && one.sinceMs === other.sinceMs;
+export const isSameGeneration = (one: GenerationMark, other: GenerationMark): boolean =>
+  one.generation === other.generation && one.sinceMs === other.sinceMs;
 
 /** `GET /v1/replica/generation` of the replica listener: for replicas of the same cluster CA, whatever their own generation. */
 export const GenerationAnswerSchema = z.object({
@@ -50,7 +51,15 @@ type Meeting = {
 };
 
 /** Whether the quorum of this replica lived through the beginning of that later generation. Where nobody knows when that was, a quorum that lives now counts. */
-export const hasOutlived = (later: GenerationAnswer, { generation, nowMs, answers, livedAt, outlived }: Meeting): boolean =>
+export const hasOutlived = (
+  later: GenerationAnswer,
+  { generation, nowMs, answers, livedAt, outlived }: Meeting,
+): boolean =>
   outlived.some((one) => isSameGeneration(one, later)) ||
   livedAt(nowMs - (later.ageMs ?? 0)) ||
-  answers.some((one) => one.generation === generation && one.hasQuorum === true && one.outlived.some((known) => isSameGeneration(known, later)));
+  answers.some(
+    (one) =>
+      one.generation === generation &&
+      one.hasQuorum === true &&
+      one.outlived.some((known) => isSameGeneration(known, later)),
+  );

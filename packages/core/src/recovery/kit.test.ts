@@ -22,7 +22,14 @@ describe('a recovery kit', () => {
 
   it('is refused in another version, and when opening it would take more memory than a kit of ours', () => {
     expect(RecoveryKitSchema.safeParse(kit).success).toBe(true);
-    for (const other of [{ v: 2 }, { format: 'else' }, { clusterId: 'x' }, { kdf: { ...kit.kdf, ln: 26 } }, { kdf: { ...kit.kdf, r: 64 } }, { sealed: '%' }])
+    for (const other of [
+      { v: 2 },
+      { format: 'else' },
+      { clusterId: 'x' },
+      { kdf: { ...kit.kdf, ln: 26 } },
+      { kdf: { ...kit.kdf, r: 64 } },
+      { sealed: '%' },
+    ])
       expect(RecoveryKitSchema.safeParse({ ...kit, ...other }).success).toBe(false);
   });
 });

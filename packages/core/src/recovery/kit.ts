@@ -46,7 +46,14 @@ export const RecoveryKitContentSchema = z.object({
   /** Fingerprints of the CAs before: snapshots of their time belong to the cluster as well. */
   formerCas: z.array(z.string()),
   /** Where the replicas were, for whoever has to find out. */
-  replicas: z.array(z.object({ name: z.string(), peerUrls: z.array(z.string()), replicaUrl: z.string().nullable(), publicUrl: z.string().nullable() })),
+  replicas: z.array(
+    z.object({
+      name: z.string(),
+      peerUrls: z.array(z.string()),
+      replicaUrl: z.string().nullable(),
+      publicUrl: z.string().nullable(),
+    }),
+  ),
 });
 export type RecoveryKitContent = z.infer<typeof RecoveryKitContentSchema>;
 
@@ -62,7 +69,10 @@ export const KIT_PROBLEMS = ['never', 'older-ca', 'older-key'] as const;
 export type KitProblem = (typeof KIT_PROBLEMS)[number];
 
 /** What is wrong with the newest kit; null: nothing. `clusterKeyId` null: not known on this replica, then it is not compared. */
-export const judgeKit = (last: KitKeys | null, now: { readonly caFingerprint: string; readonly clusterKeyId: string | null }): KitProblem | null => {
+export const judgeKit = (
+  last: KitKeys | null,
+  now: { readonly caFingerprint: string; readonly clusterKeyId: string | null },
+): KitProblem | null => {
   if (last === null) return 'never';
   if (last.caFingerprint !== now.caFingerprint) return 'older-ca';
   return now.clusterKeyId !== null && last.clusterKeyId !== now.clusterKeyId ? 'older-key' : null;

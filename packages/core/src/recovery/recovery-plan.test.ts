@@ -21,13 +21,26 @@ const report = (name: string, part: Partial<SurvivorReport> = {}): SurvivorRepor
     ...part,
   });
 const silent = (n: number): OtherMember => ({ id: `${n}a`, name: `n${n}`, answersAt: [], generation: null });
-const plan = (own: SurvivorReport, reports: readonly SurvivorReport[] = [], others: readonly OtherMember[] = [silent(2), silent(3)]) =>
-  planRecovery({ own, reports, others, usedGeneration: 0 });
+const plan = (
+  own: SurvivorReport,
+  reports: readonly SurvivorReport[] = [],
+  others: readonly OtherMember[] = [silent(2), silent(3)],
+) => planRecovery({ own, reports, others, usedGeneration: 0 });
 
 describe('whose log is newer', () => {
   it.each([
-    ['a later term goes before a larger index', { lastTerm: '5', lastIndex: '1' }, { lastTerm: '4', lastIndex: '900' }, 1],
-    ['within a term the index decides, as a number', { lastTerm: '4', lastIndex: '9' }, { lastTerm: '4', lastIndex: '10' }, -1],
+    [
+      'a later term goes before a larger index',
+      { lastTerm: '5', lastIndex: '1' },
+      { lastTerm: '4', lastIndex: '900' },
+      1,
+    ],
+    [
+      'within a term the index decides, as a number',
+      { lastTerm: '4', lastIndex: '9' },
+      { lastTerm: '4', lastIndex: '10' },
+      -1,
+    ],
     ['the same log is the same', { lastTerm: '4', lastIndex: '10' }, { lastTerm: '4', lastIndex: '10' }, 0],
   ])('%s', (_title, one, other, sign) => {
     expect(compareLogs(one, other)).toBe(sign);
@@ -54,7 +67,10 @@ describe('a plan to go on alone', () => {
     const three = plan(own, [report('n2'), report('n3')]);
     expect(three.losses).toEqual([]);
     expect(three.blockers).toEqual([
-      expect.objectContaining({ text: 'n1, n2, n3 still have their data, which is enough for a quorum of the 5 voters', canAccept: true }),
+      expect.objectContaining({
+        text: 'n1, n2, n3 still have their data, which is enough for a quorum of the 5 voters',
+        canAccept: true,
+      }),
     ]);
   });
 
@@ -82,9 +98,27 @@ describe('a plan to go on alone', () => {
   });
 
   it.each([
-    ['somebody who still answers', report('n1'), [], { ...silent(2), answersAt: ['https://n2:2380'] }, /n2 is still responding at/],
-    ['a cluster that went on without this host', report('n1'), [], { ...silent(2), generation: 2, answersAt: ['https://n2:8443'] }, /is at generation 2/],
-    ['a report of another cluster', report('n1'), [report('n9', { clusterId: 'f'.repeat(16) })], silent(2), /belongs to a different cluster/],
+    [
+      'somebody who still answers',
+      report('n1'),
+      [],
+      { ...silent(2), answersAt: ['https://n2:2380'] },
+      /n2 is still responding at/,
+    ],
+    [
+      'a cluster that went on without this host',
+      report('n1'),
+      [],
+      { ...silent(2), generation: 2, answersAt: ['https://n2:8443'] },
+      /is at generation 2/,
+    ],
+    [
+      'a report of another cluster',
+      report('n1'),
+      [report('n9', { clusterId: 'f'.repeat(16) })],
+      silent(2),
+      /belongs to a different cluster/,
+    ],
     ['a report of a later generation', report('n1'), [report('n2', { generation: 2 })], silent(2), /for generation 2/],
     [
       'a report of an earlier generation',
@@ -94,14 +128,22 @@ describe('a plan to go on alone', () => {
       /for generation 2, but this host is at generation 3/,
     ],
     ['a host without the CA key', report('n1', { hasCaKey: false }), [], silent(2), /cluster CA key/],
-    ['a learner', report('n1', { members: MEMBERS.map((one) => ({ ...one, role: one.name === 'n1' ? 'learner' : 'voter' })) }), [], silent(2), /is a learner/],
+    [
+      'a learner',
+      report('n1', { members: MEMBERS.map((one) => ({ ...one, role: one.name === 'n1' ? 'learner' : 'voter' })) }),
+      [],
+      silent(2),
+      /is a learner/,
+    ],
   ] as const)('is held back by %s, whatever is accepted', (_title, own, reports, other, text) => {
     const { blockers } = plan(own, reports, [other, silent(3)]);
     expect(blockers).toContainEqual(expect.objectContaining({ text: expect.stringMatching(text), canAccept: false }));
   });
 
   it('without knowing the others is held back until that is accepted', () => {
-    expect(plan(report('n1', { members: [] }), [], []).blockers).toMatchObject([{ text: expect.stringContaining('members.json'), canAccept: true }]);
+    expect(plan(report('n1', { members: [] }), [], []).blockers).toMatchObject([
+      { text: expect.stringContaining('members.json'), canAccept: true },
+    ]);
   });
 
   it('never gives a generation out twice, not even one that was taken back', () => {
@@ -110,6 +152,10 @@ describe('a plan to go on alone', () => {
   });
 
   it('of a cluster of one has nobody to compare with', () => {
-    expect(plan(report('n1', { members: MEMBERS.slice(0, 1) }), [], [])).toMatchObject({ missing: [], losses: [], blockers: [] });
+    expect(plan(report('n1', { members: MEMBERS.slice(0, 1) }), [], [])).toMatchObject({
+      missing: [],
+      losses: [],
+      blockers: [],
+    });
   });
 });

@@ -63,7 +63,10 @@ export const planRecovery = (facts: RecoveryFacts): RecoveryPlan => {
     clusterId: own.clusterId,
     fromGeneration: own.generation,
     toGeneration,
-    survivors: survivors.map((one) => ({ ...one, entriesBehind: (BigInt(freshest.lastIndex) - BigInt(one.lastIndex)).toString() })),
+    survivors: survivors.map((one) => ({
+      ...one,
+      entriesBehind: (BigInt(freshest.lastIndex) - BigInt(one.lastIndex)).toString(),
+    })),
     freshest: freshest.memberName,
     missing,
     losses: lossesOf(own, { freshest, missing }),
@@ -72,17 +75,24 @@ export const planRecovery = (facts: RecoveryFacts): RecoveryPlan => {
   };
 };
 
-const isOfThis = (own: SurvivorReport) => (report: SurvivorReport) => report.clusterId === own.clusterId && report.generation === own.generation;
+const isOfThis = (own: SurvivorReport) => (report: SurvivorReport) =>
+  report.clusterId === own.clusterId && report.generation === own.generation;
 
 /** The newest report of each member counts; on equal logs this host goes first, for nothing is gained by going to another. */
 const rank = ({ own, reports }: RecoveryFacts): SurvivorReport[] => {
   const byName = new Map<string, SurvivorReport>();
-  for (const report of reports.filter(isOfThis(own)).toSorted((one, other) => one.takenAtMs - other.takenAtMs)) byName.set(report.memberName, report);
+  for (const report of reports.filter(isOfThis(own)).toSorted((one, other) => one.takenAtMs - other.takenAtMs))
+    byName.set(report.memberName, report);
   byName.set(own.memberName, own);
-  return [...byName.values()].sort((one, other) => compareLogs(other, one) || Number(other === own) - Number(one === own));
+  return [...byName.values()].sort(
+    (one, other) => compareLogs(other, one) || Number(other === own) - Number(one === own),
+  );
 };
 
-const lossesOf = (own: SurvivorReport, { freshest, missing }: { freshest: SurvivorReport; missing: readonly string[] }): string[] => {
+const lossesOf = (
+  own: SurvivorReport,
+  { freshest, missing }: { freshest: SurvivorReport; missing: readonly string[] },
+): string[] => {
   const losses: string[] = [];
   if (compareLogs(freshest, own) > 0)
     losses.push(
@@ -97,7 +107,10 @@ const lossesOf = (own: SurvivorReport, { freshest, missing }: { freshest: Surviv
   return losses;
 };
 
-const blockersOf = (facts: RecoveryFacts, { survivors, freshest }: { survivors: readonly SurvivorReport[]; freshest: SurvivorReport }): RecoveryBlocker[] => [
+const blockersOf = (
+  facts: RecoveryFacts,
+  { survivors, freshest }: { survivors: readonly SurvivorReport[]; freshest: SurvivorReport },
+): RecoveryBlocker[] => [
   ...ownBlockers(facts.own),
   ...facts.reports.filter((report) => !isOfThis(facts.own)(report)).map((report) => strangerBlocker(report, facts.own)),
   ...facts.others.flatMap((other) => otherBlockers(other, facts.own)),
@@ -141,7 +154,11 @@ const ownBlockers = (own: SurvivorReport): RecoveryBlocker[] => {
 
 const strangerBlocker = (report: SurvivorReport, own: SurvivorReport): RecoveryBlocker => {
   if (report.clusterId !== own.clusterId)
-    return { text: `the report from ${report.memberName} belongs to a different cluster (${report.clusterId})`, fix: 'Omit this report.', canAccept: false };
+    return {
+      text: `the report from ${report.memberName} belongs to a different cluster (${report.clusterId})`,
+      fix: 'Omit this report.',
+      canAccept: false,
+    };
   const isNewer = report.generation > own.generation;
   return {
     text: `the report from ${report.memberName} is for generation ${report.generation}, but this host is at generation ${own.generation}`,
@@ -163,7 +180,13 @@ const otherBlockers = ({ name, id, answersAt, generation }: OtherMember, own: Su
       },
     ];
   if (answersAt.length === 0) return [];
-  return [{ text: `${who} is still responding at ${answersAt.join(' and ')}`, fix: `Stop quorated on ${who} to prevent split brain.`, canAccept: false }];
+  return [
+    {
+      text: `${who} is still responding at ${answersAt.join(' and ')}`,
+      fix: `Stop quorated on ${who} to prevent split brain.`,
+      canAccept: false,
+    },
+  ];
 };
 
 const quorumBlockers = (own: SurvivorReport, survivors: readonly SurvivorReport[]): RecoveryBlocker[] => {

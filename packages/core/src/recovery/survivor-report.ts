@@ -28,7 +28,13 @@ export const SurvivorReportSchema = z.object({
 export type SurvivorReport = z.output<typeof SurvivorReportSchema>;
 
 /** Positive: `one` has the newer log, by raft's rule. */
-export const compareLogs = (one: Pick<SurvivorReport, 'lastTerm' | 'lastIndex'>, other: Pick<SurvivorReport, 'lastTerm' | 'lastIndex'>): number => {
-  const difference = one.lastTerm === other.lastTerm ? BigInt(one.lastIndex) - BigInt(other.lastIndex) : BigInt(one.lastTerm) - BigInt(other.lastTerm);
+export const compareLogs = (
+  one: Pick<SurvivorReport, 'lastTerm' | 'lastIndex'>,
+  other: Pick<SurvivorReport, 'lastTerm' | 'lastIndex'>,
+): number => {
+  const difference =
+    one.lastTerm === other.lastTerm
+      ? BigInt(one.lastIndex) - BigInt(other.lastIndex)
+      : BigInt(one.lastTerm) - BigInt(other.lastTerm);
   return difference > 0n ? 1 : difference < 0n ? -1 : 0;
 };

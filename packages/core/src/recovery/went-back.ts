@@ -37,7 +37,13 @@ const SOME_ANSWER_MS = 120_000;
  * `start`: the data are as new as anybody knows, or nobody can do better: replicas that went back together go on together.
  * `refuse`: a quorum lives, and its log outranks this one. `wait`: that is not known yet.
  */
-export const judgeStart = ({ ownIndex, notedIndex, others, otherVoters, waitedMs }: StartFacts): 'start' | 'refuse' | 'wait' => {
+export const judgeStart = ({
+  ownIndex,
+  notedIndex,
+  others,
+  otherVoters,
+  waitedMs,
+}: StartFacts): 'start' | 'refuse' | 'wait' => {
   const isOlder = newestOf(notedIndex, others) > ownIndex;
   if (!isOlder || otherVoters === 0) return 'start';
   const living = others.filter(({ hasQuorum }) => hasQuorum);
@@ -49,4 +55,7 @@ export const judgeStart = ({ ownIndex, notedIndex, others, otherVoters, waitedMs
 
 /** The newest entry that anybody knows the member to have had; 0 when nobody does. */
 export const newestOf = (notedIndex: bigint | null, others: readonly Pick<KnownMemberAnswer, 'index'>[]): bigint =>
-  others.reduce((newest, { index }) => (index !== null && BigInt(index) > newest ? BigInt(index) : newest), notedIndex ?? 0n);
+  others.reduce(
+    (newest, { index }) => (index !== null && BigInt(index) > newest ? BigInt(index) : newest),
+    notedIndex ?? 0n,
+  );

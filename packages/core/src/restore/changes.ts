@@ -28,6 +28,16 @@ export const planChanges = (
       const { total, created, changed } = live[kind] ?? { total: 0, created: 0, changed: 0 };
       // What is in the snapshot and was not made since must still be there, or was deleted.
       const returning = Math.max(0, inSnapshot - (total - created));
-      return { kind, inSnapshot, now: total, lost: isComparable ? created + changed : null, returning: isComparable ? returning : null };
+      return {
+        kind,
+        inSnapshot,
+        now: total,
+        lost: isComparable ? created + changed : null,
+        returning: isComparable ? returning : null,
+      };
     })
-    .toSorted((one, other) => (other.lost ?? 0) + (other.returning ?? 0) - (one.lost ?? 0) - (one.returning ?? 0) || (one.kind < other.kind ? -1 : 1));
+    .toSorted(
+      (one, other) =>
+        (other.lost ?? 0) + (other.returning ?? 0) - (one.lost ?? 0) - (one.returning ?? 0) ||
+        (one.kind < other.kind ? -1 : 1),
+    );

@@ -28,7 +28,10 @@ export const compareCounts = (snapshot: Counted | null, restored: Counted): Rest
 
 /** In a sentence without its end. */
 export const describeCounts = ({ kinds, records, differences }: RestoreCounts): string => {
-  if (differences.length === 0) return `${pluralize(records, 'record')} of ${pluralize(kinds, 'kind')}; all counts match the backup`;
-  const told = differences.map(({ kind, inSnapshot, restored }) => `${kind}: ${restored} restored, ${inSnapshot} in the backup`);
+  if (differences.length === 0)
+    return `${pluralize(records, 'record')} of ${pluralize(kinds, 'kind')}; all counts match the backup`;
+  const told = differences.map(
+    ({ kind, inSnapshot, restored }) => `${kind}: ${restored} restored, ${inSnapshot} in the backup`,
+  );
   return `${pluralize(records, 'record')}; some counts differ from the backup: ${told.join('; ')}`;
 };

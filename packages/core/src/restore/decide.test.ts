@@ -27,17 +27,29 @@ describe('a prepared replica', () => {
   });
 
   it('asks the register when the coordinator is gone or has forgotten, and gives one that may come back some time', () => {
-    expect(decideRestore(as('prepared'), others('silent', 'prepared'))).toMatchObject({ act: 'ask', mayComeBack: true });
+    expect(decideRestore(as('prepared'), others('silent', 'prepared'))).toMatchObject({
+      act: 'ask',
+      mayComeBack: true,
+    });
     expect(decideRestore(as('prepared'), others('silent', 'silent'))).toMatchObject({ act: 'ask', mayComeBack: true });
-    expect(decideRestore(as('prepared'), others('unknown', 'prepared'))).toMatchObject({ act: 'ask', mayComeBack: false });
+    expect(decideRestore(as('prepared'), others('unknown', 'prepared'))).toMatchObject({
+      act: 'ask',
+      mayComeBack: false,
+    });
     expect(decideRestore(as('prepared'), [])).toMatchObject({ act: 'ask', mayComeBack: true });
   });
 });
 
 describe('the coordinator', () => {
   it('that was interrupted asks the register at once: it may have decided', () => {
-    expect(decideRestore(as('prepared', 'n0'), others('prepared', 'prepared'))).toMatchObject({ act: 'ask', mayComeBack: false });
-    expect(decideRestore(as('prepared', 'n0'), others('silent', 'silent'))).toMatchObject({ act: 'ask', mayComeBack: false });
+    expect(decideRestore(as('prepared', 'n0'), others('prepared', 'prepared'))).toMatchObject({
+      act: 'ask',
+      mayComeBack: false,
+    });
+    expect(decideRestore(as('prepared', 'n0'), others('silent', 'silent'))).toMatchObject({
+      act: 'ask',
+      mayComeBack: false,
+    });
   });
 
   it('that was interrupted believes what the others did', () => {

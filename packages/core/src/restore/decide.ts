@@ -24,27 +24,42 @@ export const decideRestore = (own: OwnSide, others: readonly Heard[]): Decision 
   if (isCommitted(own.phase) || forward !== undefined) return decideDecided(own, others, forward);
   const first = others.find(hasGivenUp);
   if (first !== undefined) return { act: 'abort', reason: `${first.name} aborted the restore` };
-  if (own.name === own.coordinator) return { act: 'ask', reason: 'the restore was interrupted before it was committed', mayComeBack: false };
+  if (own.name === own.coordinator)
+    return { act: 'ask', reason: 'the restore was interrupted before it was committed', mayComeBack: false };
   const says = others.find(({ name }) => name === own.coordinator)?.says ?? 'silent';
-  if (says === 'unknown') return { act: 'ask', reason: `${own.coordinator} has no record of the restore`, mayComeBack: false };
-  if (says === 'silent') return { act: 'ask', reason: `${own.coordinator} is unreachable and had not committed the restore`, mayComeBack: true };
+  if (says === 'unknown')
+    return { act: 'ask', reason: `${own.coordinator} has no record of the restore`, mayComeBack: false };
+  if (says === 'silent')
+    return {
+      act: 'ask',
+      reason: `${own.coordinator} is unreachable and had not committed the restore`,
+      mayComeBack: true,
+    };
   return { act: 'wait', reason: `${own.coordinator} has not committed the restore yet` };
 };
 
 const decideDecided = (own: OwnSide, others: readonly Heard[], forward: Heard | undefined): Decision => {
   const served = others.find(({ says }) => says === 'done');
   const hasFailed = own.phase === 'failed';
-  if (served !== undefined) return { act: hasFailed ? 'alone' : 'commit', reason: `${served.name} is already serving the restored data` };
+  if (served !== undefined)
+    return { act: hasFailed ? 'alone' : 'commit', reason: `${served.name} is already serving the restored data` };
   const voters = others.length + 1;
   const out = others.filter((one) => one.says === 'failed' || hasGivenUp(one));
   const left = voters - out.length - (hasFailed ? 1 : 0);
   if (left * 2 > voters)
     return {
       act: hasFailed ? 'wait' : 'commit',
-      reason: forward === undefined ? 'the restore was committed' : `${forward.name} reports that the restore was committed`,
+      reason:
+        forward === undefined ? 'the restore was committed' : `${forward.name} reports that the restore was committed`,
     };
-  const why = out.map(({ name, says }) => `${name} ${says === 'failed' ? 'failed to start with the restored data' : 'aborted the restore'}`);
-  return { act: 'abort', reason: [...(hasFailed ? [`${own.name} failed to start with the restored data`] : []), ...why].join(', ') };
+  const why = out.map(
+    ({ name, says }) =>
+      `${name} ${says === 'failed' ? 'failed to start with the restored data' : 'aborted the restore'}`,
+  );
+  return {
+    act: 'abort',
+    reason: [...(hasFailed ? [`${own.name} failed to start with the restored data`] : []), ...why].join(', '),
+  };
 };
 
 const hasGivenUp = ({ says }: Heard): boolean => says === 'aborted' || says === 'returning';

@@ -7,9 +7,15 @@ import { AuditEntrySchema } from '../api/audit';
 import { MemberNameSchema } from '../cluster/member';
 import { RestoreCountsSchema } from './counts';
 
-export const OperationIdSchema = z.string().regex(/^[0-9a-f]{16}$/, 'a restore ID must be 16 hex digits, as shown by "quorate restore status"');
+export const OperationIdSchema = z
+  .string()
+  .regex(/^[0-9a-f]{16}$/, 'a restore ID must be 16 hex digits, as shown by "quorate restore status"');
 
-export const RestoreVoterSchema = z.object({ name: MemberNameSchema, peerUrl: z.string().max(255), replicaUrl: z.string().max(255) });
+export const RestoreVoterSchema = z.object({
+  name: MemberNameSchema,
+  peerUrl: z.string().max(255),
+  replicaUrl: z.string().max(255),
+});
 export type RestoreVoter = z.output<typeof RestoreVoterSchema>;
 
 /** The snapshot that is restored. */
@@ -64,7 +70,16 @@ export type RestoreOperation = z.output<typeof RestoreOperationSchema>;
  * - `returning`: it will be taken back here, because the others gave it up
  * - `aborted`: as before it
  */
-export const RESTORE_PHASES = ['preparing', 'prepared', 'committed', 'switched', 'failed', 'done', 'returning', 'aborted'] as const;
+export const RESTORE_PHASES = [
+  'preparing',
+  'prepared',
+  'committed',
+  'switched',
+  'failed',
+  'done',
+  'returning',
+  'aborted',
+] as const;
 export const RestorePhaseSchema = z.enum(RESTORE_PHASES);
 export type RestorePhase = z.output<typeof RestorePhaseSchema>;
 
@@ -95,4 +110,5 @@ export type RestoreRecord = z.output<typeof RestoreRecordSchema>;
 /** The operation is neither done nor given up here. */
 export const isUnderWay = ({ phase }: Pick<RestoreRecord, 'phase'>): boolean => phase !== 'done' && phase !== 'aborted';
 /** It will be, or has been, done here. */
-export const isCommitted = (phase: RestorePhase): boolean => phase === 'committed' || phase === 'switched' || phase === 'failed' || phase === 'done';
+export const isCommitted = (phase: RestorePhase): boolean =>
+  phase === 'committed' || phase === 'switched' || phase === 'failed' || phase === 'done';

@@ -5,7 +5,13 @@ export const REVISIONS_SKIPPED = 1_000_000_000n;
  * By how much the revision of a snapshot is raised, so that none is given out twice. `reached`: the
  * highest that the cluster is known to have had, in any generation. `snapshot`: its revision, or one below. Null: not known. Pure.
  */
-export const revisionBump = ({ reached, snapshot }: { readonly reached: bigint | string | null; readonly snapshot: bigint | string | null }): bigint => {
+export const revisionBump = ({
+  reached,
+  snapshot,
+}: {
+  readonly reached: bigint | string | null;
+  readonly snapshot: bigint | string | null;
+}): bigint => {
   const ahead = BigInt(reached ?? 0) - BigInt(snapshot ?? 0);
   return REVISIONS_SKIPPED + (ahead > 0n ? ahead : 0n);
 };
@@ -15,4 +21,5 @@ export const beginningOf = (operation: { readonly reachedRevision?: string | und
   operation?.reachedRevision === undefined ? 0n : BigInt(operation.reachedRevision) + REVISIONS_SKIPPED;
 
 /** The highest of them. */
-export const highest = (revisions: readonly bigint[]): bigint => revisions.reduce((most, one) => (one - most > 0n ? one : most), 0n);
+export const highest = (revisions: readonly bigint[]): bigint =>
+  revisions.reduce((most, one) => (one - most > 0n ? one : most), 0n);

@@ -20,7 +20,9 @@ export const RestoreReadinessSchema = z.object({
   /** Why it could not restore: no etcdutl, … Null: it can. */
   problem: z.string().nullable(),
   /** The newest recovery of its host, even if that was undone. Absent if there was none, and before 0.4.0. */
-  recovered: z.object({ generation: z.number().int().positive(), firstRevision: z.string().regex(/^\d{1,19}$/) }).optional(),
+  recovered: z
+    .object({ generation: z.number().int().positive(), firstRevision: z.string().regex(/^\d{1,19}$/) })
+    .optional(),
   /** The operation that it has not finished. */
   underWay: OperationIdSchema.nullable(),
   /** The operation that it could take back. */
@@ -37,7 +39,11 @@ export const RestoreOrderSchema = z.discriminatedUnion('order', [
 export type RestoreOrder = z.output<typeof RestoreOrderSchema>;
 
 /** A restore that a replica was asked for which has no copy of the snapshot: passed on to one that has. */
-export const AskedRestoreSchema = z.object({ id: OperationIdSchema, name: z.string().max(255), by: RestoreAskerSchema });
+export const AskedRestoreSchema = z.object({
+  id: OperationIdSchema,
+  name: z.string().max(255),
+  by: RestoreAskerSchema,
+});
 export type AskedRestore = z.output<typeof AskedRestoreSchema>;
 
 /** How far a replica is with an operation; `phase` null: it has no record of it. */

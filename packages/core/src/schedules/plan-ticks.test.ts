@@ -13,7 +13,8 @@ describe('ticks that are due', () => {
   });
 
   it('run when they come, whatever the policy', () => {
-    for (const missed of ['skip', 'once', 'all'] as const) expect(plan(missed, HOUR, 2 * HOUR)).toEqual([{ toMs: 2 * HOUR, isRun: true, missed: 0 }]);
+    for (const missed of ['skip', 'once', 'all'] as const)
+      expect(plan(missed, HOUR, 2 * HOUR)).toEqual([{ toMs: 2 * HOUR, isRun: true, missed: 0 }]);
   });
 
   it('that nobody was there for are lost with skip, but for one that just came', () => {

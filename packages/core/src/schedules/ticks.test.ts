@@ -32,8 +32,15 @@ describe('an interval', () => {
 
 describe('a cron expression', () => {
   it('of five or six fields is read in its zone', () => {
-    expect(texts('0 3 * * *', 'Europe/Berlin', '2026-01-10T12:00:00Z', 2)).toEqual(['2026-01-11T02:00:00Z', '2026-01-12T02:00:00Z']);
-    expect(texts('*/20 * * * * *', 'UTC', '2026-01-10T12:00:05.250Z', 3)).toEqual(['2026-01-10T12:00:20Z', '2026-01-10T12:00:40Z', '2026-01-10T12:01:00Z']);
+    expect(texts('0 3 * * *', 'Europe/Berlin', '2026-01-10T12:00:00Z', 2)).toEqual([
+      '2026-01-11T02:00:00Z',
+      '2026-01-12T02:00:00Z',
+    ]);
+    expect(texts('*/20 * * * * *', 'UTC', '2026-01-10T12:00:05.250Z', 3)).toEqual([
+      '2026-01-10T12:00:20Z',
+      '2026-01-10T12:00:40Z',
+      '2026-01-10T12:01:00Z',
+    ]);
     expect(texts('0 0 1 1 MON', 'UTC', '2026-01-02T00:00:00Z', 1)).toEqual(['2026-01-05T00:00:00Z']);
   });
 
@@ -57,7 +64,11 @@ describe('when the clocks skip an hour (Berlin, 29 March 2026, 02:00 becomes 03:
   });
 
   it('what comes every hour goes on without a pause, and steps within it are left out', () => {
-    expect(texts('30 * * * *', 'Europe/Berlin', '2026-03-29T00:00:00Z', 3)).toEqual(['2026-03-29T00:30:00Z', '2026-03-29T01:30:00Z', '2026-03-29T02:30:00Z']);
+    expect(texts('30 * * * *', 'Europe/Berlin', '2026-03-29T00:00:00Z', 3)).toEqual([
+      '2026-03-29T00:30:00Z',
+      '2026-03-29T01:30:00Z',
+      '2026-03-29T02:30:00Z',
+    ]);
     expect(texts('*/30 2 * * *', 'Europe/Berlin', after, 1)).toEqual(['2026-03-30T00:00:00Z']);
   });
 });
@@ -66,17 +77,36 @@ describe('when the clocks repeat an hour (Berlin, 25 October 2026, 03:00 becomes
   const after = '2026-10-24T12:00:00Z';
   it('a time of day within it ticks the first time only', () => {
     expect(texts('30 2 * * *', 'Europe/Berlin', after, 2)).toEqual(['2026-10-25T00:30:00Z', '2026-10-26T01:30:00Z']);
-    expect(texts('0,30 2 * * *', 'Europe/Berlin', after, 3)).toEqual(['2026-10-25T00:00:00Z', '2026-10-25T00:30:00Z', '2026-10-26T01:00:00Z']);
-    expect(texts('30 1 * * *', 'America/New_York', '2026-10-31T12:00:00Z', 2)).toEqual(['2026-11-01T05:30:00Z', '2026-11-02T06:30:00Z']);
+    expect(texts('0,30 2 * * *', 'Europe/Berlin', after, 3)).toEqual([
+      '2026-10-25T00:00:00Z',
+      '2026-10-25T00:30:00Z',
+      '2026-10-26T01:00:00Z',
+    ]);
+    expect(texts('30 1 * * *', 'America/New_York', '2026-10-31T12:00:00Z', 2)).toEqual([
+      '2026-11-01T05:30:00Z',
+      '2026-11-02T06:30:00Z',
+    ]);
   });
 
   it('what comes every hour comes in both passes', () => {
-    expect(texts('30 * * * *', 'Europe/Berlin', '2026-10-25T00:00:00Z', 3)).toEqual(['2026-10-25T00:30:00Z', '2026-10-25T01:30:00Z', '2026-10-25T02:30:00Z']);
+    expect(texts('30 * * * *', 'Europe/Berlin', '2026-10-25T00:00:00Z', 3)).toEqual([
+      '2026-10-25T00:30:00Z',
+      '2026-10-25T01:30:00Z',
+      '2026-10-25T02:30:00Z',
+    ]);
   });
 });
 
 describe('whatever the timing', () => {
-  const zones = ['UTC', 'Europe/Berlin', 'America/New_York', 'Australia/Lord_Howe', 'America/Havana', 'Asia/Kathmandu', 'Pacific/Apia'];
+  const zones = [
+    'UTC',
+    'Europe/Berlin',
+    'America/New_York',
+    'Australia/Lord_Howe',
+    'America/Havana',
+    'Asia/Kathmandu',
+    'Pacific/Apia',
+  ];
   const field = (max: number, least = 0) =>
     fc.oneof(
       fc.constant('*'),
@@ -103,7 +133,11 @@ describe('whatever the timing', () => {
       fc.property(timings, moments, fc.integer({ min: 0, max: 2 * 86_400_000 }), (timing, afterMs, lengthMs) => {
         const ticks = ticksOf(timing, at('2026-01-01T00:00:00Z'));
         const ahead: number[] = [];
-        for (let tick = ticks.next(afterMs); tick !== null && tick <= afterMs + lengthMs && ahead.length < 200; tick = ticks.next(tick)) {
+        for (
+          let tick = ticks.next(afterMs);
+          tick !== null && tick <= afterMs + lengthMs && ahead.length < 200;
+          tick = ticks.next(tick)
+        ) {
           expect(tick).toBeGreaterThan(ahead.at(-1) ?? afterMs);
           ahead.push(tick);
         }

@@ -28,7 +28,8 @@ export type Ticks = {
 export const INTERVAL_MIN_MS = 1_000;
 
 /** Throws INVALID_INPUT when the expression, its zone or the interval says no time. */
-export const ticksOf = (timing: Timing, anchorMs: number): Ticks => ('cron' in timing ? cronTicks(timing) : intervalTicks(timing.everyMs, anchorMs));
+export const ticksOf = (timing: Timing, anchorMs: number): Ticks =>
+  'cron' in timing ? cronTicks(timing) : intervalTicks(timing.everyMs, anchorMs);
 
 /** The next ticks after a time, at most `count`. */
 export const nextTicks = (ticks: Ticks, afterMs: number, count: number): readonly number[] => {
@@ -39,7 +40,9 @@ export const nextTicks = (ticks: Ticks, afterMs: number, count: number): readonl
 
 const intervalTicks = (everyMs: number, anchorMs: number): Ticks => {
   if (!Number.isSafeInteger(everyMs) || everyMs < INTERVAL_MIN_MS)
-    throw new AppError('INVALID_INPUT', { message: `the interval must be at least ${INTERVAL_MIN_MS} ms, but is ${everyMs} ms` });
+    throw new AppError('INVALID_INPUT', {
+      message: `the interval must be at least ${INTERVAL_MIN_MS} ms, but is ${everyMs} ms`,
+    });
   /** Number of the last tick up to and including this time. */
   const numberAt = (ms: number): number => Math.max(0, Math.floor((ms - anchorMs) / everyMs));
   return {
@@ -94,6 +97,10 @@ const checkZone = (zone: string): void => {
   try {
     new Intl.DateTimeFormat('en', { timeZone: zone });
   } catch (error) {
-    throw new AppError('INVALID_INPUT', { message: `unknown time zone "${zone}"`, cause: error, hint: 'Use a name such as "Europe/Berlin" or "UTC".' });
+    throw new AppError('INVALID_INPUT', {
+      message: `unknown time zone "${zone}"`,
+      cause: error,
+      hint: 'Use a name such as "Europe/Berlin" or "UTC".',
+    });
   }
 };

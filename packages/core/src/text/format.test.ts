@@ -7,7 +7,13 @@ describe('text formatters', () => {
   });
 
   it('formats durations in a unit that fits', () => {
-    expect([250.4, 1_500, 60_000, 600_000, 9_000_000].map(formatElapsed)).toEqual(['250 ms', '1.5 s', '60 s', '10 min', '2.5 h']);
+    expect([250.4, 1_500, 60_000, 600_000, 9_000_000].map(formatElapsed)).toEqual([
+      '250 ms',
+      '1.5 s',
+      '60 s',
+      '10 min',
+      '2.5 h',
+    ]);
   });
 
   it('formats times in UTC without fractions, and keeps invalid values', () => {
@@ -17,6 +23,10 @@ describe('text formatters', () => {
   });
 
   it('uses the singular only for a count of one', () => {
-    expect([pluralize(0, 'voter'), pluralize(1n, 'voter'), pluralize(2, 'entry', 'entries')]).toEqual(['0 voters', '1 voter', '2 entries']);
+    expect([pluralize(0, 'voter'), pluralize(1n, 'voter'), pluralize(2, 'entry', 'entries')]).toEqual([
+      '0 voters',
+      '1 voter',
+      '2 entries',
+    ]);
   });
 });

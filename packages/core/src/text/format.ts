@@ -29,7 +29,8 @@ export const formatTime = (time: number | string): string => {
 };
 
 /** Formats a count with its noun: "1 voter", "2 voters". Pass `plural` if it is not the singular followed by "s". */
-export const pluralize = (count: number | bigint, singular: string, plural = `${singular}s`): string => `${count} ${Number(count) === 1 ? singular : plural}`;
+export const pluralize = (count: number | bigint, singular: string, plural = `${singular}s`): string =>
+  `${count} ${Number(count) === 1 ? singular : plural}`;
 
 /** Formats a duration in milliseconds, rounded to a unit that fits: "250 ms", "1.5 s", "10 min", "2.5 h". */
 export const formatElapsed = (ms: number): string => {

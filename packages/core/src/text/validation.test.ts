@@ -18,7 +18,11 @@ it.each<[string, z.ZodType, unknown]>([
   ['field must be one of tcp, udp', z.enum(['tcp', 'udp']), 'icmp'],
   ['field must be a valid URL', z.url(), 'nowhere'],
   ['field must match the pattern /^a$/', z.string().regex(/^a$/), 'b'],
-  ['field.kind must be one of a, b', z.discriminatedUnion('kind', [z.object({ kind: z.literal('a') }), z.object({ kind: z.literal('b') })]), { kind: 'c' }],
+  [
+    'field.kind must be one of a, b',
+    z.discriminatedUnion('kind', [z.object({ kind: z.literal('a') }), z.object({ kind: z.literal('b') })]),
+    { kind: 'c' },
+  ],
   ['field: unknown field "cpu"', z.strictObject({}), { cpu: 1 }],
   ['field: the name must not be empty', z.string().min(1, 'the name must not be empty'), ''],
 ])('reports: %s', (message, schema, value) => {

@@ -34,7 +34,11 @@ const FORMATS: Readonly<Record<string, string>> = {
   base64url: 'base64url-encoded',
 };
 
-type Limit = { readonly origin: string; readonly inclusive?: boolean | undefined; readonly exact?: boolean | undefined };
+type Limit = {
+  readonly origin: string;
+  readonly inclusive?: boolean | undefined;
+  readonly exact?: boolean | undefined;
+};
 
 const describeLimit = ({ origin, inclusive, exact }: Limit, side: 'least' | 'most', limit: number | bigint): string => {
   const bound = exact === true ? 'exactly' : `at ${side}`;
@@ -43,10 +47,13 @@ const describeLimit = ({ origin, inclusive, exact }: Limit, side: 'least' | 'mos
     return `must be ${side === 'least' ? 'greater' : 'less'} than ${limit}`;
   }
   if (bound === 'at least' && Number(limit) === 1) return 'must not be empty';
-  return origin === 'string' ? `must be ${bound} ${pluralize(Number(limit), 'character')} long` : `must have ${bound} ${pluralize(Number(limit), 'item')}`;
+  return origin === 'string'
+    ? `must be ${bound} ${pluralize(Number(limit), 'character')} long`
+    : `must have ${bound} ${pluralize(Number(limit), 'item')}`;
 };
 
-const describeChoices = (values: readonly unknown[]): string => `must be ${values.length === 1 ? '' : 'one of '}${values.map(String).join(', ')}`;
+const describeChoices = (values: readonly unknown[]): string =>
+  `must be ${values.length === 1 ? '' : 'one of '}${values.map(String).join(', ')}`;
 
 const describeFormat = (issue: z.core.$ZodRawIssue<z.core.$ZodIssueInvalidStringFormat>): string => {
   if (issue.format === 'regex') return `must match the pattern ${issue.pattern}`;

@@ -26,8 +26,10 @@ export const features = {
 export type Feature = keyof typeof features;
 
 /** The replicas that keep it off; a version that is not known counts as too old. Empty: it is on. */
-export const without = <M extends { readonly version: string | null }>(feature: Feature, members: readonly M[]): readonly M[] =>
-  members.filter(({ version }) => version === null || inNaturalOrder(version, features[feature]) < 0);
+export const without = <M extends { readonly version: string | null }>(
+  feature: Feature,
+  members: readonly M[],
+): readonly M[] => members.filter(({ version }) => version === null || inNaturalOrder(version, features[feature]) < 0);
 
 /**
  * For what people ask for. One that is away, and whose version nobody knows, does not count: it may be the very reason for the wish.

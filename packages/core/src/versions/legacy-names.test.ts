@@ -37,7 +37,9 @@ describe('legacy names', () => {
 
   it('sends an error with its legacy code and reads it back with the current code', () => {
     const message = 'the text "code":"CLONE_SUSPENDED" is not a field';
-    const sent = JSON.parse(withLegacyErrorCodes(JSON.stringify(toProblem(new AppError('CLONE_SUSPENDED', { message }), 'request-1'))));
+    const sent = JSON.parse(
+      withLegacyErrorCodes(JSON.stringify(toProblem(new AppError('CLONE_SUSPENDED', { message }), 'request-1'))),
+    );
     expect(sent).toMatchObject({ code: 'OUTWARD_HELD', detail: message });
     expect(isErrorCode(sent.code)).toBe(false);
     expect(ProblemSchema.parse(sent).code).toBe('CLONE_SUSPENDED');
@@ -49,19 +51,29 @@ describe('legacy names', () => {
   });
 
   it('reads the progress of a job from 0.3.2', () => {
-    expect(JobSchema.shape.progress.parse({ percent: 40, words: 'copying' })).toEqual({ percent: 40, message: 'copying' });
+    expect(JobSchema.shape.progress.parse({ percent: 40, words: 'copying' })).toEqual({
+      percent: 40,
+      message: 'copying',
+    });
   });
 
   it('accepts the legacy scope for a new API token', () => {
-    expect(CreateApiTokenInputSchema.parse({ name: 'ci', role: 'operator', scopes: ['machines', 'jobs'] }).scopes).toEqual(['vms', 'jobs']);
+    expect(
+      CreateApiTokenInputSchema.parse({ name: 'ci', role: 'operator', scopes: ['machines', 'jobs'] }).scopes,
+    ).toEqual(['vms', 'jobs']);
   });
 });
 
 describe('a response from a 0.3.2 replica', () => {
   it('is read with the current field names', () => {
     const counts = { voters: 1, needed: 1, reachable: 1, hasQuorum: true, toleranceNominal: 0, toleranceNow: 0 };
-    const list = MemberListSchema.parse(withCurrentResponseNames({ members: [], quorum: { ...counts, words: 'no redundancy' } }));
+    const list = MemberListSchema.parse(
+      withCurrentResponseNames({ members: [], quorum: { ...counts, words: 'no redundancy' } }),
+    );
     expect(list.quorum).toEqual({ ...counts, summary: 'no redundancy' });
-    expect(withCurrentResponseNames({ conditions: [], admittedBy: 'operator' })).toMatchObject({ healthChecks: [], admissionRole: 'operator' });
+    expect(withCurrentResponseNames({ conditions: [], admittedBy: 'operator' })).toMatchObject({
+      healthChecks: [],
+      admissionRole: 'operator',
+    });
   });
 });

@@ -67,8 +67,10 @@ const SCOPES: Renames = { machines: 'vms' };
 /** Keys below `workers.backup`, which are also the fields of the stored backup policy. */
 const BACKUP_RULES: Renames = { each: 'per_replica' };
 
-const toCurrent = (renames: Renames, name: string): string => (Object.hasOwn(renames, name) ? (renames[name] ?? name) : name);
-const toLegacy = (renames: Renames, name: string): string => Object.keys(renames).find((legacy) => renames[legacy] === name) ?? name;
+const toCurrent = (renames: Renames, name: string): string =>
+  Object.hasOwn(renames, name) ? (renames[name] ?? name) : name;
+const toLegacy = (renames: Renames, name: string): string =>
+  Object.keys(renames).find((legacy) => renames[legacy] === name) ?? name;
 
 // Each of these functions returns its argument unchanged if the name was not renamed.
 export const currentErrorCode = (code: string): string => toCurrent(ERROR_CODES, code);
@@ -84,7 +86,8 @@ export const legacyScope = (scope: string): string => toLegacy(SCOPES, scope);
 export const withLegacyErrorCodes = (json: string): string =>
   json.replace(/"code":"([A-Z_]+)"/g, (_field, code: string) => `"code":"${legacyErrorCode(code)}"`);
 
-const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null && !Array.isArray(value);
+const isObject = (value: unknown): value is object =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
 
 const renameKeys = (value: unknown, rename: (key: string) => string): unknown => {
   if (!isObject(value)) return value;
@@ -92,7 +95,8 @@ const renameKeys = (value: unknown, rename: (key: string) => string): unknown =>
 };
 
 /** Renames the keys of an object that is indexed by backup rule. Any other value is returned unchanged. */
-export const withCurrentRuleNames = (rules: unknown): unknown => renameKeys(rules, (key) => toCurrent(BACKUP_RULES, key));
+export const withCurrentRuleNames = (rules: unknown): unknown =>
+  renameKeys(rules, (key) => toCurrent(BACKUP_RULES, key));
 export const withLegacyRuleNames = (rules: unknown): unknown => renameKeys(rules, (key) => toLegacy(BACKUP_RULES, key));
 
 /** Returns a function that applies `withCurrentRuleNames` to the given fields of a stored record. */
@@ -100,7 +104,9 @@ export const withCurrentRuleNamesIn =
   (...fields: readonly string[]) =>
   (record: unknown): unknown => {
     if (!isObject(record)) return record;
-    return Object.fromEntries(Object.entries(record).map(([key, value]) => [key, fields.includes(key) ? withCurrentRuleNames(value) : value]));
+    return Object.fromEntries(
+      Object.entries(record).map(([key, value]) => [key, fields.includes(key) ? withCurrentRuleNames(value) : value]),
+    );
   };
 
 /** Fields of API responses. */
@@ -125,7 +131,9 @@ const RESPONSE_FIELDS: Renames = {
 export const withCurrentResponseNames = (response: unknown): unknown => {
   if (Array.isArray(response)) return response.map(withCurrentResponseNames);
   if (!isObject(response)) return response;
-  const fields = Object.fromEntries(Object.entries(response).map(([key, value]) => [key, withCurrentResponseNames(value)]));
+  const fields = Object.fromEntries(
+    Object.entries(response).map(([key, value]) => [key, withCurrentResponseNames(value)]),
+  );
   const added = Object.entries(RESPONSE_FIELDS)
     .filter(([legacy]) => Object.hasOwn(fields, legacy))
     .map(([legacy, current]) => [current, fields[legacy]]);
@@ -133,4 +141,5 @@ export const withCurrentResponseNames = (response: unknown): unknown => {
 };
 
 /** Lets the CLI wait for a job on a replica that still runs 0.3.2, whose API returns the progress message as `words`. */
-export const withCurrentProgressNames = (progress: unknown): unknown => renameKeys(progress, (key) => (key === 'words' ? 'message' : key));
+export const withCurrentProgressNames = (progress: unknown): unknown =>
+  renameKeys(progress, (key) => (key === 'words' ? 'message' : key));

@@ -11,11 +11,13 @@ type Fields = { readonly [name: string]: unknown; readonly [UNKNOWN]?: object };
 /** Keeps beside `record` what `raw` holds besides: one record, as its schema left it and as it was stored. */
 export const keepUnknown = (raw: unknown, record: unknown): void => {
   // Also where only something below holds more: so one look at the top tells that there is nothing.
-  if (keepBeside(raw, record) && isFields(record) && record[UNKNOWN] === undefined) Object.assign(record, { [UNKNOWN]: {} });
+  if (keepBeside(raw, record) && isFields(record) && record[UNKNOWN] === undefined)
+    Object.assign(record, { [UNKNOWN]: {} });
 };
 
 /** `copy`, which was made of `record` field by field, with what is kept beside that. */
-export const takeUnknown = <T extends object>(record: object, copy: T): T => (UNKNOWN in record ? Object.assign(copy, { [UNKNOWN]: record[UNKNOWN] }) : copy);
+export const takeUnknown = <T extends object>(record: object, copy: T): T =>
+  UNKNOWN in record ? Object.assign(copy, { [UNKNOWN]: record[UNKNOWN] }) : copy;
 
 /** The record as it is stored. `known`: what of it passed its schema, when it was checked. */
 export const withUnknown = (record: unknown, known: unknown = record): unknown =>
@@ -24,7 +26,8 @@ export const withUnknown = (record: unknown, known: unknown = record): unknown =
 /** True when there was anything. */
 const keepBeside = (raw: unknown, known: unknown): boolean => {
   if (raw === known) return false;
-  if (Array.isArray(raw) && Array.isArray(known)) return raw.map((item, at) => keepBeside(item, known[at])).includes(true);
+  if (Array.isArray(raw) && Array.isArray(known))
+    return raw.map((item, at) => keepBeside(item, known[at])).includes(true);
   if (!isFields(raw) || !isFields(known)) return false;
   // Every record that is read passes here, and next to none holds more: nothing is made for those.
   let unknown: Record<string, unknown> | null = null;
@@ -42,7 +45,11 @@ const keepBeside = (raw: unknown, known: unknown): boolean => {
 const putBack = (record: unknown, known: unknown): unknown => {
   if (Array.isArray(record) && Array.isArray(known)) return known.map((item, at) => putBack(record[at], item));
   if (!isFields(record) || !isFields(known)) return known;
-  return { ...record[UNKNOWN], ...Object.fromEntries(Object.entries(known).map(([name, value]) => [name, putBack(record[name], value)])) };
+  return {
+    ...record[UNKNOWN],
+    ...Object.fromEntries(Object.entries(known).map(([name, value]) => [name, putBack(record[name], value)])),
+  };
 };
 
-const isFields = (value: unknown): value is Fields => typeof value === 'object' && value !== null && !Array.isArray(value);
+const isFields = (value: unknown): value is Fields =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);

@@ -12,7 +12,8 @@ const chosen = (): string => process.env.TEST_ETCD_DIR ?? join(tools, 'bin');
 export const testPath = (): string => [chosen(), process.env.PATH ?? ''].join(delimiter);
 
 /** Absolute path of etcd, etcdctl or etcdutl for tests. Throws, never skips: a test without etcd tests nothing. */
-export const findEtcdTool = (name: 'etcd' | 'etcdctl' | 'etcdutl'): string => requireFile(join(chosen(), name), 'npm run setup');
+export const findEtcdTool = (name: 'etcd' | 'etcdctl' | 'etcdutl'): string =>
+  requireFile(join(chosen(), name), 'npm run setup');
 
 /** Directory with another version of etcd, for drills; `stale`: one that does not record who was promoted. Throws, never skips. */
 export const otherEtcd = (version: keyof typeof versions): string => {

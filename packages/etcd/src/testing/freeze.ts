@@ -15,7 +15,9 @@ export const thaw = (pid: number): void => void process.kill(pid, 'SIGCONT');
 
 const isFrozen = async (pid: number): Promise<boolean> => {
   const threads = await readdir(`/proc/${pid}/task`);
-  const stats = await Promise.all(threads.map((thread) => readFile(`/proc/${pid}/task/${thread}/stat`, 'utf8').catch(() => '')));
+  const stats = await Promise.all(
+    threads.map((thread) => readFile(`/proc/${pid}/task/${thread}/stat`, 'utf8').catch(() => '')),
+  );
   // The state stands behind the command in brackets, which may hold brackets itself.
   return stats.every((stat) => stat === '' || stat.slice(stat.lastIndexOf(')') + 2).startsWith('T'));
 };

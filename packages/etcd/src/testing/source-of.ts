@@ -3,7 +3,11 @@ import type { EtcdFlags } from '../api';
 import type { SnapshotSource } from '../snapshot-stream';
 
 /** How a member of a test is reached, and where its data lie: its certificate is server and client. */
-export const sourceOf = ({ clientUrl, client, dataDir }: Pick<EtcdFlags, 'clientUrl' | 'client' | 'dataDir'>): SnapshotSource => ({
+export const sourceOf = ({
+  clientUrl,
+  client,
+  dataDir,
+}: Pick<EtcdFlags, 'clientUrl' | 'client' | 'dataDir'>): SnapshotSource => ({
   member: {
     url: clientUrl,
     caPem: readFileSync(client.caFile, 'utf8'),

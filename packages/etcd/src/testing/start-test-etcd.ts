@@ -25,7 +25,9 @@ export type TestEtcd = {
 const ALONE = { heartbeatMs: 20, electionMs: 100 };
 
 /** A cluster of one, real etcd with mutual TLS on free ports, for the integration tests of any room. Stop it in afterAll. */
-export const startTestEtcd = async (options: { readonly address?: string; readonly flags?: Partial<EtcdFlags> } = {}): Promise<TestEtcd> => {
+export const startTestEtcd = async (
+  options: { readonly address?: string; readonly flags?: Partial<EtcdFlags> } = {},
+): Promise<TestEtcd> => {
   const { address = '127.0.0.1' } = options;
   const directory = await mkdtemp(join(tmpdir(), 'quorate-etcd-'));
   const member = await createTestMember({
@@ -50,7 +52,8 @@ export const startTestEtcd = async (options: { readonly address?: string; readon
     client: member.client,
     flags: member.flags,
     connect: member.connect,
-    clear: async () => void (await member.client.txn({ compares: [], then: [{ kind: 'delete', key: '\0', through: '\u{10ffff}' }] })),
+    clear: async () =>
+      void (await member.client.txn({ compares: [], then: [{ kind: 'delete', key: '\0', through: '\u{10ffff}' }] })),
     pid: () => member.process().pid,
     stop,
     kill: () => process.kill(member.process().pid, 'SIGKILL'),

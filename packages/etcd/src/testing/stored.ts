@@ -24,7 +24,8 @@ export const collect = async (stream: AsyncIterable<Uint8Array>): Promise<Buffer
 export const fileKey: FileKeyOf = { keyId: '0123456789abcdef', fileKey: randomBytes(32), wrapped: 'sealed.key' };
 export const keys: OpenFileKey = {
   open: async ({ keyId, wrapped }) => {
-    if (keyId !== fileKey.keyId) throw new AppError('SNAPSHOT_KEY_UNKNOWN', { message: `there is no cluster key ${keyId} here` });
+    if (keyId !== fileKey.keyId)
+      throw new AppError('SNAPSHOT_KEY_UNKNOWN', { message: `there is no cluster key ${keyId} here` });
     if (wrapped !== fileKey.wrapped) throw new AppError('SNAPSHOT_CORRUPT', { message: 'its key was changed' });
     return fileKey.fileKey;
   },

@@ -12,13 +12,21 @@ export type TestCerts = {
 };
 
 /** One throwaway certificate that serves as server, client and peer, and is its own CA. Made by the openssl command, independent of the pki room. */
-export const createTestCerts = (directory: string, options: { readonly commonName: string; readonly addresses: readonly string[] }): TestCerts => {
+export const createTestCerts = (
+  directory: string,
+  options: { readonly commonName: string; readonly addresses: readonly string[] },
+): TestCerts => {
   const certFile = join(directory, 'etcd.crt');
   const keyFile = join(directory, 'etcd.key');
-  const names = ['DNS:localhost', ...[...new Set(['127.0.0.1', ...options.addresses])].map((address) => `IP:${address}`)];
+  const names = [
+    'DNS:localhost',
+    ...[...new Set(['127.0.0.1', ...options.addresses])].map((address) => `IP:${address}`),
+  ];
   const key = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes', '-keyout', keyFile];
   const subject = ['-subj', `/CN=${options.commonName}`, '-addext', `subjectAltName=${names.join(',')}`];
-  execFileSync('openssl', ['req', '-x509', ...key, '-out', certFile, '-days', '2', ...subject], { stdio: ['ignore', 'ignore', 'pipe'] });
+  execFileSync('openssl', ['req', '-x509', ...key, '-out', certFile, '-days', '2', ...subject], {
+    stdio: ['ignore', 'ignore', 'pipe'],
+  });
   const certPem = readFileSync(certFile, 'utf8');
   return { caFile: certFile, certFile, keyFile, caPem: certPem, certPem, keyPem: readFileSync(keyFile, 'utf8') };
 };

@@ -31,19 +31,27 @@ export const startTestCluster = async (
     await Promise.all(all.map(({ kill }) => kill()));
     await rm(directory, { recursive: true, force: true });
   };
-  const initialCluster = (members: readonly { readonly flags: EtcdFlags }[]) => members.map(({ flags }) => `${flags.name}=${flags.peerUrl}`).join(',');
+  const initialCluster = (members: readonly { readonly flags: EtcdFlags }[]) =>
+    members.map(({ flags }) => `${flags.name}=${flags.peerUrl}`).join(',');
   try {
-    const drafts = await Promise.all(addresses.map((address, index) => createTestMember({ directory, name: `m${index}`, address, certs })));
+    const drafts = await Promise.all(
+      addresses.map((address, index) => createTestMember({ directory, name: `m${index}`, address, certs })),
+    );
     for (const { client } of drafts) client.close();
     const members = await Promise.all(
-      drafts.map(({ flags }, index) => member(flags.name, addresses[index] ?? '', () => ({ ...flags, initialCluster: initialCluster(drafts) }))),
+      drafts.map(({ flags }, index) =>
+        member(flags.name, addresses[index] ?? '', () => ({ ...flags, initialCluster: initialCluster(drafts) })),
+      ),
     );
     if (options.etcd !== undefined) for (const { use } of members) await use(options.etcd);
     await Promise.all(members.map(({ start }) => start()));
     return {
       members,
       newcomer: (name, address, present = members) =>
-        member(name, address, (own) => ({ initialClusterState: 'existing', initialCluster: initialCluster([...present, { flags: own }]) })),
+        member(name, address, (own) => ({
+          initialClusterState: 'existing',
+          initialCluster: initialCluster([...present, { flags: own }]),
+        })),
       stop,
     };
   } catch (error) {

@@ -42,13 +42,15 @@ export type TestMemberOptions = {
 };
 
 /** Certificates for members on the given addresses, in `directory`. */
-export const testCerts = (directory: string, addresses: readonly string[]): TestCerts => createTestCerts(directory, { commonName: TEST_CN, addresses });
+export const testCerts = (directory: string, addresses: readonly string[]): TestCerts =>
+  createTestCerts(directory, { commonName: TEST_CN, addresses });
 
 /** One member, not started yet: real etcd, real TLS, own ports. */
 export const createTestMember = async (options: TestMemberOptions): Promise<TestMember> => {
   const flags = await testFlags(options);
   const { certs } = options;
-  const connect = (url = flags.clientUrl) => createEtcdClient({ url, caPem: certs.caPem, certPem: certs.certPem, keyPem: certs.keyPem });
+  const connect = (url = flags.clientUrl) =>
+    createEtcdClient({ url, caPem: certs.caPem, certPem: certs.certPem, keyPem: certs.keyPem });
   const client = connect();
   const signal = new AbortController().signal;
   let process: EtcdProcess | null = null;

@@ -34,7 +34,13 @@ type Options = {
 
 export const startTestStore = async ({ address, bucket, tls }: Options): Promise<TestStore> => {
   const directory = await mkdtemp(join(tmpdir(), 'quorate-s3-'));
-  const store = new S3rver({ silent: true, directory, resetOnClose: false, vhostBuckets: false, configureBuckets: [{ name: bucket }] });
+  const store = new S3rver({
+    silent: true,
+    directory,
+    resetOnClose: false,
+    vhostBuckets: false,
+    configureBuckets: [{ name: bucket }],
+  });
   await store.configureBuckets();
   const serve = store.callback();
   const requests: string[] = [];
@@ -53,7 +59,8 @@ export const startTestStore = async ({ address, bucket, tls }: Options): Promise
     if (limit !== null) cutSoon(request, limit);
     serve(request, response);
   };
-  const server = tls === undefined ? createServer(answer) : createTlsServer({ cert: tls.certPem, key: tls.keyPem }, answer);
+  const server =
+    tls === undefined ? createServer(answer) : createTlsServer({ cert: tls.certPem, key: tls.keyPem }, answer);
   server.listen(0, address);
   await once(server, 'listening');
   return {
@@ -76,9 +83,15 @@ export const startTestStore = async ({ address, bucket, tls }: Options): Promise
   };
 };
 
-const answerError = (request: IncomingMessage, response: ServerResponse, { status, code }: { readonly status: number; readonly code: string }): void => {
+const answerError = (
+  request: IncomingMessage,
+  response: ServerResponse,
+  { status, code }: { readonly status: number; readonly code: string },
+): void => {
   request.resume();
-  response.writeHead(status, { 'content-type': 'application/xml' }).end(`<Error><Code>${code}</Code><Message>as the test wants it</Message></Error>`);
+  response
+    .writeHead(status, { 'content-type': 'application/xml' })
+    .end(`<Error><Code>${code}</Code><Message>as the test wants it</Message></Error>`);
 };
 
 const cutSoon = (request: IncomingMessage, limit: number): void => {

@@ -13,4 +13,5 @@ export const RECOVERY_PHASE_TEXT: Readonly<Record<(typeof RECOVERY_PHASES)[numbe
   undone: 'undone',
 };
 
-export const restorePhaseText = (phase: (typeof RESTORE_PHASES)[number]): string => (phase === 'returning' ? 'rolling back' : phase);
+export const restorePhaseText = (phase: (typeof RESTORE_PHASES)[number]): string =>
+  phase === 'returning' ? 'rolling back' : phase;

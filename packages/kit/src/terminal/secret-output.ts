@@ -43,7 +43,11 @@ export const deliverSecret = async <T>(output: SecretOutput, { create, format, r
     await prepareOutput(output);
     const created = await create();
     await output.write(format(created)).catch(async (cause: unknown) => {
-      throw new AppError('SECRET_NOT_DELIVERED', { message: `cannot write to ${output.name}`, hint: await recover(created), cause });
+      throw new AppError('SECRET_NOT_DELIVERED', {
+        message: `cannot write to ${output.name}`,
+        hint: await recover(created),
+        cause,
+      });
     });
     return created;
   } finally {
@@ -55,7 +59,11 @@ const prepareOutput = (output: SecretOutput): Promise<void> =>
   output.prepare().catch((cause: unknown) => {
     if (cause instanceof AppError) throw cause;
     const hint = 'Check that the destination exists, is writable and has free space, then run the command again.';
-    throw new AppError('INVALID_INPUT', { message: `cannot write to ${output.name}, so nothing was created`, hint, cause });
+    throw new AppError('INVALID_INPUT', {
+      message: `cannot write to ${output.name}, so nothing was created`,
+      hint,
+      cause,
+    });
   });
 
 /**
@@ -67,12 +75,20 @@ export const secretFile = (path: string, ifExists: 'reject' | 'replace'): Secret
   const temporary = join(dirname(path), `.quorate-${randomBytes(6).toString('hex')}.tmp`);
   let handle: FileHandle | null = null;
   const checkPath = async (): Promise<void> => {
-    const found = await lstat(path).catch((error: NodeJS.ErrnoException) => (error.code === 'ENOENT' ? null : Promise.reject(error)));
+    const found = await lstat(path).catch((error: NodeJS.ErrnoException) =>
+      error.code === 'ENOENT' ? null : Promise.reject(error),
+    );
     const isFile = found === null ? basename(path) !== '' && !path.endsWith('/') : found.isFile();
     if (!isFile)
-      throw new AppError('INVALID_INPUT', { message: `"${path}" is not a regular file`, hint: 'Specify a regular file, not a directory, link or device.' });
+      throw new AppError('INVALID_INPUT', {
+        message: `"${path}" is not a regular file`,
+        hint: 'Specify a regular file, not a directory, link or device.',
+      });
     if (found !== null && ifExists === 'reject')
-      throw new AppError('INVALID_INPUT', { message: `${path} already exists`, hint: 'Specify a new file. Existing files are never overwritten.' });
+      throw new AppError('INVALID_INPUT', {
+        message: `${path} already exists`,
+        hint: 'Specify a new file. Existing files are never overwritten.',
+      });
   };
   return {
     name: path,
@@ -87,7 +103,8 @@ export const secretFile = (path: string, ifExists: 'reject' | 'replace'): Secret
     write: async (text) => {
       if (handle === null) throw new Error('the output file was not opened before writing');
       const bytes = Buffer.from(text);
-      for (let done = 0; done < bytes.length; ) done += (await handle.write(bytes, done, bytes.length - done, done)).bytesWritten;
+      for (let done = 0; done < bytes.length; )
+        done += (await handle.write(bytes, done, bytes.length - done, done)).bytesWritten;
       await handle.truncate(bytes.length);
       await handle.sync();
       await checkPath();

@@ -5,7 +5,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 export const CHECK_OUTCOME_MS = 60_000;
 
 /** The line for standard error when the check starts. */
-export const checkingNotice = (reason: string): string => `Result unknown: ${reason}. Checking whether the change was applied…\n`;
+export const checkingNotice = (reason: string): string =>
+  `Result unknown: ${reason}. Checking whether the change was applied…\n`;
 
 /** Converts an error that `isOutcomeUnknown` accepts to the error with which the command exits. */
 export const toOutcomeUnknown = (error: AppError): AppError =>

@@ -52,5 +52,12 @@ export const createFakeClock = (startMs = 1_750_000_000_000): FakeClock => {
     await settle();
   };
 
-  return Object.freeze({ now: () => startMs + elapsed, monotonic: () => elapsed, sleep, advance, settle, sleepers: () => pending.size });
+  return Object.freeze({
+    now: () => startMs + elapsed,
+    monotonic: () => elapsed,
+    sleep,
+    advance,
+    settle,
+    sleepers: () => pending.size,
+  });
 };

@@ -6,6 +6,9 @@ process.stdout.write('waiting\n');
 process.stdin.once('data', () => {
   acquireLock(process.argv[2] ?? '').then(
     () => process.stdout.write('won\n'),
-    (error: unknown) => process.stdout.write(isAppError(error, 'DATA_DIR_LOCKED') ? `locked by ${error.data.pid}\n` : `${String(error)}\n`),
+    (error: unknown) =>
+      process.stdout.write(
+        isAppError(error, 'DATA_DIR_LOCKED') ? `locked by ${error.data.pid}\n` : `${String(error)}\n`,
+      ),
   );
 });

@@ -20,7 +20,9 @@ export const startTestProxy = async (credentials?: string): Promise<TestProxy> =
   const sockets = new Set<Socket>();
   const admit = ({ method, url, headers }: IncomingMessage): TestProxy['rejectWith'] => {
     proxy.requests.push(`${method} ${url}`);
-    const isAuthorized = credentials === undefined || headers['proxy-authorization'] === `Basic ${Buffer.from(credentials).toString('base64')}`;
+    const isAuthorized =
+      credentials === undefined ||
+      headers['proxy-authorization'] === `Basic ${Buffer.from(credentials).toString('base64')}`;
     return isAuthorized ? proxy.rejectWith : 407;
   };
   const server = createServer((request, response) => {
@@ -29,10 +31,14 @@ export const startTestProxy = async (credentials?: string): Promise<TestProxy> =
     const { port, pathname, search } = new URL(request.url ?? '');
     const { 'proxy-authorization': _consumed, ...headers } = request.headers;
     const options = { host: '127.0.0.1', port, path: pathname + search, method: request.method, headers, agent: false };
-    const forwarded = sendRequest(options, (answer) => answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers)));
+    const forwarded = sendRequest(options, (answer) =>
+      answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers)),
+    );
     return void request.pipe(forwarded.on('error', () => response.destroy()));
   });
-  server.on('connection', (socket) => sockets.add(socket.on('error', () => undefined).on('close', () => sockets.delete(socket))));
+  server.on('connection', (socket) =>
+    sockets.add(socket.on('error', () => undefined).on('close', () => sockets.delete(socket))),
+  );
   server.on('connect', (request, client) => {
     const rejection = admit(request);
     if (rejection === 'silence') return void client.resume().on('end', () => client.destroy());

@@ -20,7 +20,11 @@ require('node:readline').createInterface({ input: socket }).on('line', (line) =>
 
 /** Runs a QMP command and blocks until it is done, so that a failpoint can hold its job meanwhile. */
 const runQmpSync = (dir: string, command: string, args: object): void =>
-  void execFileSync(process.execPath, ['-e', QMP_CLIENT, JSON.stringify({ execute: command, arguments: args, id: 1 })], { cwd: dir });
+  void execFileSync(
+    process.execPath,
+    ['-e', QMP_CLIENT, JSON.stringify({ execute: command, arguments: args, id: 1 })],
+    { cwd: dir },
+  );
 
 /** Creates an empty file that QEMU can write, also when it runs as another user. Returns the file's name. */
 const createForQemu = (dir: string, name: string): string => {
@@ -42,7 +46,12 @@ export const countDifferentPages = (dirs: readonly string[], bytes: number): num
 
 /** Starts to capture the frames of the first network card. Returns a function that counts the RARP announcements since then. */
 export const captureAnnouncements = (dir: string): (() => number) => {
-  runQmpSync(dir, 'object-add', { 'qom-type': 'filter-dump', id: 'capture', netdev: 'net0', file: createForQemu(dir, 'frames.pcap') });
+  runQmpSync(dir, 'object-add', {
+    'qom-type': 'filter-dump',
+    id: 'capture',
+    netdev: 'net0',
+    file: createForQemu(dir, 'frames.pcap'),
+  });
   return () => {
     const pcap = readFileSync(join(dir, 'frames.pcap'));
     let count = 0;

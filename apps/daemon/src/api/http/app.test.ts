@@ -1,9 +1,9 @@
 import https from 'node:https';
 import net from 'node:net';
 import tls from 'node:tls';
-import { afterEach, describe, expect, it, vi } from 'vitest';
 import { silentLogger } from '@quorate/kit/logger';
 import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { createTestPki } from '../testing/certificates';
 import { type App, type AppOptions, createApp } from './app';
 import { tcpServer } from './tcp-server';
@@ -14,7 +14,10 @@ afterEach(async () => {
   await Promise.all(open.splice(0).map((app) => app.close({ graceMs: 100 })));
 });
 
-const listen = async (part: Partial<AppOptions>, addRoutes: (app: App) => void = () => undefined): Promise<{ app: App; port: number }> => {
+const listen = async (
+  part: Partial<AppOptions>,
+  addRoutes: (app: App) => void = () => undefined,
+): Promise<{ app: App; port: number }> => {
   const app = createApp({ logger: silentLogger, tls: null, ...part });
   open.push(app);
   addRoutes(app);
@@ -181,7 +184,9 @@ describe('a listener', () => {
   it('takes up a renewed certificate for new connections, and keeps the old ones open', async () => {
     const pki = await createTestPki();
     let current = await pki.server();
-    const { app, port } = await listen({ tls: { certificate: () => current, minVersion: 'TLSv1.2' } }, (one) => one.fastify.get('/', async () => 'ok'));
+    const { app, port } = await listen({ tls: { certificate: () => current, minVersion: 'TLSv1.2' } }, (one) =>
+      one.fastify.get('/', async () => 'ok'),
+    );
     const agent = new https.Agent({ keepAlive: true, maxSockets: 1, ...pinnedTlsOptions(pki.ca.certPem) });
     const get = () =>
       new Promise<string>((resolve, reject) => {
@@ -206,4 +211,6 @@ describe('a listener', () => {
 });
 
 const connections = (app: App): Promise<number> =>
-  new Promise((resolve, reject) => app.fastify.server.getConnections((error, count) => (error ? reject(error) : resolve(count))));
+  new Promise((resolve, reject) =>
+    app.fastify.server.getConnections((error, count) => (error ? reject(error) : resolve(count))),
+  );

@@ -8,9 +8,9 @@ import type { Socket } from 'node:net';
 import type { SecureVersion, TlsOptions } from 'node:tls';
 import { isTooDeep, tooDeep } from '@quorate/core/api/depth';
 import { AppError } from '@quorate/core/errors/app-error';
-import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
 import { randomHex } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
+import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
 import { amongProxies, type Connections, trackConnections } from './connections';
 import { refuseConnection, sendProblem } from './problem-reply';
 
@@ -146,7 +146,8 @@ const createServer = (options: AppOptions, handler: http.RequestListener): http.
     keepAliveTimeout: KEEP_ALIVE_MS,
     connectionsCheckingInterval: Math.min(2_000, headersTimeout),
   };
-  const server = options.tls === null ? http.createServer(limits, handler) : createTlsServer(options.tls, limits, handler);
+  const server =
+    options.tls === null ? http.createServer(limits, handler) : createTlsServer(options.tls, limits, handler);
   server.setTimeout(SILENCE_TIMEOUT_MS);
   // Beyond the share-out, for what comes before the connections that it cuts are gone.
   server.maxConnections = 2 * (options.maxConnections ?? MAX_CONNECTIONS);
@@ -158,7 +159,10 @@ const createServer = (options: AppOptions, handler: http.RequestListener): http.
 class WebSocketsOnly extends http.IncomingMessage {
   declare offersUpgrade: boolean | null;
   get upgrade(): boolean {
-    return this.offersUpgrade === true && (this.method === 'CONNECT' || (this.method === 'GET' && this.headers.upgrade?.toLowerCase() === 'websocket'));
+    return (
+      this.offersUpgrade === true &&
+      (this.method === 'CONNECT' || (this.method === 'GET' && this.headers.upgrade?.toLowerCase() === 'websocket'))
+    );
   }
   set upgrade(offers: boolean | null) {
     this.offersUpgrade = offers;
@@ -174,7 +178,8 @@ const secureContextOf = (tls: AppTls): TlsOptions => {
   return { ...tls.options, cert: certPem, key: keyPem, minVersion: tls.minVersion, ca: caPem ?? [] };
 };
 
-const requestIdOf = (header: string | string[] | undefined): string => (typeof header === 'string' && REQUEST_ID.test(header) ? header : randomHex(8));
+const requestIdOf = (header: string | string[] | undefined): string =>
+  typeof header === 'string' && REQUEST_ID.test(header) ? header : randomHex(8);
 
 /** An empty body is no body, whatever its declared type; all else must be JSON without "__proto__" and its like, and of bounded depth. */
 const addJsonParser = (fastify: FastifyInstance): void => {
@@ -182,7 +187,9 @@ const addJsonParser = (fastify: FastifyInstance): void => {
   fastify.removeContentTypeParser('application/json');
   fastify.addContentTypeParser('application/json', { parseAs: 'string' }, (request, text: string, done) => {
     if (text.length === 0) return done(null, undefined);
-    return parse(request, text, (error, value: unknown) => (error === null && isTooDeep(value) ? done(tooDeep()) : done(error, value)));
+    return parse(request, text, (error, value: unknown) =>
+      error === null && isTooDeep(value) ? done(tooDeep()) : done(error, value),
+    );
   });
 };
 
@@ -191,7 +198,11 @@ const addHooks = (fastify: FastifyInstance, { logger, headers }: AppOptions, clo
   const usual = { 'cache-control': 'no-store', ...headers };
   fastify.addHook('onRequest', (request, reply, done) => {
     reply.headers(usual).header('x-request-id', request.id);
-    if (request.headers.host === undefined && request.raw.httpVersion === '1.1' && request.routeOptions.config.alwaysAnswers !== true)
+    if (
+      request.headers.host === undefined &&
+      request.raw.httpVersion === '1.1' &&
+      request.routeOptions.config.alwaysAnswers !== true
+    )
       return done(new AppError('INVALID_INPUT', { message: 'the Host header is missing' }));
     if (!closing.aborted) return done();
     reply.header('connection', 'close');
@@ -202,14 +213,25 @@ const addHooks = (fastify: FastifyInstance, { logger, headers }: AppOptions, clo
     const { method, id, ip } = request;
     // The route, not the URL: a query string may hold what nobody should read.
     logger.debug(
-      { method, route: request.routeOptions.url ?? null, status: reply.statusCode, durationMs: Math.round(reply.elapsedTime), requestId: id, from: ip },
+      {
+        method,
+        route: request.routeOptions.url ?? null,
+        status: reply.statusCode,
+        durationMs: Math.round(reply.elapsedTime),
+        requestId: id,
+        from: ip,
+      },
       'request completed',
     );
     done();
   });
 };
 
-const closeApp = async (fastify: FastifyInstance, connections: readonly Connections[], graceMs: number): Promise<void> => {
+const closeApp = async (
+  fastify: FastifyInstance,
+  connections: readonly Connections[],
+  graceMs: number,
+): Promise<void> => {
   const force = setTimeout(() => {
     for (const one of connections) one.destroy();
   }, graceMs);

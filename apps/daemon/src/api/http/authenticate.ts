@@ -15,7 +15,10 @@ const STRANGER: Caller = { actor: null, refusal: null };
 const known = new WeakMap<FastifyRequest, Caller>();
 
 /** Where a request comes from. */
-export const originOf = (request: FastifyRequest): Origin => ({ from: request.ip, agent: request.headers['user-agent'] ?? '' });
+export const originOf = (request: FastifyRequest): Origin => ({
+  from: request.ip,
+  agent: request.headers['user-agent'] ?? '',
+});
 
 /** The caller behind the `Authorization` header as known now; from memory. */
 export const lookUp = (request: FastifyRequest, services: ApiServices | null): Caller => {
@@ -54,7 +57,11 @@ export const hasCredentials = (request: FastifyRequest, services: ApiServices | 
  * allowance of wrong ones: secrets hold 256 random bits, so the limit only protects log and processor, and must not let a stranger
  * behind the same proxy lock the operator out. One that was right once (SESSION_EXPIRED) is not counted as wrong.
  */
-export const authenticate = async (request: FastifyRequest, services: ApiServices | null, countFailure: CountFailure): Promise<Caller> => {
+export const authenticate = async (
+  request: FastifyRequest,
+  services: ApiServices | null,
+  countFailure: CountFailure,
+): Promise<Caller> => {
   if (services === null || request.headers.authorization === undefined) return STRANGER;
   const caller = known.get(request) ?? lookUp(request, services);
   if (caller.actor !== null || caller.refusal !== null) return caller;
@@ -62,6 +69,9 @@ export const authenticate = async (request: FastifyRequest, services: ApiService
   if (retryAfterSeconds === null) return STRANGER;
   return {
     actor: null,
-    refusal: new AppError('RATE_LIMITED', { message: 'too many failed authentication attempts from this IP address', data: { retryAfterSeconds } }),
+    refusal: new AppError('RATE_LIMITED', {
+      message: 'too many failed authentication attempts from this IP address',
+      data: { retryAfterSeconds },
+    }),
   };
 };

@@ -50,8 +50,10 @@ export const trackConnections = (server: http.Server, { max, share, isProxy = ()
     const name = idle.find((one) => !known.has(one)) ?? idle[0] ?? [...own].at(-1);
     if (name !== undefined) accepted.get(name)?.destroy();
   };
-  const most = (): ReadonlySet<string> => [...bySource.values()].reduce((one, other) => (other.size > one.size ? other : one), new Set<string>());
-  const strangers = (own: ReadonlySet<string>): number => (own.size <= share ? own.size : [...own].filter((one) => !known.has(one)).length);
+  const most = (): ReadonlySet<string> =>
+    [...bySource.values()].reduce((one, other) => (other.size > one.size ? other : one), new Set<string>());
+  const strangers = (own: ReadonlySet<string>): number =>
+    own.size <= share ? own.size : [...own].filter((one) => !known.has(one)).length;
   server.on('connection', (socket: Socket) => {
     const name = nameOf(socket);
     const source = clientNetworkOf(socket.remoteAddress ?? '');
@@ -94,7 +96,16 @@ export const trackConnections = (server: http.Server, { max, share, isProxy = ()
 };
 
 /** This host and private networks: where a proxy is that nobody has named. */
-const NEARBY = ['127.0.0.0/8', '10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '169.254.0.0/16', '::1', 'fc00::/7', 'fe80::/10'];
+const NEARBY = [
+  '127.0.0.0/8',
+  '10.0.0.0/8',
+  '172.16.0.0/12',
+  '192.168.0.0/16',
+  '169.254.0.0/16',
+  '::1',
+  'fc00::/7',
+  'fe80::/10',
+];
 
 /** Whether an address is one of these, or in one of these networks; `named` empty: near by. */
 export const amongProxies = (named: readonly string[]): ((address: string) => boolean) => {

@@ -40,7 +40,9 @@ afterAll(async () => {
 describe('the dashboard', () => {
   it('lets the service worker fetch the files of this origin, and nothing else', async () => {
     const worker = await fetch(`${served.url}/sw.js`);
-    expect(worker.headers.get('content-security-policy')).toBe("default-src 'none'; connect-src 'self'; frame-ancestors 'none'");
+    expect(worker.headers.get('content-security-policy')).toBe(
+      "default-src 'none'; connect-src 'self'; frame-ancestors 'none'",
+    );
     expect(worker.headers.get('cache-control')).toBe('no-cache');
     expect(worker.headers.get('service-worker-allowed')).toBe('/');
   });
@@ -51,7 +53,9 @@ describe('the dashboard', () => {
     expect(await index.text()).toContain(script);
     expect(index.headers.get('content-type')).toContain('text/html');
     expect(index.headers.get('content-security-policy')).toContain(`script-src 'self' blob: ${hashOf(script)};`);
-    expect(members.headers.get('content-security-policy')).toContain(`script-src 'self' blob: ${hashOf('one()')} ${hashOf('two()')};`);
+    expect(members.headers.get('content-security-policy')).toContain(
+      `script-src 'self' blob: ${hashOf('one()')} ${hashOf('two()')};`,
+    );
     expect(members.headers.get('content-security-policy')).not.toContain('unsafe');
     expect(members.headers.get('cache-control')).toBe('no-cache');
     expect((await fetch(`${served.url}/members/data.txt`)).status).toBe(200);
@@ -94,7 +98,9 @@ describe('the dashboard', () => {
   it('answers 304 to a browser that has the page already', async () => {
     const etag = (await fetch(`${served.url}/members`)).headers.get('etag') ?? '';
     // fetch would add "cache-control: no-cache", which asks for the page whatever its tag.
-    const response = await new Promise<http.IncomingMessage>((resolve) => http.get(`${served.url}/members`, { headers: { 'if-none-match': etag } }, resolve));
+    const response = await new Promise<http.IncomingMessage>((resolve) =>
+      http.get(`${served.url}/members`, { headers: { 'if-none-match': etag } }, resolve),
+    );
     response.resume();
     expect(response.statusCode).toBe(304);
   });
@@ -106,21 +112,27 @@ describe('the dashboard', () => {
     expect([problem.status, problem.headers.get('content-type')]).toEqual([404, 'application/problem+json']);
   });
 
-  it.each(['/.secret', '/..%2f{name}-outside.txt', '/%2e%2e/{name}-outside.txt', '/_next/static/..%2f..%2f.secret', '/members%00.html'])(
-    'gives nothing away at %s',
-    async (target) => {
-      const response = await fetch(served.url + target.replace('{name}', path.basename(directory)));
-      expect(response.status).toBeGreaterThanOrEqual(400);
-      expect(await response.text()).not.toMatch(/^(no|outside)$/);
-    },
-  );
+  it.each([
+    '/.secret',
+    '/..%2f{name}-outside.txt',
+    '/%2e%2e/{name}-outside.txt',
+    '/_next/static/..%2f..%2f.secret',
+    '/members%00.html',
+  ])('gives nothing away at %s', async (target) => {
+    const response = await fetch(served.url + target.replace('{name}', path.basename(directory)));
+    expect(response.status).toBeGreaterThanOrEqual(400);
+    expect(await response.text()).not.toMatch(/^(no|outside)$/);
+  });
 
   it('is not needed: without it the root says what this is, until it is there', async () => {
     const late = path.join(directory, 'late');
     const bare = await servePublic({ dashboardDir: late });
     try {
       const response = await fetch(`${bare.url}/`);
-      expect([response.status, await response.text()]).toEqual([200, 'This is the Quorate API. The dashboard is not included in this installation.\n']);
+      expect([response.status, await response.text()]).toEqual([
+        200,
+        'This is the Quorate API. The dashboard is not included in this installation.\n',
+      ]);
       await mkdir(late);
       await writeFile(path.join(late, 'index.html'), '<p>built meanwhile</p>');
       expect(await (await fetch(`${bare.url}/`)).text()).toBe('<p>built meanwhile</p>');
@@ -132,8 +144,11 @@ describe('the dashboard', () => {
 
 describe('the policy of a page', () => {
   it('hashes inline scripts only, whatever their case and attributes, and each once', () => {
-    const html = '<SCRIPT type="module">a()</SCRIPT><script data-x="1">a()</script><script src=x.js></script><script>\nb("<p>")\n</script>';
-    expect(contentSecurityPolicy(html, true)).toContain(`script-src 'self' blob: ${hashOf('a()')} ${hashOf('\nb("<p>")\n')};`);
+    const html =
+      '<SCRIPT type="module">a()</SCRIPT><script data-x="1">a()</script><script src=x.js></script><script>\nb("<p>")\n</script>';
+    expect(contentSecurityPolicy(html, true)).toContain(
+      `script-src 'self' blob: ${hashOf('a()')} ${hashOf('\nb("<p>")\n')};`,
+    );
   });
 
   it('lets the page call replicas that did not exist when it was loaded, unencrypted only from a listener without TLS', () => {

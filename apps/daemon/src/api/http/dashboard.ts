@@ -32,7 +32,13 @@ export const registerDashboard = async (
 ): Promise<Dashboard> => {
   if (directory === null) return withoutDashboard(fastify);
   const shelf = createShelf(directory, isTls);
-  await fastify.register(fastifyStatic, { root: directory, serve: false, preCompressed: true, cacheControl: false, dotfiles: 'deny' });
+  await fastify.register(fastifyStatic, {
+    root: directory,
+    serve: false,
+    preCompressed: true,
+    cacheControl: false,
+    dotfiles: 'deny',
+  });
   fastify.route({
     method: ['GET', 'HEAD'],
     url: '/*',
@@ -109,7 +115,8 @@ const markOf = async (directory: string): Promise<string | null> => {
 
 const sendFile = (reply: FastifyReply, file: string, policies: ReadonlyMap<string, string>): FastifyReply => {
   const policy = policies.get(file);
-  if (file === SERVICE_WORKER) reply.header('content-security-policy', WORKER_POLICY).header('service-worker-allowed', '/');
+  if (file === SERVICE_WORKER)
+    reply.header('content-security-policy', WORKER_POLICY).header('service-worker-allowed', '/');
   if (policy !== undefined) reply.header('content-security-policy', policy);
   reply.header('cache-control', file.startsWith('_next/static/') ? IMMUTABLE : REVALIDATE);
   return reply.sendFile(file);
@@ -128,10 +135,12 @@ const withoutDashboard = (fastify: FastifyInstance): Dashboard => {
 
 /** All files below the directory, with "/" between names; without the compressed twins. Empty when it does not exist. */
 const listFiles = async (directory: string): Promise<readonly string[]> => {
-  const entries = await readdir(directory, { recursive: true, withFileTypes: true }).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return [];
-    throw error;
-  });
+  const entries = await readdir(directory, { recursive: true, withFileTypes: true }).catch(
+    (error: NodeJS.ErrnoException) => {
+      if (error.code === 'ENOENT') return [];
+      throw error;
+    },
+  );
   return entries
     .filter((entry) => entry.isFile() && !COMPRESSED.test(entry.name))
     .map((entry) => path.relative(directory, path.join(entry.parentPath, entry.name)).split(path.sep).join('/'))
@@ -151,7 +160,12 @@ type Pages = { readonly directory: string; readonly files: readonly string[]; re
 const readPolicies = async ({ directory, files, isTls }: Pages): Promise<ReadonlyMap<string, string>> => {
   const pages = files.filter((file) => file.endsWith('.html'));
   return new Map(
-    await Promise.all(pages.map(async (page) => [page, contentSecurityPolicy(await readFile(path.join(directory, page), 'utf8'), isTls)] as const)),
+    await Promise.all(
+      pages.map(
+        async (page) =>
+          [page, contentSecurityPolicy(await readFile(path.join(directory, page), 'utf8'), isTls)] as const,
+      ),
+    ),
   );
 };
 

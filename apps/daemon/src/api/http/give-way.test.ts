@@ -25,15 +25,20 @@ const turnsOf = async (betweenChecksMs: number, sinceCheckMs: number): Promise<n
     if (isCounting) setImmediate(count);
   };
   count();
-  const turns = (await Promise.all(Array.from({ length: 6 }, () => fastify.inject('/work')))).map(({ body }) => Number(body));
+  const turns = (await Promise.all(Array.from({ length: 6 }, () => fastify.inject('/work')))).map(({ body }) =>
+    Number(body),
+  );
   isCounting = false;
   return turns.map((one) => one - Math.min(...turns));
 };
 
 describe('requests that come at once', () => {
-  it('begin a few in each turn, in their order, while a balancer checks', async () => expect(await turnsOf(1_000, 500)).toEqual([0, 0, 1, 1, 2, 2]));
-  it('begin at once when it has ceased to', async () => expect(await turnsOf(1_000, 60_000)).toEqual([0, 0, 0, 0, 0, 0]));
-  it('begin at once beside a probe that comes now and then', async () => expect(await turnsOf(10_000, 500)).toEqual([0, 0, 0, 0, 0, 0]));
+  it('begin a few in each turn, in their order, while a balancer checks', async () =>
+    expect(await turnsOf(1_000, 500)).toEqual([0, 0, 1, 1, 2, 2]));
+  it('begin at once when it has ceased to', async () =>
+    expect(await turnsOf(1_000, 60_000)).toEqual([0, 0, 0, 0, 0, 0]));
+  it('begin at once beside a probe that comes now and then', async () =>
+    expect(await turnsOf(10_000, 500)).toEqual([0, 0, 0, 0, 0, 0]));
 });
 
 it('cuts off whoever piles requests up on one connection', async () => {

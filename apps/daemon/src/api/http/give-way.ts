@@ -2,8 +2,9 @@
  * Keeps turns of the event loop short while a balancer is checking. A check needs three or four turns, and on a crowded host one that takes in every waiting
  * request lasts longer than balancers wait. So other requests begin for some milliseconds of each turn, in the order in which they came, and the rest in the next.
  */
-import type { FastifyInstance } from 'fastify';
+
 import type { Clock } from '@quorate/kit/clock';
+import type { FastifyInstance } from 'fastify';
 
 /** A host with processor time to spare begins dozens of requests in less. */
 const SLICE_MS = 12;

@@ -12,17 +12,20 @@ it.each([
   { role: null, bytes: LARGE, isChunked: false, isAccepted: false },
   { role: null, bytes: LARGE, isChunked: true, isAccepted: false },
   { role: null, bytes: 100, isChunked: true, isAccepted: true },
-])('accepts $bytes bytes from role $role (chunked: $isChunked): $isAccepted', async ({ role, bytes, isChunked, isAccepted }) => {
-  const fastify = Fastify({ bodyLimit: 2 * LARGE_BODY_BYTES });
-  const preParsing = restrictLargeBodies(async () => ({ actor: role === null ? null : { role } }));
-  fastify.post('/', { preParsing }, async (request) => `received ${String(request.body).length}`);
-  const body = Buffer.alloc(bytes, 'a');
-  const response = await fastify.inject({
-    method: 'POST',
-    url: '/',
-    headers: { 'content-type': 'text/plain', ...(isChunked ? { 'transfer-encoding': 'chunked' } : {}) },
-    payload: isChunked ? Readable.from([body]) : body,
-  });
-  await fastify.close();
-  expect(response.body).toContain(isAccepted ? `received ${bytes}` : 'only an authenticated administrator');
-});
+])(
+  'accepts $bytes bytes from role $role (chunked: $isChunked): $isAccepted',
+  async ({ role, bytes, isChunked, isAccepted }) => {
+    const fastify = Fastify({ bodyLimit: 2 * LARGE_BODY_BYTES });
+    const preParsing = restrictLargeBodies(async () => ({ actor: role === null ? null : { role } }));
+    fastify.post('/', { preParsing }, async (request) => `received ${String(request.body).length}`);
+    const body = Buffer.alloc(bytes, 'a');
+    const response = await fastify.inject({
+      method: 'POST',
+      url: '/',
+      headers: { 'content-type': 'text/plain', ...(isChunked ? { 'transfer-encoding': 'chunked' } : {}) },
+      payload: isChunked ? Readable.from([body]) : body,
+    });
+    await fastify.close();
+    expect(response.body).toContain(isAccepted ? `received ${bytes}` : 'only an authenticated administrator');
+  },
+);

@@ -9,7 +9,8 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 /** How long a browser may keep the answer to a preflight: as long as Chromium keeps any. */
 const PREFLIGHT_SECONDS = 7_200;
 const METHODS = 'GET, HEAD, POST, PUT, PATCH, DELETE';
-const REQUEST_HEADERS = 'authorization, content-type, idempotency-key, if-match, last-event-id, x-request-id, trpc-accept';
+const REQUEST_HEADERS =
+  'authorization, content-type, idempotency-key, if-match, last-event-id, x-request-id, trpc-accept';
 const ANSWER_HEADERS = 'etag, retry-after, x-request-id, link, www-authenticate';
 const SAFE_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
 
@@ -17,7 +18,8 @@ const SAFE_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
 export type Site = 'none' | 'own' | 'sibling' | 'foreign';
 
 /** Scheme, host and port that the caller reached this listener by, and the path that a proxy puts it below. */
-export const ownAddressOf = (request: FastifyRequest): string => `${request.protocol}://${request.host}${prefixOf(request)}`;
+export const ownAddressOf = (request: FastifyRequest): string =>
+  `${request.protocol}://${request.host}${prefixOf(request)}`;
 
 /** What a trusted proxy says that it took away from the path; `ips` is there only where one is trusted. */
 const prefixOf = ({ ips, headers }: FastifyRequest): string => {
@@ -42,7 +44,9 @@ export const registerOrigins = (fastify: FastifyInstance, publicUrls: () => read
     if (site === 'foreign' && !SAFE_METHODS.has(request.method))
       return done(new AppError('CROSS_SITE', { message: 'cross-site requests cannot make changes' }));
     if (site !== 'sibling') return done();
-    reply.header('access-control-allow-origin', request.headers.origin).header('access-control-expose-headers', ANSWER_HEADERS);
+    reply
+      .header('access-control-allow-origin', request.headers.origin)
+      .header('access-control-expose-headers', ANSWER_HEADERS);
     if (request.method !== 'OPTIONS' || request.headers['access-control-request-method'] === undefined) return done();
     answerPreflight(reply);
   });

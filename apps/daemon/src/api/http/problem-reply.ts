@@ -3,14 +3,19 @@ import { STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import { toProblem } from '@quorate/core/errors/problem';
-import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Logger } from '@quorate/kit/logger';
+import type { FastifyReply, FastifyRequest } from 'fastify';
 import { inputError, isZodError } from '../../platform/rpc/input-error';
 import { appErrorOf } from '../../platform/rpc/trpc-error';
 
 export const PROBLEM_TYPE = 'application/problem+json';
 
-type Failed = { readonly error: unknown; readonly request: FastifyRequest; readonly reply: FastifyReply; readonly logger: Logger };
+type Failed = {
+  readonly error: unknown;
+  readonly request: FastifyRequest;
+  readonly reply: FastifyReply;
+  readonly logger: Logger;
+};
 
 /** Answers an error as RFC 9457 problem. The one place where a request's failure is logged: defects as errors, the rest for us. */
 export const sendProblem = ({ error, request, reply, logger }: Failed): FastifyReply => {
@@ -49,14 +54,18 @@ const BROKEN: ReadonlyMap<string, AppError> = new Map([
 
 /** Headers that belong to an error, whatever the edge. */
 export const headersOf = (error: AppError): Readonly<Record<string, string>> => {
-  if (error.code === 'UNAUTHENTICATED' || error.code === 'SESSION_EXPIRED') return { 'www-authenticate': 'Bearer realm="quorate"' };
+  if (error.code === 'UNAUTHENTICATED' || error.code === 'SESSION_EXPIRED')
+    return { 'www-authenticate': 'Bearer realm="quorate"' };
   const { retryAfterSeconds } = error.data;
-  return typeof retryAfterSeconds === 'number' ? { 'retry-after': String(Math.max(1, Math.ceil(retryAfterSeconds))) } : {};
+  return typeof retryAfterSeconds === 'number'
+    ? { 'retry-after': String(Math.max(1, Math.ceil(retryAfterSeconds))) }
+    : {};
 };
 
 /** Logs what failed: an unexpected error with its whole chain, an expected one at debug. */
 export const logFailure = (logger: Logger, error: AppError, fields: Readonly<Record<string, unknown>>): void => {
-  if (error.code === 'INTERNAL' || error.code === 'RECORD_UNREADABLE') logger.error({ ...fields, err: error }, 'request failed');
+  if (error.code === 'INTERNAL' || error.code === 'RECORD_UNREADABLE')
+    logger.error({ ...fields, err: error }, 'request failed');
   else logger.debug({ ...fields, code: error.code, reason: errorChain(error).join(': ') }, 'request rejected');
 };
 
@@ -65,11 +74,16 @@ export const requestErrorOf = (error: unknown): AppError => {
   if (error instanceof AppError) return error;
   if (isZodError(error)) return inputError(error);
   const { code, statusCode } = fastifyFacts(error);
-  if (code === 'FST_ERR_CTP_BODY_TOO_LARGE') return new AppError('PAYLOAD_TOO_LARGE', { message: 'the request body exceeds the size limit of this endpoint' });
+  if (code === 'FST_ERR_CTP_BODY_TOO_LARGE')
+    return new AppError('PAYLOAD_TOO_LARGE', { message: 'the request body exceeds the size limit of this endpoint' });
   if (code === 'FST_ERR_CTP_INVALID_MEDIA_TYPE')
-    return new AppError('UNSUPPORTED_MEDIA_TYPE', { message: 'the Content-Type of the request body must be application/json' });
-  if (code === 'FST_ERR_BAD_URL' || code === 'FST_ERR_MAX_PARAM_LENGTH') return new AppError('INVALID_INPUT', { message: 'the request path is invalid' });
-  if (code.startsWith('FST_ERR_CTP_') || statusCode === 400) return new AppError('INVALID_INPUT', { message: 'the request body is not valid JSON' });
+    return new AppError('UNSUPPORTED_MEDIA_TYPE', {
+      message: 'the Content-Type of the request body must be application/json',
+    });
+  if (code === 'FST_ERR_BAD_URL' || code === 'FST_ERR_MAX_PARAM_LENGTH')
+    return new AppError('INVALID_INPUT', { message: 'the request path is invalid' });
+  if (code.startsWith('FST_ERR_CTP_') || statusCode === 400)
+    return new AppError('INVALID_INPUT', { message: 'the request body is not valid JSON' });
   return appErrorOf(error);
 };
 

@@ -1,7 +1,7 @@
 import rateLimit from '@fastify/rate-limit';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { FastifyInstance, FastifyRequest, onRequestHookHandler } from 'fastify';
 import { clientNetworkOf } from '@quorate/kit/client-network';
+import type { FastifyInstance, FastifyRequest, onRequestHookHandler } from 'fastify';
 import type { CountFailure } from './authenticate';
 
 const WINDOW_MS = 60_000;
@@ -33,7 +33,10 @@ export const registerRateLimits = async (
     timeWindow: WINDOW_MS,
     allowList: (request) => isExempt(request),
     errorResponseBuilder: (_request, { ttl }) =>
-      new AppError('RATE_LIMITED', { message: 'too many requests from this IP address', data: { retryAfterSeconds: Math.ceil(ttl / 1000) } }),
+      new AppError('RATE_LIMITED', {
+        message: 'too many requests from this IP address',
+        data: { retryAfterSeconds: Math.ceil(ttl / 1000) },
+      }),
   });
   // Not the plugin's own hook: that works out the address, and takes three promises, also for whom it then lets pass.
   const limitStranger = fastify.rateLimit();
@@ -51,5 +54,8 @@ export const registerRateLimits = async (
     const isOver = increment ? state.isExceeded : state.remaining === 0;
     return isOver ? Math.max(1, state.ttlInSeconds) : null;
   };
-  return Object.freeze({ count: (request: FastifyRequest) => secondsOf(request, true), peek: (request: FastifyRequest) => secondsOf(request, false) });
+  return Object.freeze({
+    count: (request: FastifyRequest) => secondsOf(request, true),
+    peek: (request: FastifyRequest) => secondsOf(request, false),
+  });
 };

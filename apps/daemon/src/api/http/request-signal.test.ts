@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect } from 'node:net';
+import { untilAborted } from '@quorate/kit/abort';
 import Fastify from 'fastify';
 import { expect, it, onTestFinished } from 'vitest';
-import { untilAborted } from '@quorate/kit/abort';
 import { requestSignal } from './request-signal';
 
 it('aborts only the signal of the unanswered request when the client disconnects', async () => {

@@ -38,7 +38,13 @@ export const registerSessionCookie = async (fastify: FastifyInstance): Promise<v
     const secure = request.protocol === 'https';
     reply.header(
       'set-cookie',
-      cookies.serialize(nameFor(request), wish.secret, { httpOnly: true, secure, sameSite: 'strict', path: '/', maxAge: wish.maxAgeSeconds }),
+      cookies.serialize(nameFor(request), wish.secret, {
+        httpOnly: true,
+        secure,
+        sameSite: 'strict',
+        path: '/',
+        maxAge: wish.maxAgeSeconds,
+      }),
     );
     done();
   });

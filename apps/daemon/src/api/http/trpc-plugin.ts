@@ -1,12 +1,12 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { errorRow } from '@quorate/core/errors/codes';
+import type { Logger } from '@quorate/kit/logger';
 import { type FastifyTRPCPluginOptions, fastifyRequestHandler, fastifyTRPCPlugin } from '@trpc/server/adapters/fastify';
 import type { FastifyInstance, FastifyPluginAsync, FastifyRequest, preParsingAsyncHookHandler } from 'fastify';
-import type { Logger } from '@quorate/kit/logger';
-import { declaredProcedures } from '../rest/operations';
 import type { ApiContext } from '../../platform/rpc/init';
-import { type AppRouter, appRouter, pulseRouter } from '../router';
 import { appErrorOf } from '../../platform/rpc/trpc-error';
+import { declaredProcedures } from '../rest/operations';
+import { type AppRouter, appRouter, pulseRouter } from '../router';
 import { BODY_LIMIT_BYTES } from './app';
 import { restrictLargeBodies } from './large-bodies';
 import { headersOf, logFailure } from './problem-reply';
@@ -28,7 +28,9 @@ export const registerTrpc = async (fastify: FastifyInstance, deps: TrpcDeps): Pr
         const context = await deps.context(req);
         // One key stands for one change: with several calls it would say nothing about any of them.
         if (context.idempotencyKey !== null && info.calls.length > 1)
-          throw new AppError('INVALID_INPUT', { message: 'the Idempotency-Key header cannot be used with a batch of calls; send the call on its own' });
+          throw new AppError('INVALID_INPUT', {
+            message: 'the Idempotency-Key header cannot be used with a batch of calls; send the call on its own',
+          });
         return context;
       },
       responseMeta: ({ errors }) => {
@@ -38,7 +40,8 @@ export const registerTrpc = async (fastify: FastifyInstance, deps: TrpcDeps): Pr
         if (error === undefined || errors.length > 1) return { headers: new Headers(headers) };
         return { status: errorRow(error.code).http, headers: new Headers({ ...headers, ...headersOf(error) }) };
       },
-      onError: ({ error, path, req }) => logFailure(deps.logger, appErrorOf(error), { requestId: req.id, procedure: path ?? null }),
+      onError: ({ error, path, req }) =>
+        logFailure(deps.logger, appErrorOf(error), { requestId: req.id, procedure: path ?? null }),
     },
   };
   await fastify.register(withHooks(options, restrictLargeBodies(deps.context)));
@@ -53,7 +56,9 @@ const withHooks =
     // What is declared too long is not read at all; what does not say how long it is, is measured.
     scope.addHook('onRequest', async (request) => checkBody(request, Number(request.headers['content-length'] ?? 0)));
     scope.addHook('preParsing', limitBody);
-    scope.addHook('preValidation', async (request) => checkBody(request, typeof request.body === 'string' ? Buffer.byteLength(request.body) : 0));
+    scope.addHook('preValidation', async (request) =>
+      checkBody(request, typeof request.body === 'string' ? Buffer.byteLength(request.body) : 0),
+    );
     scope.get<{ Querystring: { pulse?: string } }>('/trpc/cluster.watch', async (req, res) => {
       const router = req.query.pulse === undefined ? appRouter : pulseRouter;
       await fastifyRequestHandler({ ...options.trpcOptions, router, req, res, path: 'cluster.watch' });
@@ -63,7 +68,9 @@ const withHooks =
 
 /** Limits of the calls that take more than others, by their dotted names. */
 const BODY_LIMITS: ReadonlyMap<string, number> = new Map(
-  declaredProcedures().flatMap(({ procedure, meta }) => (meta.rest?.bodyLimitBytes === undefined ? [] : [[procedure, meta.rest.bodyLimitBytes] as const])),
+  declaredProcedures().flatMap(({ procedure, meta }) =>
+    meta.rest?.bodyLimitBytes === undefined ? [] : [[procedure, meta.rest.bodyLimitBytes] as const],
+  ),
 );
 const LARGEST_BODY_BYTES = Math.max(BODY_LIMIT_BYTES, ...BODY_LIMITS.values());
 
@@ -83,5 +90,7 @@ export const idempotencyKeyOf = (request: FastifyRequest): string | null => {
   const header = request.headers[HEADER];
   if (header === undefined) return null;
   if (typeof header === 'string' && KEY.test(header)) return header;
-  throw new AppError('INVALID_INPUT', { message: 'the Idempotency-Key header must be 1 to 128 printable ASCII characters without spaces' });
+  throw new AppError('INVALID_INPUT', {
+    message: 'the Idempotency-Key header must be 1 to 128 printable ASCII characters without spaces',
+  });
 };

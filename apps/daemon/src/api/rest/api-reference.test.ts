@@ -1,7 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
-import { expect, it } from 'vitest';
 import { readEnvironment } from '@quorate/kit/environment';
+import { expect, it } from 'vitest';
 import { renderApiReference } from './api-reference';
 
 it('docs/reference/api.md is what the source says (UPDATE_DOCS=1 writes it)', async () => {

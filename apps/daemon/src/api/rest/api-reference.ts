@@ -64,7 +64,10 @@ const operations = (): string =>
 
 const operationSection = (operation: RestOperation): string => {
   const { rest, type } = operation;
-  const answer = type === 'subscription' ? 'an event stream' : `status ${rest.status}${rest.status === 204 ? '' : ' with a JSON object'}`;
+  const answer =
+    type === 'subscription'
+      ? 'an event stream'
+      : `status ${rest.status}${rest.status === 204 ? '' : ' with a JSON object'}`;
   return [
     `### ${rest.method} ${rest.path}`,
     '',
@@ -79,16 +82,22 @@ const operationSection = (operation: RestOperation): string => {
 };
 
 const aliasWords = ({ rest }: RestOperation): string =>
-  (rest.aliases ?? []).length === 0 ? '' : ` Also available as ${(rest.aliases ?? []).map((path) => `\`${rest.method} ${path}\``).join(', ')}.`;
+  (rest.aliases ?? []).length === 0
+    ? ''
+    : ` Also available as ${(rest.aliases ?? []).map((path) => `\`${rest.method} ${path}\``).join(', ')}.`;
 
 const bodyWords = ({ rest }: RestOperation): string =>
-  rest.bodyLimitBytes === undefined ? '' : ` The maximum request body size is ${Math.floor(rest.bodyLimitBytes / 1024)} KiB.`;
+  rest.bodyLimitBytes === undefined
+    ? ''
+    : ` The maximum request body size is ${Math.floor(rest.bodyLimitBytes / 1024)} KiB.`;
 
 const inputTable = ({ input, pathParams, rest }: RestOperation): readonly string[] => {
   if (input === null) return [];
   const { properties = {}, required = [] } = z.toJSONSchema(input, { io: 'input', unrepresentable: 'any' });
   const rows = Object.entries(properties).map(([name, schema]) => {
-    const where = pathParams.includes(name) ? 'path' : { GET: 'query', POST: 'body', PUT: 'body', PATCH: 'body', DELETE: 'query or body' }[rest.method];
+    const where = pathParams.includes(name)
+      ? 'path'
+      : { GET: 'query', POST: 'body', PUT: 'body', PATCH: 'body', DELETE: 'query or body' }[rest.method];
     const meaning = typeof schema === 'object' ? (schema.description ?? '') : '';
     return `| \`${name}\` | ${where} | ${typeWords(schema)} | ${required.includes(name) ? 'yes' : defaultWords(schema)} | ${meaning} |`;
   });
@@ -119,15 +128,26 @@ const typeWords = (schema: Schema): string => {
 };
 
 /** zod reports the limits of safe integers as bounds, which say nothing to a reader. */
-const rangeOf = ({ minimum, maximum }: { readonly minimum?: number | undefined; readonly maximum?: number | undefined }): string => {
+const rangeOf = ({
+  minimum,
+  maximum,
+}: {
+  readonly minimum?: number | undefined;
+  readonly maximum?: number | undefined;
+}): string => {
   if (minimum === undefined || minimum === Number.MIN_SAFE_INTEGER) return '';
-  return maximum === undefined || maximum === Number.MAX_SAFE_INTEGER ? `, at least ${minimum}` : `, ${minimum} to ${maximum}`;
+  return maximum === undefined || maximum === Number.MAX_SAFE_INTEGER
+    ? `, at least ${minimum}`
+    : `, ${minimum} to ${maximum}`;
 };
 
-const listed = (schema: Schema): string => (typeof schema === 'object' && schema.type === 'object' ? 'objects' : 'strings');
+const listed = (schema: Schema): string =>
+  typeof schema === 'object' && schema.type === 'object' ? 'objects' : 'strings';
 
 const defaultWords = (schema: Schema): string =>
-  typeof schema === 'object' && schema.default !== undefined ? `no (default: \`${JSON.stringify(schema.default)}\`)` : 'no';
+  typeof schema === 'object' && schema.default !== undefined
+    ? `no (default: \`${JSON.stringify(schema.default)}\`)`
+    : 'no';
 
 const SNAPSHOT = 'quorate-20260606T031500Z.db';
 const HEX_ID = '8e9e05c52164694d';
@@ -142,9 +162,11 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'session.transfer': '{"code":"qrt_handover_…"}',
   'session.end': '{"everywhere":true}',
   'session.oidcFinish': '{"callbackUrl":"https://10.0.0.10:8080/sign-in?code=…&state=…","ticket":"qs1.…"}',
-  'session.passkeyFinish': '{"assertion":{"ticket":"qs1.…","credentialId":"AQ","clientData":"AQ","authenticatorData":"AQ","signature":"AQ","userHandle":"AQ"}}',
+  'session.passkeyFinish':
+    '{"assertion":{"ticket":"qs1.…","credentialId":"AQ","clientData":"AQ","authenticatorData":"AQ","signature":"AQ","userHandle":"AQ"}}',
   'account.passkeys.begin': '{"password":"…"}',
-  'account.passkeys.add': '{"name":"laptop","credential":{"ticket":"qs1.…","credentialId":"AQ","clientData":"AQ","attestation":"AQ"}}',
+  'account.passkeys.add':
+    '{"name":"laptop","credential":{"ticket":"qs1.…","credentialId":"AQ","clientData":"AQ","attestation":"AQ"}}',
   'account.passkeys.rename': '{"name":"old laptop"}',
   'account.passkeys.remove': '{"password":"…"}',
   'account.changePassword': '{"current":"…","next":"…"}',
@@ -159,7 +181,8 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'access.users.update': '{"role":"viewer"}',
   'jobs.enqueue': '{"kind":"http.request","payload":{"url":"https://example.net/hook"}}',
   'jobs.enqueueMany': '{"jobs":[{"kind":"http.request","payload":{"url":"https://example.net/hook"}}]}',
-  'schedules.put': '{"timing":{"cron":"0 3 * * *"},"job":{"kind":"http.request","payload":{"url":"https://example.net/hook"}}}',
+  'schedules.put':
+    '{"timing":{"cron":"0 3 * * *"},"job":{"kind":"http.request","payload":{"url":"https://example.net/hook"}}}',
   'workers.register': '{"name":"mailer-1"}',
   'workers.claim': '{"kinds":["mail.send"]}',
   'workers.complete': '{"fence":"4711","result":"sent"}',
@@ -237,10 +260,15 @@ const EXAMPLE_NAMES: Readonly<Record<string, string>> = {
 
 /** The drill `lab` sends each of them to a replica. */
 const example = ({ procedure, rest, type, access }: RestOperation): string => {
-  const path = rest.path.replaceAll(/([a-z-]+)\/\{\w+\}/g, (_, noun: string) => `${noun}/${EXAMPLE_NAMES[noun] ?? HEX_ID}`);
+  const path = rest.path.replaceAll(
+    /([a-z-]+)\/\{\w+\}/g,
+    (_, noun: string) => `${noun}/${EXAMPLE_NAMES[noun] ?? HEX_ID}`,
+  );
   const query = EXAMPLE_QUERIES[path.split('/').slice(-2).join('/')];
   const url = `https://10.0.0.10:8080${path}`;
-  const flags = [type === 'subscription' ? '-N' : '', rest.method === 'GET' ? '' : `-X ${rest.method}`].filter((flag) => flag !== '').map((flag) => `${flag} `);
+  const flags = [type === 'subscription' ? '-N' : '', rest.method === 'GET' ? '' : `-X ${rest.method}`]
+    .filter((flag) => flag !== '')
+    .map((flag) => `${flag} `);
   const credentials = access === 'open' ? '' : ' -H "authorization: Bearer $QUORATE_TOKEN"';
   const body = EXAMPLE_BODIES[procedure];
   const sent = body === undefined ? '' : ` -H 'content-type: application/json' -d '${body}'`;
@@ -249,7 +277,9 @@ const example = ({ procedure, rest, type, access }: RestOperation): string => {
 
 const health = (): string => {
   const rows = HEALTH_ROUTES.map(({ path, summary, responses }) => {
-    const statuses = Object.entries(responses).map(([status, meaning]) => `${status === 'default' ? 'chosen' : status}: ${meaning}`);
+    const statuses = Object.entries(responses).map(
+      ([status, meaning]) => `${status === 'default' ? 'chosen' : status}: ${meaning}`,
+    );
     return `| \`${path}\` | ${summary} | ${statuses.join('<br>')} |`;
   });
   return [

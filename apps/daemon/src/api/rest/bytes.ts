@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import type { Readable } from 'node:stream';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { ByteRange } from '@quorate/kit/transfer-tickets';
-import { callProcedure } from '../call';
+import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { ApiContext } from '../../platform/rpc/init';
+import { callProcedure } from '../call';
 
 export const MEDIA_TYPE = 'application/octet-stream';
 const DRAIN_MS = 10_000;
@@ -23,15 +23,23 @@ export const askProcedure = ({ input, ...call }: Call, reply: FastifyReply): Pro
   callProcedure({ ...call, getRawInput: async () => input }, reply).answer;
 
 /** The ticket in an address that was given. */
-export const ticketIn = (address: string): string => new URL(address, 'http://localhost').searchParams.get('ticket') ?? '';
+export const ticketIn = (address: string): string =>
+  new URL(address, 'http://localhost').searchParams.get('ticket') ?? '';
 
 type Opened = { readonly stream: Readable; readonly sizeBytes: number; readonly sha256: string };
 
 /** Answers with a file, or with the part of it that is asked for. */
-export const sendBytes = async (reply: FastifyReply, name: string, open: (range: ByteRange | null) => Promise<Opened>): Promise<FastifyReply> => {
+export const sendBytes = async (
+  reply: FastifyReply,
+  name: string,
+  open: (range: ByteRange | null) => Promise<Opened>,
+): Promise<FastifyReply> => {
   const range = rangeOf(reply.request.headers.range);
   const { stream, sizeBytes, sha256 } = await open(range);
-  reply.type(MEDIA_TYPE).header('content-disposition', `attachment; filename="${name}"`).header('accept-ranges', 'bytes');
+  reply
+    .type(MEDIA_TYPE)
+    .header('content-disposition', `attachment; filename="${name}"`)
+    .header('accept-ranges', 'bytes');
   // Whoever goes on with a part must know that it is a part of the same file.
   if (sha256 !== '') reply.header('etag', `"${sha256}"`);
   if (range === null) return reply.header('content-length', sizeBytes).send(stream);
@@ -44,7 +52,10 @@ export const sendBytes = async (reply: FastifyReply, name: string, open: (range:
 };
 
 /** Gives the body to what `admit` resolves to, which answers; however long that takes. */
-export const takeBytes = async (reply: FastifyReply, admit: () => Promise<(body: IncomingMessage) => Promise<FastifyReply>>): Promise<FastifyReply> => {
+export const takeBytes = async (
+  reply: FastifyReply,
+  admit: () => Promise<(body: IncomingMessage) => Promise<FastifyReply>>,
+): Promise<FastifyReply> => {
   const { body, raw } = reply.request;
   let release = (): void => undefined;
   try {
@@ -81,11 +92,15 @@ const drain = async (incoming: IncomingMessage): Promise<void> => {
 const rangeOf = (header: string | undefined): ByteRange | null => {
   const [, first, last] = /^bytes=(\d{1,15})-(\d{0,15})$/.exec(header ?? '') ?? [];
   if (first === undefined) return null;
-  const range = { first: Number(first), last: last === undefined || last === '' ? Number.MAX_SAFE_INTEGER : Number(last) };
+  const range = {
+    first: Number(first),
+    last: last === undefined || last === '' ? Number.MAX_SAFE_INTEGER : Number(last),
+  };
   return range.last < range.first ? null : range;
 };
 
-const isStream = (body: unknown): body is IncomingMessage => typeof body === 'object' && body !== null && Symbol.asyncIterator in body;
+const isStream = (body: unknown): body is IncomingMessage =>
+  typeof body === 'object' && body !== null && Symbol.asyncIterator in body;
 
 const patience = new WeakMap<object, { readonly timeoutMs: number; count: number }>();
 
@@ -95,7 +110,13 @@ const patience = new WeakMap<object, { readonly timeoutMs: number; count: number
  */
 const allowLongRequests = ({ socket }: IncomingMessage): (() => void) => {
   const server: unknown = 'server' in socket ? socket.server : null;
-  if (typeof server !== 'object' || server === null || !('requestTimeout' in server) || typeof server.requestTimeout !== 'number') return () => undefined;
+  if (
+    typeof server !== 'object' ||
+    server === null ||
+    !('requestTimeout' in server) ||
+    typeof server.requestTimeout !== 'number'
+  )
+    return () => undefined;
   const limited = server as { requestTimeout: number };
   const held = patience.get(server) ?? { timeoutMs: limited.requestTimeout, count: 0 };
   patience.set(server, held);

@@ -64,7 +64,8 @@ const inputText = (schema: Schema): string => {
   return typeof schema === 'object' && (schema.required ?? []).length === 0 ? `${text} | undefined` : text;
 };
 
-const schemaOf = (schema: z.ZodType, io: 'input' | 'output'): Schema => z.toJSONSchema(schema, { io, unrepresentable: 'any' });
+const schemaOf = (schema: z.ZodType, io: 'input' | 'output'): Schema =>
+  z.toJSONSchema(schema, { io, unrepresentable: 'any' });
 
 const typeText = (schema: Schema): string => {
   if (typeof schema === 'boolean') return 'unknown';

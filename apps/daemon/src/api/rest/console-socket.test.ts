@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import http from 'node:http';
 import { text } from 'node:stream/consumers';
-import { VmConsoleSchema } from '@quorate/core/api/vm-console';
 import { CONSOLE_MESSAGE_BYTES, readClose } from '@quorate/client/console-socket';
+import { VmConsoleSchema } from '@quorate/core/api/vm-console';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import { VIEWERS_OF_ONE } from '../../modules/compute/consoles/service';
@@ -20,7 +20,11 @@ const serve = async () => {
   const served = await servePublic({ fake: fakeServices({ consoles }), publicUrls: () => [SIBLING] });
   onTestFinished(served.close);
   const ask = (name: string, token = OPERATOR_TOKEN) =>
-    fetch(`${served.url}/v1/vms/${name}/console`, { method: 'POST', headers: { ...bearer(token), 'content-type': 'application/json' }, body: '{}' });
+    fetch(`${served.url}/v1/vms/${name}/console`, {
+      method: 'POST',
+      headers: { ...bearer(token), 'content-type': 'application/json' },
+      body: '{}',
+    });
   const dial = (path: string, protocols: readonly string[], headers: Record<string, string>) => {
     const socket = new WebSocket(served.url + path, [...protocols], { headers }).on('error', () => undefined);
     onTestFinished(() => socket.terminate());
@@ -35,7 +39,9 @@ const serve = async () => {
       const socket = dial(PATH, protocols, headers);
       const heard: Buffer[] = [];
       socket.on('message', (bytes: Buffer) => heard.push(bytes));
-      const closed = new Promise((resolve) => socket.once('close', (status, reason) => resolve(readClose(status, String(reason))?.code ?? status)));
+      const closed = new Promise((resolve) =>
+        socket.once('close', (status, reason) => resolve(readClose(status, String(reason))?.code ?? status)),
+      );
       await once(socket, 'open');
       return { socket, closed, heard: () => Buffer.concat(heard) };
     },
@@ -111,7 +117,10 @@ describe('the console of a machine', () => {
     await open([], asAdmin);
     expect(guests[0]?.readableLength).toBeGreaterThan((count / 2) * piece.length);
     socket.resume();
-    await vi.waitFor(() => expect(heard().length).toBe(before + count * piece.length), { timeout: 20_000, interval: 200 });
+    await vi.waitFor(() => expect(heard().length).toBe(before + count * piece.length), {
+      timeout: 20_000,
+      interval: 200,
+    });
   });
 
   it('answers pings, but keeps no answers for a viewer that does not read', async () => {
@@ -135,7 +144,10 @@ describe('the console of a machine', () => {
   it('leaves a request that offers another upgrade as it is, body and all', async () => {
     const { url } = await serve();
     const headers = { ...asAdmin, connection: 'upgrade', upgrade: 'h2c', 'content-type': 'application/json' };
-    const [answer] = await once(http.request(`${url}/v1/vms/web/console`, { method: 'POST', headers }).end('{"kind":"vnc"}'), 'response');
+    const [answer] = await once(
+      http.request(`${url}/v1/vms/web/console`, { method: 'POST', headers }).end('{"kind":"vnc"}'),
+      'response',
+    );
     expect(JSON.parse(await text(answer))).toMatchObject({ path: `${PATH}?kind=vnc` });
   });
 });

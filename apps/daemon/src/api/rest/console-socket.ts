@@ -5,17 +5,22 @@
 import { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
+import {
+  CONSOLE_MESSAGE_BYTES,
+  CONSOLE_PING_MS,
+  CONSOLE_PROTOCOL,
+  CONSOLE_REFUSED,
+} from '@quorate/client/console-socket';
 import { type VmConsole, VmConsoleInputSchema } from '@quorate/core/api/vm-console';
-import { CONSOLE_MESSAGE_BYTES, CONSOLE_PING_MS, CONSOLE_PROTOCOL, CONSOLE_REFUSED } from '@quorate/client/console-socket';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { systemClock } from '@quorate/kit/clock';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { WebSocket } from 'ws';
-import { systemClock } from '@quorate/kit/clock';
+import { CONSOLE_SOCKET_PATH, consolePurpose } from '../../modules/compute/consoles/router';
 import type { Actor } from '../../platform/rpc/actor';
+import { refusalOf } from '../../platform/rpc/procedures';
 import type { App } from '../http/app';
 import { originOf } from '../http/authenticate';
-import { refusalOf } from '../../platform/rpc/procedures';
-import { CONSOLE_SOCKET_PATH, consolePurpose } from '../../modules/compute/consoles/router';
 import { askProcedure, type BytesDeps, routeOf } from './bytes';
 
 /** A viewer that has answered none of so many pings is gone. */
@@ -24,7 +29,9 @@ const PINGS_UNANSWERED = 3;
 const REASON_BYTES = 123;
 
 type ConsoleDeps = BytesDeps & {
-  /** A page of another site asks: browsers let those open WebSockets. */ readonly isForeign: (request: FastifyRequest) => boolean;
+  /** A page of another site asks: browsers let those open WebSockets. */ readonly isForeign: (
+    request: FastifyRequest,
+  ) => boolean;
 };
 
 export const registerConsoleSocket = (app: App, deps: ConsoleDeps): void => {
@@ -65,7 +72,10 @@ export const registerConsoleSocket = (app: App, deps: ConsoleDeps): void => {
     reply.hijack();
     heads.delete(request.raw);
     const options = { noServer: true, clientTracking: false, autoPong: false, maxPayload: CONSOLE_MESSAGE_BYTES };
-    const server = new WebSocketServer({ ...options, handleProtocols: (offered) => offered.has(CONSOLE_PROTOCOL) && CONSOLE_PROTOCOL });
+    const server = new WebSocketServer({
+      ...options,
+      handleProtocols: (offered) => offered.has(CONSOLE_PROTOCOL) && CONSOLE_PROTOCOL,
+    });
     server.handleUpgrade(request.raw, socket, head, (viewer) => {
       const end = pass(viewer, guest, refusal);
       // Their only failure is that the console is over.
@@ -80,24 +90,33 @@ export const registerConsoleSocket = (app: App, deps: ConsoleDeps): void => {
 /** Throws why not. `refusal` tells later why no longer. */
 const admit = async (deps: ConsoleDeps, reply: FastifyReply) => {
   const { request } = reply;
-  if (deps.isForeign(request)) throw new AppError('CROSS_SITE', { message: 'cross-site requests cannot open a console' });
+  if (deps.isForeign(request))
+    throw new AppError('CROSS_SITE', { message: 'cross-site requests cannot open a console' });
   const ctx = await deps.context(request);
   const input = { ...(request.query as object), ...(request.params as object) };
   const offered = (request.headers['sec-websocket-protocol'] ?? '').split(/ *, */);
-  const ticket = ticketAmong(offered) ?? ticketAmong(((await askProcedure({ ctx, path: 'vms.console', input }, reply)) as VmConsole).protocols);
+  const ticket =
+    ticketAmong(offered) ??
+    ticketAmong(((await askProcedure({ ctx, path: 'vms.console', input }, reply)) as VmConsole).protocols);
   const { services } = ctx;
   if (services === null) throw new AppError('STARTING', { message: 'this replica is still starting' });
   const asked = VmConsoleInputSchema.parse(input);
   // Before anything is read: strangers get this far.
   const holder = services.authenticate.byTicket(ticket ?? '', consolePurpose(asked), originOf(request));
   if (holder === null)
-    throw new AppError('FORBIDDEN', { message: 'the ticket is not valid for this console', hint: `Request a ticket with POST /v1/vms/${asked.name}/console.` });
+    throw new AppError('FORBIDDEN', {
+      message: 'the ticket is not valid for this console',
+      hint: `Request a ticket with POST /v1/vms/${asked.name}/console.`,
+    });
   const refusal = (): AppError | null => whyNot(holder());
   const refused = refusal();
   if (refused !== null) throw refused;
   const machine = await services.consoles.find(asked.name, ctx.closing);
   if (!(await services.authenticate.spendTicket(ticket ?? '', ctx.closing)))
-    throw new AppError('FORBIDDEN', { message: 'this console ticket was already used', hint: `Request a new ticket with POST /v1/vms/${asked.name}/console.` });
+    throw new AppError('FORBIDDEN', {
+      message: 'this console ticket was already used',
+      hint: `Request a new ticket with POST /v1/vms/${asked.name}/console.`,
+    });
   return { services, machine, kind: asked.kind, refusal };
 };
 
@@ -105,7 +124,9 @@ const ticketAmong = (protocols: readonly string[]): string | undefined => protoc
 
 const whyNot = (actor: Actor | null): AppError | null =>
   actor === null
-    ? new AppError('SESSION_EXPIRED', { message: 'the session or API token that opened this console has expired or was revoked' })
+    ? new AppError('SESSION_EXPIRED', {
+        message: 'the session or API token that opened this console has expired or was revoked',
+      })
     : refusalOf(actor, { access: 'operator', scope: 'vms' });
 
 /** Bytes both ways, each no faster than the other end takes them. Gives what looks whether it may go on, and ends it if not. */
@@ -115,7 +136,8 @@ const pass = (viewer: WebSocket, guest: Duplex, refusal: () => AppError | null):
     // Its answer to the close must be read.
     viewer.resume();
     if (error === null) viewer.close(1_000);
-    else viewer.close(CONSOLE_REFUSED, `${error.code} ${error.message}`.replaceAll(/[^ -~]/g, '?').slice(0, REASON_BYTES));
+    else
+      viewer.close(CONSOLE_REFUSED, `${error.code} ${error.message}`.replaceAll(/[^ -~]/g, '?').slice(0, REASON_BYTES));
   };
   const end = (): boolean => {
     const error = refusal();

@@ -22,7 +22,8 @@ export const decodersOf = (input: z.ZodObject | null): Decoders => {
 export const decodeParams = (raw: Readonly<Record<string, unknown>>, decoders: Decoders): Record<string, unknown> => {
   const entries = Object.entries(raw).map(([name, text]) => {
     const decode = decoders.get(name);
-    if (decode === undefined) throw new AppError('INVALID_INPUT', { message: `unknown parameter "${printable(name)}"` });
+    if (decode === undefined)
+      throw new AppError('INVALID_INPUT', { message: `unknown parameter "${printable(name)}"` });
     if (typeof text !== 'string') throw new AppError('INVALID_INPUT', { message: `${name}: specified more than once` });
     return [name, decode(text)] as const;
   });
@@ -30,9 +31,13 @@ export const decodeParams = (raw: Readonly<Record<string, unknown>>, decoders: D
 };
 
 /** Two sources of one input. Throws INVALID_INPUT when both name the same member: nobody can say which one was meant. */
-export const mergeInputs = (first: Readonly<Record<string, unknown>>, second: Readonly<Record<string, unknown>>): Record<string, unknown> => {
+export const mergeInputs = (
+  first: Readonly<Record<string, unknown>>,
+  second: Readonly<Record<string, unknown>>,
+): Record<string, unknown> => {
   const twice = Object.keys(second).find((name) => Object.hasOwn(first, name));
-  if (twice !== undefined) throw new AppError('INVALID_INPUT', { message: `${printable(twice)}: specified more than once` });
+  if (twice !== undefined)
+    throw new AppError('INVALID_INPUT', { message: `${printable(twice)}: specified more than once` });
   // A spread defines members; assignment would let "__proto__" change the object instead.
   return { ...first, ...second };
 };
@@ -58,6 +63,7 @@ const decoderOf = (name: string, type: unknown): Decode => {
   }
 };
 
-const typeOf = (schema: unknown): unknown => (typeof schema === 'object' && schema !== null && 'type' in schema ? schema.type : undefined);
+const typeOf = (schema: unknown): unknown =>
+  typeof schema === 'object' && schema !== null && 'type' in schema ? schema.type : undefined;
 
 const printable = (name: string): string => name.slice(0, 64).replaceAll(/[^\w.-]/g, '?');

@@ -1,9 +1,9 @@
 import { Readable } from 'node:stream';
 import { toProblem } from '@quorate/core/errors/problem';
-import { isTrackedEnvelope } from '@trpc/server';
-import type { FastifyReply } from 'fastify';
 import { untilBeat } from '@quorate/kit/beat';
 import { lazyFor } from '@quorate/kit/lazy';
+import { isTrackedEnvelope } from '@trpc/server';
+import type { FastifyReply } from 'fastify';
 import { SSE_PING_MS } from '../../platform/rpc/init';
 import { appErrorOf } from '../../platform/rpc/trpc-error';
 
@@ -23,16 +23,23 @@ const BEAT_MS = 2_000;
 const OPENING = 'retry: 1000\n';
 const KEEPALIVE = ': keepalive\n';
 
-const problemEvent = (error: unknown, requestId: string): string => `event: problem\ndata: ${JSON.stringify(toProblem(appErrorOf(error), requestId))}\n\n`;
+const problemEvent = (error: unknown, requestId: string): string =>
+  `event: problem\ndata: ${JSON.stringify(toProblem(appErrorOf(error), requestId))}\n\n`;
 
 /** Answers with the values of a subscription. */
 export const sendEvents = (reply: FastifyReply, events: unknown, options: StreamOptions): FastifyReply => {
-  reply.header('content-type', 'text/event-stream').header('cache-control', 'no-store, no-transform').header('x-accel-buffering', 'no');
+  reply
+    .header('content-type', 'text/event-stream')
+    .header('cache-control', 'no-store, no-transform')
+    .header('x-accel-buffering', 'no');
   return reply.send(eventStream(events as AsyncIterable<unknown>, options));
 };
 
 /** The text of an event stream (WHATWG server-sent events): one `message` event per value with its id. A slow reader slows the source down; nothing piles up here. */
-export const eventStream = (events: AsyncIterable<unknown>, { requestId, signal, pingMs = SSE_PING_MS }: StreamOptions): Readable => {
+export const eventStream = (
+  events: AsyncIterable<unknown>,
+  { requestId, signal, pingMs = SSE_PING_MS }: StreamOptions,
+): Readable => {
   let isBegun = false;
   let isFull = false;
   let goOn = (): void => undefined;
@@ -78,7 +85,10 @@ export const eventStream = (events: AsyncIterable<unknown>, { requestId, signal,
   return stream;
 };
 
-const eventText = (value: unknown): string | Buffer => (isTrackedEnvelope(value) ? trackedText(value) : `data: ${JSON.stringify(value)}\n\n`);
+const eventText = (value: unknown): string | Buffer =>
+  isTrackedEnvelope(value) ? trackedText(value) : `data: ${JSON.stringify(value)}\n\n`;
 
 /** Streams that are given the very same envelope share its bytes. */
-const trackedText = lazyFor(([id, data]: readonly [string, unknown, unknown]) => Buffer.from(`id: ${id}\ndata: ${JSON.stringify(data)}\n\n`));
+const trackedText = lazyFor(([id, data]: readonly [string, unknown, unknown]) =>
+  Buffer.from(`id: ${id}\ndata: ${JSON.stringify(data)}\n\n`),
+);

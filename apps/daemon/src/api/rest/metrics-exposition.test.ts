@@ -20,7 +20,10 @@ describe('GET /metrics', () => {
 
   it('is for nobody without credentials', async () => {
     const answer = await fetch(`${served.url}/metrics`);
-    expect([answer.status, answer.headers.get('content-type')]).toEqual([401, expect.stringContaining('application/problem+json')]);
+    expect([answer.status, answer.headers.get('content-type')]).toEqual([
+      401,
+      expect.stringContaining('application/problem+json'),
+    ]);
   });
 
   it('says so while the replica starts', async () => {

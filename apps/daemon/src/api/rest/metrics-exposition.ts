@@ -1,8 +1,8 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { callTRPCProcedure } from '@trpc/server';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { requestSignal } from '../http/request-signal';
 import type { ApiContext } from '../../platform/rpc/init';
+import { requestSignal } from '../http/request-signal';
 import { appRouter } from '../router';
 
 /** Where Prometheus looks by itself. */
@@ -12,12 +12,23 @@ export const METRICS_PATH = '/metrics';
  * `GET /metrics`: the figures of this replica for monitoring, in the Prometheus text format. A route of its own, because an answer of this form is
  * no procedure's; who may read the figures over time may read these, so those are asked for first.
  */
-export const registerMetricsExposition = (fastify: FastifyInstance, deps: { readonly context: (request: FastifyRequest) => Promise<ApiContext> }): void => {
+export const registerMetricsExposition = (
+  fastify: FastifyInstance,
+  deps: { readonly context: (request: FastifyRequest) => Promise<ApiContext> },
+): void => {
   fastify.get(METRICS_PATH, async (request, reply) => {
     const ctx = await deps.context(request);
     const getRawInput = async () => ({ span: '30m' });
     const signal = requestSignal(reply);
-    await callTRPCProcedure({ router: appRouter, path: 'metrics.history', type: 'query', ctx, signal, getRawInput, batchIndex: 0 });
+    await callTRPCProcedure({
+      router: appRouter,
+      path: 'metrics.history',
+      type: 'query',
+      ctx,
+      signal,
+      getRawInput,
+      batchIndex: 0,
+    });
     if (ctx.services === null) throw new AppError('STARTING', { message: 'this replica is still starting' });
     const { contentType, text } = await ctx.services.metrics.exposition();
     return reply.header('content-type', contentType).send(text);

@@ -25,8 +25,12 @@ const isDocumented = ({ method, url }: { method: string; url: string }): boolean
 
 describe('the OpenAPI document', () => {
   it('lists exactly the routes that are served', () => {
-    const routes = served.routes.filter(isDocumented).map(({ method, url }) => `${method} ${url.replaceAll(/:(\w+)/g, '{$1}')}`);
-    const documented = Object.entries(document.paths).flatMap(([path, methods]) => Object.keys(methods).map((method) => `${method.toUpperCase()} ${path}`));
+    const routes = served.routes
+      .filter(isDocumented)
+      .map(({ method, url }) => `${method} ${url.replaceAll(/:(\w+)/g, '{$1}')}`);
+    const documented = Object.entries(document.paths).flatMap(([path, methods]) =>
+      Object.keys(methods).map((method) => `${method.toUpperCase()} ${path}`),
+    );
     expect(documented.sort()).toEqual([...new Set(routes)].sort());
   });
 
@@ -40,14 +44,18 @@ describe('the OpenAPI document', () => {
   });
 
   it('is of version 3.1 and names each operation once', () => {
-    const ids = Object.values(document.paths).flatMap((methods) => Object.values(methods).map((operation) => operation.operationId));
+    const ids = Object.values(document.paths).flatMap((methods) =>
+      Object.values(methods).map((operation) => operation.operationId),
+    );
     expect(document.openapi).toBe('3.1.0');
     expect(new Set(ids).size).toBe(ids.length);
   });
 
   it('asks for a bearer secret everywhere but on health routes, itself and what one needs to sign in', () => {
     const open = Object.entries(document.paths).flatMap(([path, methods]) =>
-      Object.entries(methods).flatMap(([method, operation]) => (operation.security?.length === 0 ? [`${method} ${path}`] : [])),
+      Object.entries(methods).flatMap(([method, operation]) =>
+        operation.security?.length === 0 ? [`${method} ${path}`] : [],
+      ),
     );
     expect(open.filter((one) => !/ \/(api|healthz|readyz|v1\/health|openapi)/.test(one)).sort()).toEqual([
       'get /v1/ca/successor',
@@ -63,8 +71,14 @@ describe('the OpenAPI document', () => {
   });
 
   it('names role and scope of each call', () => {
-    expect(document.paths['/v1/nodes/join-tokens']?.['post']).toMatchObject({ 'x-quorate-access': 'admission', 'x-quorate-scope': 'join-tokens' });
-    expect(document.paths['/v1/session/end']?.['post']).toMatchObject({ 'x-quorate-access': 'self', security: [{ bearer: [] }, { sessionCookie: [] }] });
+    expect(document.paths['/v1/nodes/join-tokens']?.['post']).toMatchObject({
+      'x-quorate-access': 'admission',
+      'x-quorate-scope': 'join-tokens',
+    });
+    expect(document.paths['/v1/session/end']?.['post']).toMatchObject({
+      'x-quorate-access': 'self',
+      security: [{ bearer: [] }, { sessionCookie: [] }],
+    });
   });
 
   it('says of an alias what it stands for, with a name of its own', () => {
@@ -79,7 +93,9 @@ describe('the OpenAPI document', () => {
   it('declares every parameter of every path, and inputs as they are written, not as they are parsed', () => {
     for (const { rest, pathParams } of restOperations()) {
       const operation = document.paths[rest.path]?.[rest.method.toLowerCase()];
-      const inPath = operation?.parameters?.filter((parameter) => parameter.in === 'path').map((parameter) => parameter.name);
+      const inPath = operation?.parameters
+        ?.filter((parameter) => parameter.in === 'path')
+        .map((parameter) => parameter.name);
       expect(inPath).toEqual(pathParams);
       expect(Object.keys(operation?.responses ?? {})).toEqual([String(rest.status), 'default']);
     }
@@ -95,7 +111,11 @@ describe('the OpenAPI document', () => {
       required: true,
       content: {
         'application/json': {
-          schema: { properties: { kind: { enum: ['cluster', 'node'] }, ttl: { type: 'string' } }, required: ['kind'], additionalProperties: false },
+          schema: {
+            properties: { kind: { enum: ['cluster', 'node'] }, ttl: { type: 'string' } },
+            required: ['kind'],
+            additionalProperties: false,
+          },
         },
       },
     });

@@ -3,9 +3,9 @@ import { errorTable } from '@quorate/core/errors/codes';
 import { ProblemSchema } from '@quorate/core/errors/problem';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { z } from 'zod';
+import { restTags } from '../../platform/rpc/init';
 import { HEALTH_BODY, HEALTH_ROUTES } from '../health-routes';
 import { PROBLEM_TYPE } from '../http/problem-reply';
-import { restTags } from '../../platform/rpc/init';
 import { AUDIT_EXPORT_PATH } from './audit-export';
 import { METRICS_PATH } from './metrics-exposition';
 import { accessWords, type RestOperation, restOperations } from './operations';
@@ -30,12 +30,17 @@ export const openApiDocument = (): Json => ({
   paths: paths(),
   components: {
     securitySchemes: {
-      bearer: { type: 'http', scheme: 'bearer', description: 'An API token (qrt_api_…) or the access token of a session (qrt_access_…).' },
+      bearer: {
+        type: 'http',
+        scheme: 'bearer',
+        description: 'An API token (qrt_api_…) or the access token of a session (qrt_access_…).',
+      },
       sessionCookie: {
         type: 'apiKey',
         in: 'cookie',
         name: '__Host-quorate-session',
-        description: 'Browser session cookie, accepted only from the same origin. Without TLS, the cookie is named quorate-session.',
+        description:
+          'Browser session cookie, accepted only from the same origin. Without TLS, the cookie is named quorate-session.',
       },
     },
     schemas: { Problem: problemSchema() },
@@ -50,7 +55,8 @@ export const openApiDocument = (): Json => ({
 
 const paths = (): Json => {
   const all = new Map<string, Record<string, unknown>>();
-  const add = (path: string, method: string, operation: Json) => all.set(path, { ...all.get(path), [method.toLowerCase()]: operation });
+  const add = (path: string, method: string, operation: Json) =>
+    all.set(path, { ...all.get(path), [method.toLowerCase()]: operation });
   for (const operation of restOperations()) add(operation.rest.path, operation.rest.method, operationObject(operation));
   for (const route of HEALTH_ROUTES) add(route.path, 'get', healthOperation(route));
   add(AUDIT_EXPORT_PATH, 'get', {
@@ -92,7 +98,11 @@ const operationObject = (operation: RestOperation): Json => {
     summary: rest.summary,
     description: `${aliasOf === null ? '' : `Alias of ${rest.method} ${aliasOf}. `}${accessWords(operation)}`,
     tags: [rest.tag],
-    ...(access === 'open' ? { security: [] } : acceptsCookie ? { security: [{ bearer: [] }, { sessionCookie: [] }] } : {}),
+    ...(access === 'open'
+      ? { security: [] }
+      : acceptsCookie
+        ? { security: [{ bearer: [] }, { sessionCookie: [] }] }
+        : {}),
     'x-quorate-access': access,
     ...(scope === null ? {} : { 'x-quorate-scope': scope }),
     parameters: [...parameters(operation), ...headerParameters(operation)],
@@ -101,7 +111,10 @@ const operationObject = (operation: RestOperation): Json => {
       [rest.status]:
         type === 'subscription'
           ? eventsResponse(operation.output)
-          : { description: 'The request succeeded.', content: { 'application/json': { schema: schemaOf(operation.output, 'output') } } },
+          : {
+              description: 'The request succeeded.',
+              content: { 'application/json': { schema: schemaOf(operation.output, 'output') } },
+            },
       default: { $ref: '#/components/responses/Problem' },
     },
   };
@@ -110,19 +123,29 @@ const operationObject = (operation: RestOperation): Json => {
 /** Path parameters, then what GET and DELETE take in the query; what stands in a header as well is left out. */
 const parameters = (operation: RestOperation): readonly Json[] => {
   if (operation.input === null) return [];
-  const { properties = {}, required = [] } = schemaOf(operation.input, 'input') as { readonly properties?: Json; readonly required?: readonly string[] };
+  const { properties = {}, required = [] } = schemaOf(operation.input, 'input') as {
+    readonly properties?: Json;
+    readonly required?: readonly string[];
+  };
   const isInPath = (name: string) => operation.pathParams.includes(name);
   return Object.entries(properties)
     .filter(([name]) => name !== 'ifMatch' && name !== 'lastEventId')
     .filter(([name]) => isInPath(name) || operation.rest.method === 'GET' || operation.rest.method === 'DELETE')
-    .map(([name, schema]) => ({ name, in: isInPath(name) ? 'path' : 'query', required: isInPath(name) || required.includes(name), schema }));
+    .map(([name, schema]) => ({
+      name,
+      in: isInPath(name) ? 'path' : 'query',
+      required: isInPath(name) || required.includes(name),
+      schema,
+    }));
 };
 
 /** Headers that say more about a change. */
 const headerParameters = ({ rest, type, input }: RestOperation): readonly Json[] => {
   if (rest.method === 'GET') {
     const description = 'ID of the last event received. The stream resumes after this event.';
-    return type === 'subscription' ? [{ name: 'Last-Event-ID', in: 'header', required: false, description, schema: { type: 'string' } }] : [];
+    return type === 'subscription'
+      ? [{ name: 'Last-Event-ID', in: 'header', required: false, description, schema: { type: 'string' } }]
+      : [];
   }
   const key = {
     name: 'Idempotency-Key',
@@ -147,13 +170,16 @@ const headerParameters = ({ rest, type, input }: RestOperation): readonly Json[]
 /** POST, PUT and PATCH say all in the body. DELETE may, too, but one way is enough for whoever reads this. */
 const requestBody = ({ input, pathParams, rest }: RestOperation): Json | null => {
   if (input === null || rest.method === 'GET' || rest.method === 'DELETE') return null;
-  const restOfInput = z.strictObject(Object.fromEntries(Object.entries(input.shape).filter(([name]) => !pathParams.includes(name))));
+  const restOfInput = z.strictObject(
+    Object.fromEntries(Object.entries(input.shape).filter(([name]) => !pathParams.includes(name))),
+  );
   if (Object.keys(restOfInput.shape).length === 0) return null;
   return { required: true, content: { 'application/json': { schema: schemaOf(restOfInput, 'input') } } };
 };
 
 const eventsResponse = (schema: z.ZodType): Json => ({
-  description: 'Server-sent events whose data is JSON with this schema. If the stream ends with an error, the last event is named "problem".',
+  description:
+    'Server-sent events whose data is JSON with this schema. If the stream ends with an error, the last event is named "problem".',
   content: { 'text/event-stream': { schema: schemaOf(schema, 'output') } },
 });
 
@@ -182,12 +208,18 @@ const healthOperation = (route: (typeof HEALTH_ROUTES)[number]): Json => ({
 });
 
 const problemSchema = (): Json => {
-  const { properties = {}, ...schema } = schemaOf(ProblemSchema, 'output') as Json & { properties?: Record<string, unknown> };
+  const { properties = {}, ...schema } = schemaOf(ProblemSchema, 'output') as Json & {
+    properties?: Record<string, unknown>;
+  };
   return { ...schema, properties: { ...properties, code: { type: 'string', enum: Object.keys(errorTable) } } };
 };
 
 const schemaOf = (schema: z.ZodType, io: 'input' | 'output'): Json => {
-  const { $schema: _, ...rest } = z.toJSONSchema(schema, { io, unrepresentable: 'any', override: ({ jsonSchema }) => includeBounds(jsonSchema) });
+  const { $schema: _, ...rest } = z.toJSONSchema(schema, {
+    io,
+    unrepresentable: 'any',
+    override: ({ jsonSchema }) => includeBounds(jsonSchema),
+  });
   return rest as Json;
 };
 

@@ -42,11 +42,13 @@ export const restOperations = (): readonly RestOperation[] =>
     const output = rest?.events ?? definition.output;
     const pathParams = rest === undefined ? [] : pathParamsOf(rest.path);
     const [declared] = definition.inputs;
-    const isFilter = (definition.type === 'subscription' || declared instanceof z.ZodOptional) && pathParams.length === 0;
+    const isFilter =
+      (definition.type === 'subscription' || declared instanceof z.ZodOptional) && pathParams.length === 0;
     const input = isFilter ? filterOf(declared) : declared;
     if (rest === undefined || access === undefined || !(output instanceof z.ZodType))
       throw incomplete(procedure, 'must declare access, meta.rest and an output schema');
-    if (input !== undefined && !(input instanceof z.ZodObject)) throw incomplete(procedure, 'must have an object as its input');
+    if (input !== undefined && !(input instanceof z.ZodObject))
+      throw incomplete(procedure, 'must have an object as its input');
     const scope = access === 'open' || access === 'self' ? null : (meta.scope ?? restTags[rest.tag]);
     const operation = {
       procedure,
@@ -66,13 +68,15 @@ export const restOperations = (): readonly RestOperation[] =>
 /** What narrows a stream or a list, if anything does. Where a stream goes on stands in a header. */
 const filterOf = (input: unknown): z.ZodObject | undefined => {
   const given = input instanceof z.ZodOptional ? input.unwrap() : input;
-  const fields = given instanceof z.ZodObject ? Object.entries(given.shape).filter(([name]) => name !== 'lastEventId') : [];
+  const fields =
+    given instanceof z.ZodObject ? Object.entries(given.shape).filter(([name]) => name !== 'lastEventId') : [];
   return fields.length === 0 ? undefined : z.strictObject(Object.fromEntries(fields));
 };
 
 /** The same call at another path. Throws INTERNAL when that path lacks what the call needs, or asks for more. */
 const aliased = (operation: RestOperation, path: `/v1/${string}`): RestOperation => {
-  if (pathParamsOf(path).join() !== operation.pathParams.join()) throw incomplete(operation.procedure, `has an alias with different path parameters (${path})`);
+  if (pathParamsOf(path).join() !== operation.pathParams.join())
+    throw incomplete(operation.procedure, `has an alias with different path parameters (${path})`);
   return { ...operation, rest: { ...operation.rest, path }, aliasOf: operation.rest.path };
 };
 
@@ -85,6 +89,8 @@ export const accessWords = ({ access, scope }: Pick<RestOperation, 'access' | 's
   return `Requires the ${access} role.${scope === null ? '' : ` A scoped API token must have the ${scope} scope.`}`;
 };
 
-const pathParamsOf = (path: string): readonly string[] => [...path.matchAll(/\{(\w+)\}/g)].map((match) => match[1] ?? '');
+const pathParamsOf = (path: string): readonly string[] =>
+  [...path.matchAll(/\{(\w+)\}/g)].map((match) => match[1] ?? '');
 
-const incomplete = (procedure: string, what: string): AppError => new AppError('INTERNAL', { message: `the procedure ${procedure} ${what}` });
+const incomplete = (procedure: string, what: string): AppError =>
+  new AppError('INTERNAL', { message: `the procedure ${procedure} ${what}` });

@@ -16,7 +16,10 @@ const texts = fc.oneof(
   fc.string({ unit: 'binary' }),
   fc.constantFrom('true', 'false', '0', '1', '', 'null', 'NaN', '1e3', ' 5', '５', 'yes', 'on'),
 );
-const names = fc.oneof(fc.constantFrom('force', 'id', 'limit', 'cursor', 'down', '__proto__', 'constructor', 'toString'), fc.string());
+const names = fc.oneof(
+  fc.constantFrom('force', 'id', 'limit', 'cursor', 'down', '__proto__', 'constructor', 'toString'),
+  fc.string(),
+);
 const query = fc.array(fc.tuple(names, texts), { maxLength: 4 }).map((pairs) => new URLSearchParams(pairs));
 const id = member('n2').id;
 
@@ -39,7 +42,8 @@ describe('REST, for any request', () => {
         const { status, inputs } = await send('DELETE', `/v1/cluster/members/${id}?${params}`);
         const pairs = [...params];
         const [name, text] = pairs[0] ?? [];
-        const isClean = pairs.length === 0 || (pairs.length === 1 && name === 'force' && (text === 'true' || text === 'false'));
+        const isClean =
+          pairs.length === 0 || (pairs.length === 1 && name === 'force' && (text === 'true' || text === 'false'));
         expect(status).toBe(isClean ? 200 : 400);
         expect(inputs).toEqual(isClean ? [{ id, force: text === 'true' }] : []);
       }),
@@ -49,19 +53,25 @@ describe('REST, for any request', () => {
 
   it('takes a limit only if it is written as a whole number within its bounds', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.oneof(fc.integer({ min: -300, max: 300 }).map(String), fc.double().map(String), texts), async (text) => {
-        const { status, inputs } = await send('GET', `/v1/events?limit=${encodeURIComponent(text)}`);
-        const isGood = /^[1-9]\d*$/.test(text) && Number(text) <= 200;
-        expect(status).toBe(isGood ? 200 : 400);
-        expect(inputs).toEqual(isGood ? [{ limit: Number(text) }] : []);
-      }),
+      fc.asyncProperty(
+        fc.oneof(fc.integer({ min: -300, max: 300 }).map(String), fc.double().map(String), texts),
+        async (text) => {
+          const { status, inputs } = await send('GET', `/v1/events?limit=${encodeURIComponent(text)}`);
+          const isGood = /^[1-9]\d*$/.test(text) && Number(text) <= 200;
+          expect(status).toBe(isGood ? 200 : 400);
+          expect(inputs).toEqual(isGood ? [{ limit: Number(text) }] : []);
+        },
+      ),
       runs,
     );
   });
 
   it('passes a body on only as it was sent: no value changes its type', async () => {
     const body = fc.oneof(
-      fc.record({ down: fc.oneof(fc.array(fc.oneof(fc.string(), fc.integer(), fc.boolean())), fc.anything()) }, { requiredKeys: [] }),
+      fc.record(
+        { down: fc.oneof(fc.array(fc.oneof(fc.string(), fc.integer(), fc.boolean())), fc.anything()) },
+        { requiredKeys: [] },
+      ),
       fc.dictionary(names, fc.jsonValue()),
       fc.jsonValue(),
     );
@@ -70,7 +80,8 @@ describe('REST, for any request', () => {
         const text = JSON.stringify(value) ?? '';
         const { status, inputs } = await send('POST', '/v1/cluster/simulate', text);
         expect([200, 400]).toContain(status);
-        if (status === 200) expect(inputs).toEqual([{ down: [], links: [], ...(text === '' ? {} : (JSON.parse(text) as object)) }]);
+        if (status === 200)
+          expect(inputs).toEqual([{ down: [], links: [], ...(text === '' ? {} : (JSON.parse(text) as object)) }]);
         else expect(inputs).toEqual([]);
       }),
       runs,
@@ -80,7 +91,9 @@ describe('REST, for any request', () => {
   it('answers anything at any address with a status below 500', async () => {
     const path = fc.oneof(
       fc.webPath(),
-      fc.array(texts, { maxLength: 5 }).map((parts) => `/v1/cluster/members/${parts.map((part) => encodeURIComponent(part)).join('/')}`),
+      fc
+        .array(texts, { maxLength: 5 })
+        .map((parts) => `/v1/cluster/members/${parts.map((part) => encodeURIComponent(part)).join('/')}`),
       fc.array(texts).map((parts) => `/trpc/${parts.map((part) => encodeURIComponent(part)).join('.')}`),
     );
     await fc.assert(
@@ -92,7 +105,11 @@ describe('REST, for any request', () => {
         async (method, where, params, body) => {
           // The routes that never end by themselves.
           fc.pre(!/^\/(v1|trpc)\/(cluster|events)[/.]watch/.test(where));
-          const { status } = await send(method, `${where === '' ? '/' : where}?${params}`, method === 'GET' ? undefined : body);
+          const { status } = await send(
+            method,
+            `${where === '' ? '/' : where}?${params}`,
+            method === 'GET' ? undefined : body,
+          );
           expect(status).toBeLessThan(500);
         },
       ),

@@ -16,8 +16,17 @@ beforeEach(() => {
 
 const n2 = member('n2').id;
 const json = { ...asAdmin, 'content-type': 'application/json' };
-const call = (method: string, path: string, body?: string | object, headers: Record<string, string> = body === undefined ? asAdmin : json) =>
-  fetch(served.url + path, { method, headers, ...(body === undefined ? {} : { body: typeof body === 'string' ? body : JSON.stringify(body) }) });
+const call = (
+  method: string,
+  path: string,
+  body?: string | object,
+  headers: Record<string, string> = body === undefined ? asAdmin : json,
+) =>
+  fetch(served.url + path, {
+    method,
+    headers,
+    ...(body === undefined ? {} : { body: typeof body === 'string' ? body : JSON.stringify(body) }),
+  });
 const refusal = async (response: Response) => {
   expect(response.headers.get('content-type')).toBe('application/problem+json');
   const problem = ProblemSchema.parse(await response.json());
@@ -29,7 +38,9 @@ const refusal = async (response: Response) => {
 describe('REST', () => {
   it('answers each read with the procedure of the same name', async () => {
     expect(await (await call('GET', '/v1/cluster')).json()).toMatchObject({ clusterId: 'c0ffee00c0ffee00' });
-    expect(await (await call('GET', '/v1/cluster/members')).json()).toMatchObject({ members: [{ name: 'n1' }, { name: 'n2' }, { name: 'n3' }] });
+    expect(await (await call('GET', '/v1/cluster/members')).json()).toMatchObject({
+      members: [{ name: 'n1' }, { name: 'n2' }, { name: 'n3' }],
+    });
     expect(await (await call('GET', `/v1/cluster/members/${n2}/removal`)).json()).toMatchObject({ verdict: 'unsafe' });
     expect(await (await call('GET', '/v1/nodes/join-tokens')).json()).toMatchObject({ tokens: [{ id: 'tok-1' }] });
     expect((await call('HEAD', '/v1/cluster')).status).toBe(200);
@@ -118,7 +129,8 @@ describe('REST', () => {
   });
 
   it('answers at an alias as at the path it stands for', async () => {
-    for (const path of ['/v1/jobs', '/v1/tasks']) expect(await (await call('GET', `${path}?limit=3`)).json()).toEqual({ jobs: [], nextCursor: null });
+    for (const path of ['/v1/jobs', '/v1/tasks'])
+      expect(await (await call('GET', `${path}?limit=3`)).json()).toEqual({ jobs: [], nextCursor: null });
     for (const path of ['/v1/jobs/x1234567', '/v1/tasks/x1234567', '/v1/tasks/x1234567/cancel'])
       expect(await refusal(await call(path.endsWith('cancel') ? 'POST' : 'GET', path))).toEqual([404, 'NOT_FOUND']);
     expect(await refusal(await call('DELETE', '/v1/tasks/x1234567'))).toEqual([404, 'NOT_FOUND']);
@@ -126,10 +138,20 @@ describe('REST', () => {
 
   it('answers 413 to a body of more than 64 KiB, or than a call takes that says how much', async () => {
     const payload = (bytes: number) => ({ payload: { text: 'x'.repeat(bytes) } });
-    const many = (bytes: number) => ({ jobs: Array.from({ length: 10 }, () => ({ kind: 'a.b', ...payload(bytes / 10) })) });
+    const many = (bytes: number) => ({
+      jobs: Array.from({ length: 10 }, () => ({ kind: 'a.b', ...payload(bytes / 10) })),
+    });
     const tooLarge = [413, 'PAYLOAD_TOO_LARGE'];
-    for (const prefix of ['/v1/cluster/simulate', '/trpc/cluster.simulate', '/trpc/jobs.enqueue,jobs.enqueue', '/trpc/nothing'])
-      expect([prefix, await refusal(await call('POST', prefix, { down: ['x'.repeat(70_000)] }))]).toEqual([prefix, tooLarge]);
+    for (const prefix of [
+      '/v1/cluster/simulate',
+      '/trpc/cluster.simulate',
+      '/trpc/jobs.enqueue,jobs.enqueue',
+      '/trpc/nothing',
+    ])
+      expect([prefix, await refusal(await call('POST', prefix, { down: ['x'.repeat(70_000)] }))]).toEqual([
+        prefix,
+        tooLarge,
+      ]);
     for (const path of ['/v1/jobs', '/v1/tasks', '/trpc/jobs.enqueue']) {
       expect((await call('POST', path, { kind: 'a.b', ...payload(250_000) })).status).toBe(500);
       expect(await refusal(await call('POST', path, { kind: 'a.b', ...payload(400_000) }))).toEqual(tooLarge);
@@ -147,7 +169,12 @@ describe('REST', () => {
         stream.close();
       },
     });
-    const response = await fetch(`${served.url}/trpc/cluster.simulate`, { method: 'POST', headers: json, body, duplex: 'half' } as RequestInit);
+    const response = await fetch(`${served.url}/trpc/cluster.simulate`, {
+      method: 'POST',
+      headers: json,
+      body,
+      duplex: 'half',
+    } as RequestInit);
     expect(await refusal(response)).toEqual([413, 'PAYLOAD_TOO_LARGE']);
   });
 

@@ -3,11 +3,11 @@
  * context, checks and errors. Decides nothing by itself.
  */
 import { AppError } from '@quorate/core/errors/app-error';
-import type { FastifyInstance, FastifyPluginAsync, FastifyRequest } from 'fastify';
 import { lazy } from '@quorate/kit/lazy';
-import { restrictLargeBodies } from '../http/large-bodies';
-import { callProcedure } from '../call';
+import type { FastifyInstance, FastifyPluginAsync, FastifyRequest } from 'fastify';
 import type { ApiContext } from '../../platform/rpc/init';
+import { callProcedure } from '../call';
+import { restrictLargeBodies } from '../http/large-bodies';
 import { registerAuditExport } from './audit-export';
 import { routeOf } from './bytes';
 import { type Decoders, decodeParams, decodersOf, mergeInputs } from './decode';
@@ -36,12 +36,17 @@ const addRoute = (fastify: FastifyInstance, operation: RestOperation, deps: Rest
   fastify.route({
     method: rest.method === 'GET' && type !== 'subscription' ? ['GET', 'HEAD'] : rest.method,
     ...(rest.endsWithPath ? { url: url.replace(/:\w+$/, '*'), config: { declaredAs: url } } : { url }),
-    ...(rest.bodyLimitBytes === undefined ? {} : { bodyLimit: rest.bodyLimitBytes, preParsing: restrictLargeBodies(deps.context) }),
+    ...(rest.bodyLimitBytes === undefined
+      ? {}
+      : { bodyLimit: rest.bodyLimitBytes, preParsing: restrictLargeBodies(deps.context) }),
     handler: async (request, reply) => {
       const ctx = await deps.context(request);
-      const getRawInput = lazy(async () => (type === 'subscription' ? streamInputOf : inputOf)(operation, request, decoders()));
+      const getRawInput = lazy(async () =>
+        (type === 'subscription' ? streamInputOf : inputOf)(operation, request, decoders()),
+      );
       // tRPC asks for an input only where one is declared, and after it has checked the caller; so must this.
-      if (operation.input === null && (ctx.actor !== null || operation.access === 'open' || operation.acceptsCookie)) await getRawInput();
+      if (operation.input === null && (ctx.actor !== null || operation.access === 'open' || operation.acceptsCookie))
+        await getRawInput();
       const { answer, signal } = callProcedure({ path: operation.procedure, ctx, getRawInput }, reply);
       const result = await answer;
       if (type === 'subscription') return sendEvents(reply, result, { requestId: ctx.requestId, signal });
@@ -55,27 +60,43 @@ const addRoute = (fastify: FastifyInstance, operation: RestOperation, deps: Rest
 };
 
 const paramsOf = ({ pathParams }: RestOperation, request: FastifyRequest): Record<string, unknown> =>
-  Object.fromEntries(Object.entries(request.params as Record<string, unknown>).map(([name, text]) => [name === '*' ? pathParams.at(-1) : name, text]));
+  Object.fromEntries(
+    Object.entries(request.params as Record<string, unknown>).map(([name, text]) => [
+      name === '*' ? pathParams.at(-1) : name,
+      text,
+    ]),
+  );
 
 /** Where what was made or taken in is found: `links.self` of the answer, in the header that HTTP has for it. */
 const locationOf = (status: number, answer: unknown): string | null => {
-  if ((status !== 201 && status !== 202) || typeof answer !== 'object' || answer === null || !('links' in answer)) return null;
+  if ((status !== 201 && status !== 202) || typeof answer !== 'object' || answer === null || !('links' in answer))
+    return null;
   const { links } = answer;
-  return typeof links === 'object' && links !== null && 'self' in links && typeof links.self === 'string' ? links.self : null;
+  return typeof links === 'object' && links !== null && 'self' in links && typeof links.self === 'string'
+    ? links.self
+    : null;
 };
 
-const inputOf = (operation: RestOperation, request: FastifyRequest, decoders: Decoders): Record<string, unknown> | undefined => {
+const inputOf = (
+  operation: RestOperation,
+  request: FastifyRequest,
+  decoders: Decoders,
+): Record<string, unknown> | undefined => {
   if (operation.input === null) {
     decodeParams(queryOf(request), new Map());
     // An empty object asks for nothing: many clients send one with every POST.
     return Object.keys(bodyOf(request, operation) ?? {}).length === 0 ? undefined : refuseBody();
   }
   // Most changes say everything in their body.
-  if (operation.pathParams.length === 0 && !request.url.includes('?') && request.headers['if-match'] === undefined) return bodyOf(request, operation) ?? {};
+  if (operation.pathParams.length === 0 && !request.url.includes('?') && request.headers['if-match'] === undefined)
+    return bodyOf(request, operation) ?? {};
   const inPath = decodeParams(paramsOf(operation, request), decoders);
   // A POST, PUT or PATCH says everything in its body: a second place would only hide mistakes.
   const inQuery = decodeParams(queryOf(request), isInBody(operation) ? new Map() : decoders);
-  return mergeInputs(mergeInputs(mergeInputs(inPath, inQuery), bodyOf(request, operation) ?? {}), preconditionOf(operation, request));
+  return mergeInputs(
+    mergeInputs(mergeInputs(inPath, inQuery), bodyOf(request, operation) ?? {}),
+    preconditionOf(operation, request),
+  );
 };
 
 /** From the header If-Match. A call that cannot keep the promise refuses it: it must not overwrite what it was asked not to. */
@@ -90,7 +111,11 @@ const preconditionOf = ({ rest, input }: RestOperation, request: FastifyRequest)
 };
 
 /** What a stream is of, from path and query, and where it goes on: from the header that browsers send when they reconnect, or from the query. */
-const streamInputOf = (operation: RestOperation, request: FastifyRequest, decoders: Decoders): Record<string, unknown> | undefined => {
+const streamInputOf = (
+  operation: RestOperation,
+  request: FastifyRequest,
+  decoders: Decoders,
+): Record<string, unknown> | undefined => {
   const header = request.headers['last-event-id'];
   const inQuery = decodeParams(queryOf(request), new Map([...decoders, ['lastEventId', (text: string) => text]]));
   const input = {
@@ -103,7 +128,9 @@ const streamInputOf = (operation: RestOperation, request: FastifyRequest, decode
 /** True when the input stands in the body alone. */
 const isInBody = ({ rest }: RestOperation): boolean => ['POST', 'PUT', 'PATCH'].includes(rest.method);
 
-const queryOf = (request: FastifyRequest): Record<string, unknown> => ({ ...(request.query as Record<string, unknown>) });
+const queryOf = (request: FastifyRequest): Record<string, unknown> => ({
+  ...(request.query as Record<string, unknown>),
+});
 
 const bodyOf = (request: FastifyRequest, operation: RestOperation): Record<string, unknown> | undefined => {
   const { body } = request;
@@ -123,7 +150,10 @@ const refuseBody = (): never => {
 const etagOf = (answer: unknown): string | null => {
   const own = textIn(answer);
   if (own !== null) return `"${own}"`;
-  const tags = typeof answer === 'object' && answer !== null ? Object.values(answer).flatMap((record) => textIn(record) ?? []) : [];
+  const tags =
+    typeof answer === 'object' && answer !== null
+      ? Object.values(answer).flatMap((record) => textIn(record) ?? [])
+      : [];
   return tags.length === 1 ? `"${tags[0]}"` : null;
 };
 
@@ -133,7 +163,9 @@ const ifMatchOf = (header: string): string | null => {
   if (text === '*') return null;
   const tag = /^"?([0-9]{1,20})"?$/.exec(text)?.[1];
   if (tag !== undefined) return tag;
-  throw new AppError('INVALID_INPUT', { message: 'the If-Match header must contain a single ETag from a previous response' });
+  throw new AppError('INVALID_INPUT', {
+    message: 'the If-Match header must contain a single ETag from a previous response',
+  });
 };
 
 const textIn = (value: unknown): string | null =>

@@ -10,14 +10,17 @@ import { SNAPSHOT_FILE_PATH, SNAPSHOT_MANIFEST_PATH } from './snapshot-files';
 
 const problem = { $ref: '#/components/responses/Problem' };
 const binary = { 'application/octet-stream': { schema: { type: 'string', format: 'binary' } } };
-const json = (schema: z.ZodType) => ({ 'application/json': { schema: z.toJSONSchema(schema, { io: 'output', unrepresentable: 'any' }) } });
+const json = (schema: z.ZodType) => ({
+  'application/json': { schema: z.toJSONSchema(schema, { io: 'output', unrepresentable: 'any' }) },
+});
 const parameters = [
   { name: 'name', in: 'path', required: true, schema: { type: 'string' } },
   {
     name: 'ticket',
     in: 'query',
     required: false,
-    description: 'Temporary ticket that authorizes the download or upload. Without a ticket, the request must be authenticated.',
+    description:
+      'Temporary ticket that authorizes the download or upload. Without a ticket, the request must be authenticated.',
     schema: { type: 'string' },
   },
 ];
@@ -62,7 +65,10 @@ export const wholeFileOperations = () =>
       parameters,
       requestBody: { required: true, content: binary },
       responses: {
-        201: { description: 'The backup was stored, and a job was started to verify it.', content: json(ImportedSnapshotSchema) },
+        201: {
+          description: 'The backup was stored, and a job was started to verify it.',
+          content: json(ImportedSnapshotSchema),
+        },
         default: problem,
       },
     },
@@ -100,7 +106,10 @@ export const wholeFileOperations = () =>
       requestBody: { required: true, content: binary },
       responses: {
         201: { description: 'The file is stored on a majority of the voters.', content: json(StoredFileSchema) },
-        202: { description: 'The upload is incomplete, or the file is still being replicated.', content: json(StoredFileSchema) },
+        202: {
+          description: 'The upload is incomplete, or the file is still being replicated.',
+          content: json(StoredFileSchema),
+        },
         default: problem,
       },
     },
@@ -111,7 +120,15 @@ export const wholeFileOperations = () =>
       method: 'get',
       operationId: 'vms.socket',
       summary: "Connect to a VM's serial or VNC console through any replica",
-      parameters: [parameters[0], { name: 'kind', in: 'query', required: false, schema: { type: 'string', enum: ['serial', 'vnc'], default: 'serial' } }],
+      parameters: [
+        parameters[0],
+        {
+          name: 'kind',
+          in: 'query',
+          required: false,
+          schema: { type: 'string', enum: ['serial', 'vnc'], default: 'serial' },
+        },
+      ],
       responses: { 101: { description: 'Console data is exchanged as binary WebSocket messages.' }, default: problem },
     },
   ] as const;

@@ -8,8 +8,8 @@ import { manifestNameOf } from '@quorate/core/backup/snapshot-name';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { FastifyInstance, FastifyReply } from 'fastify';
 import { z } from 'zod';
-import { requestSignal } from '../http/request-signal';
 import type { ApiServices } from '../../platform/rpc/services';
+import { requestSignal } from '../http/request-signal';
 import { askProcedure, type BytesDeps, lengthOf, MEDIA_TYPE, routeOf, sendBytes, takeBytes, ticketIn } from './bytes';
 import { addFileContents } from './file-contents';
 
@@ -35,7 +35,10 @@ export const registerSnapshotFiles = async (fastify: FastifyInstance, deps: Byte
     scope.put(routeOf(SNAPSHOT_FILE_PATH), { bodyLimit: UPLOAD_MAX_BYTES }, (request, reply) =>
       takeBytes(reply, async () => {
         const { backups, name, ticket } = await admitted(deps, reply, 'backups.upload');
-        return async (body) => reply.code(201).send(await backups.receive({ name, ticket, sizeBytes: lengthOf(request) }, body, requestSignal(reply)));
+        return async (body) =>
+          reply
+            .code(201)
+            .send(await backups.receive({ name, ticket, sizeBytes: lengthOf(request) }, body, requestSignal(reply)));
       }),
     );
     addFileContents(scope, deps);
@@ -46,7 +49,11 @@ export const registerSnapshotFiles = async (fastify: FastifyInstance, deps: Byte
 type Admitted = { readonly backups: ApiServices['backups']; readonly name: string; readonly ticket: string };
 
 /** The ticket that was given before, or now, by the procedure that checks role and scope and leaves an audit entry. */
-const admitted = async (deps: BytesDeps, reply: FastifyReply, path: 'backups.download' | 'backups.upload'): Promise<Admitted> => {
+const admitted = async (
+  deps: BytesDeps,
+  reply: FastifyReply,
+  path: 'backups.download' | 'backups.upload',
+): Promise<Admitted> => {
   const { request } = reply;
   const ctx = await deps.context(request);
   const { name } = z.object({ name: SnapshotNameSchema }).parse(request.params);

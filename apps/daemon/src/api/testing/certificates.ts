@@ -13,7 +13,13 @@ export type TestPki = {
 /** A cluster CA and what it signs. */
 export const createTestPki = async (): Promise<TestPki> => {
   const ca = await createClusterCa({ now: Date.now });
-  const subject: LeafSubject = { kind: 'replica', clusterId: ca.clusterId, generation: 1, memberName: 'n2', hosts: ['127.0.23.1'] };
+  const subject: LeafSubject = {
+    kind: 'replica',
+    clusterId: ca.clusterId,
+    generation: 1,
+    memberName: 'n2',
+    hosts: ['127.0.23.1'],
+  };
   const leaf = (part: Partial<LeafRequest> = {}) => createLeaf(ca, { ...subject, ...part });
   const server = async (): Promise<KeyAndCert> => {
     const { certPem, keyPem } = await leaf({ kind: 'server', memberName: 'n1' });

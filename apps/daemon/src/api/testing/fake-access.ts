@@ -3,12 +3,19 @@ import type { ApiToken, Session, User } from '@quorate/core/api/access';
 import type { SessionAnswer } from '@quorate/core/api/session';
 import { AppError } from '@quorate/core/errors/app-error';
 import { createFeed } from '@quorate/kit/feed';
-import type { Actor } from '../../platform/rpc/actor';
-import type { SignedIn } from '../../modules/access/sessions/session-maker';
 import type { AccessPorts } from '../../modules/access/access';
+import type { SignedIn } from '../../modules/access/sessions/session-maker';
+import type { Actor } from '../../platform/rpc/actor';
 
 const CHALLENGE = { ticket: 'qs1.ticket', challenge: 'AQID', rpId: 'quorate.example.net' };
-const PASSKEY = { id: '5f1c09a2b7d4', name: 'laptop', rpId: CHALLENGE.rpId, isVerifying: true, createdAt: '2026-06-01T08:00:00.000Z', lastUsedAt: null };
+const PASSKEY = {
+  id: '5f1c09a2b7d4',
+  name: 'laptop',
+  rpId: CHALLENGE.rpId,
+  isVerifying: true,
+  createdAt: '2026-06-01T08:00:00.000Z',
+  lastUsedAt: null,
+};
 
 export const actor = (part: Partial<Actor> = {}): Actor => ({
   kind: 'api-token',
@@ -123,7 +130,11 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
   let needsSetup = false;
   const tickets: { readonly who: Actor; readonly purpose: string }[] = [];
   const usedTickets = new Set<string>();
-  const ended = (): AppError => new AppError('SESSION_EXPIRED', { message: 'the session has expired or was signed out', data: { reason: 'session-ended' } });
+  const ended = (): AppError =>
+    new AppError('SESSION_EXPIRED', {
+      message: 'the session has expired or was signed out',
+      data: { reason: 'session-ended' },
+    });
   return {
     endSession: () => {
       isEnded = true;
@@ -134,7 +145,10 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
     },
     authenticate: {
       accessTokenMs: 600_000,
-      giveTicket: (who, purpose) => ({ ticket: `ticket.${tickets.push({ who, purpose }) - 1}`, expiresAt: '2026-01-02T03:04:35.000Z' }),
+      giveTicket: (who, purpose) => ({
+        ticket: `ticket.${tickets.push({ who, purpose }) - 1}`,
+        expiresAt: '2026-01-02T03:04:35.000Z',
+      }),
       byTicket: (text, purpose) => {
         const given = tickets.find((one, at) => text === `ticket.${at}` && one.purpose === purpose);
         return given === undefined ? null : () => (isEnded && given.who.kind === 'session' ? null : given.who);
@@ -145,7 +159,10 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
       byBearer: (secret, { from }) => {
         if (secret === ENDED_TOKEN || (isEnded && secret === ACCESS_TOKEN)) throw ended();
         if (secret === EXPIRED_TOKEN)
-          throw new AppError('SESSION_EXPIRED', { message: 'the access token has expired', data: { reason: 'access-token-expired' } });
+          throw new AppError('SESSION_EXPIRED', {
+            message: 'the access token has expired',
+            data: { reason: 'access-token-expired' },
+          });
         const found = callers[secret];
         return found === undefined ? null : { ...found, from };
       },
@@ -155,7 +172,8 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
       options: () => ({ needsSetup, oidc: null }),
       setup: async (input, origin) => record('setup', [input, origin], signedIn),
       signIn: async (input, origin) => {
-        if (input.password !== 'correct horse battery') throw new AppError('SIGN_IN_REFUSED', { message: 'the username or password is incorrect' });
+        if (input.password !== 'correct horse battery')
+          throw new AppError('SIGN_IN_REFUSED', { message: 'the username or password is incorrect' });
         return record('signIn', [input, origin], signedIn);
       },
       refresh: async (who) => record('refresh', [who], signedIn),
@@ -170,14 +188,17 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
         sessionId,
         replicas: answer.replicas,
       }),
-      oidcStart: async (input) => record('oidcStart', [input], { url: 'https://id.example/authorize', ticket: 'qs1.ticket' }),
-      oidcFinish: async (input, origin) => record('oidcFinish', [input, origin], { ...signedIn, returnTo: '/members', change: null }),
+      oidcStart: async (input) =>
+        record('oidcStart', [input], { url: 'https://id.example/authorize', ticket: 'qs1.ticket' }),
+      oidcFinish: async (input, origin) =>
+        record('oidcFinish', [input, origin], { ...signedIn, returnTo: '/members', change: null }),
       passkeyStart: () => CHALLENGE,
       passkeyFinish: async (proof, origin) => record('passkeyFinish', [proof, origin], signedIn),
     },
     account: {
       confirm: async (input) => {
-        if (input.password === 'a wrong password') throw new AppError('SIGN_IN_REFUSED', { message: 'the password is incorrect' });
+        if (input.password === 'a wrong password')
+          throw new AppError('SIGN_IN_REFUSED', { message: 'the password is incorrect' });
       },
       changePassword: async (input, { actor: who }) => record('changePassword', [input, who], { revoked: 2 }),
       beginSecondFactor: async () => ({ uri: 'otpauth://totp/x', secret: 'abcd efgh' }),
@@ -189,22 +210,27 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
       renamePasskey: async (input) => record('renamePasskey', [input], { ...PASSKEY, name: input.name }),
       removePasskey: async (input) => record('removePasskey', [input], PASSKEY),
       newRecoveryCodes: async () => ({ recoveryCodes: ['aaaa-bbbb'] }),
-      beginIdentityLink: async (input) => record('beginIdentityLink', [input], { url: 'https://id.example/authorize', ticket: 'qs1.ticket' }),
+      beginIdentityLink: async (input) =>
+        record('beginIdentityLink', [input], { url: 'https://id.example/authorize', ticket: 'qs1.ticket' }),
       confirmIdentityLink: async (input) => record('confirmIdentityLink', [input], { revoked: 1, change: null }),
       removeIdentityLink: async (input) => record('removeIdentityLink', [input], { revoked: 1, change: null }),
     },
     users: {
       list: async (page) => record('users', [page], { users: [user()], nextCursor: null }),
       get: (id) => user({ id }),
-      create: async (input, { actor: who }) => record('createUser', [input, who], { user: user({ userName: input.userName }), password: 'made-password' }),
+      create: async (input, { actor: who }) =>
+        record('createUser', [input, who], { user: user({ userName: input.userName }), password: 'made-password' }),
       update: async (input, { actor: who }) => {
-        if (input.ifMatch !== undefined && input.ifMatch !== '7') throw new AppError('STALE_EDIT', { message: 'the user was modified by another request' });
+        if (input.ifMatch !== undefined && input.ifMatch !== '7')
+          throw new AppError('STALE_EDIT', { message: 'the user was modified by another request' });
         return record('updateUser', [input, who], user({ id: input.id, etag: '8' }));
       },
       remove: async (input, { actor: who }) => record('removeUser', [input, who], user({ id: input.id })),
-      resetPassword: async (input, { actor: who }) => record('resetPassword', [input, who], { user: user({ id: input.id }), password: 'made-password' }),
+      resetPassword: async (input, { actor: who }) =>
+        record('resetPassword', [input, who], { user: user({ id: input.id }), password: 'made-password' }),
       unlock: async (id, { actor: who }) => record('unlock', [id, who], user({ id })),
-      init: async (input, { actor: who }) => record('init', [input, who], { user: user({ userName: input.userName }), password: null }),
+      init: async (input, { actor: who }) =>
+        record('init', [input, who], { user: user({ userName: input.userName }), password: null }),
     },
     sessions: {
       list: () => ({ sessions: [session], nextCursor: null }),
@@ -212,8 +238,10 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
     },
     apiTokens: {
       list: () => ({ tokens: [token], nextCursor: null }),
-      create: async (input, { actor: who }) => record('createApiToken', [input, who], { token: { ...token, name: input.name }, plaintext: 'qrt_api_secret' }),
-      revoke: async (id, { actor: who }) => record('revokeApiToken', [id, who], { ...token, id, state: 'revoked' as const }),
+      create: async (input, { actor: who }) =>
+        record('createApiToken', [input, who], { token: { ...token, name: input.name }, plaintext: 'qrt_api_secret' }),
+      revoke: async (id, { actor: who }) =>
+        record('revokeApiToken', [id, who], { ...token, id, state: 'revoked' as const }),
     },
   };
 };

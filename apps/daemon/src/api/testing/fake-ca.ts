@@ -24,7 +24,8 @@ export const caRotation = (part: Partial<CaRotationStatus> = {}): CaRotationStat
 
 const fakeCa = (record: <T>(name: string, args: unknown[], result: T) => T): ApiServices['ca'] => ({
   rotation: async () => ({ rotation: caRotation() }),
-  start: async (input, { actor }) => record('caRotationStart', [input, actor.name], { rotation: caRotation({ phase: 'trust-both', canAbort: true }) }),
+  start: async (input, { actor }) =>
+    record('caRotationStart', [input, actor.name], { rotation: caRotation({ phase: 'trust-both', canAbort: true }) }),
   resume: async ({ actor }) => record('caRotationResume', [actor.name], { rotation: caRotation() }),
   trusted: async () => ({
     certificates: ['ab', 'cd'].map((byte) => ({
@@ -32,7 +33,8 @@ const fakeCa = (record: <T>(name: string, args: unknown[], result: T) => T): Api
       certPem: `-----BEGIN CERTIFICATE-----\n${byte}\n-----END CERTIFICATE-----\n`,
     })),
   }),
-  successorOf: async (fingerprint) => (fingerprint === `sha256:${'00'.repeat(32)}` ? `sha256:${'ab'.repeat(32)}` : null),
+  successorOf: async (fingerprint) =>
+    fingerprint === `sha256:${'00'.repeat(32)}` ? `sha256:${'ab'.repeat(32)}` : null,
   abort: async ({ actor }) => record('caRotationAbort', [actor.name], { rotation: caRotation({ phase: 'take-back' }) }),
 });
 
@@ -50,11 +52,14 @@ export const keyRotation = (part: Partial<KeyRotationStatus> = {}): KeyRotationS
 
 const fakeClusterKey = (record: <T>(name: string, args: unknown[], result: T) => T): ApiServices['clusterKey'] => ({
   rotation: async () => ({ rotation: keyRotation() }),
-  start: async ({ actor }) => record('keyRotationStart', [actor.name], { rotation: keyRotation({ phase: 'hand-out', now: 'waiting for n1' }) }),
+  start: async ({ actor }) =>
+    record('keyRotationStart', [actor.name], { rotation: keyRotation({ phase: 'hand-out', now: 'waiting for n1' }) }),
 });
 
 /** Both together, as the services hold them. */
-export const fakeKeys = (record: <T>(name: string, args: unknown[], result: T) => T): { ca: ApiServices['ca']; clusterKey: ApiServices['clusterKey'] } => ({
+export const fakeKeys = (
+  record: <T>(name: string, args: unknown[], result: T) => T,
+): { ca: ApiServices['ca']; clusterKey: ApiServices['clusterKey'] } => ({
   ca: fakeCa(record),
   clusterKey: fakeClusterKey(record),
 });

@@ -14,7 +14,8 @@ export const fakeConsoles = (): FakeConsoles => {
       linked: () => ['n1'],
       open: async ({ stream }, input, signal) => {
         const { id } = input as { readonly id: string };
-        if (stream.name === 'vm.screen' && id === 'firmware') throw new AppError('VM_STATE', { message: 'the VM is not running' });
+        if (stream.name === 'vm.screen' && id === 'firmware')
+          throw new AppError('VM_STATE', { message: 'the VM is not running' });
         const guest = stream.name === 'vm.serial' ? serial(id) : screen();
         signal.addEventListener('abort', () => guest.destroy(), { once: true });
         opened.push(guest);
@@ -39,13 +40,19 @@ const answering = (greeting: string, answer: (bytes: Buffer) => Buffer | null): 
 };
 
 const serial = (name: string): Duplex =>
-  answering(`[  \u001b[32mOK\u001b[0m  ] Reached target \u001b[1mMulti-User System\u001b[0m.\r\n\r\n${name} login: `, (bytes) =>
-    Buffer.from(bytes.toString('latin1').replaceAll('\r', '\r\n'), 'latin1'),
+  answering(
+    `[  \u001b[32mOK\u001b[0m  ] Reached target \u001b[1mMulti-User System\u001b[0m.\r\n\r\n${name} login: `,
+    (bytes) => Buffer.from(bytes.toString('latin1').replaceAll('\r', '\r\n'), 'latin1'),
   );
 
 /** RFB 3.8 without a password, 640 by 400, and one rectangle in RRE. */
 const screen = (): Duplex => {
   const size = '02800190';
-  const steps = ['0101', '00000000', `${size}2018000100ff00ff00ff10080000000000000000`, `0000000100000000${size}00000002000000001c3a5e00`];
+  const steps = [
+    '0101',
+    '00000000',
+    `${size}2018000100ff00ff00ff10080000000000000000`,
+    `0000000100000000${size}00000002000000001c3a5e00`,
+  ];
   return answering('RFB 003.008\n', () => (steps.length === 0 ? null : Buffer.from(steps.shift() ?? '', 'hex')));
 };

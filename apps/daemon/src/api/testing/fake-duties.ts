@@ -6,7 +6,10 @@ import { findMember } from '../../modules/cluster/duties/safety';
 import type { ApiServices } from '../../platform/rpc/services';
 
 /** Duties in memory, judged by core's rules from the picture of a cluster; whoever is ready there is fit. */
-export const fakeDuties = (status: () => ClusterStatus, onChange: (duties: Duties) => void = () => undefined): ApiServices['duties'] => {
+export const fakeDuties = (
+  status: () => ClusterStatus,
+  onChange: (duties: Duties) => void = () => undefined,
+): ApiServices['duties'] => {
   let duties = NO_DUTIES;
   const change = async (id: string, next: (name: string) => Duties) => {
     const member = findMember(status().members, id);
@@ -17,13 +20,17 @@ export const fakeDuties = (status: () => ClusterStatus, onChange: (duties: Dutie
   const judge = async ({ id }: { readonly id: string }) => {
     const { members, healthChecks: conditions } = status();
     const fit = members.filter(({ phase }) => phase === 'ready');
-    const fitness = new Map(fit.map((one) => [one.id, { memberId: one.id, isServing: true, raftAppliedIndex: '1', fsyncMs: 1, answerMs: 1 }]));
+    const fitness = new Map(
+      fit.map((one) => [one.id, { memberId: one.id, isServing: true, raftAppliedIndex: '1', fsyncMs: 1, answerMs: 1 }]),
+    );
     return judgeSafety({ members, conditions, committedIndex: 1n, fitness }, findMember(members, id));
   };
   return {
     setMember: ({ id, leadership, replacesAfter: replacesAfterMs = null }) =>
       change(id, (name) =>
-        leadership ? withLeadership(duties, { name, leadership, members: status().members }) : withStandby(duties, name, { replacesAfterMs }),
+        leadership
+          ? withLeadership(duties, { name, leadership, members: status().members })
+          : withStandby(duties, name, { replacesAfterMs }),
       ),
     beginMaintenance: ({ id, for: forMs, reason = '' }, { actor }) =>
       change(id, (name) => withMaintenance(duties, name, { untilMs: Date.now() + forMs, reason, by: actor.name })),

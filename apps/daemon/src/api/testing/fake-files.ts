@@ -8,10 +8,19 @@ const GIB = 1024 ** 3;
 type Has = StoredFile['replicas'][number]['has'];
 
 const fileOf = (content: FileContent, phase: StoredFile['phase'], has: readonly Has[]): StoredFile => {
-  const bytesOf = (one: Has): number => ({ all: content.sizeBytes, part: Math.floor(content.sizeBytes / 3), nothing: 0, 'no-answer': 0 })[one];
+  const bytesOf = (one: Has): number =>
+    ({ all: content.sizeBytes, part: Math.floor(content.sizeBytes / 3), nothing: 0, 'no-answer': 0 })[one];
   const copies = has.filter((one) => one === 'all').length;
   const replicas = has.map((one, at) => ({ replica: `quorate-${at}`, has: one, bytes: bytesOf(one), problem: null }));
-  return { ...content, phase, isSafe: phase === 'stored' && copies > 1, createdAt: new Date().toISOString(), createdBy: 'ada', copies, replicas };
+  return {
+    ...content,
+    phase,
+    isSafe: phase === 'stored' && copies > 1,
+    createdAt: new Date().toISOString(),
+    createdBy: 'ada',
+    copies,
+    replicas,
+  };
 };
 const sumOf = (bytes: string | Buffer): string => createHash('sha256').update(bytes).digest('hex');
 
@@ -32,11 +41,16 @@ export const fakeFiles = (hasPast = false): ApiServices['files'] => {
     return { file, content: `/v1/files/${name}/content?sha256=${file.sha256}&ticket=good` };
   };
   return {
-    list: async () => ({ files: [...files.values()], usedBytes: [...files.values()].reduce((sum, one) => sum + one.sizeBytes, 0), quotaBytes: 32 * GIB }),
+    list: async () => ({
+      files: [...files.values()],
+      usedBytes: [...files.values()].reduce((sum, one) => sum + one.sizeBytes, 0),
+      quotaBytes: 32 * GIB,
+    }),
     get: async (name) => shown(name),
     upload: async (wanted) => {
       const there = files.get(wanted.name) ?? fileOf(wanted, 'uploading', ['nothing', 'nothing', 'nothing']);
-      if (there.sha256 !== wanted.sha256) throw new AppError('CONFLICT', { message: `file ${wanted.name} already exists with different content` });
+      if (there.sha256 !== wanted.sha256)
+        throw new AppError('CONFLICT', { message: `file ${wanted.name} already exists with different content` });
       files.set(wanted.name, there);
       return { ...shown(wanted.name), offset: 0 };
     },
@@ -44,7 +58,8 @@ export const fakeFiles = (hasPast = false): ApiServices['files'] => {
       const body = Buffer.concat(await Readable.from({ [Symbol.asyncIterator]: () => content }).toArray());
       if (name === 'stuck.bin') await new Promise((resolve) => signal.addEventListener('abort', resolve));
       signal.throwIfAborted();
-      if (sumOf(body) !== sha256) throw new AppError('FILE_CORRUPT', { message: 'the uploaded data does not match its SHA-256 checksum' });
+      if (sumOf(body) !== sha256)
+        throw new AppError('FILE_CORRUPT', { message: 'the uploaded data does not match its SHA-256 checksum' });
       bodies.set(name, body);
       files.set(name, fileOf({ name, sha256, sizeBytes: body.length }, 'stored', ['all', 'all', 'all']));
       return shown(name).file;

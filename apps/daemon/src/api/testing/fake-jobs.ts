@@ -57,7 +57,12 @@ type Given = {
 };
 
 /** The part of the queue that the edges ask for, over these jobs; one that is there several times is watched through all of these states. */
-export const fakeJobs = ({ jobs = [job()], queues = [queue()], lines = [], record = () => undefined }: Given = {}): JobsService => {
+export const fakeJobs = ({
+  jobs = [job()],
+  queues = [queue()],
+  lines = [],
+  record = () => undefined,
+}: Given = {}): JobsService => {
   const find = (id: string): Job => {
     const found = jobs.find((one) => one.id === id);
     if (found === undefined) throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
@@ -87,20 +92,32 @@ export const fakeJobs = ({ jobs = [job()], queues = [queue()], lines = [], recor
       const { phase } = find(id);
       const behind = lines.filter(({ seq }) => seq > after);
       const page = behind.slice(0, PAGE);
-      return { lines: page, dropped: 0, nextAfter: behind.length > PAGE ? (page.at(-1)?.seq ?? null) : null, isOver: isJobOver(phase) };
+      return {
+        lines: page,
+        dropped: 0,
+        nextAfter: behind.length > PAGE ? (page.at(-1)?.seq ?? null) : null,
+        isOver: isJobOver(phase),
+      };
     },
     watchLog: async function* ({ id, after }) {
       record('watchLog', [id, after]);
       const behind = lines.filter(({ seq }) => seq > after);
       for (let from = 0; from < behind.length; from += PAGE) {
         const some = behind.slice(from, from + PAGE);
-        yield { seq: some.at(-1)?.seq ?? 0, message: { lines: some, dropped: 3, isOver: from + PAGE >= behind.length } };
+        yield {
+          seq: some.at(-1)?.seq ?? 0,
+          message: { lines: some, dropped: 3, isOver: from + PAGE >= behind.length },
+        };
       }
     },
     list: async (input) => {
       record('list', [input]);
-      const isWanted = (one: Job) => (['phase', 'queue', 'kind'] as const).every((part) => input[part] === undefined || input[part] === one[part]);
-      return { jobs: searched(jobs, input.search, ({ kind, payload }) => [kind, JSON.stringify(payload)]).filter(isWanted), nextCursor: null };
+      const isWanted = (one: Job) =>
+        (['phase', 'queue', 'kind'] as const).every((part) => input[part] === undefined || input[part] === one[part]);
+      return {
+        jobs: searched(jobs, input.search, ({ kind, payload }) => [kind, JSON.stringify(payload)]).filter(isWanted),
+        nextCursor: null,
+      };
     },
     cancel: (id) => change('cancel', id, 'cancelled'),
     retry: (id) => change('retry', id, 'queued'),

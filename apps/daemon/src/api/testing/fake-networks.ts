@@ -22,7 +22,12 @@ export const fakeNetworks = (hasPast = false): ApiServices['networks'] => {
   const web = { name: 'web', node: 'quorate-0', mac: '52:54:3a:91:0c:7e', address: '10.92.0.3', forwards };
   const db = { name: 'db', node: 'quorate-1', mac: '52:54:c4:18:5b:02', address: null, forwards: [] };
   const office = { name: 'office', type: 'bridge', bridge: 'br0', cidr: null, gateway: null, range: null } as const;
-  const networks = new Map((hasPast ? [shown(DEFAULT_NETWORK, [web]), shown(office, [db])] : [shown(DEFAULT_NETWORK)]).map((one) => [one.name, one]));
+  const networks = new Map(
+    (hasPast ? [shown(DEFAULT_NETWORK, [web]), shown(office, [db])] : [shown(DEFAULT_NETWORK)]).map((one) => [
+      one.name,
+      one,
+    ]),
+  );
   const get = async (name: string): Promise<Network> => {
     const network = networks.get(name);
     if (network === undefined) throw new AppError('NOT_FOUND', { message: `network ${name} does not exist` });
@@ -42,7 +47,10 @@ export const fakeNetworks = (hasPast = false): ApiServices['networks'] => {
     },
     remove: async ({ name }) => {
       const { vms } = await get(name);
-      if (vms.length > 0) throw new AppError('IN_USE', { message: `network ${name} is used by these VMs: ${vms.map((one) => one.name).join(', ')}` });
+      if (vms.length > 0)
+        throw new AppError('IN_USE', {
+          message: `network ${name} is used by these VMs: ${vms.map((one) => one.name).join(', ')}`,
+        });
       networks.delete(name);
       return { name };
     },

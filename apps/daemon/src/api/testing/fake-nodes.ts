@@ -30,24 +30,41 @@ const nodeOf = (name: string, part: Partial<Node> = {}): Node => ({
 /** Nodes in memory: three replicas; with a past they have machines, and a fourth host does not answer. */
 export const fakeNodes = (hasPast = false): ApiServices['nodes'] => {
   const used = hasPast ? { used: { vms: 2, cpus: 3, memoryBytes: 6 * GIB } } : {};
-  const silent = { state: 'not-ready', isAlive: false, isReplica: false, accel: 'tcg', freeDiskBytes: null, freeMemoryBytes: null } as const;
-  const all = [nodeOf('quorate-0', used), nodeOf('quorate-1', used), nodeOf('quorate-2'), ...(hasPast ? [nodeOf('rack-4', silent)] : [])];
+  const silent = {
+    state: 'not-ready',
+    isAlive: false,
+    isReplica: false,
+    accel: 'tcg',
+    freeDiskBytes: null,
+    freeMemoryBytes: null,
+  } as const;
+  const all = [
+    nodeOf('quorate-0', used),
+    nodeOf('quorate-1', used),
+    nodeOf('quorate-2'),
+    ...(hasPast ? [nodeOf('rack-4', silent)] : []),
+  ];
   const nodes = new Map(all.map((node) => [node.name, node]));
   const get = (name: string): Node => {
     const node = nodes.get(name);
     if (node === undefined) throw new AppError('NOT_FOUND', { message: `node ${name} does not exist` });
     return node;
   };
-  const set = (name: string, state: Node['state']): Node => nodes.set(name, { ...get(name), state }).get(name) ?? get(name);
+  const set = (name: string, state: Node['state']): Node =>
+    nodes.set(name, { ...get(name), state }).get(name) ?? get(name);
   return {
-    list: async ({ search }) => ({ nodes: [...searched([...nodes.values()], search, ({ name, state }) => [name, state])] }),
+    list: async ({ search }) => ({
+      nodes: [...searched([...nodes.values()], search, ({ name, state }) => [name, state])],
+    }),
     get: async (name) => get(name),
     drain: async (name) => ({ node: set(name, 'maintenance'), tasks: [] }),
     cordon: async (name) => set(name, get(name).state === 'ready' ? 'cordoned' : get(name).state),
     uncordon: async (name) => set(name, get(name).isAlive ? 'ready' : 'not-ready'),
     remove: async ({ name, force, confirm }) => {
       if (force && confirm !== name)
-        throw new AppError('CONFIRMATION_REQUIRED', { message: `deleting node ${name} removes its VMs from the cluster, and requires confirmation` });
+        throw new AppError('CONFIRMATION_REQUIRED', {
+          message: `deleting node ${name} removes its VMs from the cluster, and requires confirmation`,
+        });
       if (get(name).used.vms > 0 && !force) throw new AppError('IN_USE', { message: `node ${name} still has VMs` });
       nodes.delete(name);
       return { name, forgotten: [] };

@@ -23,9 +23,36 @@ export const survivorReport = (part: Partial<SurvivorReport> = {}): SurvivorRepo
 
 export const recoveryReport = (): RecoveryReport => ({
   members: [
-    { id: '1a', name: 'n1', isSelf: true, role: 'voter', report: survivorReport(), answersAt: [], generation: 1, refusal: null },
-    { id: '2a', name: 'n2', isSelf: false, role: 'voter', report: null, answersAt: [], generation: null, refusal: null },
-    { id: '3a', name: 'n3', isSelf: false, role: 'voter', report: null, answersAt: [], generation: null, refusal: null },
+    {
+      id: '1a',
+      name: 'n1',
+      isSelf: true,
+      role: 'voter',
+      report: survivorReport(),
+      answersAt: [],
+      generation: 1,
+      refusal: null,
+    },
+    {
+      id: '2a',
+      name: 'n2',
+      isSelf: false,
+      role: 'voter',
+      report: null,
+      answersAt: [],
+      generation: null,
+      refusal: null,
+    },
+    {
+      id: '3a',
+      name: 'n3',
+      isSelf: false,
+      role: 'voter',
+      report: null,
+      answersAt: [],
+      generation: null,
+      refusal: null,
+    },
   ],
 });
 
@@ -57,7 +84,9 @@ export const recoveryStatus = (part: Partial<RecoveryStatus> = {}): RecoveryStat
   ...part,
 });
 
-export const recovered = (part: Partial<NonNullable<RecoveryStatus['recovery']>> = {}): NonNullable<RecoveryStatus['recovery']> => ({
+export const recovered = (
+  part: Partial<NonNullable<RecoveryStatus['recovery']>> = {},
+): NonNullable<RecoveryStatus['recovery']> => ({
   kind: 'recover',
   by: 'ada',
   askedAt: '2026-05-28T20:27:40.000Z',
@@ -70,7 +99,9 @@ export const recovered = (part: Partial<NonNullable<RecoveryStatus['recovery']>>
   folder: '20260528T202741Z-g1',
   problem: null,
   isPast: false,
-  steps: [{ at: '2026-05-28T20:27:40.000Z', text: 'requested by ada: this replica becomes the only member of the cluster' }],
+  steps: [
+    { at: '2026-05-28T20:27:40.000Z', text: 'requested by ada: this replica becomes the only member of the cluster' },
+  ],
   ...part,
 });
 
@@ -78,8 +109,10 @@ export const fakeRecovery = (record: <T>(name: string, args: unknown[], result: 
   status: async () => recoveryStatus(),
   report: async () => recoveryReport(),
   plan: async () => recoveryPlan(),
-  apply: async (input, by) => record('recoveryApply', [input, by], recoveryStatus({ recovery: recovered({ outcome: 'open', phase: null }) })),
-  undo: async (input, by) => record('recoveryUndo', [input, by], recoveryStatus({ recovery: recovered({ kind: 'undo', outcome: 'open' }) })),
+  apply: async (input, by) =>
+    record('recoveryApply', [input, by], recoveryStatus({ recovery: recovered({ outcome: 'open', phase: null }) })),
+  undo: async (input, by) =>
+    record('recoveryUndo', [input, by], recoveryStatus({ recovery: recovered({ kind: 'undo', outcome: 'open' }) })),
 });
 
 export const fakeRecoveryReplica = (part: Partial<RecoveryReplicaPort> = {}): RecoveryReplicaPort => ({

@@ -12,7 +12,9 @@ export const rejoin = (part: Partial<Rejoin> = {}): Rejoin => ({
   ...part,
 });
 
-export const fakeRejoins = (record: <T>(name: string, args: unknown[], result: T) => T): Pick<Rejoins, 'list' | 'decide'> => ({
+export const fakeRejoins = (
+  record: <T>(name: string, args: unknown[], result: T) => T,
+): Pick<Rejoins, 'list' | 'decide'> => ({
   list: async () => [rejoin()],
   decide: async (name, wish) => record('decideRejoin', [name, wish], rejoin({ name, ...wish })),
 });

@@ -14,7 +14,13 @@ export const restorePlan = (part: Partial<RestorePlan> = {}): RestorePlan => ({
   revision: '7',
   replicas: ['n1', 'n2', 'n3'],
   checks: [
-    { check: 'file', replica: null, outcome: 'passed', detail: "the snapshot's embedded SHA-256 checksum is valid", fix: null },
+    {
+      check: 'file',
+      replica: null,
+      outcome: 'passed',
+      detail: "the snapshot's embedded SHA-256 checksum is valid",
+      fix: null,
+    },
     { check: 'replica', replica: 'n2', outcome: 'passed', detail: 'reachable', fix: null },
   ],
   changes: [{ kind: 'jobs', inSnapshot: 3, now: 5, lost: 4, returning: 2 }],

@@ -6,13 +6,13 @@ import type { PullInState } from '@quorate/core/api/push-join';
 import { previewLeadership } from '@quorate/core/cluster/leadership';
 import type { Member } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { PolicyEditor } from '../../modules/backup/snapshots/edit-policy';
 import type { Browse } from '../../modules/backup/browse/browse';
+import type { RecordRestores } from '../../modules/backup/record-restore/record-restore';
+import type { PolicyEditor } from '../../modules/backup/snapshots/edit-policy';
 import type { Health } from '../../modules/cluster/health/check-health';
 import type { ExternalWorkers } from '../../modules/jobs/external-workers/external-workers';
 import type { JobsService } from '../../modules/jobs/queue/jobs-service';
 import type { QueueSettings } from '../../modules/jobs/queue/queue-settings';
-import type { RecordRestores } from '../../modules/backup/record-restore/record-restore';
 import type { Schedules } from '../../modules/jobs/schedules/schedules';
 import type { ApiServices, MutationsPort } from '../../platform/rpc/services';
 import { type FakeAccess, fakeAccess } from './fake-access';
@@ -128,7 +128,16 @@ const reclaimState = (part: Partial<ReclaimState>): ReclaimState => ({
   replica: 'n1',
   startedAt: '2026-01-02T03:04:05.000Z',
   endedAt: null,
-  steps: [{ what: 'defragment', member: 'n1', phase: 'done', words: 'took 9 ms', bytesBefore: 1_900_000_000, bytesAfter: 400_000_000 }],
+  steps: [
+    {
+      what: 'defragment',
+      member: 'n1',
+      phase: 'done',
+      words: 'took 9 ms',
+      bytesBefore: 1_900_000_000,
+      bytesAfter: 400_000_000,
+    },
+  ],
   error: null,
   ...part,
 });
@@ -150,7 +159,11 @@ type RecordCall = <T>(name: string, args: unknown[], result: T) => T;
 /** What keeps a cluster well, brings it back, or gives it other keys. */
 const fakeSafety = (record: RecordCall) =>
   ({
-    active: { notice: () => false, fence: () => ({ kind: 'create-revision', key: 'active', equals: 0n }), requireActive: async () => undefined },
+    active: {
+      notice: () => false,
+      fence: () => ({ kind: 'create-revision', key: 'active', equals: 0n }),
+      requireActive: async () => undefined,
+    },
     alerts: fakeAlerts(),
     diagnostics: fakeDiagnostics(clusterStatus),
     kv: fakeKv(),
@@ -194,20 +207,46 @@ export const fakeServices = (part: Partial<ApiServices> = {}): FakeServices => {
       members: () => ({ members: clusterStatus().members, quorum }),
       previewRemoval: (id) => {
         const found = clusterStatus().members.find((one) => one.id === id);
-        if (found === undefined) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${id}`, data: { id } });
-        return { member: found, before: quorum, after: { ...quorum, voters: 2, toleranceNow: 0 }, verdict: 'unsafe', consequences: ['Two voters remain.'] };
+        if (found === undefined)
+          throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${id}`, data: { id } });
+        return {
+          member: found,
+          before: quorum,
+          after: { ...quorum, voters: 2, toleranceNow: 0 },
+          verdict: 'unsafe',
+          consequences: ['Two voters remain.'],
+        };
       },
       removeMember: async (input, actor) => record('removeMember', [input, actor], { removedId: input.id, ...REMOVED }),
-      takeOver: async (by) => ({ ...record('takeOver', [by], { wasSuspended: true }), before: { hold: null, contested: null } }),
+      takeOver: async (by) => ({
+        ...record('takeOver', [by], { wasSuspended: true }),
+        before: { hold: null, contested: null },
+      }),
       previewLeadership: (to) => previewLeadership(clusterStatus().members, to),
       transferLeadership: async (input, actor) =>
         record('transferLeadership', [input, actor], { leaderId: input.to ?? member('n2').id, name: 'n2', tookMs: 12 }),
-      rebuildMember: async (input, { actor }) => record('rebuildMember', [input, actor], { name: 'n2', removedId: input.id, tokenId: 'tokenaaaaa' }),
-      demoteMember: async (input, actor) => record('demoteMember', [input, actor], { name: 'n2', before: quorum, after: { ...quorum, voters: 2 } }),
+      rebuildMember: async (input, { actor }) =>
+        record('rebuildMember', [input, actor], { name: 'n2', removedId: input.id, tokenId: 'tokenaaaaa' }),
+      demoteMember: async (input, actor) =>
+        record('demoteMember', [input, actor], { name: 'n2', before: quorum, after: { ...quorum, voters: 2 } }),
       promoteMember: async (input, actor) =>
-        record('promoteMember', [input, actor], { promotedId: input.id, name: 'n4', wasVoter: false, before: quorum, after: { ...quorum, voters: 4 } }),
+        record('promoteMember', [input, actor], {
+          promotedId: input.id,
+          name: 'n4',
+          wasVoter: false,
+          before: quorum,
+          after: { ...quorum, voters: 4 },
+        }),
       simulate: (input) =>
-        record('simulate', [input], { down: [], cut: [], now: quorum, then: quorum, groups: [], replicas: [], consequences: ['Nothing changes.'] }),
+        record('simulate', [input], {
+          down: [],
+          cut: [],
+          now: quorum,
+          then: quorum,
+          groups: [],
+          replicas: [],
+          consequences: ['Nothing changes.'],
+        }),
     },
     database: {
       usage: async () => databaseUsage,
@@ -230,11 +269,25 @@ export const fakeServices = (part: Partial<ApiServices> = {}): FakeServices => {
       revoke: async (id, { actor }) => record('revoke', [id, actor], joinToken({ id, state: 'revoked' })),
     },
     host: {
-      join: async (input) => record('hostJoin', [input], { accepted: !input.checkOnly, name: input.name ?? 'n1', checks: [] }),
-      state: async () => ({ phase: 'none', tokenId: null, name: null, lines: [], error: null, askedAt: null, endedAt: null }),
+      join: async (input) =>
+        record('hostJoin', [input], { accepted: !input.checkOnly, name: input.name ?? 'n1', checks: [] }),
+      state: async () => ({
+        phase: 'none',
+        tokenId: null,
+        name: null,
+        lines: [],
+        error: null,
+        askedAt: null,
+        endedAt: null,
+      }),
     },
     pullIn: {
-      start: async (input, { actor }) => record('pullIn', [input, actor], pullInState({ phase: input.checkOnly ? 'checked' : 'accepted', url: input.url })),
+      start: async (input, { actor }) =>
+        record(
+          'pullIn',
+          [input, actor],
+          pullInState({ phase: input.checkOnly ? 'checked' : 'accepted', url: input.url }),
+        ),
       state: async (tokenId) => pullInState({ tokenId, phase: 'promoted' }),
     },
     rejoins: fakeRejoins(record),
@@ -342,7 +395,13 @@ const noSnapshot = async (): Promise<never> => {
 const noBackups: ApiServices['backups'] = {
   list: async () => ({ snapshots: [], nextCursor: null }),
   show: noSnapshot,
-  status: async () => ({ replicas: [], newestVerifiedAgeMs: null, newestOffHostAgeMs: null, targetAgeMs: null, restoreMs: null }),
+  status: async () => ({
+    replicas: [],
+    newestVerifiedAgeMs: null,
+    newestOffHostAgeMs: null,
+    targetAgeMs: null,
+    restoreMs: null,
+  }),
   create: noSnapshot,
   verify: noSnapshot,
   fetch: noSnapshot,
@@ -357,9 +416,21 @@ const noBackups: ApiServices['backups'] = {
 const noBackupPolicy: PolicyEditor = { get: noSnapshot, preview: noSnapshot, set: noSnapshot, reset: noSnapshot };
 const noBackup = { backups: noBackups, backupPolicy: noBackupPolicy };
 
-const noBrowse: Browse = { kinds: noSnapshot, list: noSnapshot, show: noSnapshot, diff: noSnapshot, compare: noSnapshot, lastSeen: noSnapshot };
+const noBrowse: Browse = {
+  kinds: noSnapshot,
+  list: noSnapshot,
+  show: noSnapshot,
+  diff: noSnapshot,
+  compare: noSnapshot,
+  lastSeen: noSnapshot,
+};
 
-const noRecordRestore: RecordRestores = { plan: noSnapshot, apply: noSnapshot, undo: noSnapshot, list: async () => ({ restores: [] }) };
+const noRecordRestore: RecordRestores = {
+  plan: noSnapshot,
+  apply: noSnapshot,
+  undo: noSnapshot,
+  list: async () => ({ restores: [] }),
+};
 
 /** Every change runs as it comes, and leaves no trace. */
 const unrecordedMutations: MutationsPort = {
@@ -374,7 +445,10 @@ const emptyAudit: ApiServices['audit'] = {
   verify: async () => ({ ok: true, entries: 0, firstSeq: null, lastSeq: null, lastHash: null, problem: null }),
 };
 
-async function* watchFrom(listeners: Set<(status: ClusterStatus) => void>, signal: AbortSignal): AsyncGenerator<ClusterStatus> {
+async function* watchFrom(
+  listeners: Set<(status: ClusterStatus) => void>,
+  signal: AbortSignal,
+): AsyncGenerator<ClusterStatus> {
   const queue: ClusterStatus[] = [clusterStatus()];
   let wake: () => void = () => undefined;
   const listener = (status: ClusterStatus) => {

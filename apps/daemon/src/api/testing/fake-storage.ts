@@ -13,7 +13,14 @@ const anyJob: FakeJob = async () => 'job000000001';
 
 const born = () => ({ createdAt: new Date().toISOString(), createdBy: 'ada' });
 const onNodes = (nodes: readonly string[]): Pool['nodes'] =>
-  nodes.map((node) => ({ node, state: 'ready', problem: null, freeBytes: 120 * GIB, totalBytes: 200 * GIB, volumes: 3 }));
+  nodes.map((node) => ({
+    node,
+    state: 'ready',
+    problem: null,
+    freeBytes: 120 * GIB,
+    totalBytes: 200 * GIB,
+    volumes: 3,
+  }));
 
 const find = <T>(all: ReadonlyMap<string, T>, name: string): T => {
   const found = all.get(name);
@@ -25,23 +32,49 @@ const requireNew = (all: ReadonlyMap<string, unknown>, name: string): void => {
 };
 const requireUnused = ({ name, vms }: Pool | Image, confirm: string | undefined): void => {
   if (vms.length > 0) throw new AppError('IN_USE', { message: `${name} is used by ${vms.join(', ')}` });
-  if (confirm !== name) throw new AppError('CONFIRMATION_REQUIRED', { message: `deleting ${name} requires its name as confirmation` });
+  if (confirm !== name)
+    throw new AppError('CONFIRMATION_REQUIRED', { message: `deleting ${name} requires its name as confirmation` });
 };
 
 const VOLUMES: PoolVolume[] = [
   { name: 'image-debian-13@5f1c2d3e4a5b6c7d.qcow2', state: 'present', owner: { kind: 'image', name: 'debian-13' } },
-  { name: 'web1-0c1d2e3f-disk0.qcow2', state: 'present', owner: { kind: 'vm', name: 'web1' }, base: 'image-debian-13@5f1c2d3e4a5b6c7d.qcow2' },
+  {
+    name: 'web1-0c1d2e3f-disk0.qcow2',
+    state: 'present',
+    owner: { kind: 'vm', name: 'web1' },
+    base: 'image-debian-13@5f1c2d3e4a5b6c7d.qcow2',
+  },
   { name: 'by-hand.qcow2', state: 'appeared', owner: null },
   { name: 'old.raw', state: 'missing', owner: null, format: null, sizeBytes: null, virtualBytes: null },
-].map((volume) => ({ node: null, format: 'qcow2', sizeBytes: GIB / 2, virtualBytes: 8 * GIB, base: null, ...volume }) as PoolVolume);
+].map(
+  (volume) =>
+    ({ node: null, format: 'qcow2', sizeBytes: GIB / 2, virtualBytes: 8 * GIB, base: null, ...volume }) as PoolVolume,
+);
 
 /** Pools in memory; a path that ends in `/away` is not there. */
 export const fakePools = (hasPast = false, job = anyJob): ApiServices['pools'] => {
-  const plain = { type: 'dir', isShared: false, supportsLocks: null, nodes: onNodes(NODES), vms: [], lastScan: null } satisfies Partial<Pool>;
-  const pools = new Map<string, Pool>([['local', { ...plain, name: 'local', path: null, createdAt: null, createdBy: null }]]);
+  const plain = {
+    type: 'dir',
+    isShared: false,
+    supportsLocks: null,
+    nodes: onNodes(NODES),
+    vms: [],
+    lastScan: null,
+  } satisfies Partial<Pool>;
+  const pools = new Map<string, Pool>([
+    ['local', { ...plain, name: 'local', path: null, createdAt: null, createdBy: null }],
+  ]);
   if (hasPast) {
-    const problem = '/mnt/vms does not contain the marker file .quorate-pool of storage pool shared; its file system may not be mounted';
-    const away = { node: 'quorate-2', state: 'unusable', problem, freeBytes: null, totalBytes: null, volumes: null } as const;
+    const problem =
+      '/mnt/vms does not contain the marker file .quorate-pool of storage pool shared; its file system may not be mounted';
+    const away = {
+      node: 'quorate-2',
+      state: 'unusable',
+      problem,
+      freeBytes: null,
+      totalBytes: null,
+      volumes: null,
+    } as const;
     const lastScan = { at: new Date().toISOString(), appeared: 1, missing: 1 };
     const shared = { name: 'shared', path: '/mnt/vms', isShared: true, supportsLocks: false, vms: ['web1'], lastScan };
     pools.set('shared', { ...plain, ...born(), ...shared, nodes: [...onNodes(NODES.slice(0, 2)), away] });
@@ -52,8 +85,17 @@ export const fakePools = (hasPast = false, job = anyJob): ApiServices['pools'] =
     get: async (name) => ({ pool: find(pools, name), volumes: name === 'shared' ? VOLUMES : [], isComplete: true }),
     create: async ({ name, path, nodes, shared }) => {
       requireNew(pools, name);
-      if (path.endsWith('/away')) throw new AppError('POOL_UNUSABLE', { message: `${nodes[0]}: directory ${path} does not exist` });
-      return save({ ...plain, ...born(), name, path, nodes: onNodes(nodes), isShared: shared, supportsLocks: shared && nodes.length > 1 ? true : null });
+      if (path.endsWith('/away'))
+        throw new AppError('POOL_UNUSABLE', { message: `${nodes[0]}: directory ${path} does not exist` });
+      return save({
+        ...plain,
+        ...born(),
+        name,
+        path,
+        nodes: onNodes(nodes),
+        isShared: shared,
+        supportsLocks: shared && nodes.length > 1 ? true : null,
+      });
     },
     edit: async ({ name, nodes }) => save({ ...find(pools, name), nodes: onNodes(nodes) }),
     remove: async ({ name, confirm }) => {
@@ -71,10 +113,24 @@ export const fakePools = (hasPast = false, job = anyJob): ApiServices['pools'] =
 /** Images in memory; what is added is ready at once. */
 export const fakeImages = (hasPast = false, job = anyJob): ApiServices['images'] => {
   const imageOf = (name: string, more: Partial<Image> = {}): Image => ({
-    ...{ name, phase: 'ready', format: 'qcow2', sizeBytes: GIB / 3, virtualBytes: 3 * GIB, sha256: '5f1c2d3e4a5b6c7d'.repeat(4) },
+    ...{
+      name,
+      phase: 'ready',
+      format: 'qcow2',
+      sizeBytes: GIB / 3,
+      virtualBytes: 3 * GIB,
+      sha256: '5f1c2d3e4a5b6c7d'.repeat(4),
+    },
     ...{ file: `${name}.image`, url: null, vms: [], jobId: null, ...born(), ...more },
   });
-  const tiny = imageOf('tiny', { format: 'raw', sizeBytes: 2 ** 20, virtualBytes: 2 ** 20, file: null, createdAt: null, createdBy: null });
+  const tiny = imageOf('tiny', {
+    format: 'raw',
+    sizeBytes: 2 ** 20,
+    virtualBytes: 2 ** 20,
+    file: null,
+    createdAt: null,
+    createdBy: null,
+  });
   const past = [
     imageOf('debian-13', { url: 'https://images.example/debian-13.qcow2', vms: ['web1'] }),
     imageOf('installer', { format: 'iso', virtualBytes: null }),
@@ -99,29 +155,63 @@ export const fakeImages = (hasPast = false, job = anyJob): ApiServices['images']
 /** Backups of machines in memory; what is taken is there and proven at once. */
 export const fakeVmBackups = (hasPast = false, job = anyJob): ApiServices['vmBackups'] => {
   const backups = new Map<string, VmBackup>();
-  const verification = (passed: boolean, message: string) => ({ at: new Date().toISOString(), passed, message, consoleText: passed ? 'web1 login: ' : '' });
+  const verification = (passed: boolean, message: string) => ({
+    at: new Date().toISOString(),
+    passed,
+    message,
+    consoleText: passed ? 'web1 login: ' : '',
+  });
   const good = () =>
-    verification(true, 'the disks passed the checksum and integrity checks; the test VM booted and showed a login prompt on the serial console');
+    verification(
+      true,
+      'the disks passed the checksum and integrity checks; the test VM booted and showed a login prompt on the serial console',
+    );
   const keep = (vm: string, more: Partial<VmBackup> = {}): string => {
     const id = `backup${String(backups.size).padStart(6, '0')}`;
     const disks = [{ sizeBytes: GIB / 2, virtualBytes: 8 * GIB, sha256: '5f1c2d3e4a5b6c7d'.repeat(4) }];
-    const usual = { takenAt: new Date().toISOString(), takenBy: 'ada', wasRunning: true, sizeBytes: GIB / 2, cpus: 1, memoryBytes: GIB / 4, disks };
-    backups.set(id, { id, vm, ...usual, isAuthenticated: true, place: { kind: 'node', node: 'quorate-1', pool: 'local' }, verification: good(), ...more });
+    const usual = {
+      takenAt: new Date().toISOString(),
+      takenBy: 'ada',
+      wasRunning: true,
+      sizeBytes: GIB / 2,
+      cpus: 1,
+      memoryBytes: GIB / 4,
+      disks,
+    };
+    backups.set(id, {
+      id,
+      vm,
+      ...usual,
+      isAuthenticated: true,
+      place: { kind: 'node', node: 'quorate-1', pool: 'local' },
+      verification: good(),
+      ...more,
+    });
     return id;
   };
   if (hasPast) {
     keep('gone', { place: { kind: 'object-store', isEncrypted: true }, verification: null });
     keep('web1', { verification: verification(false, 'disk 0 does not match its SHA-256 checksum') });
     keep('web1');
-    keep('unsigned', { place: { kind: 'object-store', isEncrypted: false }, verification: null, isAuthenticated: false });
+    keep('unsigned', {
+      place: { kind: 'object-store', isEncrypted: false },
+      verification: null,
+      isAuthenticated: false,
+    });
   }
   return {
     list: async ({ vm }) => {
       const all = [...backups.values()].filter((one) => one.vm === (vm ?? one.vm)).toReversed();
-      return { backups: all.filter((one) => one.isAuthenticated), unauthenticated: all.filter((one) => !one.isAuthenticated) };
+      return {
+        backups: all.filter((one) => one.isAuthenticated),
+        unauthenticated: all.filter((one) => !one.isAuthenticated),
+      };
     },
     get: async (id) => find(backups, id),
-    take: async ({ vm, verify }) => ({ id: keep(vm, verify ? {} : { verification: null }), jobId: await job('vm.backup', { vm }) }),
+    take: async ({ vm, verify }) => ({
+      id: keep(vm, verify ? {} : { verification: null }),
+      jobId: await job('vm.backup', { vm }),
+    }),
     prove: async (id) => {
       backups.set(id, { ...find(backups, id), verification: good() });
       return { id, jobId: await job('vm.backup-prove', { id }) };
@@ -129,7 +219,9 @@ export const fakeVmBackups = (hasPast = false, job = anyJob): ApiServices['vmBac
     scan: async () => ({ jobId: await job('vm.backup-scan', {}) }),
     remove: async ({ id, confirm }) => {
       if (confirm !== find(backups, id).vm)
-        throw new AppError('CONFIRMATION_REQUIRED', { message: 'deleting a VM backup requires the name of the VM as confirmation' });
+        throw new AppError('CONFIRMATION_REQUIRED', {
+          message: 'deleting a VM backup requires the name of the VM as confirmation',
+        });
       backups.delete(id);
       return { id, jobId: await job('vm.backup-delete', { id }) };
     },

@@ -12,7 +12,11 @@ export const upgradePlan = (part: Partial<UpgradePlan> = {}): UpgradePlan => ({
     isLeader: name === 'n1',
     programs: {
       quorate: { running: '0.1.1', onDisk: '0.1.1', isNew: false, restarts: 'supervisor' },
-      etcd: { running: '3.5.36', file: '/usr/bin/etcd', found: [{ file: '/usr/bin/etcd', from: 'configured', version: '3.6.17', problem: null }] },
+      etcd: {
+        running: '3.5.36',
+        file: '/usr/bin/etcd',
+        found: [{ file: '/usr/bin/etcd', from: 'configured', version: '3.6.17', problem: null }],
+      },
     },
   })),
   rounds: [ROUND],
@@ -47,17 +51,24 @@ export const upgradeStatus = (part: Partial<UpgradeStatus> = {}): UpgradeStatus 
   ...part,
 });
 
-export const fakeUpgrade = (record: <T>(name: string, args: unknown[], result: T) => T): { upgrade: ApiServices['upgrade'] } => ({
+export const fakeUpgrade = (
+  record: <T>(name: string, args: unknown[], result: T) => T,
+): { upgrade: ApiServices['upgrade'] } => ({
   upgrade: {
     plan: async (wish) => record('upgradePlan', [wish], upgradePlan()),
     status: async () => ({ upgrade: upgradeStatus() }),
     giveProgram: async ({ archive }, { actor }) => {
       const content = Buffer.from(archive, 'base64');
-      return record('giveProgram', [content.toString(), actor.name], { program: { version: '0.9.0', sha256: 'ab'.repeat(32), sizeBytes: content.length } });
+      return record('giveProgram', [content.toString(), actor.name], {
+        program: { version: '0.9.0', sha256: 'ab'.repeat(32), sizeBytes: content.length },
+      });
     },
     start: async (input, { actor }) =>
-      record('upgradeStart', [input, actor.name], { upgrade: upgradeStatus({ now: 'creating the pre-upgrade backup', snapshot: null }) }),
-    pause: async ({ actor }) => record('upgradePause', [actor.name], { upgrade: upgradeStatus({ state: 'paused', now: 'paused by ada' }) }),
+      record('upgradeStart', [input, actor.name], {
+        upgrade: upgradeStatus({ now: 'creating the pre-upgrade backup', snapshot: null }),
+      }),
+    pause: async ({ actor }) =>
+      record('upgradePause', [actor.name], { upgrade: upgradeStatus({ state: 'paused', now: 'paused by ada' }) }),
     resume: async ({ actor }) => record('upgradeResume', [actor.name], { upgrade: upgradeStatus() }),
   },
 });

@@ -37,7 +37,11 @@ const pastVms = (): readonly Vm[] => [
     snapshots: [{ name: 'before-upgrade', createdAt: new Date().toISOString(), hasMemory: true }],
   }),
   vmOf('logs', 1, { state: 'out-of-space', detail: 'storage pool local is full' }),
-  vmOf('old', 2, { state: 'stopped', pid: null, failure: { jobId: JOB, kind: 'vm.start', code: 'QEMU_FAILED', message: 'port 2222 is taken' } }),
+  vmOf('old', 2, {
+    state: 'stopped',
+    pid: null,
+    failure: { jobId: JOB, kind: 'vm.start', code: 'QEMU_FAILED', message: 'port 2222 is taken' },
+  }),
   vmOf('web1', 3),
 ];
 
@@ -67,8 +71,19 @@ export const fakeVms = (hasPast = false): ApiServices['vms'] => {
     list: async ({ node, search = '' }) => {
       const all = [...vms.values()].sort((one, other) => one.name.localeCompare(other.name));
       const fitting = all.filter((vm) => vm.name.includes(search) && vm.node === (node ?? vm.node));
-      const used = { vms: all.length, cpus: all.length, memoryBytes: all.length * 256 * MIB, diskBytes: all.length * 1_024 * MIB };
-      return { vms: fitting, total: fitting.length, nextCursor: null, used, quota: { vms: 1_000, cpus: 0, memoryBytes: 0, diskBytes: 0 } };
+      const used = {
+        vms: all.length,
+        cpus: all.length,
+        memoryBytes: all.length * 256 * MIB,
+        diskBytes: all.length * 1_024 * MIB,
+      };
+      return {
+        vms: fitting,
+        total: fitting.length,
+        nextCursor: null,
+        used,
+        quota: { vms: 1_000, cpus: 0, memoryBytes: 0, diskBytes: 0 },
+      };
     },
     get: async (name) => get(name),
     figures: async () => ({
@@ -83,10 +98,16 @@ export const fakeVms = (hasPast = false): ApiServices['vms'] => {
       })),
     }),
     consoleLog: async (name) => ({ text: `${get(name).name} login: ` }),
-    create: async ({ name, cpus, memoryBytes, ha, start }) => add(name, { cpus, memoryBytes, ha, ...(start ? running : stopped) }),
+    create: async ({ name, cpus, memoryBytes, ha, start }) =>
+      add(name, { cpus, memoryBytes, ha, ...(start ? running : stopped) }),
     restore: async ({ as, start }) => add(as, start ? running : stopped),
     clone: async ({ name, as, start }) => add(as, { cpus: get(name).cpus, ...(start ? running : stopped) }),
-    edit: change((vm, { cpus = vm.cpus, memoryBytes = vm.memoryBytes, ha = vm.ha }) => ({ cpus, memoryBytes, ha, isRestartNeeded: vm.pid !== null })),
+    edit: change((vm, { cpus = vm.cpus, memoryBytes = vm.memoryBytes, ha = vm.ha }) => ({
+      cpus,
+      memoryBytes,
+      ha,
+      isRestartNeeded: vm.pid !== null,
+    })),
     move: change((vm, { node = vm.node === 'quorate-1' ? 'quorate-2' : 'quorate-1', pool }) => ({
       node,
       disks: vm.disks.map((disk) => ({ ...disk, pool: pool ?? disk.pool })),
@@ -102,10 +123,14 @@ export const fakeVms = (hasPast = false): ApiServices['vms'] => {
       snapshots: [...vm.snapshots, { name: snapshot, createdAt: new Date().toISOString(), hasMemory: vm.pid !== null }],
     })),
     revert: change(() => running),
-    deleteSnapshot: change(({ snapshots }, { snapshot }) => ({ snapshots: snapshots.filter(({ name }) => name !== snapshot) })),
+    deleteSnapshot: change(({ snapshots }, { snapshot }) => ({
+      snapshots: snapshots.filter(({ name }) => name !== snapshot),
+    })),
     remove: async ({ name, confirm }) => {
       if (confirm !== name)
-        throw new AppError('CONFIRMATION_REQUIRED', { message: `deleting VM ${name} destroys its disks and snapshots, and requires confirmation` });
+        throw new AppError('CONFIRMATION_REQUIRED', {
+          message: `deleting VM ${name} destroys its disks and snapshots, and requires confirmation`,
+        });
       const task = put(get(name));
       vms.delete(name);
       return task;

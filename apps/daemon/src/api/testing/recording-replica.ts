@@ -4,19 +4,19 @@ import type { EtcdClient } from '@quorate/etcd/api';
 import { type Clock, systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { openClusterKey } from '@quorate/pki/seal';
+import { createJoinTokens } from '../../modules/cluster/join/tokens';
+import { createJoinTokensStore } from '../../modules/cluster/join/tokens-store';
 import { type AuditLog, createAuditLog } from '../../platform/audit/audit-log';
 import { auditText } from '../../platform/audit/redact-input';
 import { createRefusals } from '../../platform/audit/refusals';
-import { createJoinTokens } from '../../modules/cluster/join/tokens';
+import { type AuditStore, createAuditStore } from '../../platform/audit/store';
 import type { OnceDeps } from '../../platform/idempotency/mutation';
 import { createOnce } from '../../platform/idempotency/service';
-import { createSweep } from '../../platform/idempotency/sweep';
-import { type AuditStore, createAuditStore } from '../../platform/audit/store';
-import { createJoinTokensStore } from '../../modules/cluster/join/tokens-store';
 import { createOnceStore } from '../../platform/idempotency/store';
-import { createEventToPut } from '../../platform/store/testing/event-to-put';
-import type { ApiServices } from '../../platform/rpc/services';
+import { createSweep } from '../../platform/idempotency/sweep';
 import { type ApiContext, t } from '../../platform/rpc/init';
+import type { ApiServices } from '../../platform/rpc/services';
+import { createEventToPut } from '../../platform/store/testing/event-to-put';
 import { appRouter } from '../router';
 import { actor } from './fake-access';
 import { fakeServices } from './fake-services';
@@ -95,7 +95,12 @@ export const createRecordingReplica = (etcd: EtcdClient, options: Options = {}):
     context,
     sweep: createSweep({ store: onceStore, appendAudit: log.append, clock, isAtWork: once.isAtWork }),
     as: (person, key = null) =>
-      callerOf(context({ actor: actor({ kind: 'admin-socket', name: person, id: null, from: 'admin-socket' }), idempotencyKey: key })),
+      callerOf(
+        context({
+          actor: actor({ kind: 'admin-socket', name: person, id: null, from: 'admin-socket' }),
+          idempotencyKey: key,
+        }),
+      ),
   };
 };
 

@@ -12,9 +12,18 @@ export type ServedPublic = {
 };
 
 /** A public listener over a real socket, with hand-made services. */
-export const servePublic = async (part: Partial<PublicServerDeps> & { readonly fake?: FakeServices } = {}): Promise<ServedPublic> => {
+export const servePublic = async (
+  part: Partial<PublicServerDeps> & { readonly fake?: FakeServices } = {},
+): Promise<ServedPublic> => {
   const { fake = fakeServices(), ...deps } = part;
-  const server = await createPublicServer({ services: () => fake, logger: silentLogger, certificate: null, dashboardDir: null, behindProxy: false, ...deps });
+  const server = await createPublicServer({
+    services: () => fake,
+    logger: silentLogger,
+    certificate: null,
+    dashboardDir: null,
+    behindProxy: false,
+    ...deps,
+  });
   const { url } = await server.listen({ host: '127.0.23.1', port: 0 });
   return { url, services: fake, close: () => server.close(), routes: server.routes };
 };

@@ -2,8 +2,8 @@
 import type { Channel } from '@quorate/core/alerts/channel';
 import type { AlertMessage } from '@quorate/core/api/alerts';
 import { errorChain } from '@quorate/core/errors/app-error';
-import { readEnvironment } from '@quorate/kit/environment';
 import { openObjectStore } from '@quorate/host/object-store';
+import { readEnvironment } from '@quorate/kit/environment';
 import { sendHttp } from '@quorate/kit/http-send';
 import { openDownload, sendOutgoing } from '@quorate/kit/outgoing-request';
 import { parseProxySettings } from '@quorate/kit/proxy-settings';
@@ -11,7 +11,13 @@ import { openPass } from '@quorate/kit/testing/open-pass';
 import { createProviderFetch } from '../../modules/access/oidc/provider-fetch';
 import { sendAlert } from '../../modules/cluster/alerts/send';
 
-export type Targets = { readonly web: string; readonly s3: string; readonly smtp: string; readonly internal: string; readonly caPem: string | null };
+export type Targets = {
+  readonly web: string;
+  readonly s3: string;
+  readonly smtp: string;
+  readonly internal: string;
+  readonly caPem: string | null;
+};
 
 /** Prints a JSON object that has "ok" or the error messages for each client. */
 export const runClients = async ({ web, s3, smtp, internal, caPem }: Targets): Promise<void> => {
@@ -20,17 +26,36 @@ export const runClients = async ({ web, s3, smtp, internal, caPem }: Targets): P
   const request = { url: web, allowLocal: true, proxySettings, signal };
   const alert = (kind: Channel['kind'], url: string) => {
     const channel = { kind, from: 'quorate@example.test', to: ['ops@example.test'] } as Channel;
-    const message = { id: '1', state: 'test', title: 'Test', cluster: { id: '1', quorum: '', url: null } } as AlertMessage;
+    const message = {
+      id: '1',
+      state: 'test',
+      title: 'Test',
+      cluster: { id: '1', quorum: '', url: null },
+    } as AlertMessage;
     return sendAlert({ channel, target: { url, secret: null }, message, nowMs: 0, proxySettings }, signal);
   };
   const clients = {
     webhook: () => sendOutgoing({ ...request, method: 'POST', headers: {}, body: 'x', maxBytes: 0 }),
     image: async () => (await openDownload(request)).close(),
     alert: () => alert('webhook', web),
-    oidc: () => createProviderFetch({ ca: caPem, proxySettings })(web, { method: 'GET', headers: {}, body: undefined, redirect: 'manual' }),
+    oidc: () =>
+      createProviderFetch({ ca: caPem, proxySettings })(web, {
+        method: 'GET',
+        headers: {},
+        body: undefined,
+        redirect: 'manual',
+      }),
     s3: async () => {
       const keys = { accessKeyId: 'S3RVER', secretAccessKey: 'S3RVER' };
-      const store = await openObjectStore({ ...keys, endpoint: s3, bucket: 'backups', region: 'r', pathStyle: true, caPem, proxySettings });
+      const store = await openObjectStore({
+        ...keys,
+        endpoint: s3,
+        bucket: 'backups',
+        region: 'r',
+        pathStyle: true,
+        caPem,
+        proxySettings,
+      });
       await store.putText('a', 'b', signal).finally(store.close);
     },
     mail: () => alert('mail', smtp),

@@ -4,10 +4,10 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { builtExecutables } from '../../../../../scripts/lib/built-executables.mjs';
 import { testPath } from '@quorate/etcd/testing/etcd-binary';
 import { requestJson } from '@quorate/kit/http-json';
 import { isProcessAlive } from '@quorate/kit/process-info';
+import { builtExecutables } from '../../../../../scripts/lib/built-executables.mjs';
 
 const READY_MS = 60_000;
 const POLL_MS = 30;
@@ -64,7 +64,8 @@ export const openQuorated = async (): Promise<Quorated> => {
     quorate: built.quorate,
     run: (...args) => toEnd(start(args)),
     feed: (input, ...args) => toEnd(start(args, input)),
-    type: (typed, ...args) => toEnd(launch(['script', '-qec', [...program, ...args].map((part) => `'${part}'`).join(' '), '/dev/null'], typed)),
+    type: (typed, ...args) =>
+      toEnd(launch(['script', '-qec', [...program, ...args].map((part) => `'${part}'`).join(' '), '/dev/null'], typed)),
     serve: (configFile, env) => createDaemon(launch([...program, 'serve', '--config', configFile], undefined, env)),
     remove: async () => {
       for (const child of [...running]) {
@@ -104,7 +105,8 @@ const createDaemon = (child: ChildProcess): Daemon => {
     stderr,
     ready: async () => {
       while (!stdout().includes('"msg":"ready"')) {
-        if (child.exitCode !== null || child.signalCode !== null) throw new Error(`quorated ended instead of serving: ${stderr()}`);
+        if (child.exitCode !== null || child.signalCode !== null)
+          throw new Error(`quorated ended instead of serving: ${stderr()}`);
         if (performance.now() - startedAt > READY_MS) throw new Error(`quorated does not serve after ${READY_MS} ms`);
         await sleep(POLL_MS);
       }
@@ -124,7 +126,10 @@ export type Host = {
   readonly isEtcdAlive: () => Promise<boolean>;
 };
 
-export const createHost = async (directory: string, given: { readonly name: string; readonly address: string; readonly etcd?: string }): Promise<Host> => {
+export const createHost = async (
+  directory: string,
+  given: { readonly name: string; readonly address: string; readonly etcd?: string },
+): Promise<Host> => {
   const { name, address, etcd = '' } = given;
   const dataDir = join(directory, name);
   const configFile = join(directory, `${name}.yaml`);
@@ -142,7 +147,8 @@ ${etcd}listeners:
   admin_socket: { path: ${dataDir}/s }
 `,
   );
-  const etcdPid = async (): Promise<number> => JSON.parse(await readFile(join(dataDir, 'etcd.pid'), 'utf8')).pid as number;
+  const etcdPid = async (): Promise<number> =>
+    JSON.parse(await readFile(join(dataDir, 'etcd.pid'), 'utf8')).pid as number;
   return {
     address,
     dataDir,

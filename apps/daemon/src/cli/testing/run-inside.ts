@@ -1,5 +1,5 @@
-import { vi } from 'vitest';
 import { testPath } from '@quorate/etcd/testing/etcd-binary';
+import { vi } from 'vitest';
 import { runProgram } from '../program';
 import type { CommandResult } from './quorated';
 

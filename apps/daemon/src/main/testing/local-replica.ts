@@ -6,12 +6,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { type Config, ConfigSchema } from '@quorate/core/config/schema';
 import { type AppError, toAppError } from '@quorate/core/errors/app-error';
-import { resolvePaths } from '../../config/paths';
 import { findEtcdTool, testPath } from '@quorate/etcd/testing/etcd-binary';
 import { unchangedProgram } from '@quorate/host/testing/unchanged-program';
 import { requestJson } from '@quorate/kit/http-json';
 import { silentLogger } from '@quorate/kit/logger';
 import { DIRECT } from '@quorate/kit/proxy-settings';
+import { resolvePaths } from '../../config/paths';
 import { createPasswordHasher } from '../../modules/access/users/password-hash';
 import type { RunOptions } from '../run-options';
 import { type RunEnd, runReplica } from '../run-replica';
@@ -30,7 +30,12 @@ type Input = {
   readonly node?: object;
   readonly vms?: object;
 };
-export type LocalState = { readonly stage: string; readonly log: readonly string[]; readonly error: { readonly code: string } | null; readonly pid: number };
+export type LocalState = {
+  readonly stage: string;
+  readonly log: readonly string[];
+  readonly error: { readonly code: string } | null;
+  readonly pid: number;
+};
 
 /** Far more than a start or a join takes on two busy cores. */
 const START_MS = 90_000;
@@ -115,7 +120,13 @@ export const createLocalReplica = async (address: string, name: string): Promise
   };
 
   const admin: LocalReplica['admin'] = async (method, path, body) => {
-    const { status, json } = await requestJson({ method, url: `http://localhost${path}`, socketPath: join(dataDir, 's'), body, timeoutMs: 10_000 });
+    const { status, json } = await requestJson({
+      method,
+      url: `http://localhost${path}`,
+      socketPath: join(dataDir, 's'),
+      body,
+      timeoutMs: 10_000,
+    });
     return { status, json };
   };
   const state = async (): Promise<LocalState | null> => {
@@ -146,7 +157,11 @@ export const createLocalReplica = async (address: string, name: string): Promise
     },
     call: async (kind, procedure, input) => {
       const query = kind === 'query' ? `?input=${encodeURIComponent(JSON.stringify(input ?? {}))}` : '';
-      const { json } = await admin(kind === 'query' ? 'GET' : 'POST', `/trpc/${procedure}${query}`, kind === 'query' ? undefined : (input ?? {}));
+      const { json } = await admin(
+        kind === 'query' ? 'GET' : 'POST',
+        `/trpc/${procedure}${query}`,
+        kind === 'query' ? undefined : (input ?? {}),
+      );
       const answer = json as { result?: { data: unknown }; error?: { message: string } };
       if (answer.result === undefined) throw new Error(`${procedure} was refused: ${JSON.stringify(answer.error)}`);
       return answer.result.data;
@@ -163,5 +178,7 @@ export const etcdctlAt = ({ address, dataDir }: LocalReplica, ...args: readonly 
   const tls = Object.entries({ cacert: 'client-ca.crt', cert: 'client.crt', key: 'client.key' }).map(
     ([flag, name]) => `--${flag}=${join(dataDir, 'pki', name)}`,
   );
-  return promisify(execFile)(findEtcdTool('etcdctl'), [`--endpoints=https://${address}:2379`, ...tls, ...args], { env: {} });
+  return promisify(execFile)(findEtcdTool('etcdctl'), [`--endpoints=https://${address}:2379`, ...tls, ...args], {
+    env: {},
+  });
 };

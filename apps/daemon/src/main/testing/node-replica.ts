@@ -11,7 +11,8 @@ export const PATIENT = { timeout: 60_000, interval: 50 };
 /** What tests ask of a replica that has nodes. */
 export const askingOf = (replica: () => LocalReplica) => {
   const tell = (procedure: string, input: object) => replica().call('mutation', procedure, input);
-  const ask = async <S extends z.ZodType>(schema: S, procedure: string, input?: object) => schema.parse(await replica().call('query', procedure, input));
+  const ask = async <S extends z.ZodType>(schema: S, procedure: string, input?: object) =>
+    schema.parse(await replica().call('query', procedure, input));
   /** The job of a mutation, when it is over. */
   const job = async (procedure: string, input: object): Promise<Job> => {
     const { jobId: id } = z.object({ jobId: z.string() }).parse(await tell(procedure, input));
@@ -32,11 +33,16 @@ export const askingOf = (replica: () => LocalReplica) => {
     },
     untilReady: (count: number) =>
       vi.waitFor(
-        async () => expect((await ask(ListNodesOutputSchema, 'nodes.list')).nodes.filter(({ state }) => state === 'ready')).toHaveLength(count),
+        async () =>
+          expect(
+            (await ask(ListNodesOutputSchema, 'nodes.list')).nodes.filter(({ state }) => state === 'ready'),
+          ).toHaveLength(count),
         PATIENT,
       ),
     /** Oldest first. */
     eventsOf: async (subject: string) =>
-      (await ask(z.object({ events: z.array(EventSchema) }), 'events.list', { subject })).events.map(({ type }) => type).toReversed(),
+      (await ask(z.object({ events: z.array(EventSchema) }), 'events.list', { subject })).events
+        .map(({ type }) => type)
+        .toReversed(),
   };
 };

@@ -1,10 +1,21 @@
 import { access, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
-import { keys } from '../../platform/store/keys';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { Actor } from '../../platform/rpc/actor';
-import { callerAt, change, codeOf, createTestReplicas, HERE, HOST, NEVER, PASSWORD, type TestReplicas, until } from './testing/two-replicas';
+import { keys } from '../../platform/store/keys';
+import {
+  callerAt,
+  change,
+  codeOf,
+  createTestReplicas,
+  HERE,
+  HOST,
+  NEVER,
+  PASSWORD,
+  type TestReplicas,
+  until,
+} from './testing/two-replicas';
 
 let server: TestEtcd;
 let replicas: TestReplicas;
@@ -41,8 +52,17 @@ describe('set-up', () => {
     const two = await replicas.start('n2');
     await one.room.ensureSetup(NEVER);
     const secret = await readFile(join(one.dataDir, 'setup-secret'), 'utf8');
-    const signedIn = await two.room.session.setup({ secret, userName: 'ada', displayName: 'Ada', password: PASSWORD }, HERE, NEVER);
-    expect(signedIn.answer.user).toMatchObject({ userName: 'ada', displayName: 'Ada', role: 'admin', mustChangePassword: false });
+    const signedIn = await two.room.session.setup(
+      { secret, userName: 'ada', displayName: 'Ada', password: PASSWORD },
+      HERE,
+      NEVER,
+    );
+    expect(signedIn.answer.user).toMatchObject({
+      userName: 'ada',
+      displayName: 'Ada',
+      role: 'admin',
+      mustChangePassword: false,
+    });
     await until(async () => !(await exists(join(one.dataDir, 'setup-secret'))));
     expect(one.room.session.options().needsSetup).toBe(false);
     expect(await server.client.get(keys.setup)).toBeNull();
@@ -64,7 +84,9 @@ describe('set-up', () => {
     await one.room.ensureSetup(NEVER);
     const secret = await readFile(join(one.dataDir, 'setup-secret'), 'utf8');
     const codes = await Promise.all(
-      [one, two].map(({ room }, at) => codeOf(() => room.session.setup({ secret, userName: `admin${at}`, password: PASSWORD }, HERE, NEVER))),
+      [one, two].map(({ room }, at) =>
+        codeOf(() => room.session.setup({ secret, userName: `admin${at}`, password: PASSWORD }, HERE, NEVER)),
+      ),
     );
     expect(codes.toSorted()).toEqual(['SETUP_DONE', null].toSorted());
     expect((await one.room.users.list({ limit: 10 })).users).toHaveLength(1);
@@ -75,7 +97,8 @@ describe('set-up', () => {
     await one.room.ensureSetup(NEVER);
     const secret = (await readFile(join(one.dataDir, 'setup-secret'), 'utf8')).trim();
     const wrong = `${secret.slice(0, -5)}${secret.at(-5) === 'a' ? 'b' : 'a'}${secret.slice(-4)}`;
-    const setup = (part: object) => codeOf(() => one.room.session.setup({ secret, userName: 'ada', password: PASSWORD, ...part }, HERE, NEVER));
+    const setup = (part: object) =>
+      codeOf(() => one.room.session.setup({ secret, userName: 'ada', password: PASSWORD, ...part }, HERE, NEVER));
     expect(await setup({ secret: wrong })).toBe('SETUP_SECRET_INVALID');
     expect(await setup({ password: 'ada is my name' })).toBe('PASSWORD_REFUSED');
     expect(await setup({})).toBeNull();
@@ -99,8 +122,16 @@ describe('a session', () => {
     const one = await replicas.start('n1');
     const two = await replicas.start('n2');
     const { answer } = await replicas.setUp(one);
-    expect(callerAt(two, answer.accessToken)).toMatchObject({ kind: 'session', name: 'ada', role: 'admin', sessionId: answer.sessionId });
-    expect(await one.room.session.end(callerAt(one, answer.accessToken), false, NEVER)).toEqual({ revoked: 1, provider: null });
+    expect(callerAt(two, answer.accessToken)).toMatchObject({
+      kind: 'session',
+      name: 'ada',
+      role: 'admin',
+      sessionId: answer.sessionId,
+    });
+    expect(await one.room.session.end(callerAt(one, answer.accessToken), false, NEVER)).toEqual({
+      revoked: 1,
+      provider: null,
+    });
     expect(await codeOf(() => callerAt(one, answer.accessToken))).toBe('SESSION_EXPIRED');
     await until(async () => (await codeOf(() => callerAt(two, answer.accessToken))) === 'SESSION_EXPIRED');
   });
@@ -126,7 +157,8 @@ describe('a session', () => {
     const { cookie, answer, maxAgeSeconds } = await replicas.setUp(one);
     expect(maxAgeSeconds).toBeGreaterThan(7 * 86_400 - 60);
     await until(() => two.room.authenticate.byCookie(cookie, HERE) !== null);
-    for (const text of ['', `${cookie}a`, cookie.replace('session', 'api'), answer.accessToken]) expect(two.room.authenticate.byCookie(text, HERE)).toBeNull();
+    for (const text of ['', `${cookie}a`, cookie.replace('session', 'api'), answer.accessToken])
+      expect(two.room.authenticate.byCookie(text, HERE)).toBeNull();
     expect(two.room.authenticate.byBearer(cookie, HERE)).toBeNull();
   });
 
@@ -137,7 +169,11 @@ describe('a session', () => {
     const again = await two.room.session.refresh(callerAt(two, answer.accessToken), NEVER);
     expect(again.cookie).toBe(cookie);
     expect(again.answer.sessionId).toBe(answer.sessionId);
-    expect(two.room.session.whoAmI(callerAt(two, again.answer.accessToken))).toMatchObject({ kind: 'session', name: 'ada', user: { userName: 'ada' } });
+    expect(two.room.session.whoAmI(callerAt(two, again.answer.accessToken))).toMatchObject({
+      kind: 'session',
+      name: 'ada',
+      user: { userName: 'ada' },
+    });
   });
 
   it('goes on elsewhere by its hand-over code, once', async () => {
@@ -148,7 +184,9 @@ describe('a session', () => {
     const codes = await Promise.all([codeOf(() => redeem(one)), codeOf(() => redeem(two))]);
     expect(codes.toSorted()).toEqual(['SESSION_EXPIRED', null].toSorted());
     expect(await codeOf(() => redeem(two))).toBe('SESSION_EXPIRED');
-    expect(await codeOf(() => two.room.session.redeemHandOver(answer.accessToken, HERE, NEVER))).toBe('SESSION_EXPIRED');
+    expect(await codeOf(() => two.room.session.redeemHandOver(answer.accessToken, HERE, NEVER))).toBe(
+      'SESSION_EXPIRED',
+    );
     expect(two.room.authenticate.byBearer(answer.transferCode, HERE)).toBeNull();
   });
 
@@ -156,10 +194,14 @@ describe('a session', () => {
     const one = await replicas.start('n1');
     const two = await replicas.start('n2');
     const { answer } = await replicas.setUp(one);
-    const redeem = (at: typeof one, key: string | null) => at.room.session.redeemHandOver(answer.transferCode, { ...HERE, key }, NEVER);
+    const redeem = (at: typeof one, key: string | null) =>
+      at.room.session.redeemHandOver(answer.transferCode, { ...HERE, key }, NEVER);
     await redeem(one, 'mine');
     expect((await redeem(two, 'mine')).answer.sessionId).toBe(answer.sessionId);
-    expect([await codeOf(() => redeem(two, 'another')), await codeOf(() => redeem(two, null))]).toEqual(['SESSION_EXPIRED', 'SESSION_EXPIRED']);
+    expect([await codeOf(() => redeem(two, 'another')), await codeOf(() => redeem(two, null))]).toEqual([
+      'SESSION_EXPIRED',
+      'SESSION_EXPIRED',
+    ]);
   });
 
   it('ends when it is idle for twelve hours, and in any case after seven days; an access token after ten minutes', async () => {
@@ -186,7 +228,11 @@ describe('a session', () => {
     replicas.clock.move(10 * 3_600_000);
     one.room.authenticate.byCookie(cookie, HERE);
     await one.room.flushLastUses(NEVER);
-    await until(() => Date.parse(two.room.sessions.list({ limit: 9, all: true }, HOST).sessions[0]?.lastUsedAt ?? '') > replicas.clock.now() - 3_600_000);
+    await until(
+      () =>
+        Date.parse(two.room.sessions.list({ limit: 9, all: true }, HOST).sessions[0]?.lastUsedAt ?? '') >
+        replicas.clock.now() - 3_600_000,
+    );
     replicas.clock.move(10 * 3_600_000);
     expect(two.room.authenticate.byCookie(cookie, HERE)).not.toBeNull();
   });
@@ -195,7 +241,11 @@ describe('a session', () => {
     const one = await replicas.start('n1');
     const ada = callerAt(one, (await replicas.setUp(one)).answer.accessToken);
     const made = await one.room.users.create({ userName: 'bob', role: 'operator' }, change(ada));
-    const bob = callerAt(one, (await one.room.session.signIn({ userName: 'bob', password: made.password ?? '' }, HERE, NEVER)).answer.accessToken);
+    const bob = callerAt(
+      one,
+      (await one.room.session.signIn({ userName: 'bob', password: made.password ?? '' }, HERE, NEVER)).answer
+        .accessToken,
+    );
     expect(one.room.sessions.list({ limit: 9, all: false }, bob).sessions).toMatchObject([
       { userName: 'bob', isCurrent: true, agent: 'curl 8', from: HERE.from },
     ]);
@@ -204,7 +254,9 @@ describe('a session', () => {
     expect(await codeOf(() => one.room.sessions.revoke(ada.sessionId ?? '', change(bob)))).toBe('NOT_FOUND');
     expect(await one.room.sessions.revoke(bob.sessionId ?? '', change(ada))).toEqual({ revoked: 1 });
     expect(await codeOf(() => one.room.sessions.revoke(bob.sessionId ?? '', change(ada)))).toBe('NOT_FOUND');
-    expect(await one.room.sessions.revoke(bob.sessionId ?? '', change(ada, { isRepeat: true }))).toEqual({ revoked: 0 });
+    expect(await one.room.sessions.revoke(bob.sessionId ?? '', change(ada, { isRepeat: true }))).toEqual({
+      revoked: 0,
+    });
   });
 
   it('ends with all others of its user when the user says so', async () => {
@@ -213,7 +265,10 @@ describe('a session', () => {
     const first = await replicas.setUp(one);
     const second = await two.room.session.signIn({ userName: 'ada', password: PASSWORD }, HERE, NEVER);
     await until(() => one.room.authenticate.byCookie(second.cookie, HERE));
-    expect(await one.room.session.end(callerAt(one, first.answer.accessToken), true, NEVER)).toEqual({ revoked: 2, provider: null });
+    expect(await one.room.session.end(callerAt(one, first.answer.accessToken), true, NEVER)).toEqual({
+      revoked: 2,
+      provider: null,
+    });
     await until(() => two.room.authenticate.byCookie(second.cookie, HERE) === null);
     expect(one.room.authenticate.byCookie(first.cookie, HERE)).toBeNull();
   });
@@ -241,7 +296,10 @@ describe('an API token', () => {
     const one = await replicas.start('n1');
     const two = await replicas.start('n2');
     const ada = callerAt(one, (await replicas.setUp(one)).answer.accessToken);
-    const { plaintext, token } = await one.room.apiTokens.create({ name: 'terraform', role: 'operator', scopes: ['join-tokens'] }, change(ada));
+    const { plaintext, token } = await one.room.apiTokens.create(
+      { name: 'terraform', role: 'operator', scopes: ['join-tokens'] },
+      change(ada),
+    );
     await until(() => two.room.authenticate.byBearer(plaintext, HERE));
     expect(two.room.authenticate.byBearer(plaintext, HERE)).toEqual({
       kind: 'api-token',
@@ -274,7 +332,11 @@ describe('an API token', () => {
     const one = await replicas.start('n1');
     const ada = callerAt(one, (await replicas.setUp(one)).answer.accessToken);
     const made = await one.room.users.create({ userName: 'bob', role: 'operator' }, change(ada));
-    const bob = callerAt(one, (await one.room.session.signIn({ userName: 'bob', password: made.password ?? '' }, HERE, NEVER)).answer.accessToken);
+    const bob = callerAt(
+      one,
+      (await one.room.session.signIn({ userName: 'bob', password: made.password ?? '' }, HERE, NEVER)).answer
+        .accessToken,
+    );
     expect(await codeOf(() => one.room.apiTokens.create({ name: 'x', role: 'admin' }, change(bob)))).toBe('FORBIDDEN');
     const { plaintext, token } = await one.room.apiTokens.create({ name: 'bob’s', role: 'operator' }, change(bob));
     await one.room.users.update({ id: made.user.id, role: 'viewer' }, change(ada));
@@ -286,9 +348,14 @@ describe('an API token', () => {
 
   it('with scopes makes none that is wider', async () => {
     const one = await replicas.start('n1');
-    const { plaintext } = await one.room.apiTokens.create({ name: 'narrow', role: 'admin', scopes: ['access', 'events'] }, change(HOST));
+    const { plaintext } = await one.room.apiTokens.create(
+      { name: 'narrow', role: 'admin', scopes: ['access', 'events'] },
+      change(HOST),
+    );
     const narrow = callerAt(one, plaintext);
-    expect(await codeOf(() => one.room.apiTokens.create({ name: 'x', role: 'viewer', scopes: ['cluster'] }, change(narrow)))).toBe('FORBIDDEN');
+    expect(
+      await codeOf(() => one.room.apiTokens.create({ name: 'x', role: 'viewer', scopes: ['cluster'] }, change(narrow))),
+    ).toBe('FORBIDDEN');
     const { token } = await one.room.apiTokens.create({ name: 'y', role: 'viewer' }, change(narrow));
     expect(token.scopes).toEqual(['access', 'events']);
   });
@@ -296,45 +363,75 @@ describe('an API token', () => {
   it('ends with the token that made it, however far back, and no later than that', async () => {
     const one = await replicas.start('n1');
     const first = await one.room.apiTokens.create({ name: 'leaked', role: 'admin', ttl: 300_000 }, change(HOST));
-    const second = await one.room.apiTokens.create({ name: 'its own', role: 'admin', ttl: null }, change(callerAt(one, first.plaintext)));
-    const third = await one.room.apiTokens.create({ name: 'and its', role: 'viewer' }, change(callerAt(one, second.plaintext)));
+    const second = await one.room.apiTokens.create(
+      { name: 'its own', role: 'admin', ttl: null },
+      change(callerAt(one, first.plaintext)),
+    );
+    const third = await one.room.apiTokens.create(
+      { name: 'and its', role: 'viewer' },
+      change(callerAt(one, second.plaintext)),
+    );
     expect([second.token, third.token]).toMatchObject([
       { parentId: first.token.id, expiresAt: first.token.expiresAt },
       { parentId: second.token.id, expiresAt: first.token.expiresAt },
     ]);
     await one.room.apiTokens.revoke(first.token.id, change(HOST));
-    expect([second, third].map(({ plaintext }) => one.room.authenticate.byBearer(plaintext, HERE))).toEqual([null, null]);
-    expect(one.room.apiTokens.list({ limit: 9 }, HOST).tokens.map(({ state }) => state)).toEqual(['revoked', 'revoked', 'revoked']);
+    expect([second, third].map(({ plaintext }) => one.room.authenticate.byBearer(plaintext, HERE))).toEqual([
+      null,
+      null,
+    ]);
+    expect(one.room.apiTokens.list({ limit: 9 }, HOST).tokens.map(({ state }) => state)).toEqual([
+      'revoked',
+      'revoked',
+      'revoked',
+    ]);
   });
 
   it('makes others only as long as few stand behind it', async () => {
     const one = await replicas.start('n1');
     let maker: Actor = HOST;
     for (let made = 0; made < 9; made += 1)
-      maker = callerAt(one, (await one.room.apiTokens.create({ name: `${made}`, role: 'viewer' }, change(maker))).plaintext);
-    expect(await codeOf(() => one.room.apiTokens.create({ name: 'one more', role: 'viewer' }, change(maker)))).toBe('FORBIDDEN');
+      maker = callerAt(
+        one,
+        (await one.room.apiTokens.create({ name: `${made}`, role: 'viewer' }, change(maker))).plaintext,
+      );
+    expect(await codeOf(() => one.room.apiTokens.create({ name: 'one more', role: 'viewer' }, change(maker)))).toBe(
+      'FORBIDDEN',
+    );
   });
 
   it('with scopes gives nobody a role that reaches further: users have none', async () => {
     const one = await replicas.start('n1');
     const ada = callerAt(one, (await replicas.setUp(one)).answer.accessToken);
-    const narrow = callerAt(one, (await one.room.apiTokens.create({ name: 'narrow', role: 'admin', scopes: ['access'] }, change(HOST))).plaintext);
+    const narrow = callerAt(
+      one,
+      (await one.room.apiTokens.create({ name: 'narrow', role: 'admin', scopes: ['access'] }, change(HOST))).plaintext,
+    );
     const { users } = one.room;
     expect(await codeOf(() => users.create({ userName: 'eve', role: 'admin' }, change(narrow)))).toBe('FORBIDDEN');
     const { user } = await users.create({ userName: 'bob', role: 'viewer' }, change(narrow));
     expect(await codeOf(() => users.update({ id: user.id, role: 'operator' }, change(narrow)))).toBe('FORBIDDEN');
-    expect(await codeOf(() => users.resetPassword({ id: ada.id ?? '', disableTwoFactor: true }, change(narrow)))).toBe('FORBIDDEN');
+    expect(await codeOf(() => users.resetPassword({ id: ada.id ?? '', disableTwoFactor: true }, change(narrow)))).toBe(
+      'FORBIDDEN',
+    );
     expect((await users.resetPassword({ id: user.id, disableTwoFactor: false }, change(narrow))).password).not.toBe('');
   });
 
   it('expires, stays listed, and tells when and from where it was used', async () => {
     const one = await replicas.start('n1');
-    const { plaintext, token } = await one.room.apiTokens.create({ name: 'ci', role: 'viewer', ttl: 300_000 }, change(HOST));
+    const { plaintext, token } = await one.room.apiTokens.create(
+      { name: 'ci', role: 'viewer', ttl: 300_000 },
+      change(HOST),
+    );
     expect(token.lastUsedAt).toBeNull();
     callerAt(one, plaintext);
     await one.room.flushLastUses(NEVER);
     const listed = one.room.apiTokens.list({ limit: 9 }, HOST).tokens[0];
-    expect(listed).toMatchObject({ state: 'active', lastUsedFrom: HERE.from, lastUsedAt: expect.stringMatching(/:00\.000Z$/) });
+    expect(listed).toMatchObject({
+      state: 'active',
+      lastUsedFrom: HERE.from,
+      lastUsedAt: expect.stringMatching(/:00\.000Z$/),
+    });
     const stored = new TextDecoder().decode((await server.client.get(keys.apiToken(token.id)))?.value);
     expect(stored).toContain(`"lastUsedFrom":"${HERE.from}"`);
     replicas.clock.move(301_000);
@@ -379,8 +476,14 @@ describe('a replica that waits for its quorum', () => {
   it('knows nobody of a cluster that its host belonged to before', async () => {
     const one = await replicas.start('n1');
     const { cookie } = await replicas.setUp(one);
-    await until(async () => (await readFile(join(one.dataDir, 'access-cache.json'), 'utf8').catch(() => '')).includes('"ada"'));
-    const moved = await replicas.start('n1', { dataDir: one.dataDir, clusterId: 'fedcba9876543210', isFollowing: false });
+    await until(async () =>
+      (await readFile(join(one.dataDir, 'access-cache.json'), 'utf8').catch(() => '')).includes('"ada"'),
+    );
+    const moved = await replicas.start('n1', {
+      dataDir: one.dataDir,
+      clusterId: 'fedcba9876543210',
+      isFollowing: false,
+    });
     await moved.room.loadCache();
     expect(moved.room.authenticate.isKnown()).toBe(false);
     expect(moved.room.authenticate.byCookie(cookie, HERE)).toBeNull();

@@ -15,17 +15,17 @@ import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atom
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
-import type { AccessStores } from './stores';
-import type { SetupStore } from './users/setup-store';
-import type { UsersStore } from './users/store';
+import { createApiTokens } from './api-tokens/api-tokens';
 import { createAccessCache } from './authentication/access-cache';
 import { type AccessView, createAccessView } from './authentication/access-view';
-import { createApiTokens } from './api-tokens/api-tokens';
 import { createAuthenticate, isDigestOf, sha256 } from './authentication/authenticate';
 import { createLastUsed } from './authentication/last-used';
+import type { AccessKeyPort } from './sessions/signed-secrets';
+import type { AccessStores } from './stores';
 import type { PasswordHasher } from './users/password-hash';
 import { createPeople } from './users/people';
-import type { AccessKeyPort } from './sessions/signed-secrets';
+import type { SetupStore } from './users/setup-store';
+import type { UsersStore } from './users/store';
 
 export type AccessDeps = {
   readonly stores: AccessStores;
@@ -66,7 +66,15 @@ export const createAccessRoom = (deps: AccessDeps) => {
   const setupSecret = createSetupSecret({ ...deps, store: stores.setup, users, view, announce: deps.announceSetup });
   let following: ReturnType<typeof view.start> | null = null;
   return {
-    authenticate: createAuthenticate({ view, key, clock, sessions, lastUsed, dataSinceMs: deps.dataSinceMs, accessTokenMs: deps.accessTokenMs }),
+    authenticate: createAuthenticate({
+      view,
+      key,
+      clock,
+      sessions,
+      lastUsed,
+      dataSinceMs: deps.dataSinceMs,
+      accessTokenMs: deps.accessTokenMs,
+    }),
     ...createPeople({ stores, view, lastUsed, key, clock, logger, replicas: deps.replicas, ...signInDeps(deps) }),
     apiTokens: createApiTokens({ view, store: apiTokens, lastUsed, clock }),
     /** What the last run knew, before etcd answers. */
@@ -83,7 +91,8 @@ export const createAccessRoom = (deps: AccessDeps) => {
       following?.wake();
       await view.settle(1n, signal);
       // Tens of thousands of records take seconds.
-      for (let waited = 1; waited < UNKNOWN_SECONDS && !view.isKnown() && !signal.aborted; waited += 1) await view.settle(1n, signal);
+      for (let waited = 1; waited < UNKNOWN_SECONDS && !view.isKnown() && !signal.aborted; waited += 1)
+        await view.settle(1n, signal);
     },
     /** As a voter: makes the set-up secret where it is needed. */
     ensureSetup: setupSecret.ensure,
@@ -91,11 +100,24 @@ export const createAccessRoom = (deps: AccessDeps) => {
   };
 };
 
-const signInDeps = ({ hasher, accessTokenMs, oidc, passkeyDomain, proxySettings, replicas, recordEvent = () => undefined }: AccessDeps) => ({
+const signInDeps = ({
+  hasher,
+  accessTokenMs,
+  oidc,
+  passkeyDomain,
+  proxySettings,
+  replicas,
+  recordEvent = () => undefined,
+}: AccessDeps) => ({
   passkeyDomain,
   hasher,
   accessTokenMs,
-  oidc: { config: oidc, proxySettings, recordEvent, publicUrls: () => replicas().flatMap(({ publicUrl }) => (publicUrl === null ? [] : [publicUrl])) },
+  oidc: {
+    config: oidc,
+    proxySettings,
+    recordEvent,
+    publicUrls: () => replicas().flatMap(({ publicUrl }) => (publicUrl === null ? [] : [publicUrl])),
+  },
 });
 
 export type AccessRoom = ReturnType<typeof createAccessRoom>;
@@ -129,14 +151,23 @@ const createSetupSecret = (deps: SetupSecretDeps) => {
       const secret = (await kept()) ?? formatSetupSecret(randomBytes(TOKEN_SECRET_BYTES));
       if (row === null) {
         await writeFileAtomic(file, `${secret}\n`, { mode: 0o600 });
-        const made = { v: 1 as const, sha256: sha256(secret).toString('hex'), createdAtMs: deps.clock.now(), createdBy: deps.memberName };
+        const made = {
+          v: 1 as const,
+          sha256: sha256(secret).toString('hex'),
+          createdAtMs: deps.clock.now(),
+          createdBy: deps.memberName,
+        };
         row = (await store.create(made, { signal })) ? made : ((await store.get({ signal }))?.value ?? null);
       }
       // Another replica was faster, or set-up was done in this very moment.
       if (row === null) return removeFile(file);
       if (!isDigestOf(row.sha256, secret)) {
-        const hint = 'Use the setup-secret file on the replica that created the secret. If the file is lost, run "quorated init --user NAME" on any replica.';
-        logger.info({ createdBy: row.createdBy, hint }, 'initial setup is required, and the setup secret is stored on another replica');
+        const hint =
+          'Use the setup-secret file on the replica that created the secret. If the file is lost, run "quorated init --user NAME" on any replica.';
+        logger.info(
+          { createdBy: row.createdBy, hint },
+          'initial setup is required, and the setup secret is stored on another replica',
+        );
         return removeFile(file);
       }
       logger.info({ file }, 'initial setup is required; the setup secret is in this file');
@@ -146,7 +177,9 @@ const createSetupSecret = (deps: SetupSecretDeps) => {
     removeWhenUsed: async (signal: AbortSignal): Promise<void> => {
       for await (const _ of deps.view.version.watch(signal)) {
         if (!deps.view.hasAdmin()) continue;
-        await removeFile(file).catch((error: unknown) => logger.warn({ err: error, file }, 'failed to delete the setup secret file after setup'));
+        await removeFile(file).catch((error: unknown) =>
+          logger.warn({ err: error, file }, 'failed to delete the setup secret file after setup'),
+        );
         return;
       }
     },

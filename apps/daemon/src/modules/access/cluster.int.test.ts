@@ -1,7 +1,19 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startTestCluster, type TestCluster } from '@quorate/etcd/testing/test-cluster';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createLossyEtcd } from '../../platform/store/testing/lossy-etcd';
-import { callerAt, change, codeOf, createTestReplicas, HERE, HOST, NEVER, PASSWORD, type TestReplica, type TestReplicas, until } from './testing/two-replicas';
+import {
+  callerAt,
+  change,
+  codeOf,
+  createTestReplicas,
+  HERE,
+  HOST,
+  NEVER,
+  PASSWORD,
+  type TestReplica,
+  type TestReplicas,
+  until,
+} from './testing/two-replicas';
 
 let cluster: TestCluster;
 let replicas: TestReplicas;
@@ -11,7 +23,11 @@ beforeAll(async () => {
   const [first, second, third] = cluster.members;
   if (!first || !second || !third) throw new Error('three members were asked for');
   replicas = createTestReplicas(first.client);
-  rooms = [await replicas.start('m0'), await replicas.start('m1', { etcd: second.client }), await replicas.start('m2', { etcd: third.client })];
+  rooms = [
+    await replicas.start('m0'),
+    await replicas.start('m1', { etcd: second.client }),
+    await replicas.start('m2', { etcd: third.client }),
+  ];
 }, 60_000);
 afterAll(() => cluster?.stop());
 

@@ -1,9 +1,9 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitReady } from '@quorate/etcd/ready';
 import { createTestMember, type TestMember, testCerts } from '@quorate/etcd/testing/test-member';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { change, codeOf, createTestReplicas, HERE, HOST, NEVER, PASSWORD, until } from './testing/two-replicas';
 
 let directory: string;
@@ -18,7 +18,10 @@ beforeAll(async () => {
     name: 'learner',
     address: '127.0.31.22',
     certs,
-    flags: (own) => ({ initialClusterState: 'existing', initialCluster: `${voter.flags.initialCluster},learner=${own.peerUrl}` }),
+    flags: (own) => ({
+      initialClusterState: 'existing',
+      initialCluster: `${voter.flags.initialCluster},learner=${own.peerUrl}`,
+    }),
   });
   await voter.start();
   await voter.client.memberAddLearner(learner.flags.peerUrl);
@@ -50,9 +53,9 @@ describe('a learner', () => {
       expect(behind.room.authenticate.byBearer(kept.plaintext, HERE)).toMatchObject({ name: 'kept' });
       const fresh = await replicas.start('n3', { etcd: learner.client });
       expect(fresh.room.authenticate.byCookie(cookie, HERE)).toMatchObject({ name: 'ada' });
-      expect(await codeOf(() => fresh.room.session.signIn({ userName: 'ada', password: PASSWORD }, HERE, NEVER))).toMatch(
-        /LEARNER_READ_ONLY|NO_QUORUM|NO_LEADER/,
-      );
+      expect(
+        await codeOf(() => fresh.room.session.signIn({ userName: 'ada', password: PASSWORD }, HERE, NEVER)),
+      ).toMatch(/LEARNER_READ_ONLY|NO_QUORUM|NO_LEADER/);
     } finally {
       await voter.start();
       await replicas.clear();

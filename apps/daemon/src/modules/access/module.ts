@@ -1,10 +1,13 @@
 import type { Here } from '../../platform/context';
-import { createAccessStores } from './stores';
 import { type AccessDeps, type AccessRoom, createAccessRoom } from './access';
+import { createAccessStores } from './stores';
 
 /** Creates the access module. Nothing in it needs etcd to answer yet; it follows the records from `start` on. */
 export const openAccessModule = (
-  here: Pick<Here, 'clock' | 'clusterKey' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'paths' | 'proxySettings' | 'self'>,
+  here: Pick<
+    Here,
+    'clock' | 'clusterKey' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'paths' | 'proxySettings' | 'self'
+  >,
   given: Pick<AccessDeps, 'accessTokenMs' | 'announceSetup' | 'dataSinceMs' | 'hasher'>,
 ): AccessRoom =>
   createAccessRoom({
@@ -20,5 +23,8 @@ export const openAccessModule = (
     clock: here.clock,
     logger: here.logger.child({ component: 'access' }),
     dataDir: here.paths.dataDir,
-    replicas: () => here.observer.feed.get().members.flatMap(({ name, publicUrl, isSelf }) => (name === '' ? [] : [{ name, publicUrl, isSelf }])),
+    replicas: () =>
+      here.observer.feed
+        .get()
+        .members.flatMap(({ name, publicUrl, isSelf }) => (name === '' ? [] : [{ name, publicUrl, isSelf }])),
   });

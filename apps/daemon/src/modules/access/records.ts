@@ -1,9 +1,9 @@
+import { decoderOf, type RecordDecoders } from '../../platform/store/record-decoders';
 import { apiTokenCodec } from './api-tokens/store';
 import { sessionCodec } from './sessions/store';
-import { SetupRowSchema } from './users/setup-store';
 import { accountPauseCodec } from './sessions/throttle-store';
+import { SetupRowSchema } from './users/setup-store';
 import { adminsCodec, credentialsCodec, idCodec, userCodec } from './users/store';
-import { decoderOf, type RecordDecoders } from '../../platform/store/record-decoders';
 
 /** The decoders of the records that the access module stores, by record kind. */
 export const accessRecords = {

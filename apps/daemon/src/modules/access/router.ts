@@ -1,7 +1,7 @@
 import { InitInputSchema, InitOutputSchema } from '@quorate/core/api/access';
-import { tokensRouter } from './api-tokens/router';
 import { t } from '../../platform/rpc/init';
 import { adminProcedure, changeOf } from '../../platform/rpc/procedures';
+import { tokensRouter } from './api-tokens/router';
 import { sessionsRouter } from './sessions/router';
 import { usersRouter } from './users/router';
 
@@ -14,8 +14,16 @@ const initAccess = adminProcedure
     const change = changeOf(ctx, signal);
     const made = await ctx.services.users.init(person, change);
     ctx.audit.change({ target: made.user.userName, after: made.user });
-    return { ...made, apiToken: apiToken === undefined ? null : await ctx.services.apiTokens.create({ ...apiToken, ttl: null }, change) };
+    return {
+      ...made,
+      apiToken: apiToken === undefined ? null : await ctx.services.apiTokens.create({ ...apiToken, ttl: null }, change),
+    };
   });
 
 /** Who may come in. */
-export const accessRouter = t.router({ users: usersRouter, sessions: sessionsRouter, tokens: tokensRouter, init: initAccess });
+export const accessRouter = t.router({
+  users: usersRouter,
+  sessions: sessionsRouter,
+  tokens: tokensRouter,
+  init: initAccess,
+});

@@ -1,9 +1,9 @@
 import type { EtcdClient } from '@quorate/etcd/api';
-import { createAccessRecords } from './authentication/access-records';
 import { createApiTokensStore } from './api-tokens/store';
+import { createAccessRecords } from './authentication/access-records';
 import { createSessionsStore } from './sessions/store';
-import { createSetupStore } from './users/setup-store';
 import { createThrottleStore } from './sessions/throttle-store';
+import { createSetupStore } from './users/setup-store';
 import { createUsersStore } from './users/store';
 
 /** All stores of the access room. */

@@ -1,23 +1,25 @@
 /** Creates and connects the features of the backup module. */
 import { isUnderWay } from '@quorate/core/restore/operation';
-import { openBackupRoom } from './snapshots/service';
-import { createSnapshotBeforeUpgrade, takeBeforeRestore } from './snapshots/snapshot-before';
-import { countedKinds } from './snapshots/snapshot-dir';
-import { openForPeer } from './snapshots/transfers';
+import type { ContextOf } from '../../platform/context';
+import type { ClusterContext, ClusterModule } from '../cluster/module';
+import { whyNotServing } from '../cluster/supervisor/keeper-state';
+import type { RunLog } from '../cluster/supervisor/run-log';
+import type { JobsModule } from '../jobs/module';
+import { SCHEDULES_MAX } from '../jobs/schedules/schedules';
 import { openBrowseRoom } from './browse/service';
 import { openRecordRestoreRoom } from './record-restore/service';
 import { openRecoveryRoom } from './recovery/service';
 import { openRestoreRoom } from './restore/service';
-import { SCHEDULES_MAX } from '../jobs/schedules/schedules';
-import type { RunLog } from '../cluster/supervisor/run-log';
-import type { ContextOf } from '../../platform/context';
-import type { ClusterContext, ClusterModule } from '../cluster/module';
-import type { JobsModule } from '../jobs/module';
-import { whyNotServing } from '../cluster/supervisor/keeper-state';
 import type { BackupHere } from './snapshots/here';
+import { openBackupRoom } from './snapshots/service';
+import { createSnapshotBeforeUpgrade, takeBeforeRestore } from './snapshots/snapshot-before';
+import { countedKinds } from './snapshots/snapshot-dir';
+import { openForPeer } from './snapshots/transfers';
 
 type BackupContext = Omit<BackupHere, 'formProblemOf' | 'isRestoring'> &
-  ContextOf<typeof openRestoreRoom | typeof openRecoveryRoom | typeof openRecordRestoreRoom | typeof takeBeforeRestore> &
+  ContextOf<
+    typeof openRestoreRoom | typeof openRecoveryRoom | typeof openRecordRestoreRoom | typeof takeBeforeRestore
+  > &
   Pick<ClusterContext, 'corrupt' | 'keeperState'>;
 
 /** The parts of a restore or recovery that depend on this host's installation, which `main` knows. */
@@ -50,14 +52,27 @@ export type BackupReplicaApi = BackupModule['replicaApi'];
 /** `formProblemOf` includes the record kinds of higher modules, so `main` passes it in. */
 type StartDeps = Pick<BackupHere, 'formProblemOf'> & Pick<JobsModule, 'queue'>;
 
-export const startBackupModule = (context: BackupContext, { recovery, restore }: BackupModule, { formProblemOf, queue }: StartDeps) => {
+export const startBackupModule = (
+  context: BackupContext,
+  { recovery, restore }: BackupModule,
+  { formProblemOf, queue }: StartDeps,
+) => {
   const snapshots = openBackupRoom({ ...context, formProblemOf, isRestoring: restore.isUnderWay }, queue);
   const { backups, backupPolicy } = snapshots;
-  const { browse, withSnapshot } = openBrowseRoom({ ...context, formProblemOf, counted: countedKinds, snapshotDir: () => context.backupPolicy.now().dir });
+  const { browse, withSnapshot } = openBrowseRoom({
+    ...context,
+    formProblemOf,
+    counted: countedKinds,
+    snapshotDir: () => context.backupPolicy.now().dir,
+  });
   const recordRestore = openRecordRestoreRoom(context, { withSnapshot, limits: { schedules: SCHEDULES_MAX } });
   return {
     snapshots,
-    upgradeSnapshots: createSnapshotBeforeUpgrade(context, { enqueue: queue.enqueueOwn, showJob: queue.jobs.show, showSnapshot: backups.show }),
+    upgradeSnapshots: createSnapshotBeforeUpgrade(context, {
+      enqueue: queue.enqueueOwn,
+      showJob: queue.jobs.show,
+      showSnapshot: backups.show,
+    }),
     jobKinds: snapshots.jobKinds,
     services: { backupPolicy, backups, browse, recordRestore, recovery, restore },
   };

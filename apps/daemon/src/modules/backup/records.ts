@@ -1,7 +1,7 @@
 import { BackupPolicyRowSchema, BackupStateSchema, CatalogueRecordSchema } from '@quorate/core/backup/catalogue';
-import { DeletionSchema } from './snapshots/store';
-import { RestoredSchema } from './restore/store';
 import { decoderOf, type RecordDecoders } from '../../platform/store/record-decoders';
+import { RestoredSchema } from './restore/store';
+import { DeletionSchema } from './snapshots/store';
 
 /** The decoders of the records that the backup module stores, by record kind. */
 export const backupRecords = {

@@ -1,8 +1,8 @@
-import { backupsRouter } from './snapshots/router';
 import { browseRouter } from './browse/router';
 import { recordRestoreRouter } from './record-restore/router';
-import { restoreRouter } from './restore/router';
 import { recoveryRouter } from './recovery/router';
+import { restoreRouter } from './restore/router';
+import { backupsRouter } from './snapshots/router';
 
 /** The tRPC routers of the backup module, by the name under which the API serves them. */
 export const backupRoutes = {

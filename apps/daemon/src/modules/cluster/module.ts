@@ -3,36 +3,36 @@ import { reportDependableQuorum } from '@quorate/core/cluster/quorum';
 import type { EtcdEnding } from '@quorate/core/endings/endings';
 import { databaseFileOf, readEtcdData } from '@quorate/etcd/etcd-data';
 import { onceForEach } from '@quorate/kit/file-mark';
+import type { AuditLog } from '../../platform/audit/audit-log';
+import type { ContextOf } from '../../platform/context';
 import { sealContext } from '../access/sessions/second-factor-check';
-import { openActiveRoom } from './virtual-ip/service';
+import type { JobsModule } from '../jobs/module';
+import { payloadContext } from '../jobs/queue/payload-vault';
 import type { AddressesRoom } from './addresses/service';
 import { channelContext } from './alerts/channels';
 import { openAlertsRoom } from './alerts/service';
 import { openCertsRoom } from './certificates/service';
 import { openCorruptionRoom } from './corruption/service';
+import { compactKind } from './database/jobs/maintenance-compact';
+import { defragmentKind } from './database/jobs/maintenance-defragment';
+import { openMaintenanceRoom } from './database/service';
 import { openDiagnosticsRoom } from './diagnostics/service';
 import { openDutiesRoom } from './duties/service';
 import { checkHealth } from './health/check-health';
-import { followWaits, type Waits } from './health/waits';
-import { payloadContext } from '../jobs/queue/payload-vault';
-import { openJoinRoom } from './join/service';
-import { openMaintenanceRoom } from './database/service';
-import { reportPeerConnections } from './membership/former-members';
-import { openMembershipRoom } from './membership/service';
-import type { EtcdKeeper, KeeperState } from './supervisor/etcd-keeper';
-import { openUpgrades } from './upgrade/service';
-import type { ContextOf } from '../../platform/context';
-import type { JobsModule } from '../jobs/module';
-import type { AuditLog } from '../../platform/audit/audit-log';
-import { compactKind } from './database/jobs/maintenance-compact';
-import { defragmentKind } from './database/jobs/maintenance-defragment';
 import type { Observer } from './health/observer';
 import type { openOwnDisks } from './health/own-disks';
+import { followWaits, type Waits } from './health/waits';
+import { openJoinRoom } from './join/service';
+import { reportPeerConnections } from './membership/former-members';
+import { openMembershipRoom } from './membership/service';
 import { viewCluster } from './membership/view';
 import { createMetricsService } from './metrics/service';
 import { createSettings } from './settings/service';
+import type { EtcdKeeper, KeeperState } from './supervisor/etcd-keeper';
 import { etcdExitOf, pidOf, troubleOf } from './supervisor/keeper-state';
 import type { OutwardRoom } from './suspension/outward-room';
+import { openUpgrades } from './upgrade/service';
+import { openActiveRoom } from './virtual-ip/service';
 
 type JoinDeps = Parameters<typeof openJoinRoom>[1];
 type UpgradeDeps = Parameters<typeof openUpgrades>[1];
@@ -65,7 +65,8 @@ export type ClusterContext = ContextOf<
 
 /** The installation on this host and the lifecycle of this run, which `main` owns. */
 type ClusterDeps = Pick<JoinDeps, 'canHandOn' | 'wakeMembership'> & {
-  readonly host: Pick<UpgradeDeps, 'binary' | 'etcdChoice' | 'failedProgram'> & Pick<JoinDeps, 'etcdVersion' | 'timers'>;
+  readonly host: Pick<UpgradeDeps, 'binary' | 'etcdChoice' | 'failedProgram'> &
+    Pick<JoinDeps, 'etcdVersion' | 'timers'>;
   readonly joiningHost: JoinDeps['host'];
   readonly keeper: Pick<EtcdKeeper, 'process'>;
   readonly renewEtcd: (why: EtcdEnding) => void;
@@ -82,7 +83,13 @@ export const openClusterModule = (context: ClusterContext, deps: ClusterDeps) =>
   const { auditLog, keeperState, paths } = context;
   const { isStopping, keeper, mayRestart, renewEtcd, wakeMembership, wakeObserver: onChange } = deps;
   const { binary, etcdChoice, etcdVersion, failedProgram, timers } = deps.host;
-  const upgrades = openUpgrades(context, { binary, etcdChoice, failedProgram, etcdPid: () => pidOf(keeperState()), mayStart: mayRestart });
+  const upgrades = openUpgrades(context, {
+    binary,
+    etcdChoice,
+    failedProgram,
+    etcdPid: () => pidOf(keeperState()),
+    mayStart: mayRestart,
+  });
   const certs = openCertsRoom(context, {
     contexts: { secondFactor: sealContext, payload: payloadContext, channel: channelContext },
     isRestoring: deps.isRestoring,
@@ -122,7 +129,11 @@ export const openClusterModule = (context: ClusterContext, deps: ClusterDeps) =>
     etcdExit: () => etcdExitOf(keeperState()),
     createToken,
   });
-  const corruption = openCorruptionRoom(context, { createToken, removeMember: membership.removeMember, joinAnew: join.joinAnew });
+  const corruption = openCorruptionRoom(context, {
+    createToken,
+    removeMember: membership.removeMember,
+    joinAnew: join.joinAnew,
+  });
   const duties = openDutiesRoom(context, { handOver: membership.handOverHere, isStopping, mayRestart, onChange });
   return {
     active: openActiveRoom(context),
@@ -140,7 +151,11 @@ export const openClusterModule = (context: ClusterContext, deps: ClusterDeps) =>
 export type ClusterModule = ReturnType<typeof openClusterModule>;
 
 /** Returns the handlers for the requests of other replicas and of joining hosts. */
-export const createClusterReplicaApi = (context: ClusterContext, cluster: ClusterModule, { hear }: Pick<AddressesRoom, 'hear'>) => {
+export const createClusterReplicaApi = (
+  context: ClusterContext,
+  cluster: ClusterModule,
+  { hear }: Pick<AddressesRoom, 'hear'>,
+) => {
   const { certs, corruption, duties, join, maintenance, membership, upgrades } = cluster;
   const { requireNone, successorOf, keyFor } = certs.ca;
   return {
@@ -199,12 +214,20 @@ export const startClusterModule = (context: ClusterContext, cluster: ClusterModu
       alerts: cluster.alerts,
       ca: certs.ca,
       certificates: certs,
-      cluster: { ...membership, ...viewCluster(observer), rebuildMember: corruption.rebuild, takeOver: context.outward.takeOver },
+      cluster: {
+        ...membership,
+        ...viewCluster(observer),
+        rebuildMember: corruption.rebuild,
+        takeOver: context.outward.takeOver,
+      },
       clusterKey: certs.clusterKey,
       database: maintenance,
       diagnostics: cluster.diagnostics,
       duties: cluster.duties,
-      health: { check: (signal: AbortSignal) => checkHealth(context, { isStopping: deps.isStopping, isActive: active.isActive }, signal) },
+      health: {
+        check: (signal: AbortSignal) =>
+          checkHealth(context, { isStopping: deps.isStopping, isActive: active.isActive }, signal),
+      },
       host: join.host,
       metrics: createMetricsService(context, deps.moduleMetrics),
       pullIn: join.pullIn,

@@ -6,15 +6,15 @@ import { UpgradeSchema } from '@quorate/core/cluster/upgrade';
 import { JoinRecordSchema } from '@quorate/core/join/join-record';
 import { RejoinRowSchema } from '@quorate/core/join/rejoin';
 import { OutwardRowSchema } from '@quorate/core/outward/lineage';
+import { decoderOf, type RecordDecoders } from '../../platform/store/record-decoders';
 import { channelCodec } from './alerts/store';
 import { CaRowSchema } from './certificates/ca-store';
 import { ClusterKeyRowSchema } from './certificates/cluster-key-store';
-import { CorruptRowSchema } from './corruption/store';
 import { EndedSchema } from './certificates/ended-certificates-store';
-import { JoinTokenRowSchema } from './join/tokens-store';
 import { RecoveryKitRowSchema } from './certificates/recovery-kit-store';
+import { CorruptRowSchema } from './corruption/store';
+import { JoinTokenRowSchema } from './join/tokens-store';
 import { ReplicaRowSchema } from './membership/replicas-store';
-import { decoderOf, type RecordDecoders } from '../../platform/store/record-decoders';
 
 /** The decoders of the records that the cluster module stores, by record kind. */
 export const clusterRecords = {

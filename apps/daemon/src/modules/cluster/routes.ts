@@ -1,17 +1,17 @@
-import { clusterRouter } from './membership/router';
+import { alertsRouter } from './alerts/router';
+import { caRouter, certificatesRouter } from './certificates/ca-router';
+import { clusterKeyRouter } from './certificates/cluster-key-router';
+import { recoveryKitRouter } from './certificates/recovery-kit-router';
+import { databaseRouter } from './database/router';
+import { diagnosticsRouter } from './diagnostics/router';
+import type { Health } from './health/check-health';
 import { hostRouter } from './join/host-router';
 import { joinTokensRouter } from './join/tokens-router';
-import { certificatesRouter, caRouter } from './certificates/ca-router';
-import { clusterKeyRouter } from './certificates/cluster-key-router';
-import { upgradeRouter } from './upgrade/router';
-import { settingsRouter } from './settings/router';
+import { clusterRouter } from './membership/router';
 import { metricsRouter } from './metrics/router';
-import { databaseRouter } from './database/router';
-import { recoveryKitRouter } from './certificates/recovery-kit-router';
-import { alertsRouter } from './alerts/router';
-import { diagnosticsRouter } from './diagnostics/router';
+import { settingsRouter } from './settings/router';
+import { upgradeRouter } from './upgrade/router';
 import type { ActiveRoom } from './virtual-ip/service';
-import type { Health } from './health/check-health';
 
 declare module '../../platform/rpc/services' {
   interface ApiServices {

@@ -1,17 +1,17 @@
 import type { EtcdClient } from '@quorate/etcd/api';
+import type { PlatformStores } from '../../platform/stores';
 import { createCaStore } from './certificates/ca-store';
 import { createClusterKeyStore } from './certificates/cluster-key-store';
-import { createDutiesStore } from './duties/store';
 import { createEndedCertificatesStore } from './certificates/ended-certificates-store';
-import { createJoinTokensStore } from './join/tokens-store';
-import { createJoinsStore } from './join/store';
-import { createMaintenanceStore } from './database/store';
-import { createOutwardStore } from './suspension/store';
 import { createRecoveryKitStore } from './certificates/recovery-kit-store';
+import { createMaintenanceStore } from './database/store';
+import { createDutiesStore } from './duties/store';
+import { createJoinsStore } from './join/store';
+import { createJoinTokensStore } from './join/tokens-store';
 import { createRejoinsStore } from './membership/rejoins-store';
 import { createRemovalsStore } from './membership/removals-store';
 import { createReplicasStore } from './membership/replicas-store';
-import type { PlatformStores } from '../../platform/stores';
+import { createOutwardStore } from './suspension/store';
 
 /** Creates the stores that several features share. A feature creates a store that only it uses. */
 export const createClusterStores = (etcd: EtcdClient, { events }: PlatformStores) => {

@@ -16,12 +16,22 @@ import { storagePoolScanKind, withDirectoryScans } from './pools/jobs/storage-po
 import { openPoolsRoom } from './pools/service';
 import { openVmsRoom } from './vms/service';
 
-type ComputeContext = ContextOf<typeof openNodesRoom | typeof openPoolsRoom | typeof openNetworksRoom | typeof openVmBackupsRoom | typeof openVmsRoom> &
+type ComputeContext = ContextOf<
+  typeof openNodesRoom | typeof openPoolsRoom | typeof openNetworksRoom | typeof openVmBackupsRoom | typeof openVmsRoom
+> &
   Pick<BackupHere, 'backupPolicy' | 'paths'>;
 
-type ComputeDeps = { readonly jobs: JobsModule; readonly cluster: ClusterModule; readonly data: DataModule; readonly snapshots: SnapshotService };
+type ComputeDeps = {
+  readonly jobs: JobsModule;
+  readonly cluster: ClusterModule;
+  readonly data: DataModule;
+  readonly snapshots: SnapshotService;
+};
 
-export const startComputeModule = (context: ComputeContext, { jobs: { fencing, queue }, cluster, data, snapshots }: ComputeDeps) => {
+export const startComputeModule = (
+  context: ComputeContext,
+  { jobs: { fencing, queue }, cluster, data, snapshots }: ComputeDeps,
+) => {
   const nodes = openNodesRoom(context, { proveToken: cluster.join.proveNodeToken, trusted: cluster.certs.ca.trusted });
   const { links, store } = nodes;
   const pools = openPoolsRoom(context, { links, nodes: nodes.all, files: data.files.forRooms, queue });
@@ -31,14 +41,34 @@ export const startComputeModule = (context: ComputeContext, { jobs: { fencing, q
     objectStore: (signal) => context.backupPolicy.known(signal).then(() => context.backupPolicy.now().s3),
   });
   const backups = openVmBackupsRoom(context, { links, nodes: nodes.all, pools, policy: snapshots.forMachines, queue });
-  const vms = openVmsRoom(context, { links, nodes: nodes.all, fencing, pools, networks, backups: backups.forMachines, queue });
+  const vms = openVmsRoom(context, {
+    links,
+    nodes: nodes.all,
+    fencing,
+    pools,
+    networks,
+    backups: backups.forMachines,
+    queue,
+  });
 
   // Listing, draining and deleting nodes use all the features above.
   const { backupsOn } = backups;
-  const nodesService = createNodes({ ...context, store, links, backupsOn, drain: vms.drain, poolsOf: pools.poolsOf, networksOf: networks.networksOf });
+  const nodesService = createNodes({
+    ...context,
+    store,
+    links,
+    backupsOn,
+    drain: vms.drain,
+    poolsOf: pools.poolsOf,
+    networksOf: networks.networksOf,
+  });
   followDepartures(context, { store, backupsOn });
 
-  const directoryScan = storagePoolScanKind({ pools: itemsIn(context.config.workers.pools), directory: context.paths.scans, clock: context.clock });
+  const directoryScan = storagePoolScanKind({
+    pools: itemsIn(context.config.workers.pools),
+    directory: context.paths.scans,
+    clock: context.clock,
+  });
   return {
     nodeApi: nodes.door,
     metricsText: vms.metricsText,

@@ -1,10 +1,10 @@
+import type { RecordDecoders } from '../../platform/store/record-decoders';
+import { vmBackupCodec } from './backups/store';
 import { networkRulesCodec } from './networks/rules-store';
 import { networkCodec } from './networks/store';
 import { nodeCodec } from './nodes/store';
 import { imageCodec, poolCodec } from './pools/store';
-import { vmBackupCodec } from './backups/store';
 import { vmCodec } from './vms/store';
-import type { RecordDecoders } from '../../platform/store/record-decoders';
 
 /** The decoders of the records that the compute module stores, by record kind. */
 export const computeRecords = {

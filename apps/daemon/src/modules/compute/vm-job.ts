@@ -22,7 +22,8 @@ export const machinesJob = (kind: BuiltInKind, payload: EnqueueJob['payload']): 
 export const isRetryableVmJobError = ({ code, data }: AppError): boolean =>
   typeof data.isFinal === 'boolean'
     ? !data.isFinal
-    : errorRow(code).http === 503 || ['TIMEOUT', 'HOST_UNREACHABLE', 'FILE_UNAVAILABLE', 'CLONE_SUSPENDED'].includes(code);
+    : errorRow(code).http === 503 ||
+      ['TIMEOUT', 'HOST_UNREACHABLE', 'FILE_UNAVAILABLE', 'CLONE_SUSPENDED'].includes(code);
 
 export const machinesKind = <S extends z.ZodType>({ run, ...kind }: JobKind<S, BuiltInKind>): DeclaredJobKind =>
   anyKind({
@@ -32,6 +33,11 @@ export const machinesKind = <S extends z.ZodType>({ run, ...kind }: JobKind<S, B
       (async () => run(payload, at))().catch((thrown: unknown) => {
         const error = toAppError(thrown);
         if (at.signal.aborted || isRetryableVmJobError(error)) throw error;
-        throw new AppError(error.code, { message: error.message, hint: error.hint, cause: error.cause, data: { ...error.data, isFinal: true } });
+        throw new AppError(error.code, {
+          message: error.message,
+          hint: error.hint,
+          cause: error.cause,
+          data: { ...error.data, isFinal: true },
+        });
       }),
   });

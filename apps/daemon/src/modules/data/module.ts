@@ -1,7 +1,8 @@
 /** Creates and connects the features of the data module. */
+
+import type { ContextOf } from '../../platform/context';
 import { type FilesHooks, openFilesRoom } from './files/service';
 import { openKvRoom } from './kv/service';
-import type { ContextOf } from '../../platform/context';
 
 export const openDataModule = (context: ContextOf<typeof openFilesRoom>, hooks: FilesHooks) => {
   const files = openFilesRoom(context, hooks);

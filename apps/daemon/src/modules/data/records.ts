@@ -1,6 +1,6 @@
+import type { RecordDecoders } from '../../platform/store/record-decoders';
 import { fileCodec } from './files/store';
 import { kvCodec } from './kv/store';
-import type { RecordDecoders } from '../../platform/store/record-decoders';
 
 /** The decoders of the records that the data module stores, by record kind. */
 export const dataRecords = {

@@ -1,5 +1,5 @@
-import { kvRouter } from './kv/router';
 import { filesRouter } from './files/router';
+import { kvRouter } from './kv/router';
 
 /** The tRPC routers of the data module, by the name under which the API serves them. */
 export const dataRoutes = {

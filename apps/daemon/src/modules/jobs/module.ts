@@ -1,13 +1,14 @@
 /** Creates and connects the features of the jobs module. */
 import { itemsIn } from '@quorate/core/config/address';
-import { openFencing } from './fencing/service';
-import { openJobsRoom } from './queue/service';
-import { openSchedulesRoom } from './schedules/service';
 import type { ContextOf } from '../../platform/context';
+import { openFencing } from './fencing/service';
 import { commandRunKind } from './kinds/command-run';
 import { httpRequestKind } from './kinds/http-request';
+import { openJobsRoom } from './queue/service';
+import { openSchedulesRoom } from './schedules/service';
 
-type JobsContext = Omit<ContextOf<typeof openJobsRoom>, 'fencing'> & ContextOf<typeof openFencing | typeof openSchedulesRoom>;
+type JobsContext = Omit<ContextOf<typeof openJobsRoom>, 'fencing'> &
+  ContextOf<typeof openFencing | typeof openSchedulesRoom>;
 
 /** The queue runs no job until `queue.start` has received the job kinds of all modules. */
 export const startJobsModule = (context: JobsContext) => {
@@ -20,7 +21,13 @@ export const startJobsModule = (context: JobsContext) => {
     fencing,
     queue,
     jobKinds: [
-      httpRequestKind({ allowLocal: workers.http_allow_local, proxySettings, secret: workers.http_secret ?? null, nowMs: clock.now, pass: gate.pass }),
+      httpRequestKind({
+        allowLocal: workers.http_allow_local,
+        proxySettings,
+        secret: workers.http_secret ?? null,
+        nowMs: clock.now,
+        pass: gate.pass,
+      }),
       commandRunKind({ allowed: itemsIn(workers.commands) }),
     ],
     services: { jobs: queue.jobs, queues: queue.queues, schedules, workers: queue.workers },

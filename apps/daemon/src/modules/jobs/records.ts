@@ -1,8 +1,8 @@
+import { decoderOf, type RecordDecoders } from '../../platform/store/record-decoders';
+import { ScheduleRowSchema } from './schedules/store';
 import { logChunkCodec } from './store/log-plan';
 import { checkPage } from './store/pages';
 import { claimCodec, decodeJob, decodeOver, endsCodec, openCodec, queueCodec, workerCodec } from './store/records';
-import { ScheduleRowSchema } from './schedules/store';
-import { decoderOf, type RecordDecoders } from '../../platform/store/record-decoders';
 
 /** The decoders of the records that the jobs module stores, by record kind. */
 export const jobsRecords = {

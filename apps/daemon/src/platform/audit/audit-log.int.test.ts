@@ -1,13 +1,13 @@
 import type { AuditEntry } from '@quorate/core/api/audit';
 import { createChainCheck } from '@quorate/core/audit/chain';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
-import { createAuditStore, sha256Hex } from './store';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../store/keys';
 import { createLossyEtcd, type Fate } from '../store/testing/lossy-etcd';
 import { type AuditRecord, createAuditLog } from './audit-log';
+import { createAuditStore, sha256Hex } from './store';
 import { trimAudit } from './trim';
 
 const NEVER = new AbortController().signal;
@@ -57,7 +57,10 @@ const seqs = ({ entries }: { entries: readonly AuditEntry[] }) => entries.map(({
 const tamper = async (seq: number, change: (text: string) => string) => {
   const key = keys.auditEntry(seq);
   const value = new TextDecoder().decode((await server.client.get(key))?.value);
-  await server.client.txn({ compares: [], then: [{ kind: 'put', key, value: new TextEncoder().encode(change(value)) }] });
+  await server.client.txn({
+    compares: [],
+    then: [{ kind: 'put', key, value: new TextEncoder().encode(change(value)) }],
+  });
 };
 
 describe('entries of the audit log', () => {
@@ -76,9 +79,18 @@ describe('entries of the audit log', () => {
       holds: ([kv]: readonly unknown[]) => kv === null,
     });
     await Promise.all(Array.from({ length: 49 }, (_, at) => log.append(record(), unless(`free/${at}`))));
-    expect(new Set((await server.client.range({ prefix: keys.audit })).kvs.map(({ modRevision }) => modRevision)).size).toBe(3);
-    const appended = await Promise.all(['a', 'b', keys.auditEntry(1), 'c'].map((key) => log.append(record(), unless(key))));
-    expect(appended).toMatchObject([{ ok: true }, { ok: true }, { ok: false, reads: [{ key: keys.auditEntry(1) }] }, { ok: true }]);
+    expect(
+      new Set((await server.client.range({ prefix: keys.audit })).kvs.map(({ modRevision }) => modRevision)).size,
+    ).toBe(3);
+    const appended = await Promise.all(
+      ['a', 'b', keys.auditEntry(1), 'c'].map((key) => log.append(record(), unless(key))),
+    );
+    expect(appended).toMatchObject([
+      { ok: true },
+      { ok: true },
+      { ok: false, reads: [{ key: keys.auditEntry(1) }] },
+      { ok: true },
+    ]);
     expect(await log.verify(NEVER)).toMatchObject({ ok: true, entries: 52 });
   });
 
@@ -96,7 +108,10 @@ describe('entries of the audit log', () => {
     const other = open(others[0], 'n2');
     const owed = Array.from({ length: 120 }, (_, at) => one.log.owe(record({ target: `tok-${at}` })));
     for (const op of owed) await server.client.txn({ compares: [], then: [op] });
-    await server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.auditOwedEntry('0'), value: new TextEncoder().encode('{}') }] });
+    await server.client.txn({
+      compares: [],
+      then: [{ kind: 'put', key: keys.auditOwedEntry('0'), value: new TextEncoder().encode('{}') }],
+    });
     const pages = await Promise.all([one, other, one].map(({ log }) => log.list({ limit: 200 }, NEVER)));
     for (const { entries } of pages) expect(new Set(entries.map(({ target }) => target)).size).toBe(120);
     expect(await other.log.verify(NEVER)).toMatchObject({ ok: true, entries: 120 });
@@ -114,7 +129,11 @@ describe('entries of the audit log', () => {
     await owe('first');
     await store.settleOwed();
     await log.append(record({ target: 'third' }));
-    expect((await log.list({ limit: 10 }, NEVER)).entries.map(({ target }) => target)).toEqual(['third', 'second', 'first']);
+    expect((await log.list({ limit: 10 }, NEVER)).entries.map(({ target }) => target)).toEqual([
+      'third',
+      'second',
+      'first',
+    ]);
     expect(await log.verify(NEVER)).toMatchObject({ ok: true, entries: 3 });
   });
 
@@ -149,7 +168,8 @@ describe('the list of the audit log', () => {
       ...(at === 4 ? { result: 'refused', code: 'FORBIDDEN' } : {}),
       ...(at === 5 ? { input: '{"name":"Rack Seven"}' } : {}),
     }));
-    const find = async (part: Parameters<typeof log.list>[0] extends infer I ? Partial<I> : never) => seqs(await log.list({ limit: 50, ...part }, NEVER));
+    const find = async (part: Parameters<typeof log.list>[0] extends infer I ? Partial<I> : never) =>
+      seqs(await log.list({ limit: 50, ...part }, NEVER));
     expect(await find({ actor: 'ci' })).toEqual([2]);
     expect(await find({ action: 'cluster.' })).toEqual([3]);
     expect(await find({ target: '6e31' })).toEqual([3]);
@@ -160,10 +180,14 @@ describe('the list of the audit log', () => {
 
   it('searches a bounded number of entries for one page, and says so', async () => {
     const { log } = open();
-    for (let batch = 0; batch < 41; batch += 1) await server.client.txn({ compares: [], then: Array.from({ length: 50 }, () => log.owe(record())) });
+    for (let batch = 0; batch < 41; batch += 1)
+      await server.client.txn({ compares: [], then: Array.from({ length: 50 }, () => log.owe(record())) });
     const page = await log.list({ limit: 10, actor: 'nobody' }, NEVER);
     expect(page).toMatchObject({ entries: [], searched: 2_000, nextCursor: '51' });
-    expect(await log.list({ limit: 10, actor: 'nobody', cursor: page.nextCursor ?? '' }, NEVER)).toMatchObject({ searched: 50, nextCursor: null });
+    expect(await log.list({ limit: 10, actor: 'nobody', cursor: page.nextCursor ?? '' }, NEVER)).toMatchObject({
+      searched: 50,
+      nextCursor: null,
+    });
   });
 
   it('of an empty log is empty', async () => {
@@ -177,7 +201,10 @@ describe('the verification of the audit log', () => {
     await tamper(3, (text) => text.replace('"ada"', '"eve"'));
     expect(await log.verify(NEVER)).toMatchObject({ ok: false, entries: 2, problem: { seq: 3 } });
     await tamper(2, () => '{}');
-    expect(await log.verify(NEVER)).toMatchObject({ ok: false, problem: { seq: 2, message: 'audit log entry 2 has an invalid format' } });
+    expect(await log.verify(NEVER)).toMatchObject({
+      ok: false,
+      problem: { seq: 2, message: 'audit log entry 2 has an invalid format' },
+    });
     await server.client.txn({ compares: [], then: [{ kind: 'delete', key: keys.auditEntry(1) }] });
     expect(await log.verify(NEVER)).toMatchObject({ ok: false, problem: { seq: 1 } });
   });
@@ -189,7 +216,10 @@ describe('the verification of the audit log', () => {
     await tamper(2, (text) => text.replace('"extra":1,', ''));
     expect(await log.verify(NEVER)).toMatchObject({ ok: true });
     await server.client.txn({ compares: [], then: [{ kind: 'delete', key: keys.auditEntry(4) }] });
-    expect(await log.verify(NEVER)).toMatchObject({ ok: false, problem: { seq: 4, message: 'audit log entry 4 is missing' } });
+    expect(await log.verify(NEVER)).toMatchObject({
+      ok: false,
+      problem: { seq: 4, message: 'audit log entry 4 is missing' },
+    });
   });
 
   it('ends when nobody waits for it any more', async () => {

@@ -11,11 +11,14 @@ import { isAppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import type { Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
-import { type Appended, type AppendWith, type AuditDraft, type AuditStore, sha256Hex } from './store';
 import type { AuditIndex } from '../store/log-indexes';
 import type { CommitOptions } from '../store/txn';
+import { type Appended, type AppendWith, type AuditDraft, type AuditStore, sha256Hex } from './store';
 /** What is known before the mutation runs, and what became of it. */
-export type AuditRecord = Pick<AuditEntry, 'actor' | 'from' | 'action' | 'target' | 'input' | 'requestId' | 'before' | 'after' | 'result'> & {
+export type AuditRecord = Pick<
+  AuditEntry,
+  'actor' | 'from' | 'action' | 'target' | 'input' | 'requestId' | 'before' | 'after' | 'result'
+> & {
   readonly code: ErrorCode | null;
 };
 
@@ -37,10 +40,15 @@ const SEARCH_LIMIT = 2_000;
 
 export const createAuditLog = (deps: AuditLogDeps) => {
   const { store } = deps;
-  const draftOf = (record: AuditRecord): AuditDraft => ({ ...record, at: new Date(deps.clock.now()).toISOString(), replica: deps.replica });
+  const draftOf = (record: AuditRecord): AuditDraft => ({
+    ...record,
+    at: new Date(deps.clock.now()).toISOString(),
+    replica: deps.replica,
+  });
   return {
     /** Writes one entry. Throws what etcd refuses with. */
-    append: (record: AuditRecord, other?: AppendWith, write: CommitOptions = {}): Promise<Appended> => store.append(draftOf(record), other, write),
+    append: (record: AuditRecord, other?: AppendWith, write: CommitOptions = {}): Promise<Appended> =>
+      store.append(draftOf(record), other, write),
     /** The write of an entry, for the transaction of the change that it tells of. */
     owe: (record: AuditRecord): Op => store.owe(draftOf(record)),
     list: async (input: ListAuditInput, signal: AbortSignal): Promise<ListAuditOutput> => {
@@ -66,14 +74,26 @@ const settleOwed = async (store: AuditLogStore, signal: AbortSignal): Promise<vo
 };
 
 /** Newest first. A page is one bounded search: with a filter it may hold fewer entries than asked for and still not be the last. */
-const listEntries = async ({ store, index }: AuditLogDeps, input: ListAuditInput, signal: AbortSignal): Promise<ListAuditOutput> => {
+const listEntries = async (
+  { store, index }: AuditLogDeps,
+  input: ListAuditInput,
+  signal: AbortSignal,
+): Promise<ListAuditOutput> => {
   const matches = matcherOf(input);
   const holding = [input.text, input.actor, input.action, input.target, input.result];
-  const [head, { start }, likely] = await Promise.all([store.head({ signal }), store.anchor({ signal }), index?.find(holding, signal)]);
+  const [head, { start }, likely] = await Promise.all([
+    store.head({ signal }),
+    store.anchor({ signal }),
+    index?.find(holding, signal),
+  ]);
   const newest = head?.seq ?? 0;
   const top = input.cursor === undefined ? newest + 1 : Math.min(Number(input.cursor), newest + 1);
   const found: AuditEntry[] = [];
-  const upTo = (seq: number, nextCursor = cursorBefore(seq, start.firstSeq)) => ({ entries: found, nextCursor, searched: Math.max(0, top - seq) });
+  const upTo = (seq: number, nextCursor = cursorBefore(seq, start.firstSeq)) => ({
+    entries: found,
+    nextCursor,
+    searched: Math.max(0, top - seq),
+  });
   let read = 0;
   for (const span of (likely ?? [{ first: start.firstSeq, last: newest }]).toReversed()) {
     const first = Math.max(start.firstSeq, span.first);
@@ -131,7 +151,10 @@ const verifyEntries = async (store: AuditLogStore, signal: AbortSignal): Promise
     const report = check.report();
     if (!report.ok && (await store.anchor({ signal })).start.firstSeq > start.firstSeq) continue;
     if (report.ok && head !== null && report.lastHash !== head.hash && report.entries > 0)
-      check.fail(head.seq, `the latest audit log entry (${head.seq}) does not match the recorded hash of the end of the log`);
+      check.fail(
+        head.seq,
+        `the latest audit log entry (${head.seq}) does not match the recorded hash of the end of the log`,
+      );
     return check.report();
   }
 };

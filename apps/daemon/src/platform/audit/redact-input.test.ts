@@ -23,23 +23,30 @@ describe('what stands in the audit log of an input', () => {
     expect(auditText({ deep: [{ [name]: { a: 'hunter2-hunter2' } }] })).not.toContain('hunter2');
   });
 
-  it.each(['tokenId', 'maxUses', 'nextCursor', 'encoding', 'name', 'id', 'role', 'userName', 'passwordChangedAt'])('keeps %s', (name) => {
-    expect(isSecretName(name)).toBe(false);
-  });
+  it.each(['tokenId', 'maxUses', 'nextCursor', 'encoding', 'name', 'id', 'role', 'userName', 'passwordChangedAt'])(
+    'keeps %s',
+    (name) => {
+      expect(isSecretName(name)).toBe(false);
+    },
+  );
 
   it('tells that a secret was there, and whether it was switched on, but not what it is', () => {
-    expect(auditText({ password: null, secret: true, token: 'x' })).toBe('{"password":null,"secret":true,"token":"[redacted]"}');
+    expect(auditText({ password: null, secret: true, token: 'x' })).toBe(
+      '{"password":null,"secret":true,"token":"[redacted]"}',
+    );
   });
 
   it('leaves out what a schema marks', () => {
-    expect(auditText({ answer: 'hunter2', note: 'kept' }, new Set(['answer']))).toBe('{"answer":"[redacted]","note":"kept"}');
+    expect(auditText({ answer: 'hunter2', note: 'kept' }, new Set(['answer']))).toBe(
+      '{"answer":"[redacted]","note":"kept"}',
+    );
   });
 
   it('leaves out tokens, invitations and private keys wherever they stand', () => {
     const pem = '-----BEGIN RSA PRIVATE KEY-----\nMIIabc\n-----END RSA PRIVATE KEY-----';
-    expect(auditText({ note: 'see qrt_join_abcdefghij_klmnopqrst and qri_eyJ2IjoxLCJ0b2tlbiI', pem: pem, plain: 'kept' })).toBe(
-      '{"note":"see [redacted] and [redacted]","pem":"[redacted]","plain":"kept"}',
-    );
+    expect(
+      auditText({ note: 'see qrt_join_abcdefghij_klmnopqrst and qri_eyJ2IjoxLCJ0b2tlbiI', pem: pem, plain: 'kept' }),
+    ).toBe('{"note":"see [redacted] and [redacted]","pem":"[redacted]","plain":"kept"}');
     expect(auditWord(`qrt_access_abcdefghijklmnop tail`)).toBe('[redacted] tail');
   });
 

@@ -8,7 +8,19 @@ import { withoutSecretForms } from '@quorate/kit/redact';
 const REDACTED = '[redacted]';
 
 /** Whole names, compared without case, "-" and "_". */
-const SECRET_NAMES = new Set(['code', 'current', 'next', 'otp', 'pin', 'cookie', 'authorization', 'invite', 'seed', 'uri', 'callbackurl']);
+const SECRET_NAMES = new Set([
+  'code',
+  'current',
+  'next',
+  'otp',
+  'pin',
+  'cookie',
+  'authorization',
+  'invite',
+  'seed',
+  'uri',
+  'callbackurl',
+]);
 /** Also as the last word of a longer name ("newPassword", "ca_key_pem"), not as the first ("tokenId"). */
 const SECRET_ENDINGS = [
   'password',
@@ -39,7 +51,9 @@ export const isSecretName = (name: string): boolean => {
 export const auditText = (value: unknown, fields: ReadonlySet<string> = new Set()): string | null => {
   if (value === undefined) return null;
   const text = JSON.stringify(redact(value, fields, 0)) ?? 'null';
-  return text.length <= MAX_TEXT ? text : JSON.stringify({ cutAt: MAX_TEXT, of: text.length, begin: text.slice(0, MAX_TEXT) });
+  return text.length <= MAX_TEXT
+    ? text
+    : JSON.stringify({ cutAt: MAX_TEXT, of: text.length, begin: text.slice(0, MAX_TEXT) });
 };
 
 /** A text from outside, fit for a line of the log: without secrets by form, and of bounded length. */

@@ -1,5 +1,5 @@
-import { describe, expect, it } from 'vitest';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
+import { describe, expect, it } from 'vitest';
 import type { AuditRecord } from './audit-log';
 import { createRefusals, type Refusal } from './refusals';
 
@@ -28,7 +28,9 @@ describe('refusals before anything ran', () => {
   it('are written one by one, then counted, then told in one entry', async () => {
     const { written, clock, refusals } = setUp();
     for (let at = 0; at < 1_000; at += 1)
-      await refusals.note(refusal({ from: `10.0.0.${at % 20}`, actor: { kind: 'anonymous', name: `u${at}`, id: null, role: null } }));
+      await refusals.note(
+        refusal({ from: `10.0.0.${at % 20}`, actor: { kind: 'anonymous', name: `u${at}`, id: null, role: null } }),
+      );
     expect(written).toHaveLength(10);
     await refusals.flush();
     expect(written).toHaveLength(10);
@@ -36,7 +38,10 @@ describe('refusals before anything ran', () => {
     await refusals.flush();
     expect(written).toHaveLength(11);
     expect(written[10]).toMatchObject({ result: 'refused', code: 'SIGN_IN_REFUSED', target: '' });
-    expect(JSON.parse(written[10]?.input ?? '')).toMatchObject({ suppressed: 990, addresses: expect.arrayContaining(['10.0.0.10']) });
+    expect(JSON.parse(written[10]?.input ?? '')).toMatchObject({
+      suppressed: 990,
+      addresses: expect.arrayContaining(['10.0.0.10']),
+    });
     await refusals.flush();
     expect(written).toHaveLength(11);
   });
@@ -45,7 +50,8 @@ describe('refusals before anything ran', () => {
     const { written, refusals } = setUp();
     for (let at = 0; at < 50; at += 1) await refusals.note(refusal());
     for (const name of ['bob', 'eve'])
-      for (let at = 0; at < 30; at += 1) await refusals.note(refusal({ actor: { kind: 'session', name, id: name, role: 'viewer' }, code: 'FORBIDDEN' }));
+      for (let at = 0; at < 30; at += 1)
+        await refusals.note(refusal({ actor: { kind: 'session', name, id: name, role: 'viewer' }, code: 'FORBIDDEN' }));
     expect(written.filter(({ actor }) => actor.name === 'ada')).toHaveLength(10);
     expect(written.filter(({ actor }) => actor.name === 'eve')).toHaveLength(20);
   });
@@ -59,6 +65,10 @@ describe('refusals before anything ran', () => {
     setBroken(false);
     await refusals.flush();
     await refusals.note(refusal());
-    expect(written.map(({ input }) => input)).toEqual([...Array(10).fill('{}'), '{"suppressed":5,"addresses":["10.9.8.7"],"names":["ada"]}', '{}']);
+    expect(written.map(({ input }) => input)).toEqual([
+      ...Array(10).fill('{}'),
+      '{"suppressed":5,"addresses":["10.9.8.7"],"names":["ada"]}',
+      '{}',
+    ]);
   });
 });

@@ -8,7 +8,9 @@ import type { ErrorCode } from '@quorate/core/errors/codes';
 import type { Clock } from '@quorate/kit/clock';
 import type { AuditRecord } from './audit-log';
 
-export type Refusal = Pick<AuditEntry, 'actor' | 'from' | 'action' | 'target' | 'input' | 'requestId'> & { readonly code: ErrorCode };
+export type Refusal = Pick<AuditEntry, 'actor' | 'from' | 'action' | 'target' | 'input' | 'requestId'> & {
+  readonly code: ErrorCode;
+};
 
 /** Per replica: strangers share one allowance, each known caller has one of its own. */
 const WINDOW_MS = 10 * 60_000;
@@ -18,9 +20,19 @@ const LISTED = 8;
 /** Callers that are counted at once; there are no more users and tokens than that at a time who are all refused. */
 const MAX_WINDOWS = 500;
 
-type Window = { readonly endsAtMs: number; singles: number; suppressed: number; last: Refusal; readonly from: Set<string>; readonly names: Set<string> };
+type Window = {
+  readonly endsAtMs: number;
+  singles: number;
+  suppressed: number;
+  last: Refusal;
+  readonly from: Set<string>;
+  readonly names: Set<string>;
+};
 
-type RefusalsDeps = { readonly clock: Pick<Clock, 'monotonic'>; readonly append: (record: AuditRecord) => Promise<unknown> };
+type RefusalsDeps = {
+  readonly clock: Pick<Clock, 'monotonic'>;
+  readonly append: (record: AuditRecord) => Promise<unknown>;
+};
 
 /** `note` writes a refusal or counts it; `flush` writes summaries of windows that ended (all of them when stopping). Both throw what etcd refuses with. */
 export const createRefusals = (deps: RefusalsDeps) => {
@@ -53,7 +65,14 @@ export const createRefusals = (deps: RefusalsDeps) => {
       const open = windows.get(key);
       const nowMs = deps.clock.monotonic();
       if (open !== undefined && open.endsAtMs <= nowMs) await close(key, open);
-      const window = windows.get(key) ?? { endsAtMs: nowMs + WINDOW_MS, singles: 0, suppressed: 0, last: refusal, from: new Set(), names: new Set() };
+      const window = windows.get(key) ?? {
+        endsAtMs: nowMs + WINDOW_MS,
+        singles: 0,
+        suppressed: 0,
+        last: refusal,
+        from: new Set(),
+        names: new Set(),
+      };
       if (!windows.has(key) && windows.size >= MAX_WINDOWS) return;
       windows.set(key, window);
       window.last = refusal;

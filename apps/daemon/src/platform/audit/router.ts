@@ -11,7 +11,15 @@ declare module '../rpc/services' {
 
 /** Who changed what, newest first; a page searches at most 2,000 entries and says how many. */
 const listAudit = operatorProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/audit', status: 200, summary: 'List audit log entries, newest first', tag: 'audit' } })
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/audit',
+      status: 200,
+      summary: 'List audit log entries, newest first',
+      tag: 'audit',
+    },
+  })
   .input(ListAuditInputSchema.strict())
   .output(ListAuditOutputSchema)
   .query(({ ctx, input, signal }) => ctx.services.audit.list(input, signal ?? ctx.closing));

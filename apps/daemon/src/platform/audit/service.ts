@@ -1,7 +1,7 @@
-import type { Here } from '../context';
 import { systemClock } from '@quorate/kit/clock';
 import { coalesce } from '@quorate/kit/coalesce';
 import { runLoop } from '@quorate/kit/loop';
+import type { Here } from '../context';
 import type { AuditLog } from './audit-log';
 import { auditText as redacted } from './redact-input';
 import { createRefusals } from './refusals';
@@ -23,7 +23,10 @@ type Given = {
 };
 
 /** Opens the room. `keep` starts the loop that keeps the log in order; both loops end with this run. */
-export const openAuditRoom = (here: Pick<Here, 'clock' | 'logger' | 'self' | 'signal' | 'stores'>, { log, mayWrite, secrets }: Given) => {
+export const openAuditRoom = (
+  here: Pick<Here, 'clock' | 'logger' | 'self' | 'signal' | 'stores'>,
+  { log, mayWrite, secrets }: Given,
+) => {
   const { clock, signal } = here;
   const store = here.stores.audit;
   const logger = here.logger.child({ component: 'audit' });
@@ -32,7 +35,10 @@ export const openAuditRoom = (here: Pick<Here, 'clock' | 'logger' | 'self' | 'si
   };
   const owed = runLoop({ name: 'audit-owed', everyMs: TURN_EVERY_MS, signal, logger, run: settleOwed });
   const settleSoon = coalesce(() => owed.wake(), { everyMs: OWED_EVERY_MS, signal, isLazy: true });
-  const refusals = createRefusals({ clock, append: (record) => log.append(record, undefined, { signal, totalMs: REFUSAL_MS }) });
+  const refusals = createRefusals({
+    clock,
+    append: (record) => log.append(record, undefined, { signal, totalMs: REFUSAL_MS }),
+  });
   let trimAtMs = 0;
   const trim = async (at: AbortSignal): Promise<void> => {
     if (systemClock.monotonic() < trimAtMs) return;

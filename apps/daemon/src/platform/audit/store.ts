@@ -2,9 +2,9 @@ import { hash as hashOf } from 'node:crypto';
 import { type AuditEntry, AuditEntrySchema } from '@quorate/core/api/audit';
 import { type ChainStart, GENESIS, GENESIS_HASH, sealEntry } from '@quorate/core/audit/chain';
 import { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
 import type { Compare, KeyValue, Op } from '@quorate/etcd/api';
 import { randomHex } from '@quorate/kit/ids';
+import { z } from 'zod';
 import { confirmedRead } from '../store/confirmed-read';
 import { keys } from '../store/keys';
 import { createCodec, type ReadOptions, type RecordsEtcd, readable, sieveOf } from '../store/records';
@@ -14,7 +14,13 @@ import { type CommitOptions, commit } from '../store/txn';
 const HashSchema = z.string().regex(/^[0-9a-f]{64}$/);
 const HeadSchema = z.object({ v: z.literal(1), seq: z.number().int().positive(), hash: HashSchema });
 /** The first entry that is kept, and the hash of the last one that is not: what the rest is verified against. */
-const AnchorSchema = z.object({ v: z.literal(1), firstSeq: z.number().int().positive(), prevHash: HashSchema, trimmedAtMs: z.number().int(), by: z.string() });
+const AnchorSchema = z.object({
+  v: z.literal(1),
+  firstSeq: z.number().int().positive(),
+  prevHash: HashSchema,
+  trimmedAtMs: z.number().int(),
+  by: z.string(),
+});
 
 export type AuditHead = { readonly seq: number; readonly hash: string };
 /** What somebody asked for; number, hashes and form are the store's. */
@@ -55,14 +61,26 @@ export const anchorCodec = createCodec(AnchorSchema);
 const knownFrom = (kv: KeyValue | null): Known =>
   kv === null
     ? { head: null, compare: { kind: 'create-revision', key: keys.auditHead, equals: 0n } }
-    : { head: headCodec.decode(kv).value, compare: { kind: 'mod-revision', key: keys.auditHead, equals: kv.modRevision } };
+    : {
+        head: headCodec.decode(kv).value,
+        compare: { kind: 'mod-revision', key: keys.auditHead, equals: kv.modRevision },
+      };
 
 const readHead = (etcd: RecordsEtcd, read: ReadOptions): Promise<KeyValue | null> =>
   confirmedRead(etcd, () => etcd.get(keys.auditHead, read.signal ? { signal: read.signal } : {}));
 
 /** Without `before` etcd walks its index to the end of the log, whatever the limit. */
-const readEntries = async (etcd: RecordsEtcd, { fromSeq, limit, before }: { fromSeq: number; limit: number; before?: number }, { signal }: ReadOptions) => {
-  const range = { prefix: keys.audit, from: keys.auditEntry(fromSeq), before: before === undefined ? undefined : keys.auditEntry(before), limit };
+const readEntries = async (
+  etcd: RecordsEtcd,
+  { fromSeq, limit, before }: { fromSeq: number; limit: number; before?: number },
+  { signal }: ReadOptions,
+) => {
+  const range = {
+    prefix: keys.audit,
+    from: keys.auditEntry(fromSeq),
+    before: before === undefined ? undefined : keys.auditEntry(before),
+    limit,
+  };
   return (await confirmedRead(etcd, () => etcd.range(range, signal ? { signal } : {}))).kvs;
 };
 
@@ -81,7 +99,9 @@ const createAppender = (etcd: RecordsEtcd) => {
       const entries = chain(at.head ?? { seq: 0, hash: GENESIS_HASH }, drafts);
       const { seq, hash } = entries.at(-1) ?? { seq: 0, hash: GENESIS_HASH };
       const next = { v: 1 as const, seq, hash };
-      const puts = entries.map((entry): Op => ({ kind: 'put', key: keys.auditEntry(entry.seq), value: entryCodec.encode(entry) }));
+      const puts = entries.map(
+        (entry): Op => ({ kind: 'put', key: keys.auditEntry(entry.seq), value: entryCodec.encode(entry) }),
+      );
       const putHead: Op = { kind: 'put', key: keys.auditHead, value: headCodec.encode(next) };
       const result = await commit(
         { etcd },
@@ -106,7 +126,9 @@ const createAppender = (etcd: RecordsEtcd) => {
       if (!other.holds(reads)) return { ok: false, reads };
     }
     known = null;
-    throw new AppError('CONFLICT', { message: 'failed to write to the audit log because of too many concurrent writes' });
+    throw new AppError('CONFLICT', {
+      message: 'failed to write to the audit log because of too many concurrent writes',
+    });
   };
 
   const work = async (): Promise<void> => {
@@ -141,7 +163,10 @@ const countTogether = (first: Append, waiting: readonly Append[]): number => {
   if (first.write.signal?.aborted) return 1;
   const takes = createLoad(TOGETHER);
   const front = waiting.slice(0, TOGETHER.entries);
-  const other = front.findIndex(({ areOwed, other, write }) => areOwed || write.totalMs !== first.write.totalMs || write.signal?.aborted || !takes(other));
+  const other = front.findIndex(
+    ({ areOwed, other, write }) =>
+      areOwed || write.totalMs !== first.write.totalMs || write.signal?.aborted || !takes(other),
+  );
   return other === -1 ? front.length : Math.max(1, other);
 };
 
@@ -171,7 +196,9 @@ const chain = (head: AuditHead, drafts: readonly AuditDraft[]): readonly AuditEn
 };
 
 /** One that cannot be read stays, and never stops the others. */
-const readOwed = (kv: KeyValue): { readonly key: string; readonly modRevision: bigint; readonly draft: AuditDraft }[] => {
+const readOwed = (
+  kv: KeyValue,
+): { readonly key: string; readonly modRevision: bigint; readonly draft: AuditDraft }[] => {
   try {
     return [{ key: kv.key, modRevision: kv.modRevision, draft: owedCodec.decode(kv).value }];
   } catch {
@@ -180,7 +207,11 @@ const readOwed = (kv: KeyValue): { readonly key: string; readonly modRevision: b
 };
 
 /** Gives the oldest of the entries that are owed their numbers. Resolves to how many there were; 0 also when another replica did it meanwhile. */
-const settleBatch = async (etcd: RecordsEtcd, append: ReturnType<typeof createAppender>, write: CommitOptions): Promise<{ count: number; more: boolean }> => {
+const settleBatch = async (
+  etcd: RecordsEtcd,
+  append: ReturnType<typeof createAppender>,
+  write: CommitOptions,
+): Promise<{ count: number; more: boolean }> => {
   const { kvs, more } = await confirmedRead(etcd, () =>
     etcd.range({ prefix: keys.auditOwed, limit: OWED_BATCH }, write.signal ? { signal: write.signal } : {}),
   );
@@ -236,7 +267,11 @@ export const createAuditStore = (etcd: RecordsEtcd) => {
      */
     owe: (draft: AuditDraft): Op => {
       owes = true;
-      return { kind: 'put', key: keys.auditOwedEntry(owedId(Date.parse(draft.at))), value: owedCodec.encode({ v: 1, ...draft }) };
+      return {
+        kind: 'put',
+        key: keys.auditOwedEntry(owedId(Date.parse(draft.at))),
+        value: owedCodec.encode({ v: 1, ...draft }),
+      };
     },
     /** Such an entry is written: an entry that came between has not seen it. */
     noteOwed: (): void => {
@@ -265,7 +300,11 @@ export const createAuditStore = (etcd: RecordsEtcd) => {
       return { entries, unreadable: null };
     },
     /** Of `count` numbers from `fromSeq` on the entries that can be read and may hold each word of `holding`, and the oldest in any case. */
-    sift: async (fromSeq: number, count: number, read: ReadOptions & { readonly holding: readonly (string | undefined)[] }): Promise<readonly AuditEntry[]> => {
+    sift: async (
+      fromSeq: number,
+      count: number,
+      read: ReadOptions & { readonly holding: readonly (string | undefined)[] },
+    ): Promise<readonly AuditEntry[]> => {
       const mayFit = sieveOf(read.holding);
       const kvs = await readEntries(etcd, { fromSeq, limit: count, before: fromSeq + count }, read);
       return kvs.flatMap((kv, at) => (at === 0 || mayFit(kv) ? (readable(entryCodec, kv) ?? []) : []));
@@ -276,13 +315,24 @@ export const createAuditStore = (etcd: RecordsEtcd) => {
       to: { readonly seq: number; readonly hash: string; readonly nowMs: number; readonly by: string },
       write: CommitOptions = {},
     ): Promise<boolean> => {
-      const doomed = Array.from({ length: to.seq - from.start.firstSeq + 1 }, (_, at) => keys.auditEntry(from.start.firstSeq + at));
-      const value = anchorCodec.encode({ v: 1, firstSeq: to.seq + 1, prevHash: to.hash, trimmedAtMs: to.nowMs, by: to.by });
+      const doomed = Array.from({ length: to.seq - from.start.firstSeq + 1 }, (_, at) =>
+        keys.auditEntry(from.start.firstSeq + at),
+      );
+      const value = anchorCodec.encode({
+        v: 1,
+        firstSeq: to.seq + 1,
+        prevHash: to.hash,
+        trimmedAtMs: to.nowMs,
+        by: to.by,
+      });
       const compare: Compare =
         from.modRevision === 0n
           ? { kind: 'create-revision', key: keys.auditAnchor, equals: 0n }
           : { kind: 'mod-revision', key: keys.auditAnchor, equals: from.modRevision };
-      const then: Op[] = [{ kind: 'put', key: keys.auditAnchor, value }, ...doomed.map((key): Op => ({ kind: 'delete', key }))];
+      const then: Op[] = [
+        { kind: 'put', key: keys.auditAnchor, value },
+        ...doomed.map((key): Op => ({ kind: 'delete', key })),
+      ];
       return (await commit({ etcd }, { compares: [compare], then }, write)).ok;
     },
   };

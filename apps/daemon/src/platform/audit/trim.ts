@@ -10,7 +10,12 @@ const BATCH = 100;
 /** What one turn forgets at most: what is more waits for the next. */
 const BATCHES_A_TURN = 20;
 
-type TrimDeps = { readonly store: AuditStore; readonly clock: Pick<Clock, 'now'>; readonly replica: string; readonly retention?: AuditRetention };
+type TrimDeps = {
+  readonly store: AuditStore;
+  readonly clock: Pick<Clock, 'now'>;
+  readonly replica: string;
+  readonly retention?: AuditRetention;
+};
 
 /** Forgets the oldest entries beyond what is kept. Any replica may do it; the anchor is compared, so that one succeeds. Resolves to how many. */
 export const trimAudit = async (deps: TrimDeps, signal: AbortSignal): Promise<number> => {
@@ -24,10 +29,13 @@ export const trimAudit = async (deps: TrimDeps, signal: AbortSignal): Promise<nu
     const nowMs = deps.clock.now();
     const tooMany = head.seq - maxEntries;
     // A prefix, so that the rest stays one chain; never the newest, which the next entry follows.
-    const kept = entries.findIndex(({ seq, at }) => seq === head.seq || (seq > tooMany && nowMs - Date.parse(at) <= maxAgeMs));
+    const kept = entries.findIndex(
+      ({ seq, at }) => seq === head.seq || (seq > tooMany && nowMs - Date.parse(at) <= maxAgeMs),
+    );
     const last = (kept === -1 ? entries : entries.slice(0, kept)).at(-1);
     if (last === undefined) return forgotten;
-    if (!(await deps.store.trim(anchor, { seq: last.seq, hash: last.hash, nowMs, by: deps.replica }, { signal }))) return forgotten;
+    if (!(await deps.store.trim(anchor, { seq: last.seq, hash: last.hash, nowMs, by: deps.replica }, { signal })))
+      return forgotten;
     forgotten += last.seq - anchor.start.firstSeq + 1;
   }
   return forgotten;

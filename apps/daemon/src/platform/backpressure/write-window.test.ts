@@ -35,7 +35,9 @@ describe('the window of writes', () => {
   it('lets in as many as it is wide, and refuses the next at once, with a time to come back', () => {
     const { window, refused } = setUp();
     for (let at = 0; at < WINDOW_START; at += 1) window.enter(1);
-    expect(() => window.enter(1)).toThrow(expect.objectContaining({ code: 'TOO_MANY_UPDATES', data: { retryAfterSeconds: 1, waiting: 250, window: 250 } }));
+    expect(() => window.enter(1)).toThrow(
+      expect.objectContaining({ code: 'TOO_MANY_UPDATES', data: { retryAfterSeconds: 1, waiting: 250, window: 250 } }),
+    );
     expect([window.waiting(), refused()]).toEqual([WINDOW_START, 1]);
   });
 

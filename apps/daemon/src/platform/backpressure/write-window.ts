@@ -33,7 +33,10 @@ const RETRY_AFTER_SECONDS = 1;
 const RETRY_AFTER_NARROW_SECONDS = 5;
 const NARROW = 50;
 
-export const createWriteWindow = ({ clock, random, notes }: WindowDeps, { max }: { readonly max: number }): WriteWindow => {
+export const createWriteWindow = (
+  { clock, random, notes }: WindowDeps,
+  { max }: { readonly max: number },
+): WriteWindow => {
   const window = createAdaptiveWindow({ max, random });
   const underWay = new Map<symbol, { readonly writes: number; readonly startedAtMs: number; isOld: boolean }>();
   let waiting = 0;
@@ -84,5 +87,9 @@ const tooMany = (waiting: number, size: number): AppError =>
   new AppError('TOO_MANY_UPDATES', {
     message: `too many pending writes on this replica: ${waiting} waiting, and the current limit is ${size}`,
     hint: 'Retry after the time given in the Retry-After header, or use another replica. The limit increases as writes succeed.',
-    data: { retryAfterSeconds: size < NARROW ? RETRY_AFTER_NARROW_SECONDS : RETRY_AFTER_SECONDS, waiting, window: size },
+    data: {
+      retryAfterSeconds: size < NARROW ? RETRY_AFTER_NARROW_SECONDS : RETRY_AFTER_SECONDS,
+      waiting,
+      window: size,
+    },
   });

@@ -1,12 +1,12 @@
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { type LogFields, type Logger, silentLogger } from '@quorate/kit/logger';
 import { createFakeClock, type FakeClock } from '@quorate/kit/testing/fake-clock';
-import { createEventsStore, type EventsStore } from './store';
-import { keys } from '../store/keys';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { NOON_MS } from '../../modules/cluster/join/testing/join-fixtures';
+import { keys } from '../store/keys';
 import { createEventLog } from './event-log';
+import { createEventsStore, type EventsStore } from './store';
 
 const NEVER = new AbortController().signal;
 
@@ -19,7 +19,8 @@ afterAll(() => server?.stop());
 let clock: FakeClock;
 let logged: { level: string; message: string }[];
 const logger = (): Logger => {
-  const note = (level: string) => (first: string | LogFields, message?: string) => void logged.push({ level, message: message ?? String(first) });
+  const note = (level: string) => (first: string | LogFields, message?: string) =>
+    void logged.push({ level, message: message ?? String(first) });
   return { ...silentLogger, info: note('info'), warn: note('warn') };
 };
 beforeEach(async () => {
@@ -41,7 +42,13 @@ describe('things that happened', () => {
     await expect.poll(stored).toBe(3);
     const { events, nextCursor } = await log.list({ limit: 10 }, NEVER);
     expect(events.map(({ subject }) => subject)).toEqual(['three', 'two', 'one']);
-    expect(events[2]).toMatchObject({ v: 1, type: 'token.created', event_src_id: 'n1', at: new Date(NOON_MS).toISOString(), detail: 'by administrator' });
+    expect(events[2]).toMatchObject({
+      v: 1,
+      type: 'token.created',
+      event_src_id: 'n1',
+      at: new Date(NOON_MS).toISOString(),
+      detail: 'by administrator',
+    });
     expect(nextCursor).toBeNull();
   });
 
@@ -90,7 +97,8 @@ describe('things that happened', () => {
       await clock.advance(1_000);
     }
     await expect.poll(stored).toBe(4);
-    const types = async (filter: object) => (await log.list({ limit: 10, ...filter }, NEVER)).events.map(({ type }) => type);
+    const types = async (filter: object) =>
+      (await log.list({ limit: 10, ...filter }, NEVER)).events.map(({ type }) => type);
     expect(await types({ type: 'leader' })).toEqual(['leader.transferred', 'leader.changed']);
     expect(await types({ type: 'leader.changed,token' })).toEqual(['token.created', 'leader.changed']);
     expect(await types({ text: 'ABOUT N2' })).toEqual(['leader.transferred', 'member.promoted']);
@@ -99,7 +107,10 @@ describe('things that happened', () => {
   });
 
   it('that cannot be kept never stop what they report, and are in the log instead', async () => {
-    const failing = { ...createEventsStore(server.client), append: () => Promise.reject(new AppError('NO_QUORUM', { message: 'no' })) };
+    const failing = {
+      ...createEventsStore(server.client),
+      append: () => Promise.reject(new AppError('NO_QUORUM', { message: 'no' })),
+    };
     expect(() => create(failing).record({ type: 'join.rolled-back', subject: 'n2', detail: 'why' })).not.toThrow();
     await expect
       .poll(() => logged)
@@ -112,7 +123,11 @@ describe('things that happened', () => {
   it('are not complained about when this replica is stopping', async () => {
     const abort = new AbortController();
     abort.abort(new AppError('STOPPING', { message: 'stop' }));
-    create(createEventsStore(server.client), abort.signal).record({ type: 'join.rolled-back', subject: 'n2', detail: 'why' });
+    create(createEventsStore(server.client), abort.signal).record({
+      type: 'join.rolled-back',
+      subject: 'n2',
+      detail: 'why',
+    });
     await expect.poll(() => logged.length).toBe(1);
     expect(logged).toEqual([{ level: 'info', message: 'event' }]);
   });

@@ -6,8 +6,8 @@ import type { Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { createEventId } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
-import type { EventPage, EventsStore } from './store';
 import type { EventsIndex } from '../store/log-indexes';
+import type { EventPage, EventsStore } from './store';
 
 type EventLogDeps = {
   readonly store: EventsStore;
@@ -23,13 +23,22 @@ type EventLogDeps = {
 export const createEventLog = (deps: EventLogDeps) => {
   const compose = ({ type, subject, detail }: Parameters<RecordEvent>[0]): QuorateEvent => {
     const nowMs = deps.clock.now();
-    return { v: 1, id: createEventId(nowMs), type, event_src_id: deps.memberName, at: new Date(nowMs).toISOString(), subject, detail };
+    return {
+      v: 1,
+      id: createEventId(nowMs),
+      type,
+      event_src_id: deps.memberName,
+      at: new Date(nowMs).toISOString(),
+      subject,
+      detail,
+    };
   };
   const record: RecordEvent = ({ type, subject, detail }) => {
     const event = compose({ type, subject, detail });
     deps.logger.info({ type, subject, detail }, 'event');
     deps.store.append(event, { signal: deps.signal }).catch((error: unknown) => {
-      if (!deps.signal.aborted) deps.logger.warn({ type, subject, chain: errorChain(error) }, 'failed to store an event');
+      if (!deps.signal.aborted)
+        deps.logger.warn({ type, subject, chain: errorChain(error) }, 'failed to store an event');
     });
   };
   return {
@@ -62,7 +71,11 @@ const SEARCH_ROWS = { first: 200, next: 900, all: 2_000 };
 const SPAN_ROWS = 200;
 
 /** The cursor is the last event that was looked at, found or not: no event is told twice and none is left out. */
-const searchPage = async ({ store, index }: EventLogDeps, input: ListInput, signal: AbortSignal): Promise<ListEventsOutput> => {
+const searchPage = async (
+  { store, index }: EventLogDeps,
+  input: ListInput,
+  signal: AbortSignal,
+): Promise<ListEventsOutput> => {
   const matches = eventMatcher(input);
   const holding = [input.text, input.subject, input.replica, input.type?.includes(',') ? undefined : input.type];
   const found: QuorateEvent[] = [];

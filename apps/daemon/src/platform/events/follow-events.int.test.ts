@@ -1,13 +1,13 @@
 import type { QuorateEvent } from '@quorate/core/events/event';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { etcdctl } from '@quorate/etcd/testing/etcdctl';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { createEventId } from '@quorate/kit/ids';
-import { createEventsStore, type EventsStore } from './store';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createKvStore } from '../../modules/data/kv/store';
 import { MAX_RESUME_REVISIONS } from '../store/recent-watch';
 import { type EventsUpdate, followEvents, resumeEvents } from './follow-events';
 import { shareEvents } from './share-events';
+import { createEventsStore, type EventsStore } from './store';
 
 let server: TestEtcd;
 let store: EventsStore;
@@ -55,7 +55,10 @@ describe('the log of events, followed', () => {
     await write('two');
     const follower = reader(null);
     await expect.poll(() => follower.seen.length).toBe(1);
-    expect(follower.seen[0]?.message).toMatchObject({ kind: 'reset', events: [{ subject: 'two' }, { subject: 'one' }] });
+    expect(follower.seen[0]?.message).toMatchObject({
+      kind: 'reset',
+      events: [{ subject: 'two' }, { subject: 'one' }],
+    });
     await write('three');
     await expect.poll(() => follower.seen.length).toBe(2);
     expect(follower.seen[1]?.message).toMatchObject({ kind: 'news', events: [{ subject: 'three' }] });
@@ -72,7 +75,10 @@ describe('the log of events, followed', () => {
     const position = (await firstMessage(999_999, null))?.id ?? '';
     await write('after the position');
     expect(position).toMatch(/^\d{19}$/);
-    expect((await firstMessage(999_999, position))?.message).toMatchObject({ kind: 'news', events: [{ subject: 'after the position' }] });
+    expect((await firstMessage(999_999, position))?.message).toMatchObject({
+      kind: 'news',
+      events: [{ subject: 'after the position' }],
+    });
     for (const other of [1, 999_998]) expect((await firstMessage(other, position))?.message.kind).toBe('reset');
   });
 
@@ -108,8 +114,10 @@ describe('the log of events, followed', () => {
   it('sends a reset to a reader that is too many revisions behind, and so does the key store', async () => {
     const { revision } = await store.page({ limit: 1 });
     await write('long ago');
-    const put = () => server.client.txn({ compares: [], then: [{ kind: 'put', key: 'unrelated', value: Buffer.alloc(0) }] });
-    for (let written = 0n; written < MAX_RESUME_REVISIONS; written += 100n) await Promise.all(Array.from({ length: 100 }, put));
+    const put = () =>
+      server.client.txn({ compares: [], then: [{ kind: 'put', key: 'unrelated', value: Buffer.alloc(0) }] });
+    for (let written = 0n; written < MAX_RESUME_REVISIONS; written += 100n)
+      await Promise.all(Array.from({ length: 100 }, put));
     const follower = reader(String(revision), shareEvents(store));
     await expect.poll(() => follower.seen[0]?.message.kind, { timeout: 10_000 }).toBe('reset');
     await follower.stop();
@@ -141,7 +149,9 @@ describe('the log of events, shared', () => {
     const from = String(await now());
     const readers = Array.from({ length: 20 }, () => reader(from, log));
     await write('for all');
-    await expect.poll(() => readers.map((one) => one.subjects()), { timeout: 10_000 }).toEqual(readers.map(() => ['for all']));
+    await expect
+      .poll(() => readers.map((one) => one.subjects()), { timeout: 10_000 })
+      .toEqual(readers.map(() => ['for all']));
     expect(new Set(readers.flatMap(({ seen }) => seen)).size).toBe(1);
     await Promise.all(readers.map((one) => one.stop()));
     expect(watches.map(({ aborted }) => aborted)).toEqual([true]);

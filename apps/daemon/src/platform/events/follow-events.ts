@@ -2,8 +2,8 @@
 import type { EventsMessage } from '@quorate/core/api/events';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { lazyFor } from '@quorate/kit/lazy';
-import type { EventNews, EventsStore } from './store';
 import type { HistoryId } from '../store/history-id';
+import type { EventNews, EventsStore } from './store';
 
 /** Events in the first message. */
 const PAGE = 50;
@@ -55,7 +55,13 @@ export async function* resumeEvents(
   const base = BigInt((await historyId(signal)) - 1) * REVISIONS_PER_HISTORY;
   const revision = lastEventId === null ? -1n : BigInt(lastEventId) - base;
   const isSameHistory = revision >= 0n && revision < REVISIONS_PER_HISTORY;
-  for await (const { id, message } of followEvents(store, isSameHistory ? String(revision) : null, signal)) yield { id: String(base + BigInt(id)), message };
+  for await (const { id, message } of followEvents(store, isSameHistory ? String(revision) : null, signal))
+    yield { id: String(base + BigInt(id)), message };
 }
 
-const updateOf = lazyFor(({ events, revision }: EventNews): EventsUpdate => ({ id: String(revision), message: { kind: 'news', events: [...events] } }));
+const updateOf = lazyFor(
+  ({ events, revision }: EventNews): EventsUpdate => ({
+    id: String(revision),
+    message: { kind: 'news', events: [...events] },
+  }),
+);

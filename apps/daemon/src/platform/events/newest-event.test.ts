@@ -1,7 +1,7 @@
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { expect, it } from 'vitest';
-import type { EventNews } from './store';
 import { createNewestEvent } from './newest-event';
+import type { EventNews } from './store';
 
 const event = (id: string): QuorateEvent => ({
   v: 1,

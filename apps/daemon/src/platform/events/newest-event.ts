@@ -1,5 +1,5 @@
-import type { EventsStore } from './store';
 import { followEvents } from './follow-events';
+import type { EventsStore } from './store';
 
 /** The id of the newest event, as this replica hears of it. */
 export type NewestEvent = {

@@ -44,7 +44,10 @@ const startTail = (store: Log, fromRevision: bigint) => {
   const follow = async (): Promise<void> => {
     for await (const news of store.follow(fromRevision, stop.signal)) {
       const dropped = kept.news.at(-KEPT);
-      kept = { from: dropped === undefined ? kept.from : dropped.revision + 1n, news: [...kept.news.slice(1 - KEPT), news] };
+      kept = {
+        from: dropped === undefined ? kept.from : dropped.revision + 1n,
+        news: [...kept.news.slice(1 - KEPT), news],
+      };
       feed.set(kept);
     }
   };

@@ -1,10 +1,10 @@
 import type { QuorateEvent } from '@quorate/core/events/event';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { createEventId } from '@quorate/kit/ids';
-import { createEventsStore, type EventsStore } from './store';
-import { keys } from '../store/keys';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { NOON_MS } from '../../modules/cluster/join/testing/join-fixtures';
+import { keys } from '../store/keys';
+import { createEventsStore, type EventsStore } from './store';
 
 let server: TestEtcd;
 let store: EventsStore;
@@ -30,7 +30,13 @@ const subjects = ({ events }: { events: readonly QuorateEvent[] }) => events.map
 
 describe('events', () => {
   it('come newest first, in the order of their ids', async () => {
-    expect(subjects(await store.page({ limit: 10 }))).toEqual(['second 4', 'second 3', 'second 2', 'second 1', 'second 0']);
+    expect(subjects(await store.page({ limit: 10 }))).toEqual([
+      'second 4',
+      'second 3',
+      'second 2',
+      'second 1',
+      'second 0',
+    ]);
   });
 
   it('come in pages that neither repeat nor leave out any', async () => {
@@ -60,8 +66,14 @@ describe('events', () => {
   });
 
   it('that cannot be read are left out, and never stop a page', async () => {
-    await server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.event('00broken'), value: new Uint8Array([123]) }] });
-    await server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.event('00other'), value: new TextEncoder().encode('{"v":7}') }] });
+    await server.client.txn({
+      compares: [],
+      then: [{ kind: 'put', key: keys.event('00broken'), value: new Uint8Array([123]) }],
+    });
+    await server.client.txn({
+      compares: [],
+      then: [{ kind: 'put', key: keys.event('00other'), value: new TextEncoder().encode('{"v":7}') }],
+    });
     expect(subjects(await store.page({ limit: 4 }))).toEqual(['second 9', 'second 9']);
   });
 

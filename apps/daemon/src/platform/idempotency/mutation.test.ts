@@ -3,7 +3,10 @@ import type { ErrorCode } from '@quorate/core/errors/codes';
 import { describe, expect, it } from 'vitest';
 import { finalityOf, outcomeFrom, outcomeText } from './mutation';
 
-const refused = (code: ErrorCode) => ({ ok: false as const, error: new AppError(code, { message: 'no', hint: 'do this', data: { id: 'x' } }) });
+const refused = (code: ErrorCode) => ({
+  ok: false as const,
+  error: new AppError(code, { message: 'no', hint: 'do this', data: { id: 'x' } }),
+});
 
 describe('the outcome of a mutation', () => {
   it.each([
@@ -23,9 +26,15 @@ describe('the outcome of a mutation', () => {
   });
 
   it('comes back as it was stored', () => {
-    expect(outcomeFrom(outcomeText({ ok: true, data: { a: [1, null] } }))).toEqual({ ok: true, data: { a: [1, null] } });
+    expect(outcomeFrom(outcomeText({ ok: true, data: { a: [1, null] } }))).toEqual({
+      ok: true,
+      data: { a: [1, null] },
+    });
     const again = outcomeFrom(outcomeText(refused('NOT_FOUND')));
-    expect(again).toMatchObject({ ok: false, error: { code: 'NOT_FOUND', message: 'no', hint: 'do this', data: { id: 'x' } } });
+    expect(again).toMatchObject({
+      ok: false,
+      error: { code: 'NOT_FOUND', message: 'no', hint: 'do this', data: { id: 'x' } },
+    });
     expect(finalityOf(outcomeFrom(outcomeText({ ok: true, data: undefined })))).toBe('final');
   });
 });

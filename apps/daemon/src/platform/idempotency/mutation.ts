@@ -4,17 +4,17 @@ import { createHmac } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type ErrorCode, errorRow, isErrorCode } from '@quorate/core/errors/codes';
 import { currentErrorCode, legacyErrorCode } from '@quorate/core/versions/legacy-names';
-import { z } from 'zod';
 import type { Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import { randomHex } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
 import type { ClusterKey } from '@quorate/pki/seal';
+import { z } from 'zod';
 import type { Appended, AppendWith } from '../audit/store';
 import type { Fence } from '../store/held-key';
-import type { AnswerRow, OnceStore, PlannedEntry } from './store';
 import type { CommitOptions, Once } from '../store/txn';
+import type { AnswerRow, OnceStore, PlannedEntry } from './store';
 
 /** One request to change something. */
 export type Mutation = {
@@ -82,7 +82,10 @@ export const SETTLE_HOPELESS_MS = 300;
 export const contextOf = (id: string): string => `once/${id}`;
 
 /** The same bytes for the same key and label on every replica; without a key, bytes that nobody can have again. */
-export const seedOf = (deps: OnceDeps, { id, mutation }: Pick<Request, 'id' | 'mutation'>): ((label: string) => Buffer) => {
+export const seedOf = (
+  deps: OnceDeps,
+  { id, mutation }: Pick<Request, 'id' | 'mutation'>,
+): ((label: string) => Buffer) => {
   const secret = (mutation.key === null ? null : deps.clusterKey()?.deriveKey('once')) ?? randomHex(32);
   return (label) => createHmac('sha256', secret).update(`${id}\0${label}`).digest();
 };
@@ -94,7 +97,15 @@ export const answerToKeep = (deps: OnceDeps, { id, digest, startedAtMs, outcome 
   const key = deps.clusterKey();
   if (digest === null || key === null || finalityOf(outcome) !== 'final') return null;
   const sealed = key.sealer.seal(outcomeText(outcome), contextOf(id));
-  return { v: 1, digest, replica: deps.replica, startedAtMs, answeredAtMs: deps.clock.now(), outcome: outcome.ok ? 'answer' : 'refusal', sealed };
+  return {
+    v: 1,
+    digest,
+    replica: deps.replica,
+    startedAtMs,
+    answeredAtMs: deps.clock.now(),
+    outcome: outcome.ok ? 'answer' : 'refusal',
+    sealed,
+  };
 };
 
 export const entryOf = (mutation: Mutation, { outcome, target, before, after }: Ran): AuditRecord => ({
@@ -107,10 +118,14 @@ export const entryOf = (mutation: Mutation, { outcome, target, before, after }: 
 
 const resultOf = (outcome: Outcome): Pick<AuditRecord, 'result' | 'code'> => {
   if (outcome.ok) return { result: 'done', code: null };
-  return { result: finalityOf(outcome) === 'retry' && isDefectOrOutage(outcome.error) ? 'failed' : 'refused', code: outcome.error.code };
+  return {
+    result: finalityOf(outcome) === 'retry' && isDefectOrOutage(outcome.error) ? 'failed' : 'refused',
+    code: outcome.error.code,
+  };
 };
 
-export const isDefectOrOutage = (error: AppError): boolean => errorRow(error.code).http >= 500 || error.code === 'CANCELLED';
+export const isDefectOrOutage = (error: AppError): boolean =>
+  errorRow(error.code).http >= 500 || error.code === 'CANCELLED';
 
 /** How a mutation ended: its answer, or what it was refused with. */
 export type Outcome = { readonly ok: true; readonly data: unknown } | { readonly ok: false; readonly error: AppError };
@@ -134,14 +149,20 @@ export const finalityOf = (outcome: Outcome): Finality => {
 };
 
 /** Errors after which etcd takes no entry either: not worth waiting for. */
-export const isStoreGone = (error: AppError): boolean => ['NO_QUORUM', 'NO_LEADER', 'ETCD_UNAVAILABLE', 'NO_SPACE', 'ETCD_CORRUPT'].includes(error.code);
+export const isStoreGone = (error: AppError): boolean =>
+  ['NO_QUORUM', 'NO_LEADER', 'ETCD_UNAVAILABLE', 'NO_SPACE', 'ETCD_CORRUPT'].includes(error.code);
 
 const StoredOutcomeSchema = z.union([
   z.object({ kind: z.literal('answer'), data: z.unknown().optional() }).strict(),
   z
     .object({
       kind: z.literal('refusal'),
-      problem: z.object({ code: z.string().overwrite(currentErrorCode), message: z.string(), hint: z.string(), data: z.record(z.string(), z.unknown()) }),
+      problem: z.object({
+        code: z.string().overwrite(currentErrorCode),
+        message: z.string(),
+        hint: z.string(),
+        data: z.record(z.string(), z.unknown()),
+      }),
     })
     .strict(),
 ]);
@@ -157,7 +178,10 @@ export const outcomeText = (outcome: Outcome): string => {
 export const outcomeFrom = (text: string): Outcome => {
   const parsed = StoredOutcomeSchema.safeParse(JSON.parse(text));
   if (!parsed.success)
-    throw new AppError('RECORD_UNREADABLE', { message: 'the stored response for this idempotency key has an invalid format', cause: parsed.error });
+    throw new AppError('RECORD_UNREADABLE', {
+      message: 'the stored response for this idempotency key has an invalid format',
+      cause: parsed.error,
+    });
   if (parsed.data.kind === 'answer') return { ok: true, data: parsed.data.data };
   const { code, ...rest } = parsed.data.problem;
   return { ok: false, error: new AppError(isErrorCode(code) ? code : 'INTERNAL', rest) };

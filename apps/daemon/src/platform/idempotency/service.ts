@@ -11,9 +11,8 @@
 import { createHash, createHmac } from 'node:crypto';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import type { Here } from '../context';
 import { randomHex } from '@quorate/kit/ids';
-import { type AnswerRow, createOnceStore, type MutationRow, type OnceStore } from './store';
+import type { Here } from '../context';
 import type { Stored } from '../store/records';
 import type { Txn } from '../store/txn';
 import {
@@ -34,18 +33,34 @@ import {
   SETTLE_MS,
   seedOf,
 } from './mutation';
+import { type AnswerRow, createOnceStore, type MutationRow, type OnceStore } from './store';
 import { createSweep } from './sweep';
 
 /** From the audit room. */
-type Audit = { readonly append: OnceDeps['appendAudit']; readonly owe: OnceDeps['oweAudit']; readonly onOwed: OnceDeps['onAuditOwed'] };
+type Audit = {
+  readonly append: OnceDeps['appendAudit'];
+  readonly owe: OnceDeps['oweAudit'];
+  readonly onOwed: OnceDeps['onAuditOwed'];
+};
 
 /** Opens the room. `sweep` is one turn of looking for changes whose replica died. */
-export const openOnceRoom = (here: Pick<Here, 'clock' | 'clusterKey' | 'etcd' | 'failpoint' | 'logger' | 'self'>, { append, owe, onOwed }: Audit) => {
+export const openOnceRoom = (
+  here: Pick<Here, 'clock' | 'clusterKey' | 'etcd' | 'failpoint' | 'logger' | 'self'>,
+  { append, owe, onOwed }: Audit,
+) => {
   const { clock, clusterKey, failpoint } = here;
   const store = createOnceStore(here.etcd, clock);
   const logger = here.logger.child({ component: 'audit' });
   const audit = { appendAudit: append, oweAudit: owe, onAuditOwed: onOwed };
-  const { run, isAtWork } = createOnce({ store, ...audit, clusterKey, clock, logger, replica: here.self().name, failpoint });
+  const { run, isAtWork } = createOnce({
+    store,
+    ...audit,
+    clusterKey,
+    clock,
+    logger,
+    replica: here.self().name,
+    failpoint,
+  });
   return { run, sweep: createSweep({ store, appendAudit: append, clock, isAtWork }) };
 };
 export type OnceRoom = ReturnType<typeof openOnceRoom>;
@@ -54,7 +69,12 @@ export type OnceRoom = ReturnType<typeof openOnceRoom>;
 const WAIT_MS = 500;
 const WAIT_STEP_MS = 25;
 
-type Held = { readonly id: string; readonly digest: string | null; readonly row: Stored<MutationRow>; readonly isRepeat: boolean };
+type Held = {
+  readonly id: string;
+  readonly digest: string | null;
+  readonly row: Stored<MutationRow>;
+  readonly isRepeat: boolean;
+};
 
 export const createOnce = (deps: OnceDeps) => {
   /** Tries of this replica that are under way. */
@@ -71,7 +91,11 @@ export const createOnce = (deps: OnceDeps) => {
       throw withUnknownOutcome(toAppError(error));
     });
     // "Not applied" describes only the last write. A change with several writes may have applied the earlier ones.
-    const isPartial = !outcome.ok && outcome.error.data.outcome === 'not-applied' && isDefectOrOutage(outcome.error) && outcome.error.code !== 'NO_SPACE';
+    const isPartial =
+      !outcome.ok &&
+      outcome.error.data.outcome === 'not-applied' &&
+      isDefectOrOutage(outcome.error) &&
+      outcome.error.code !== 'NO_SPACE';
     return isPartial ? { ok: false, error: withUnknownOutcome(outcome.error) } : outcome;
   };
 
@@ -84,7 +108,9 @@ export const createOnce = (deps: OnceDeps) => {
      */
     run: async (mutation: Mutation, run: Run): Promise<Outcome> => {
       if (mutation.key !== null && deps.clusterKey() === null)
-        throw new AppError('CA_KEY_MISSING', { message: 'this replica cannot process idempotency keys yet, because it does not have the cluster key' });
+        throw new AppError('CA_KEY_MISSING', {
+          message: 'this replica cannot process idempotency keys yet, because it does not have the cluster key',
+        });
       const id = mutation.key === null ? randomHex(32) : sha256(JSON.stringify([mutation.identity, mutation.key]));
       const digest = mutation.key === null ? null : digestOf(deps, mutation);
       for (;;) {
@@ -142,7 +168,10 @@ const untilSettled = async (work: Promise<unknown>, signal: AbortSignal): Promis
 };
 
 /** Holds the mutation for this try, or finds its answer. A try elsewhere gets a moment to end; then it is taken to be dead. */
-const begin = async (deps: OnceDeps, { id, digest, mutation }: Request): Promise<Held | { readonly answer: Outcome }> => {
+const begin = async (
+  deps: OnceDeps,
+  { id, digest, mutation }: Request,
+): Promise<Held | { readonly answer: Outcome }> => {
   const { store, clock } = deps;
   const { signal, fence } = mutation;
   const mine: MutationRow = {
@@ -173,15 +202,21 @@ const begin = async (deps: OnceDeps, { id, digest, mutation }: Request): Promise
   }
 };
 
-const mismatch = (): AppError => new AppError('IDEMPOTENCY_MISMATCH', { message: 'this idempotency key was already used for a different request' });
+const mismatch = (): AppError =>
+  new AppError('IDEMPOTENCY_MISMATCH', { message: 'this idempotency key was already used for a different request' });
 
 /** The first answer to a key. Throws IDEMPOTENCY_MISMATCH for another request, DECRYPTION_FAILED when it can no longer be read. */
-const firstAnswer = (deps: OnceDeps, id: string, { row, digest }: { row: AnswerRow; digest: string | null }): Outcome => {
+const firstAnswer = (
+  deps: OnceDeps,
+  id: string,
+  { row, digest }: { row: AnswerRow; digest: string | null },
+): Outcome => {
   if (row.digest !== digest) throw mismatch();
   const key = deps.clusterKey();
   if (key === null)
     throw new AppError('CA_KEY_MISSING', {
-      message: 'this replica cannot read the stored response for this idempotency key yet, because it does not have the cluster key',
+      message:
+        'this replica cannot read the stored response for this idempotency key yet, because it does not have the cluster key',
     });
   return outcomeFrom(key.sealer.open(row.sealed, contextOf(id)).toString('utf8'));
 };
@@ -203,7 +238,10 @@ const settle = async (deps: OnceDeps, done: Done): Promise<Outcome> => {
   } catch (error) {
     // What failed is not made better by a second failure; what was done must not be called done before it is written down.
     if (outcome.ok && !ran.endsStore) throw error;
-    deps.logger.warn({ action: done.mutation.entry.action, requestId: done.mutation.entry.requestId, err: error }, 'failed to write an audit log entry');
+    deps.logger.warn(
+      { action: done.mutation.entry.action, requestId: done.mutation.entry.requestId, err: error },
+      'failed to write an audit log entry',
+    );
     return outcome;
   }
 };
@@ -214,10 +252,14 @@ const record = async (deps: OnceDeps, { mutation, held, ran }: Done): Promise<Ou
   const totalMs = isHopeless ? SETTLE_HOPELESS_MS : SETTLE_MS;
   const entry = entryOf(mutation, ran);
   for (let { row } = held; ; ) {
-    const appended = await deps.appendAudit(entry, deps.store.settle(held.id, row, settlementOf(deps, { ...held, row }, outcome)), {
-      totalMs,
-      signal: AbortSignal.timeout(2 * totalMs),
-    });
+    const appended = await deps.appendAudit(
+      entry,
+      deps.store.settle(held.id, row, settlementOf(deps, { ...held, row }, outcome)),
+      {
+        totalMs,
+        signal: AbortSignal.timeout(2 * totalMs),
+      },
+    );
     if (appended.ok) return outcome;
     // Another try took this mutation over, thinking this one dead, or a sweep recorded it as unknown.
     const found = deps.store.foundIn(appended.reads);
@@ -232,11 +274,19 @@ const recordAlone = async (
   deps: OnceDeps,
   { entry, outcome, totalMs }: { entry: ReturnType<typeof entryOf>; outcome: Outcome; totalMs: number },
 ): Promise<Outcome> => {
-  await deps.appendAudit(entry, { compares: [], then: [], reads: [], holds: () => true }, { totalMs, signal: AbortSignal.timeout(2 * totalMs) });
+  await deps.appendAudit(
+    entry,
+    { compares: [], then: [], reads: [], holds: () => true },
+    { totalMs, signal: AbortSignal.timeout(2 * totalMs) },
+  );
   return outcome;
 };
 
-const settlementOf = (deps: OnceDeps, { id, digest, row }: Held, outcome: Outcome): Parameters<OnceStore['settle']>[2] => {
+const settlementOf = (
+  deps: OnceDeps,
+  { id, digest, row }: Held,
+  outcome: Outcome,
+): Parameters<OnceStore['settle']>[2] => {
   if (digest === null) return { kind: 'forgotten' };
   const answer = answerToKeep(deps, { id, digest, startedAtMs: row.value.startedAtMs, outcome });
   return answer === null ? { kind: 'retry' } : { kind: 'answered', row: answer };
@@ -252,17 +302,27 @@ const runOneWrite = async (deps: OnceDeps, request: Request, run: Run): Promise<
   const { id, digest, mutation } = request;
   const startedAtMs = deps.clock.now();
   const txns: Txn[] = [];
-  const ran = await run({ once: { seed: seedOf(deps, request), isRepeat: false, together: (txn) => void txns.push(txn) } });
+  const ran = await run({
+    once: { seed: seedOf(deps, request), isRepeat: false, together: (txn) => void txns.push(txn) },
+  });
   deps.failpoint('once:ran');
   const { outcome } = ran;
   const [change, ...others] = txns;
   if (!outcome.ok || change === undefined) return null;
   // The change goes first: it is there for good, so that an answer that was lost is known by it. That something is gone could be the work of others.
   if (others.length > 0 || change.then[0]?.kind !== 'put')
-    throw new AppError('INTERNAL', { message: `${mutation.entry.action} is declared as a single write, so it must be one transaction that starts with a put` });
-  const whole = { compares: [...change.compares, ...(mutation.fence ? [mutation.fence] : [])], then: [...change.then, deps.oweAudit(entryOf(mutation, ran))] };
+    throw new AppError('INTERNAL', {
+      message: `${mutation.entry.action} is declared as a single write, so it must be one transaction that starts with a put`,
+    });
+  const whole = {
+    compares: [...change.compares, ...(mutation.fence ? [mutation.fence] : [])],
+    then: [...change.then, deps.oweAudit(entryOf(mutation, ran))],
+  };
   const answer = answerToKeep(deps, { id, digest, startedAtMs, outcome });
-  const isWritten = await deps.store.whole({ id: digest === null ? null : id, change: whole, answer }, { signal: mutation.signal });
+  const isWritten = await deps.store.whole(
+    { id: digest === null ? null : id, change: whole, answer },
+    { signal: mutation.signal },
+  );
   if (!isWritten) return null;
   deps.onAuditOwed();
   return outcome;

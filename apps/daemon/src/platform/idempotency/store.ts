@@ -1,17 +1,31 @@
 import { AuditEntrySchema } from '@quorate/core/api/audit';
-import { z } from 'zod';
 import type { EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
-import { notActive } from './not-active';
+import { z } from 'zod';
 import type { AppendWith } from '../audit/store';
 import { confirmedRead } from '../store/confirmed-read';
 import type { Fence } from '../store/held-key';
 import { keys } from '../store/keys';
-import { createCodec, createRecords, createSharedLease, type ReadOptions, type RecordsEtcd, type Stored } from '../store/records';
+import {
+  createCodec,
+  createRecords,
+  createSharedLease,
+  type ReadOptions,
+  type RecordsEtcd,
+  type Stored,
+} from '../store/records';
 import { createSharedCommit } from '../store/shared-commit';
 import { type CommitOptions, commit, type Txn } from '../store/txn';
+import { notActive } from './not-active';
 
 /** What the audit entry will say, known before the mutation runs; secrets in `input` are replaced already. */
-const PlannedEntrySchema = AuditEntrySchema.pick({ actor: true, from: true, action: true, target: true, input: true, requestId: true });
+const PlannedEntrySchema = AuditEntrySchema.pick({
+  actor: true,
+  from: true,
+  action: true,
+  target: true,
+  input: true,
+  requestId: true,
+});
 export type PlannedEntry = z.infer<typeof PlannedEntrySchema>;
 
 /**
@@ -48,7 +62,10 @@ export type Begun =
   | { readonly kind: 'answered'; readonly row: AnswerRow };
 
 /** What becomes of a mutation's row, in the transaction that writes its entry. */
-export type Settlement = { readonly kind: 'answered'; readonly row: AnswerRow } | { readonly kind: 'retry' } | { readonly kind: 'forgotten' };
+export type Settlement =
+  | { readonly kind: 'answered'; readonly row: AnswerRow }
+  | { readonly kind: 'retry' }
+  | { readonly kind: 'forgotten' };
 
 /** `fence`: what must still be held for a mutation to begin; else NOT_ACTIVE is thrown. */
 type Beginning = Pick<CommitOptions, 'signal'> & { readonly fence?: Fence | undefined };
@@ -59,8 +76,15 @@ type Whole = { readonly id: string | null; readonly change: Txn; readonly answer
 const KEEP_SECONDS = 24 * 3600;
 
 /** Mutations under way and first answers. */
-export const createOnceStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>, clock: { readonly monotonic: () => number }) => {
-  const mutations = createRecords(etcd, { schema: MutationRowSchema, prefix: keys.onceRunning, keyOf: keys.onceMutation });
+export const createOnceStore = (
+  etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>,
+  clock: { readonly monotonic: () => number },
+) => {
+  const mutations = createRecords(etcd, {
+    schema: MutationRowSchema,
+    prefix: keys.onceRunning,
+    keyOf: keys.onceMutation,
+  });
   const answers = createCodec(AnswerRowSchema);
   const shared = createSharedLease(etcd, KEEP_SECONDS, clock);
   const commitShared = createSharedCommit(etcd);
@@ -70,11 +94,21 @@ export const createOnceStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant
     return mutation === null ? null : { kind: 'running', row: mutations.codec.decode(mutation) };
   };
 
-  const put = (id: string, row: MutationRow, lease: bigint): Op => ({ kind: 'put', key: keys.onceMutation(id), value: mutations.codec.encode(row), lease });
+  const put = (id: string, row: MutationRow, lease: bigint): Op => ({
+    kind: 'put',
+    key: keys.onceMutation(id),
+    value: mutations.codec.encode(row),
+    lease,
+  });
 
-  const unknown = (id: string) => [keys.onceMutation(id), keys.onceAnswer(id)].map((key) => ({ kind: 'create-revision' as const, key, equals: 0n }));
+  const unknown = (id: string) =>
+    [keys.onceMutation(id), keys.onceAnswer(id)].map((key) => ({ kind: 'create-revision' as const, key, equals: 0n }));
 
-  const commitBeginning = async (txn: Txn & { readonly reads: readonly string[] }, { replica }: MutationRow, { fence, signal }: Beginning) => {
+  const commitBeginning = async (
+    txn: Txn & { readonly reads: readonly string[] },
+    { replica }: MutationRow,
+    { fence, signal }: Beginning,
+  ) => {
     signal?.throwIfAborted();
     if (fence === undefined) return commitShared(txn);
     const result = await commitShared({ ...txn, compares: [...txn.compares, fence], reads: [...txn.reads, fence.key] });
@@ -88,11 +122,19 @@ export const createOnceStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant
       for (;;) {
         const lease = await shared.now(write);
         const reads = [keys.onceAnswer(id), keys.onceMutation(id)];
-        const result = await commitBeginning({ compares: unknown(id), then: [put(id, row, lease)], reads }, row, write).catch((error: unknown) => {
+        const result = await commitBeginning(
+          { compares: unknown(id), then: [put(id, row, lease)], reads },
+          row,
+          write,
+        ).catch((error: unknown) => {
           shared.forget();
           throw error;
         });
-        if (result.ok) return { kind: 'begun', row: { value: row, modRevision: result.revision, createRevision: result.revision, lease } };
+        if (result.ok)
+          return {
+            kind: 'begun',
+            row: { value: row, modRevision: result.revision, createRevision: result.revision, lease },
+          };
         const found = begunFrom(result.reads[0] ?? null, result.reads[1] ?? null);
         if (found !== null) return found;
       }
@@ -118,7 +160,11 @@ export const createOnceStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant
     /** Forgets a mutation that never began in earnest. */
     forget: async (id: string, row: Stored<MutationRow>, write: CommitOptions = {}): Promise<void> => {
       const key = keys.onceMutation(id);
-      await commit({ etcd }, { compares: [{ kind: 'mod-revision', key, equals: row.modRevision }], then: [{ kind: 'delete', key }] }, write);
+      await commit(
+        { etcd },
+        { compares: [{ kind: 'mod-revision', key, equals: row.modRevision }], then: [{ kind: 'delete', key }] },
+        write,
+      );
     },
     /** The part of an audit entry's transaction that settles the mutation. `holds` is true while the row is as it was. */
     settle: (id: string, row: Stored<MutationRow>, settlement: Settlement): AppendWith => {
@@ -146,7 +192,10 @@ export const createOnceStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant
         answerOps.push({ kind: 'put', key: keys.onceAnswer(id), value: answers.encode(answer), lease });
       }
       write.signal?.throwIfAborted();
-      const { ok } = await commitShared({ compares: [...change.compares, ...compares], then: [...change.then, ...answerOps] }).catch((error: unknown) => {
+      const { ok } = await commitShared({
+        compares: [...change.compares, ...compares],
+        then: [...change.then, ...answerOps],
+      }).catch((error: unknown) => {
         shared.forget();
         throw error;
       });
@@ -156,7 +205,9 @@ export const createOnceStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant
     foundIn: (reads: readonly (KeyValue | null)[]): Begun | null => begunFrom(reads[0] ?? null, reads[1] ?? null),
     /** Mutations without an entry, by id. */
     unsettled: async (read: ReadOptions = {}): Promise<{ id: string; row: Stored<MutationRow> }[]> => {
-      const { kvs } = await confirmedRead(etcd, () => etcd.range({ prefix: keys.onceRunning, limit: 1_000 }, read.signal ? { signal: read.signal } : {}));
+      const { kvs } = await confirmedRead(etcd, () =>
+        etcd.range({ prefix: keys.onceRunning, limit: 1_000 }, read.signal ? { signal: read.signal } : {}),
+      );
       return kvs.flatMap((kv) => {
         try {
           return [{ id: kv.key.slice(keys.onceRunning.length), row: mutations.codec.decode(kv) }];

@@ -1,7 +1,7 @@
 /** Mutations whose replica died between doing and recording: told as "unknown", so that no change is missing from the audit log. */
 import type { Clock } from '@quorate/kit/clock';
-import type { OnceStore } from './store';
 import type { OnceDeps } from './mutation';
+import type { OnceStore } from './store';
 
 /** A try that is not recorded after this long is taken to be dead. Timed by whoever watches, so that no clock of another host matters. */
 const ABANDONED_MS = 60_000;
@@ -22,9 +22,13 @@ export const createSweep = (deps: SweepDeps): ((signal: AbortSignal) => Promise<
   let seen = new Map<string, number>();
   return async (signal) => {
     const nowMs = deps.clock.monotonic();
-    const rows = (await deps.store.unsettled({ signal })).filter(({ id, row }) => row.value.phase === 'running' && !deps.isAtWork(id));
+    const rows = (await deps.store.unsettled({ signal })).filter(
+      ({ id, row }) => row.value.phase === 'running' && !deps.isAtWork(id),
+    );
     // By try: one that was taken over is a new one.
-    seen = new Map(rows.map(({ id, row }) => [`${id} ${row.value.tryId}`, seen.get(`${id} ${row.value.tryId}`) ?? nowMs]));
+    seen = new Map(
+      rows.map(({ id, row }) => [`${id} ${row.value.tryId}`, seen.get(`${id} ${row.value.tryId}`) ?? nowMs]),
+    );
     let recorded = 0;
     for (const { id, row } of rows) {
       if (nowMs - (seen.get(`${id} ${row.value.tryId}`) ?? nowMs) < ABANDONED_MS) continue;

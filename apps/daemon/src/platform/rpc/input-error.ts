@@ -7,7 +7,9 @@ export const isZodError = (error: unknown): error is z.core.$ZodError => error i
 
 /** INVALID_INPUT that names each field and its rule; `data.issues` holds the same for machines. Never repeats values: they may be secrets. */
 export const inputError = (error: z.core.$ZodError): AppError => {
-  const issues = error.issues.slice(0, 16).map((issue) => ({ path: issue.path.map(String).join('.'), message: issue.message }));
+  const issues = error.issues
+    .slice(0, 16)
+    .map((issue) => ({ path: issue.path.map(String).join('.'), message: issue.message }));
   const message = issues.map((issue) => describeIssue(issue.path, issue.message)).join('; ');
   return new AppError('INVALID_INPUT', { message: `invalid request: ${message}`, data: { issues } });
 };

@@ -14,7 +14,13 @@ it('lists nested procedures in order, with their type, metadata and schemas', ()
   const router = t.router({ vm: t.router({ disk: { create } }), ping: t.procedure.query(() => 'pong') });
 
   expect(listProcedures(router)).toEqual([
-    { procedure: 'vm.disk.create', type: 'mutation', meta: { localOnly: true, record: 'never' }, inputs: [input], output },
+    {
+      procedure: 'vm.disk.create',
+      type: 'mutation',
+      meta: { localOnly: true, record: 'never' },
+      inputs: [input],
+      output,
+    },
     { procedure: 'ping', type: 'query', meta: {}, inputs: [], output: undefined },
   ]);
 });

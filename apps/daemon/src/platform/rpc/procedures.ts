@@ -10,15 +10,15 @@ import type { Consistency } from '@quorate/core/api/consistency';
 import { isTooDeep, tooDeep } from '@quorate/core/api/depth';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { errorRow } from '@quorate/core/errors/codes';
-import { TRPCError, type TRPCMiddlewareFunction } from '@trpc/server';
 import { isEtcdFailure } from '@quorate/etcd/errors';
-import type { Actor } from './actor';
+import { TRPCError, type TRPCMiddlewareFunction } from '@trpc/server';
 import { auditWord } from '../audit/redact-input';
 import type { Mutation, Outcome, Ran } from '../idempotency/mutation';
 import type { AuditNotes, Once } from '../store/txn';
-import type { ApiServices, MutationsPort } from './services';
+import type { Actor } from './actor';
 import { createStreamGuard } from './guard-stream';
 import { type ApiContext, type ProcedureMeta, restTags, t } from './init';
+import type { ApiServices, MutationsPort } from './services';
 import { appErrorOf, toTrpcError } from './trpc-error';
 
 /** What tRPC tells a middleware of the call. */
@@ -47,7 +47,8 @@ const inWindow = async <T>({ ctx, meta, getRawInput }: Passing, run: () => Promi
   }
 };
 
-const isFree = ({ actor, isLocal }: Pick<ApiContext, 'actor' | 'isLocal'>): boolean => isLocal || actor === null || actor.role === 'admin';
+const isFree = ({ actor, isLocal }: Pick<ApiContext, 'actor' | 'isLocal'>): boolean =>
+  isLocal || actor === null || actor.role === 'admin';
 
 const writesOf = async (meta: ProcedureMeta | undefined, rawInput: () => Promise<unknown>): Promise<number> =>
   meta?.writes === undefined ? 1 : Math.max(0, meta.writes(await rawInput().catch(() => null)));
@@ -77,11 +78,19 @@ const withRoom = async <T>({ ctx, signal }: Passing, run: () => Promise<T>): Pro
 
 type Noted = { target: string | null; before: unknown; after: unknown; endsStore: boolean };
 const NOTHING: Noted = { target: null, before: undefined, after: undefined, endsStore: false };
-type Call = { readonly mutations: MutationsPort; readonly ctx: ApiContext; readonly path: string; readonly rawInput: unknown };
+type Call = {
+  readonly mutations: MutationsPort;
+  readonly ctx: ApiContext;
+  readonly path: string;
+  readonly rawInput: unknown;
+};
 
 /** What the middleware adds to the context. */
 type Recorded = { once: Once; audit: AuditNotes };
-const UNRECORDED: Recorded = { once: { seed: () => randomBytes(32), isRepeat: false }, audit: { change: () => undefined, endsStore: () => undefined } };
+const UNRECORDED: Recorded = {
+  once: { seed: () => randomBytes(32), isRepeat: false },
+  audit: { change: () => undefined, endsStore: () => undefined },
+};
 
 /**
  * Every mutation passes here: it happens once per idempotency key, and leaves one entry in the audit log before its answer leaves. Queries pass untouched.
@@ -91,10 +100,14 @@ const UNRECORDED: Recorded = { once: { seed: () => randomBytes(32), isRepeat: fa
 export const onceMiddleware = t.middleware<Recorded>((passing) => {
   const next: Next = (ctx) => passing.next({ ctx });
   if (passing.type !== 'mutation') return next(UNRECORDED);
-  return withRoom(passing, () => inWindow(passing, () => (passing.meta?.record === 'never' ? runUnrecorded(passing, next) : runOnce(passing, next))));
+  return withRoom(passing, () =>
+    inWindow(passing, () => (passing.meta?.record === 'never' ? runUnrecorded(passing, next) : runOnce(passing, next))),
+  );
 });
 
-type MiddlewareResult = Awaited<ReturnType<TRPCMiddlewareFunction<ApiContext, ProcedureMeta, object, Recorded, unknown>>>;
+type MiddlewareResult = Awaited<
+  ReturnType<TRPCMiddlewareFunction<ApiContext, ProcedureMeta, object, Recorded, unknown>>
+>;
 type Next = (ctx: Recorded) => Promise<MiddlewareResult>;
 
 /** Throws what it failed with. */
@@ -120,16 +133,26 @@ const runOnce = async ({ ctx, path, meta, getRawInput, signal }: Passing, next: 
     Object.assign(noted, NOTHING);
     const result = await next({ once, audit });
     results.push(result);
-    const outcome: Outcome = result.ok ? { ok: true, data: result.data } : { ok: false, error: appErrorOf(result.error) };
+    const outcome: Outcome = result.ok
+      ? { ok: true, data: result.data }
+      : { ok: false, error: appErrorOf(result.error) };
     return ranOf(call, noted, outcome);
   };
-  const run = { key: record === 'once' ? ctx.idempotencyKey : null, execute, signal: signal ?? ctx.closing, isOneWrite: meta?.isOneWrite === true };
-  const outcome = await (ctx.actor === null ? runOpen(call, execute) : runRecorded(call, run)).catch((error: unknown) => {
-    throw toTrpcError(toAppError(error));
-  });
+  const run = {
+    key: record === 'once' ? ctx.idempotencyKey : null,
+    execute,
+    signal: signal ?? ctx.closing,
+    isOneWrite: meta?.isOneWrite === true,
+  };
+  const outcome = await (ctx.actor === null ? runOpen(call, execute) : runRecorded(call, run)).catch(
+    (error: unknown) => {
+      throw toTrpcError(toAppError(error));
+    },
+  );
   // The very error of this run where there was one: tRPC may have said more of it.
   const own = results.at(-1);
-  if (!outcome.ok) throw own?.ok === false && outcome.error.data.outcome !== 'unknown' ? own.error : toTrpcError(outcome.error);
+  if (!outcome.ok)
+    throw own?.ok === false && outcome.error.data.outcome !== 'unknown' ? own.error : toTrpcError(outcome.error);
   // A repeated request gets the stored result without calling `next`. The cast omits tRPC's marker, which only makes
   // the compiler check that a middleware returns the result of `next`.
   return { ok: true, data: outcome.data } as MiddlewareResult;
@@ -137,7 +160,8 @@ const runOnce = async ({ ctx, path, meta, getRawInput, signal }: Passing, next: 
 
 /** Everything is refused while the replica starts. */
 const servicesOf = ({ services, refusal }: ApiContext): ApiServices => {
-  if (services === null) throw toTrpcError(refusal ?? new AppError('STARTING', { message: 'this replica is still starting' }));
+  if (services === null)
+    throw toTrpcError(refusal ?? new AppError('STARTING', { message: 'this replica is still starting' }));
   return services;
 };
 
@@ -146,7 +170,10 @@ const servedBy = ({ ctx, meta }: Passing): ApiServices => {
   const services = servicesOf(ctx);
   if (meta?.localOnly === true && !ctx.isLocal)
     throw toTrpcError(
-      new AppError('FORBIDDEN', { message: 'this operation is available only on the admin socket', hint: 'Run the command as root on a replica.' }),
+      new AppError('FORBIDDEN', {
+        message: 'this operation is available only on the admin socket',
+        hint: 'Run the command as root on a replica.',
+      }),
     );
   return services;
 };
@@ -155,12 +182,15 @@ const servedBy = ({ ctx, meta }: Passing): ApiServices => {
 const requireBounded = async ({ getRawInput }: Passing): Promise<void> => {
   const rawInput = await getRawInput().catch((error: unknown) => Promise.reject(withStatus(error)));
   if (isTooDeep(rawInput)) throw toTrpcError(tooDeep());
-  if (namesPrototype(rawInput)) throw toTrpcError(new AppError('INVALID_INPUT', { message: 'the field name "__proto__" is not allowed' }));
+  if (namesPrototype(rawInput))
+    throw toTrpcError(new AppError('INVALID_INPUT', { message: 'the field name "__proto__" is not allowed' }));
 };
 
 /** As REST refuses it: a payload goes on to programs that may merge it into their own objects. */
 const namesPrototype = (value: unknown): boolean =>
-  typeof value === 'object' && value !== null && (Object.hasOwn(value, '__proto__') || Object.values(value).some(namesPrototype));
+  typeof value === 'object' &&
+  value !== null &&
+  (Object.hasOwn(value, '__proto__') || Object.values(value).some(namesPrototype));
 
 /** Gives an error of ours the status that belongs to its code. */
 const withStatus = (error: unknown): unknown => {
@@ -178,7 +208,8 @@ const gatedProcedure = t.procedure
     const actor = ctx.actor ?? (meta?.acceptsCookie === true ? ctx.cookie.actor() : null);
     if (actor === null) throw toTrpcError(strangerError(ctx, services));
     const refusal = refusalOf(actor, meta ?? {}, services.cluster.status().admissionRole);
-    if (refusal !== null && type === 'mutation') await recordRefusal(ctx, { path, rawInput: getRawInput, error: refusal });
+    if (refusal !== null && type === 'mutation')
+      await recordRefusal(ctx, { path, rawInput: getRawInput, error: refusal });
     if (refusal !== null) throw toTrpcError(refusal);
     await requireBounded(passing);
     const guard = type === 'subscription' ? createStreamGuard({ ...ctx, ...services.authenticate }) : null;
@@ -210,7 +241,8 @@ export const adminProcedure = gatedProcedure.meta({ access: 'admin' });
 /** Why a caller that shows no valid credentials is refused. */
 const strangerError = ({ refusal }: ApiContext, services: ApiServices): AppError => {
   if (refusal !== null) return refusal;
-  if (services.session.options().needsSetup) return new AppError('SETUP_NEEDED', { message: 'no administrator account has been created yet' });
+  if (services.session.options().needsSetup)
+    return new AppError('SETUP_NEEDED', { message: 'no administrator account has been created yet' });
   return new AppError('UNAUTHENTICATED', { message: 'authentication is required' });
 };
 
@@ -253,14 +285,24 @@ export const changeOf = <A>({ actor, once, audit, closing }: Changer<A>, signal:
 });
 
 /** What a local read says of itself. To be asked before it: what is confirmed meanwhile need not be in it. */
-export const ageOf = ({ services }: { readonly services: ApiServices }, { consistency }: { readonly consistency?: Consistency }) =>
-  consistency === 'local' ? { maxAgeMs: services.maxAgeMs() } : {};
+export const ageOf = (
+  { services }: { readonly services: ApiServices },
+  { consistency }: { readonly consistency?: Consistency },
+) => (consistency === 'local' ? { maxAgeMs: services.maxAgeMs() } : {});
 
 /** Records that a known caller was refused a mutation by its role or its scopes; within bounds, and never instead of the refusal. */
-export const recordRefusal = async (ctx: ApiContext, refused: { path: string; rawInput: () => Promise<unknown>; error: AppError }): Promise<void> => {
+export const recordRefusal = async (
+  ctx: ApiContext,
+  refused: { path: string; rawInput: () => Promise<unknown>; error: AppError },
+): Promise<void> => {
   const { services, actor } = ctx;
   if (services === null || actor === null) return;
-  const call: Call = { mutations: services.mutations, ctx, path: refused.path, rawInput: await refused.rawInput().catch(() => null) };
+  const call: Call = {
+    mutations: services.mutations,
+    ctx,
+    path: refused.path,
+    rawInput: await refused.rawInput().catch(() => null),
+  };
   await services.mutations.refused({ ...plannedOf(call), code: refused.error.code }).catch(() => undefined);
 };
 
@@ -269,7 +311,10 @@ type Run = Pick<Mutation, 'key' | 'signal' | 'isOneWrite'> & { readonly execute:
 const runRecorded = async (call: Call, { execute, ...run }: Run): Promise<Outcome> => {
   const { ctx, rawInput } = call;
   const fence = ctx.isAtClusterAddress === true ? ctx.services?.active.fence() : undefined;
-  return call.mutations.run({ identity: identityOf(ctx), rawInput, entry: plannedOf(call), fence, ...run }, ({ once }) => execute(once));
+  return call.mutations.run(
+    { identity: identityOf(ctx), rawInput, entry: plannedOf(call), fence, ...run },
+    ({ once }) => execute(once),
+  );
 };
 
 /**
@@ -281,9 +326,13 @@ const runOpen = async (call: Call, execute: (once: Once) => Promise<Ran>): Promi
   const { outcome } = ran;
   if (outcome.ok) {
     const entry = { ...plannedOf(call), actor: anonymous(userNameIn(outcome.data) ?? userNameIn(call.rawInput) ?? '') };
-    return call.mutations.run({ identity: 'anonymous', key: null, rawInput: null, entry, signal: call.ctx.closing, isOneWrite: false }, async () => ran);
+    return call.mutations.run(
+      { identity: 'anonymous', key: null, rawInput: null, entry, signal: call.ctx.closing, isOneWrite: false },
+      async () => ran,
+    );
   }
-  if (isRefusedStranger(outcome.error)) await call.mutations.refused({ ...plannedOf(call), code: outcome.error.code }).catch(() => undefined);
+  if (isRefusedStranger(outcome.error))
+    await call.mutations.refused({ ...plannedOf(call), code: outcome.error.code }).catch(() => undefined);
   return outcome;
 };
 
@@ -321,10 +370,16 @@ const plannedOf = ({ mutations, ctx, path, rawInput }: Call) => ({
 
 const actorOf = ({ kind, name, id, role }: Actor): AuditEntry['actor'] => ({ kind, name, id, role });
 
-const anonymous = (name: string): AuditEntry['actor'] => ({ kind: 'anonymous', name: auditWord(name, 80), id: null, role: null });
+const anonymous = (name: string): AuditEntry['actor'] => ({
+  kind: 'anonymous',
+  name: auditWord(name, 80),
+  id: null,
+  role: null,
+});
 
 /** The same person on every replica and in every session of theirs; keys of different people never meet. */
-export const identityOf = ({ actor }: Pick<ApiContext, 'actor'>): string => JSON.stringify([actor?.kind, actor?.id ?? actor?.name]);
+export const identityOf = ({ actor }: Pick<ApiContext, 'actor'>): string =>
+  JSON.stringify([actor?.kind, actor?.id ?? actor?.name]);
 
 /** What a change is done to, unless the procedure says it better. */
 const targetIn = (rawInput: unknown): string => {

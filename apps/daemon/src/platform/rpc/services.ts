@@ -28,7 +28,10 @@ export interface ApiServices extends MiddlewareHooks {
 /** What the RPC middleware needs from modules. The owning feature declares the same entry with its full type. */
 interface MiddlewareHooks {
   readonly active: { readonly fence: () => Fence; readonly requireActive: () => Promise<void> };
-  readonly authenticate: { readonly accessTokenMs: number; readonly changes: (signal: AbortSignal) => AsyncIterable<unknown> };
+  readonly authenticate: {
+    readonly accessTokenMs: number;
+    readonly changes: (signal: AbortSignal) => AsyncIterable<unknown>;
+  };
   readonly cluster: { readonly status: () => ClusterStatus };
   readonly database: { readonly untilRoom: (signal: AbortSignal) => Promise<boolean> };
   readonly session: { readonly options: () => { readonly needsSetup: boolean } };

@@ -4,7 +4,10 @@ type Ends = { readonly closing: AbortSignal; readonly signal: AbortSignal | unde
  * A stream that ends when the client goes away (quietly) or `closing` aborts (with its reason): a client that is told why reconnects, here
  * or elsewhere, instead of thinking that nothing more will come. `open` is given the signal that ends its work.
  */
-export async function* streamUntil<T>({ closing, signal }: Ends, open: (signal: AbortSignal) => AsyncIterable<T>): AsyncGenerator<T, void, unknown> {
+export async function* streamUntil<T>(
+  { closing, signal }: Ends,
+  open: (signal: AbortSignal) => AsyncIterable<T>,
+): AsyncGenerator<T, void, unknown> {
   const stop = new AbortController();
   const end = () => stop.abort();
   const sources = signal === undefined ? [closing] : [closing, signal];

@@ -5,7 +5,8 @@ import { TRPCError } from '@trpc/server';
 import { inputError, isZodError } from './input-error';
 
 /** An AppError as tRPC wants to see it; the AppError stays its cause. */
-export const toTrpcError = (error: AppError): TRPCError => new TRPCError({ code: errorRow(error.code).trpc, message: error.message, cause: error });
+export const toTrpcError = (error: AppError): TRPCError =>
+  new TRPCError({ code: errorRow(error.code).trpc, message: error.message, cause: error });
 
 /** What went wrong in our own words, whoever noticed it: our code, zod at the input, or tRPC itself (unknown procedure, bad body). */
 export const appErrorOf = (error: unknown): AppError => {

@@ -1,6 +1,6 @@
 import { AppError } from '@quorate/core/errors/app-error';
-import { describe, expect, it } from 'vitest';
 import type { EtcdStatus } from '@quorate/etcd/api';
+import { describe, expect, it } from 'vitest';
 import { confirmedRead } from './confirmed-read';
 
 const status: EtcdStatus = {
@@ -27,15 +27,21 @@ describe('confirmedRead', () => {
   });
 
   it('tells a read without a leader, on a member that knows none, as NO_QUORUM', async () => {
-    await expect(confirmedRead({ status: async () => status }, failing('NO_LEADER'))).rejects.toMatchObject({ code: 'NO_QUORUM' });
+    await expect(confirmedRead({ status: async () => status }, failing('NO_LEADER'))).rejects.toMatchObject({
+      code: 'NO_QUORUM',
+    });
   });
 
   it('tells a read that nobody answered, on a member that knows no leader by now, as NO_QUORUM', async () => {
-    await expect(confirmedRead({ status: async () => status }, failing('TIMEOUT'))).rejects.toMatchObject({ code: 'NO_QUORUM' });
+    await expect(confirmedRead({ status: async () => status }, failing('TIMEOUT'))).rejects.toMatchObject({
+      code: 'NO_QUORUM',
+    });
   });
 
   it('leaves TIMEOUT as it is while there is a leader', async () => {
-    await expect(confirmedRead({ status: async () => ({ ...status, leaderId: 7n }) }, failing('TIMEOUT'))).rejects.toMatchObject({ code: 'TIMEOUT' });
+    await expect(
+      confirmedRead({ status: async () => ({ ...status, leaderId: 7n }) }, failing('TIMEOUT')),
+    ).rejects.toMatchObject({ code: 'TIMEOUT' });
   });
 
   it.each([
@@ -46,6 +52,8 @@ describe('confirmedRead', () => {
   });
 
   it('does not touch other refusals', async () => {
-    await expect(confirmedRead({ status: async () => status }, failing('NO_SPACE'))).rejects.toMatchObject({ code: 'NO_SPACE' });
+    await expect(confirmedRead({ status: async () => status }, failing('NO_SPACE'))).rejects.toMatchObject({
+      code: 'NO_SPACE',
+    });
   });
 });

@@ -13,6 +13,9 @@ export const confirmedRead = async <T>(etcd: Pick<EtcdClient, 'status'>, read: (
     if (!isAppError(error, 'NO_LEADER') && !isAppError(error, 'TIMEOUT')) throw error;
     const status = await etcd.status({ timeoutMs: 500 }).catch(() => null);
     if (status?.leaderId !== 0n) throw error;
-    throw new AppError('NO_QUORUM', { message: 'cannot perform a consistent read: too few voters are reachable to elect a leader', cause: error });
+    throw new AppError('NO_QUORUM', {
+      message: 'cannot perform a consistent read: too few voters are reachable to elect a leader',
+      cause: error,
+    });
   }
 };

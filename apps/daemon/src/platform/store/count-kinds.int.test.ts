@@ -1,11 +1,12 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { countKinds } from './key-families';
 import { keys } from './keys';
 
 let etcd: TestEtcd;
 const { signal } = new AbortController();
-const put = (key: string) => etcd.client.txn({ compares: [], then: [{ kind: 'put', key, value: new Uint8Array([1]) }] });
+const put = (key: string) =>
+  etcd.client.txn({ compares: [], then: [{ kind: 'put', key, value: new Uint8Array([1]) }] });
 
 beforeAll(async () => {
   etcd = await startTestEtcd({ address: '127.0.85.3' });
@@ -15,7 +16,16 @@ afterAll(() => etcd.stop());
 describe('records by kind', () => {
   it('are counted as of one revision, single records and those of others too', async () => {
     const empty = (await etcd.client.status()).revision;
-    for (const key of [keys.ca, `${keys.ca}/old`, keys.user('a'), keys.user('b'), keys.admins, keys.event('1'), `${keys.root}jobs`, keys.jobs.lane('n1')])
+    for (const key of [
+      keys.ca,
+      `${keys.ca}/old`,
+      keys.user('a'),
+      keys.user('b'),
+      keys.admins,
+      keys.event('1'),
+      `${keys.root}jobs`,
+      keys.jobs.lane('n1'),
+    ])
       await put(key);
     for (const key of ['/foreign', '/quorate/v2/x', 'zz']) await put(key);
     const { revision } = await put(keys.jobs.lane('n2'));

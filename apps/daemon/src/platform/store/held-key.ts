@@ -2,7 +2,10 @@
 import type { EtcdClient } from '@quorate/etcd/api';
 import { commit, grantLease } from './txn';
 
-export type HoldingEtcd = Pick<EtcdClient, 'txn' | 'status' | 'get' | 'leaseGrant' | 'leaseRevoke' | 'leaseKeepAliveOnce'>;
+export type HoldingEtcd = Pick<
+  EtcdClient,
+  'txn' | 'status' | 'get' | 'leaseGrant' | 'leaseRevoke' | 'leaseKeepAliveOnce'
+>;
 
 /** A comparison that holds as long as one holding of a key lasts: the key goes with its lease, and whoever takes it next creates it anew. */
 export type Fence = { readonly kind: 'create-revision'; readonly key: string; readonly equals: bigint };

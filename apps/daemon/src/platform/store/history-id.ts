@@ -11,7 +11,13 @@ export type HistoryId = (signal: AbortSignal) => Promise<number>;
  * same revisions. Each restore and each recovery creates a new etcd cluster ID, so the ID is derived from both. The
  * first generation exists only once and has the ID 1.
  */
-export const createHistoryId = ({ etcd, generation }: { readonly etcd: Pick<EtcdClient, 'status'>; readonly generation: number }): HistoryId => {
+export const createHistoryId = ({
+  etcd,
+  generation,
+}: {
+  readonly etcd: Pick<EtcdClient, 'status'>;
+  readonly generation: number;
+}): HistoryId => {
   let known = generation === 1 ? 1 : null;
   return async (signal) => {
     if (known !== null) return known;

@@ -1,11 +1,12 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { countFamilies, familyOf } from './key-families';
 import { keys } from './keys';
 
 let etcd: TestEtcd;
 const { signal } = new AbortController();
-const put = (key: string) => etcd.client.txn({ compares: [], then: [{ kind: 'put', key, value: new Uint8Array([1]) }] });
+const put = (key: string) =>
+  etcd.client.txn({ compares: [], then: [{ kind: 'put', key, value: new Uint8Array([1]) }] });
 
 beforeAll(async () => {
   etcd = await startTestEtcd({ address: '127.0.81.2' });
@@ -18,7 +19,17 @@ describe('records by kind', () => {
   });
 
   it('are counted by the first part of the key, single records and foreign keys too, as of one revision', async () => {
-    for (const key of [keys.ca, keys.clusterKey, keys.user('a'), keys.user('b'), keys.setup, `${keys.root}cab/1`, '/foreign', '/quorate/v2/x', 'zz'])
+    for (const key of [
+      keys.ca,
+      keys.clusterKey,
+      keys.user('a'),
+      keys.user('b'),
+      keys.setup,
+      `${keys.root}cab/1`,
+      '/foreign',
+      '/quorate/v2/x',
+      'zz',
+    ])
       await put(key);
     const counted = await countFamilies(etcd.client, { signal });
     expect(counted.keys).toEqual({ ca: 1, 'cluster-key': 1, access: 3, cab: 1, other: 3 });

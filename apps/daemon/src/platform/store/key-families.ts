@@ -19,7 +19,14 @@ export const countFamilies = async (
   // With a limit of one etcd still tells how many keys there are.
   const look = (prefix: string, at?: bigint, from?: string) =>
     etcd.range(
-      { prefix, limit: 1, keysOnly: true, serializable: true, ...(at === undefined ? {} : { revision: at }), ...(from === undefined ? {} : { from }) },
+      {
+        prefix,
+        limit: 1,
+        keysOnly: true,
+        serializable: true,
+        ...(at === undefined ? {} : { revision: at }),
+        ...(from === undefined ? {} : { from }),
+      },
       { signal },
     );
   const all = await look('', revision);
@@ -50,7 +57,8 @@ export const countFamilies = async (
 };
 
 /** The kind of a key below our root; `other` for any else. */
-export const familyOf = (key: string): string => (key.startsWith(keys.root) ? (key.slice(keys.root.length).split('/', 1)[0] ?? '') : OTHER_FAMILY);
+export const familyOf = (key: string): string =>
+  key.startsWith(keys.root) ? (key.slice(keys.root.length).split('/', 1)[0] ?? '') : OTHER_FAMILY;
 
 /** The first key behind all with this prefix, which ends with "/". */
 const behind = (prefix: string): string => `${prefix.slice(0, -1)}0`;
@@ -58,11 +66,19 @@ const behind = (prefix: string): string => `${prefix.slice(0, -1)}0`;
 const COUNT_MS = 30_000;
 
 /** How many records of each kind there are, without reading them. As of a revision, from this member alone. Two small reads for each kind: with a limit of one etcd still tells how many keys there are. */
-export const countKinds = async (etcd: Pick<EtcdClient, 'range'>, revision: bigint, signal: AbortSignal): Promise<ReadonlyMap<string, number>> => {
+export const countKinds = async (
+  etcd: Pick<EtcdClient, 'range'>,
+  revision: bigint,
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, number>> => {
   const look = (prefix: string, from?: string) =>
-    etcd.range({ prefix, limit: 1, keysOnly: true, serializable: true, revision, ...(from === undefined ? {} : { from }) }, { signal, timeoutMs: COUNT_MS });
+    etcd.range(
+      { prefix, limit: 1, keysOnly: true, serializable: true, revision, ...(from === undefined ? {} : { from }) },
+      { signal, timeoutMs: COUNT_MS },
+    );
   const counted = new Map<string, number>();
-  const add = (kind: string, count: number): void => void (count > 0 && counted.set(kind, (counted.get(kind) ?? 0) + count));
+  const add = (kind: string, count: number): void =>
+    void (count > 0 && counted.set(kind, (counted.get(kind) ?? 0) + count));
   const foreign = Number((await look('')).count) - Number((await look(keys.root)).count);
   for (let from: string | undefined; ; ) {
     const key = (await look(keys.root, from)).kvs[0]?.key;

@@ -23,13 +23,15 @@ describe('keys', () => {
     const kinds = all.map((key) => kindOf(pathOf(key)));
     // "access/" is where several kinds lie, and so is "jobs/claim".
     const isFamily = (kind: string) =>
-      kind === '' || ((kind.endsWith('/') || kind === 'jobs/claim') && kindsThat(() => true).some((one) => one.startsWith(kind)));
+      kind === '' ||
+      ((kind.endsWith('/') || kind === 'jobs/claim') && kindsThat(() => true).some((one) => one.startsWith(kind)));
     expect(kinds.filter((kind) => !isFamily(kind) && !isStoredKind(kind))).toEqual([]);
   });
 
   it('of a kind are listed by a prefix that no other kind has', () => {
     const prefixes = kindsThat(() => true).map((kind) => keysIn(kind).prefix);
-    for (const kind of kindsThat(() => true)) expect(prefixes.filter((prefix) => keysIn(kind).keyOf('x').startsWith(prefix))).toEqual([keysIn(kind).prefix]);
+    for (const kind of kindsThat(() => true))
+      expect(prefixes.filter((prefix) => keysIn(kind).keyOf('x').startsWith(prefix))).toEqual([keysIn(kind).prefix]);
   });
 
   it('of a job tell its id', () => {

@@ -9,7 +9,10 @@ const ROOT = '/quorate/v1';
 const JOBS = `${ROOT}/jobs`;
 
 /** Of a kind whose records lie side by side, each under its id: all that most stores need. */
-export const keysIn = (kind: StoredKind) => ({ prefix: `${ROOT}/${kind}/`, keyOf: (id: string): string => `${ROOT}/${kind}/${id}` });
+export const keysIn = (kind: StoredKind) => ({
+  prefix: `${ROOT}/${kind}/`,
+  keyOf: (id: string): string => `${ROOT}/${kind}/${id}`,
+});
 
 /** Of kinds that are one record, or share transactions with others. */
 export const keys = {
@@ -174,7 +177,8 @@ export const keys = {
     claimed: `${JOBS}/claimed/`,
     /** Of jobs in `live/`, as versions before 0.3.0 read and write them. */
     olderClaims: `${JOBS}/claims/`,
-    claim: (worker: string, seq: number, isOlder = false) => `${JOBS}/${isOlder ? 'claims' : 'claimed'}/${worker}/${timeText(seq)}`,
+    claim: (worker: string, seq: number, isOlder = false) =>
+      `${JOBS}/${isOlder ? 'claims' : 'claimed'}/${worker}/${timeText(seq)}`,
     cancels: `${JOBS}/cancels/`,
     cancel: (id: string) => `${JOBS}/cancels/${id}`,
     queues: `${JOBS}/queues/`,

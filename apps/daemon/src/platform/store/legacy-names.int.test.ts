@@ -2,11 +2,11 @@
 import { findingKey } from '@quorate/core/alerts/incident';
 import { rulesTextOf } from '@quorate/core/backup/rules-text';
 import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
-import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
-import { createAlertsStore } from '../../modules/cluster/alerts/store';
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { createApiTokensStore } from '../../modules/access/api-tokens/store';
 import { createBackupPolicyStore } from '../../modules/backup/snapshots/policy-store';
+import { createAlertsStore } from '../../modules/cluster/alerts/store';
 import { createEventsStore } from '../events/store';
 import { keys } from './keys';
 
@@ -28,7 +28,15 @@ const storedBelow = async (prefix: string) => {
 
 it('stores an event with its legacy type and finds it by its current type', async () => {
   const events = createEventsStore(server.client);
-  const event = { v: 1, id: 'a1', type: 'vm.migrated', event_src_id: 'n1', at: '2026-01-02T03:04:05Z', subject: 'web', detail: '' } as const;
+  const event = {
+    v: 1,
+    id: 'a1',
+    type: 'vm.migrated',
+    event_src_id: 'n1',
+    at: '2026-01-02T03:04:05Z',
+    subject: 'web',
+    detail: '',
+  } as const;
   await events.append(event);
   expect(await storedBelow(keys.events)).toMatchObject([{ record: { type: 'vm.moved' } }]);
   expect((await events.page({ limit: 10, holding: ['vm.migrated'] })).events).toEqual([event]);
@@ -38,7 +46,17 @@ it('stores the scope vms as machines', async () => {
   const tokens = createApiTokensStore(server.client);
   const unused = { ownerId: null, expiresAtMs: null, revokedAtMs: null, lastUsedAtMs: null, lastUsedFrom: null };
   await tokens.create(
-    { v: 1, id: 't1', name: 'ci', role: 'operator', scopes: ['vms', 'jobs'], sha256: '0'.repeat(64), createdAtMs: 1, createdBy: 'ada', ...unused },
+    {
+      v: 1,
+      id: 't1',
+      name: 'ci',
+      role: 'operator',
+      scopes: ['vms', 'jobs'],
+      sha256: '0'.repeat(64),
+      createdAtMs: 1,
+      createdBy: 'ada',
+      ...unused,
+    },
     {},
   );
   expect(await storedBelow(keys.apiToken('t1'))).toMatchObject([{ record: { scopes: ['machines', 'jobs'] } }]);
@@ -49,7 +67,18 @@ it('stores mutes and alerts under their legacy health codes', async () => {
   const alerts = createAlertsStore(server.client);
   const about = { v: 1, code: 'FILES_UNDER_REPLICATED', subject: 'n1', by: 'n2' } as const;
   const mute = { ...about, untilMs: 1, reason: '' };
-  const incident = { ...about, severity: 'warning', title: '', why: '', evidence: '', remedy: '', episode: 1, sinceMs: 1, untilMs: null, told: {} } as const;
+  const incident = {
+    ...about,
+    severity: 'warning',
+    title: '',
+    why: '',
+    evidence: '',
+    remedy: '',
+    episode: 1,
+    sinceMs: 1,
+    untilMs: null,
+    told: {},
+  } as const;
   await alerts.mute(mute, 600, { signal });
   await alerts.changeIncident(findingKey(incident), () => ({ value: incident }), { signal });
   const stored = { key: expect.stringContaining('/FILES_LACKING/n1'), record: { code: 'FILES_LACKING' } };

@@ -19,7 +19,10 @@ export const readingAs = <E extends Reading>(etcd: E, consistency: Consistency):
  * The same client, which notes when the newest read began that the cluster confirmed: this member has everything that was acknowledged before that. `maxAgeMs` is
  * null before the first.
  */
-export const noteConfirmed = <E extends Reading>(etcd: E, clock: Pick<Clock, 'monotonic'>): { readonly etcd: E; readonly maxAgeMs: () => number | null } => {
+export const noteConfirmed = <E extends Reading>(
+  etcd: E,
+  clock: Pick<Clock, 'monotonic'>,
+): { readonly etcd: E; readonly maxAgeMs: () => number | null } => {
   let confirmedAtMs: number | null = null;
   const noting = async <T>(read: () => Promise<T>): Promise<T> => {
     const startedAtMs = clock.monotonic();
@@ -31,7 +34,8 @@ export const noteConfirmed = <E extends Reading>(etcd: E, clock: Pick<Clock, 'mo
     etcd: {
       ...etcd,
       get: (key, call) => (call?.serializable ? etcd.get(key, call) : noting(() => etcd.get(key, call))),
-      range: (options, call) => (options.serializable ? etcd.range(options, call) : noting(() => etcd.range(options, call))),
+      range: (options, call) =>
+        options.serializable ? etcd.range(options, call) : noting(() => etcd.range(options, call)),
     },
     maxAgeMs: () => (confirmedAtMs === null ? null : Math.ceil(clock.monotonic() - confirmedAtMs)),
   };

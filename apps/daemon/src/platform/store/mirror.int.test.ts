@@ -1,5 +1,5 @@
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { createMirror } from './mirror';
 import { countingEtcd, putAll } from './testing/counting-etcd';
 
@@ -22,7 +22,14 @@ const setUp = async (count = MANY) => {
     Array.from({ length: count }, (_, at) => [keyOf(at + 1), at + 1]),
   );
   const { etcd, costOf } = countingEtcd(server.client);
-  return { costOf, mirror: createMirror(etcd, { prefix: 'rows/', pageSize: 100, keep: ({ value }) => Number(Buffer.from(value).toString()) }) };
+  return {
+    costOf,
+    mirror: createMirror(etcd, {
+      prefix: 'rows/',
+      pageSize: 100,
+      keep: ({ value }) => Number(Buffer.from(value).toString()),
+    }),
+  };
 };
 
 /** Follows with a watch that tells nothing: one that is behind. */

@@ -30,7 +30,8 @@ export const createMirror = <T>(etcd: MirrorEtcd, { prefix, pageSize, keep }: Mi
   let followers = 0;
   let inOrder: readonly T[] | null = null;
 
-  const range = (options: Partial<RangeOptions>, signal: AbortSignal) => confirmedRead(etcd, () => etcd.range({ prefix, ...options }, { signal }));
+  const range = (options: Partial<RangeOptions>, signal: AbortSignal) =>
+    confirmedRead(etcd, () => etcd.range({ prefix, ...options }, { signal }));
   const count = (signal: AbortSignal) => range({ limit: 1, keysOnly: true }, signal);
   const all = (): readonly T[] => {
     inOrder ??= [...rows.keys()].sort().map((key) => rows.get(key) as T);

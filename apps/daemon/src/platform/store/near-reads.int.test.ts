@@ -1,6 +1,6 @@
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { readingNear } from './near-reads';
 import { countingEtcd, putAll } from './testing/counting-etcd';
 

@@ -42,7 +42,10 @@ export const readingNear = <E extends Reading>(etcd: E): E => {
 };
 
 /** Where to end, the nearest first; ever larger steps, so that the end of all keys is reached in a few. */
-const boundsOf = ({ shared, front }: Density, { prefix, from }: { readonly prefix: string; readonly from: string }): readonly string[] => {
+const boundsOf = (
+  { shared, front }: Density,
+  { prefix, from }: { readonly prefix: string; readonly from: string },
+): readonly string[] => {
   const near = from === prefix ? front : from;
   if (near === undefined) return [];
   const around = [0, 1, 3, 7].flatMap((wider) => boundOf({ length: shared - wider }, { from: near, prefix }) ?? []);
@@ -50,7 +53,11 @@ const boundsOf = ({ shared, front }: Density, { prefix, from }: { readonly prefi
 };
 
 /** One key more than the limit, where there is one, all as of one revision. */
-const readWithin = async (etcd: Reading, { options, bounds }: { options: Paged; bounds: readonly string[] }, call?: CallOptions): Promise<RangeResult> => {
+const readWithin = async (
+  etcd: Reading,
+  { options, bounds }: { options: Paged; bounds: readonly string[] },
+  call?: CallOptions,
+): Promise<RangeResult> => {
   const kvs: KeyValue[] = [];
   let rest = options;
   let count = 0n;

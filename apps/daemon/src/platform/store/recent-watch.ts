@@ -20,13 +20,18 @@ export async function* watchRecent(
 ): AsyncGenerator<WatchBatch> {
   const { prefix, fromRevision, signal } = options;
   // This range holds at most one key. Only the revision of the answer is used.
-  const now = await etcd.range({ prefix, before: `${prefix}\0`, keysOnly: true, serializable: true }, { signal }).catch((error: unknown) => {
-    // A watch ends without an error when its signal aborts.
-    if (signal.aborted) return null;
-    throw error;
-  });
+  const now = await etcd
+    .range({ prefix, before: `${prefix}\0`, keysOnly: true, serializable: true }, { signal })
+    .catch((error: unknown) => {
+      // A watch ends without an error when its signal aborts.
+      if (signal.aborted) return null;
+      throw error;
+    });
   if (now === null) return;
   if (now.revision - fromRevision >= MAX_RESUME_REVISIONS)
-    throw new AppError('TIMEOUT', { message: 'the start revision of the watch is too old', data: { etcd: 'compacted', outcome: 'not-applied' } });
+    throw new AppError('TIMEOUT', {
+      message: 'the start revision of the watch is too old',
+      data: { etcd: 'compacted', outcome: 'not-applied' },
+    });
   yield* etcd.watch(options);
 }

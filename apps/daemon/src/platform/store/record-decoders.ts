@@ -1,8 +1,8 @@
 /** Checks whether this version can read a record, in the live store or in a snapshot. */
 import { isStoredKind, kindOf, type ReadableKind, type StoredKind } from '@quorate/core/browse/kinds';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { z } from 'zod';
 import type { KeyValue } from '@quorate/etcd/api';
+import type { z } from 'zod';
 import { createCodec } from './records';
 import { pathOf } from './walk-records';
 

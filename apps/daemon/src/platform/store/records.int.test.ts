@@ -1,11 +1,11 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
 import { bytes } from '@quorate/etcd/testing/bytes';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { z } from 'zod';
 import { createCaStore } from '../../modules/cluster/certificates/ca-store';
+import { createReplicasStore, type ReplicaRow } from '../../modules/cluster/membership/replicas-store';
 import { keys } from './keys';
 import { createRecords } from './records';
-import { createReplicasStore, type ReplicaRow } from '../../modules/cluster/membership/replicas-store';
 
 let server: TestEtcd;
 beforeAll(async () => {
@@ -13,10 +13,12 @@ beforeAll(async () => {
 });
 afterAll(() => server?.stop());
 
-const raw = (key: string, value: string) => server.client.txn({ compares: [], then: [{ kind: 'put', key, value: bytes(value) }] });
+const raw = (key: string, value: string) =>
+  server.client.txn({ compares: [], then: [{ kind: 'put', key, value: bytes(value) }] });
 const schema = z.object({ v: z.literal(1), name: z.string() });
 /** A noun of its own for each test. */
-const noun = (name: string) => createRecords(server.client, { schema, prefix: `${name}/`, keyOf: (id) => `${name}/${id}` });
+const noun = (name: string) =>
+  createRecords(server.client, { schema, prefix: `${name}/`, keyOf: (id) => `${name}/${id}` });
 
 describe('records of a noun', () => {
   it('are created once: the second creation is told that it came too late', async () => {
@@ -78,7 +80,10 @@ describe('records of a noun', () => {
 
   it('are unreadable one by one with an error that names the key', async () => {
     await raw('single/a', 'not json');
-    await expect(noun('single').get('a')).rejects.toMatchObject({ code: 'RECORD_UNREADABLE', data: { key: 'single/a' } });
+    await expect(noun('single').get('a')).rejects.toMatchObject({
+      code: 'RECORD_UNREADABLE',
+      data: { key: 'single/a' },
+    });
   });
 
   it('can be read from this member alone', async () => {

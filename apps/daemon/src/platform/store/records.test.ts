@@ -1,8 +1,8 @@
 import { isAppError } from '@quorate/core/errors/app-error';
-import { describe, expect, it } from 'vitest';
-import { z } from 'zod';
 import type { KeyValue } from '@quorate/etcd/api';
 import { bytes, text } from '@quorate/etcd/testing/bytes';
+import { describe, expect, it } from 'vitest';
+import { z } from 'zod';
 import { createCodec } from './records';
 
 const codec = createCodec(z.object({ v: z.literal(1), name: z.string().min(1), count: z.number().int().default(0) }));
@@ -15,7 +15,13 @@ const nested = createCodec(
     by: z.record(z.string(), z.object({ hue: z.string() })),
   }),
 );
-const kv = (value: string): KeyValue => ({ key: '/some/key', value: bytes(value), createRevision: 4n, modRevision: 9n, lease: 7n });
+const kv = (value: string): KeyValue => ({
+  key: '/some/key',
+  value: bytes(value),
+  createRevision: 4n,
+  modRevision: 9n,
+  lease: 7n,
+});
 
 const failureOf = (value: string): unknown => {
   try {
@@ -28,7 +34,12 @@ const failureOf = (value: string): unknown => {
 describe('a stored record', () => {
   it('comes back as it was written, with the revisions and the lease of its key', () => {
     const value = text(codec.encode({ v: 1, name: 'größer', count: 3 }));
-    expect(codec.decode(kv(value))).toEqual({ value: { v: 1, name: 'größer', count: 3 }, createRevision: 4n, modRevision: 9n, lease: 7n });
+    expect(codec.decode(kv(value))).toEqual({
+      value: { v: 1, name: 'größer', count: 3 },
+      createRevision: 4n,
+      modRevision: 9n,
+      lease: 7n,
+    });
   });
 
   it('gets the defaults of fields that an older version did not write', () => {
@@ -39,10 +50,21 @@ describe('a stored record', () => {
     const newer =
       '{"v":1,"name":"new","colour":"red","parts":[{"id":1,"weight":{"kg":2}},{"id":2}],"timing":{"everyMs":5,"jitter":1},"by":{"x":{"hue":"blue","deep":{"a":[1]}}},"more":null}';
     const { value } = nested.decode(kv(newer));
-    expect(JSON.parse(JSON.stringify(value))).toEqual({ v: 1, name: 'new', parts: [{ id: 1 }, { id: 2 }], timing: { everyMs: 5 }, by: { x: { hue: 'blue' } } });
+    expect(JSON.parse(JSON.stringify(value))).toEqual({
+      v: 1,
+      name: 'new',
+      parts: [{ id: 1 }, { id: 2 }],
+      timing: { everyMs: 5 },
+      by: { x: { hue: 'blue' } },
+    });
     expect(nested.decode(kv(text(nested.encode(value)))).value).toEqual(value);
 
-    const changed = { ...value, name: 'changed', parts: [...value.parts, { id: 3 }], by: { ...value.by, y: { hue: 'green' } } };
+    const changed = {
+      ...value,
+      name: 'changed',
+      parts: [...value.parts, { id: 3 }],
+      by: { ...value.by, y: { hue: 'green' } },
+    };
     expect(JSON.parse(text(nested.encode(changed)))).toEqual({
       ...JSON.parse(newer),
       name: 'changed',

@@ -1,9 +1,9 @@
 import { isTooDeep, tooDeep } from '@quorate/core/api/depth';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { keepUnknown, withUnknown } from '@quorate/core/versions/unknown-fields';
-import type { z } from 'zod';
 import type { EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { systemClock } from '@quorate/kit/clock';
+import type { z } from 'zod';
 import { confirmedRead } from './confirmed-read';
 import { type CommitOptions, commitOrJoin, grantLease, type JoinableCommitOptions, type WriteOutcome } from './txn';
 
@@ -35,7 +35,12 @@ type ToStored<T> = (record: T) => unknown;
 /** Renames the legacy keys of a stored record before it is validated, so that they are not kept as fields of a newer version. */
 type FromStored = (stored: unknown) => unknown;
 
-type RecordsOptions<S extends z.ZodType> = { schema: S; prefix: string; keyOf: (id: string) => string; toStored?: ToStored<z.output<S>> };
+type RecordsOptions<S extends z.ZodType> = {
+  schema: S;
+  prefix: string;
+  keyOf: (id: string) => string;
+  toStored?: ToStored<z.output<S>>;
+};
 
 /**
  * Records of one noun below one prefix. All writes are compare-and-set: `create` wants the key absent, `replace` and `remove` want the
@@ -44,13 +49,24 @@ type RecordsOptions<S extends z.ZodType> = { schema: S; prefix: string; keyOf: (
 export const createRecords = <S extends z.ZodType>(etcd: RecordsEtcd, options: RecordsOptions<S>) => {
   type T = z.output<S>;
   const codec = createCodec(options.schema, options.toStored);
-  const call = (read: ReadOptions) => ({ ...(read.signal ? { signal: read.signal } : {}), ...(read.serializable ? { serializable: true } : {}) });
-  const createOrJoin = (id: string, value: T, { lease, besides = [], ...write }: JoinableRecordWrite & { lease?: bigint }): Promise<WriteOutcome> => {
+  const call = (read: ReadOptions) => ({
+    ...(read.signal ? { signal: read.signal } : {}),
+    ...(read.serializable ? { serializable: true } : {}),
+  });
+  const createOrJoin = (
+    id: string,
+    value: T,
+    { lease, besides = [], ...write }: JoinableRecordWrite & { lease?: bigint },
+  ): Promise<WriteOutcome> => {
     const key = options.keyOf(id);
     const then = [...besides, put(key, codec.encode(value), lease)];
     return commitOrJoin({ etcd }, { compares: [{ kind: 'create-revision', key, equals: 0n }], then }, write);
   };
-  const replaceOrJoin = (id: string, change: Replacement<T>, { besides = [], ...write }: JoinableRecordWrite): Promise<WriteOutcome> => {
+  const replaceOrJoin = (
+    id: string,
+    change: Replacement<T>,
+    { besides = [], ...write }: JoinableRecordWrite,
+  ): Promise<WriteOutcome> => {
     const key = options.keyOf(id);
     const then = [...besides, put(key, codec.encode(change.value), change.lease)];
     return commitOrJoin({ etcd }, { compares: [{ kind: 'mod-revision', key, equals: change.expected }], then }, write);
@@ -78,18 +94,30 @@ export const createRecords = <S extends z.ZodType>(etcd: RecordsEtcd, options: R
     createOrJoin,
     replaceOrJoin,
     /** Resolves to true if the record was written, and to false if it already exists. */
-    create: (id: string, value: T, write: RecordWrite & { lease?: bigint } = {}): Promise<boolean> => createOrJoin(id, value, write).then(isCommitted),
+    create: (id: string, value: T, write: RecordWrite & { lease?: bigint } = {}): Promise<boolean> =>
+      createOrJoin(id, value, write).then(isCommitted),
     /** Resolves to true if the record was written, and to false if its revision is no longer `expected`. */
-    replace: (id: string, change: Replacement<T>, write: RecordWrite = {}): Promise<boolean> => replaceOrJoin(id, change, write).then(isCommitted),
+    replace: (id: string, change: Replacement<T>, write: RecordWrite = {}): Promise<boolean> =>
+      replaceOrJoin(id, change, write).then(isCommitted),
   };
 };
 
 const isCommitted = (outcome: WriteOutcome): boolean => outcome === 'committed';
 
-const put = (key: string, value: Uint8Array, lease: bigint | undefined): Op => ({ kind: 'put', key, value, ...(lease === undefined ? {} : { lease }) });
+const put = (key: string, value: Uint8Array, lease: bigint | undefined): Op => ({
+  kind: 'put',
+  key,
+  value,
+  ...(lease === undefined ? {} : { lease }),
+});
 
 /** A record with the revision that the next write compares. */
-export type Stored<T> = { readonly value: T; readonly modRevision: bigint; readonly createRevision: bigint; readonly lease: bigint };
+export type Stored<T> = {
+  readonly value: T;
+  readonly modRevision: bigint;
+  readonly createRevision: bigint;
+  readonly lease: bigint;
+};
 
 export type Codec<T> = {
   readonly encode: (value: T) => Uint8Array;
@@ -135,7 +163,8 @@ export const readable = <T>(codec: Codec<T>, kv: KeyValue): T | null => {
 const AS_WRITTEN = /[!#-[\]-~]+/g;
 
 /** What a record holds, as `textIn` gives it, that holds each word of these texts. */
-export const wordsAsWritten = (texts: readonly (string | undefined)[]): readonly string[] => texts.join(' ').toLowerCase().match(AS_WRITTEN) ?? [];
+export const wordsAsWritten = (texts: readonly (string | undefined)[]): readonly string[] =>
+  texts.join(' ').toLowerCase().match(AS_WRITTEN) ?? [];
 export const textIn = ({ value }: KeyValue): string => UTF_8.decode(value).toLowerCase();
 
 /**
@@ -172,17 +201,25 @@ type Below = {
 };
 
 /** All below a prefix as of one revision, in the order of the keys, however many there are. Throws as `confirmedRead` does. */
-export const readAll = async (etcd: Pick<EtcdClient, 'range' | 'status'>, below: Below): Promise<KeyValue[]> => (await readAllAt(etcd, below)).kvs;
+export const readAll = async (etcd: Pick<EtcdClient, 'range' | 'status'>, below: Below): Promise<KeyValue[]> =>
+  (await readAllAt(etcd, below)).kvs;
 
 /** The same, with that revision. */
-export const readAllAt = async (etcd: Pick<EtcdClient, 'range' | 'status'>, { prefix, pageSize, serializable, signal }: Below) => {
+export const readAllAt = async (
+  etcd: Pick<EtcdClient, 'range' | 'status'>,
+  { prefix, pageSize, serializable, signal }: Below,
+) => {
   const found: KeyValue[] = [];
   const common = { prefix, limit: pageSize, ...(serializable ? { serializable } : {}) };
   let revision: bigint | undefined;
   for (let more = true; more; ) {
     const last = found.at(-1)?.key;
     // The zero byte makes it the first key behind the one before.
-    const range = { ...common, ...(last === undefined ? {} : { from: `${last}\0` }), ...(revision === undefined ? {} : { revision }) };
+    const range = {
+      ...common,
+      ...(last === undefined ? {} : { from: `${last}\0` }),
+      ...(revision === undefined ? {} : { revision }),
+    };
     const page = await confirmedRead(etcd, () => etcd.range(range, signal ? { signal } : {}));
     revision ??= page.revision;
     for (const kv of page.kvs) found.push(kv);
@@ -214,7 +251,10 @@ export const createSharedLease = (
   let shared: { readonly lease: Promise<bigint>; readonly untilMs: number } | null = null;
 
   const grant = (write: CommitOptions): Promise<bigint> => {
-    const mine = { lease: grantLease({ etcd }, keepSeconds + SHARED_SECONDS, write), untilMs: clock.monotonic() + SHARED_SECONDS * 1_000 };
+    const mine = {
+      lease: grantLease({ etcd }, keepSeconds + SHARED_SECONDS, write),
+      untilMs: clock.monotonic() + SHARED_SECONDS * 1_000,
+    };
     shared = mine;
     // Callers of the same moment share the grant, but not the failure of the one who asked: each asks again.
     mine.lease.catch(() => {

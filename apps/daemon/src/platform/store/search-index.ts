@@ -76,7 +76,10 @@ export const createSearchIndex = (deps: IndexDeps, log: Log): SearchIndex<(prefi
 
   const keep = async (signal: AbortSignal): Promise<void> => {
     const filters = createFilters(log);
-    const index = { filters, revision: (await etcd.range({ prefix: log.newest.prefix, limit: 1, keysOnly: true }, { signal })).revision };
+    const index = {
+      filters,
+      revision: (await etcd.range({ prefix: log.newest.prefix, limit: 1, keysOnly: true }, { signal })).revision,
+    };
     /** What is written while the log is read. It is watched from the beginning: for a watch that begins in the past etcd reads all its history since. */
     let news: (readonly KeyValue[])[] | null = [];
     let newsBytes = 0;
@@ -85,7 +88,9 @@ export const createSearchIndex = (deps: IndexDeps, log: Log): SearchIndex<(prefi
     };
     const read = async (): Promise<void> => {
       for await (const kv of readLog(etcd, log, signal)) if (filters.add(kv, BLOCKS_MAX)) await giveWay();
-      builtAtRevision = (await etcd.range({ prefix: log.newest.prefix, limit: 1, keysOnly: true, serializable: true }, { signal })).revision;
+      builtAtRevision = (
+        await etcd.range({ prefix: log.newest.prefix, limit: 1, keysOnly: true, serializable: true }, { signal })
+      ).revision;
       for (const written of news ?? []) await addAll(written);
       signal.throwIfAborted();
       news = null;
@@ -111,7 +116,8 @@ export const createSearchIndex = (deps: IndexDeps, log: Log): SearchIndex<(prefi
     const over = new AbortController();
     const signal = AbortSignal.any([deps.signal, over.signal]);
     await Promise.race([keep(signal), untilUnused(signal)]).catch((err: unknown) => {
-      if (!signal.aborted) logger.warn({ err, prefix: log.watched }, 'failed to update the search index; discarding it');
+      if (!signal.aborted)
+        logger.warn({ err, prefix: log.watched }, 'failed to update the search index; discarding it');
     });
     over.abort();
     ready = null;
@@ -143,12 +149,19 @@ export const createSearchIndex = (deps: IndexDeps, log: Log): SearchIndex<(prefi
 };
 
 /** Each page as it is when it is read: what is written meanwhile, the watch tells. */
-async function* readLog(etcd: IndexDeps['etcd'], { prefixes, pageSize: limit }: Log, signal: AbortSignal): AsyncGenerator<KeyValue> {
+async function* readLog(
+  etcd: IndexDeps['etcd'],
+  { prefixes, pageSize: limit }: Log,
+  signal: AbortSignal,
+): AsyncGenerator<KeyValue> {
   const near = readingNear(etcd);
   for (const prefix of prefixes)
     for (let from: string | null = prefix; from !== null; ) {
       // This member has reached the revision that the watch begins behind.
-      const { kvs, more }: { kvs: readonly KeyValue[]; more: boolean } = await near.range({ prefix, from, limit, serializable: true }, { signal });
+      const { kvs, more }: { kvs: readonly KeyValue[]; more: boolean } = await near.range(
+        { prefix, from, limit, serializable: true },
+        { signal },
+      );
       yield* kvs;
       from = more ? keyAfter(kvs.at(-1)?.key ?? from) : null;
     }
@@ -215,7 +228,8 @@ const setBit = (filter: Uint8Array, index: number): void => {
   filter[index >> 3] = (filter[index >> 3] as number) | (1 << (index & 7));
 };
 
-const isBitSet = (filter: Uint8Array, index: number): boolean => ((filter[index >> 3] as number) & (1 << (index & 7))) !== 0;
+const isBitSet = (filter: Uint8Array, index: number): boolean =>
+  ((filter[index >> 3] as number) & (1 << (index & 7))) !== 0;
 
 /** Runs for every character of the log. */
 const mark = (text: string, block: Uint8Array, whole: Uint8Array): void => {
@@ -231,7 +245,10 @@ const mark = (text: string, block: Uint8Array, whole: Uint8Array): void => {
 /** Hashes, as `mark` makes them. */
 const gramsOf = (texts: Texts): readonly number[] =>
   wordsAsWritten(texts).flatMap((word) =>
-    Array.from({ length: Math.max(0, word.length - GRAM + 1) }, (_, at) => Math.imul(Buffer.from(word, 'latin1').readInt32BE(at), GOLDEN)),
+    Array.from({ length: Math.max(0, word.length - GRAM + 1) }, (_, at) =>
+      Math.imul(Buffer.from(word, 'latin1').readInt32BE(at), GOLDEN),
+    ),
   );
 
-const hasAll = (filter: Uint8Array, bits: number, hashes: readonly number[]): boolean => hashes.every((hash) => isBitSet(filter, bitIndexOf(hash, bits)));
+const hasAll = (filter: Uint8Array, bits: number, hashes: readonly number[]): boolean =>
+  hashes.every((hash) => isBitSet(filter, bitIndexOf(hash, bits)));

@@ -1,12 +1,16 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { EtcdClient, Op } from '@quorate/etcd/api';
 import { bytes, text } from '@quorate/etcd/testing/bytes';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createSharedCommit } from './shared-commit';
 import { createLossyEtcd } from './testing/lossy-etcd';
 
 const put = (key: string, value: string): Op => ({ kind: 'put', key, value: bytes(value) });
-const creation = (key: string, value = key) => ({ compares: [{ kind: 'create-revision', key, equals: 0n } as const], then: [put(key, value)], reads: [key] });
+const creation = (key: string, value = key) => ({
+  compares: [{ kind: 'create-revision', key, equals: 0n } as const],
+  then: [put(key, value)],
+  reads: [key],
+});
 const named = (prefix: string, count: number) => Array.from({ length: count }, (_, index) => `${prefix}/${index}`);
 
 describe('transactions that are committed together', () => {
@@ -17,7 +21,8 @@ describe('transactions that are committed together', () => {
     etcd = server.client;
   });
   afterAll(() => server?.stop());
-  const revisionsOf = async (prefix: string) => (await etcd.range({ prefix })).kvs.map(({ modRevision }) => modRevision);
+  const revisionsOf = async (prefix: string) =>
+    (await etcd.range({ prefix })).kvs.map(({ modRevision }) => modRevision);
 
   it('are as few as etcd takes, and the first waits for nobody', async () => {
     const shared = createSharedCommit(etcd);
@@ -52,7 +57,11 @@ describe('transactions that are committed together', () => {
   it('have one winner where they want the same key', async () => {
     const shared = createSharedCommit(etcd);
     void shared(creation('race/ahead'));
-    const results = await Promise.all(named('by', 10).map((by) => shared({ ...creation('race/key'), then: [put(`race/${by}`, ''), put('race/key', by)] })));
+    const results = await Promise.all(
+      named('by', 10).map((by) =>
+        shared({ ...creation('race/key'), then: [put(`race/${by}`, ''), put('race/key', by)] }),
+      ),
+    );
     expect(results.filter(({ ok }) => ok)).toHaveLength(1);
     expect(await revisionsOf('race/by/')).toHaveLength(1);
   });
@@ -60,7 +69,8 @@ describe('transactions that are committed together', () => {
   it('do not both hold where each changes what the other compares', async () => {
     const shared = createSharedCommit(etcd);
     void shared(creation('skew/ahead'));
-    const unless = (own: string, other: string) => shared({ ...creation(own), compares: [...creation(own).compares, ...creation(other).compares] });
+    const unless = (own: string, other: string) =>
+      shared({ ...creation(own), compares: [...creation(own).compares, ...creation(other).compares] });
     const results = await Promise.all([unless('skew/a', 'skew/b'), unless('skew/b', 'skew/a')]);
     expect(results.filter(({ ok }) => ok)).toHaveLength(1);
   });

@@ -58,9 +58,13 @@ const commitParts = async (etcd: RecordsEtcd, parts: readonly Part[]): Promise<v
     return void (await own.catch(() => undefined));
   }
   // No first write speaks for the others: were it written alike by somebody else, they would be called written and be lost.
-  const common = commitUnwitnessed({ etcd }, { compares: parts.flatMap(({ txn }) => txn.compares), then: parts.flatMap(({ txn }) => txn.then), reads: [] });
+  const common = commitUnwitnessed(
+    { etcd },
+    { compares: parts.flatMap(({ txn }) => txn.compares), then: parts.flatMap(({ txn }) => txn.then), reads: [] },
+  );
   const resultOf = await common.then(
-    (result) => (txn: Reading) => (result.ok ? common : result.isUnsure ? commitUnlessApplied(etcd, txn) : commit({ etcd }, txn)),
+    (result) => (txn: Reading) =>
+      result.ok ? common : result.isUnsure ? commitUnlessApplied(etcd, txn) : commit({ etcd }, txn),
     (error: unknown) => (txn: Reading) => (isRetryableEtcdWrite(error) ? common : commit({ etcd }, txn)),
   );
   for (const { txn, end } of parts) end(resultOf(txn));
@@ -72,7 +76,9 @@ const commitUnlessApplied = async (etcd: RecordsEtcd, txn: Reading): Promise<Com
   const result = await commit({ etcd }, { ...txn, reads: [witness?.key ?? '', ...(txn.reads ?? [])] });
   if (result.ok) return result;
   const [found = null, ...reads] = result.reads;
-  return found !== null && witness !== undefined && isApplied(witness, found) ? { ok: true, revision: found.modRevision } : { ok: false, reads };
+  return found !== null && witness !== undefined && isApplied(witness, found)
+    ? { ok: true, revision: found.modRevision }
+    : { ok: false, reads };
 };
 
 /**
@@ -84,8 +90,10 @@ export const createLoad = (limits = LIMITS): ((txn: Txn) => boolean) => {
   const written = new Set<string>();
   const used = { compares: 0, ops: 0, bytes: 0 };
   return ({ compares, then }) => {
-    const bytes = used.bytes + then.reduce((sum, op) => sum + op.key.length + (op.kind === 'put' ? op.value.length : 0), 0);
-    if (bytes > limits.bytes || used.ops + then.length > limits.ops || used.compares + compares.length > limits.ops) return false;
+    const bytes =
+      used.bytes + then.reduce((sum, op) => sum + op.key.length + (op.kind === 'put' ? op.value.length : 0), 0);
+    if (bytes > limits.bytes || used.ops + then.length > limits.ops || used.compares + compares.length > limits.ops)
+      return false;
     if (compares.some((one) => !('key' in one) || written.has(one.key))) return false;
     if (then.some((op) => !isOfOneKey(op) || written.has(op.key) || compared.has(op.key))) return false;
     for (const one of compares) if ('key' in one) compared.add(one.key);

@@ -1,19 +1,23 @@
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { EtcdClient, Op } from '@quorate/etcd/api';
 import { bytes, text } from '@quorate/etcd/testing/bytes';
 import { freeze, thaw } from '@quorate/etcd/testing/freeze';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { startTcpProxy } from '@quorate/etcd/testing/tcp-proxy';
 import { startTestCluster, type TestCluster } from '@quorate/etcd/testing/test-cluster';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createLossyEtcd } from './testing/lossy-etcd';
 import { type CommitOptions, commit } from './txn';
 
 const put = (key: string, value: string): Op => ({ kind: 'put', key, value: bytes(value) });
 const absent = (key: string) => ({ kind: 'create-revision', key, equals: 0n }) as const;
 const unchanged = (key: string, equals: bigint) => ({ kind: 'mod-revision', key, equals }) as const;
-const create = (etcd: Pick<EtcdClient, 'txn' | 'status' | 'get'>, key: string, value: string, options?: CommitOptions) =>
-  commit({ etcd }, { compares: [absent(key)], then: [put(key, value)] }, options);
+const create = (
+  etcd: Pick<EtcdClient, 'txn' | 'status' | 'get'>,
+  key: string,
+  value: string,
+  options?: CommitOptions,
+) => commit({ etcd }, { compares: [absent(key)], then: [put(key, value)] }, options);
 
 /** Something that others wait for. */
 const createMoment = () => {
@@ -34,7 +38,10 @@ describe('a transaction', () => {
   afterAll(() => server?.stop());
 
   it('is written when every comparison holds, and says at which revision', async () => {
-    const result = await commit({ etcd }, { compares: [absent('t/a'), absent('t/b')], then: [put('t/a', '1'), put('t/b', '2')] });
+    const result = await commit(
+      { etcd },
+      { compares: [absent('t/a'), absent('t/b')], then: [put('t/a', '1'), put('t/b', '2')] },
+    );
     const found = await etcd.get('t/b');
     expect(result).toEqual({ ok: true, revision: found?.modRevision });
     expect((await etcd.get('t/a'))?.modRevision).toBe(found?.modRevision);
@@ -42,7 +49,12 @@ describe('a transaction', () => {
 
   it('writes nothing at all when one comparison does not hold', async () => {
     await create(etcd, 't/taken', 'first');
-    expect(await commit({ etcd }, { compares: [absent('t/free'), absent('t/taken')], then: [put('t/free', '1'), put('t/taken', 'second')] })).toMatchObject({
+    expect(
+      await commit(
+        { etcd },
+        { compares: [absent('t/free'), absent('t/taken')], then: [put('t/free', '1'), put('t/taken', 'second')] },
+      ),
+    ).toMatchObject({
       ok: false,
     });
     expect(await etcd.get('t/free')).toBeNull();
@@ -50,12 +62,16 @@ describe('a transaction', () => {
   });
 
   it('has one winner of ten that create the same key', async () => {
-    const results = await Promise.all(Array.from({ length: 10 }, (_, index) => create(etcd, 't/race', `writer ${index}`)));
+    const results = await Promise.all(
+      Array.from({ length: 10 }, (_, index) => create(etcd, 't/race', `writer ${index}`)),
+    );
     expect(results.filter((result) => result.ok)).toHaveLength(1);
   });
 
   it('needs a comparison and a write: without them a repetition would not be safe', async () => {
-    await expect(commit({ etcd }, { compares: [], then: [put('t/x', '1')] })).rejects.toMatchObject({ code: 'INTERNAL' });
+    await expect(commit({ etcd }, { compares: [], then: [put('t/x', '1')] })).rejects.toMatchObject({
+      code: 'INTERNAL',
+    });
     await expect(commit({ etcd }, { compares: [absent('t/x')], then: [] })).rejects.toMatchObject({ code: 'INTERNAL' });
   });
 });
@@ -134,7 +150,10 @@ describe('a transaction whose answer is lost', () => {
     await create(etcd, 'l/changed', 'before');
     const before = (await etcd.get('l/changed'))?.modRevision ?? 0n;
     const lossy = createLossyEtcd(etcd, ['apply-and-lose']);
-    const result = await commit({ etcd: lossy.etcd }, { compares: [unchanged('l/changed', before)], then: [put('l/changed', 'after')] });
+    const result = await commit(
+      { etcd: lossy.etcd },
+      { compares: [unchanged('l/changed', before)], then: [put('l/changed', 'after')] },
+    );
     expect(result).toMatchObject({ ok: true });
     expect(text((await etcd.get('l/changed'))?.value ?? bytes(''))).toBe('after');
   });
@@ -143,7 +162,10 @@ describe('a transaction whose answer is lost', () => {
     await create(etcd, 'l/removed', 'before');
     const before = (await etcd.get('l/removed'))?.modRevision ?? 0n;
     const lossy = createLossyEtcd(etcd, ['apply-and-lose']);
-    const result = await commit({ etcd: lossy.etcd }, { compares: [unchanged('l/removed', before)], then: [{ kind: 'delete', key: 'l/removed' }] });
+    const result = await commit(
+      { etcd: lossy.etcd },
+      { compares: [unchanged('l/removed', before)], then: [{ kind: 'delete', key: 'l/removed' }] },
+    );
     expect(result).toMatchObject({ ok: true });
     expect(await etcd.get('l/removed')).toBeNull();
   });
@@ -211,9 +233,15 @@ describe('a transaction that nobody answers', () => {
   it('says that nothing was written when every copy was refused', async () => {
     const refused = new AppError('NO_LEADER', { message: 'none', data: { outcome: 'not-applied' } });
     const lossy = createLossyEtcd(server.client, always(refused));
-    await expect(create(lossy.etcd, 'n/refused', '1', { totalMs: 300 })).rejects.toMatchObject({ code: 'TIMEOUT', data: { outcome: 'not-applied' } });
+    await expect(create(lossy.etcd, 'n/refused', '1', { totalMs: 300 })).rejects.toMatchObject({
+      code: 'TIMEOUT',
+      data: { outcome: 'not-applied' },
+    });
     const cut = { ...lossy.etcd, status: async () => ({ ...(await server.client.status()), leaderId: 0n }) };
-    await expect(create(cut, 'n/refused', '1', { totalMs: 300 })).rejects.toMatchObject({ code: 'NO_QUORUM', hint: expect.stringContaining('Nothing was') });
+    await expect(create(cut, 'n/refused', '1', { totalMs: 300 })).rejects.toMatchObject({
+      code: 'NO_QUORUM',
+      hint: expect.stringContaining('Nothing was'),
+    });
   });
 
   it('ends at once when its signal aborts', async () => {
@@ -257,7 +285,9 @@ describe('a transaction that nobody answers', () => {
   it('is ETCD_UNAVAILABLE when the etcd of this replica is gone', async () => {
     server.kill();
     const startedAt = performance.now();
-    await expect(create(server.client, 'n/gone', '1', { totalMs: 400 })).rejects.toMatchObject({ code: 'ETCD_UNAVAILABLE' });
+    await expect(create(server.client, 'n/gone', '1', { totalMs: 400 })).rejects.toMatchObject({
+      code: 'ETCD_UNAVAILABLE',
+    });
     expect(performance.now() - startedAt).toBeLessThan(3_000);
   });
 });
@@ -270,7 +300,8 @@ describe('a transaction in a cluster of three', () => {
   afterAll(() => cluster?.stop());
   beforeEach(async () => {
     // Whatever the test before stopped comes back.
-    for (const { client, start } of cluster.members) if ((await client.status({ timeoutMs: 300 }).catch(() => null)) === null) await start();
+    for (const { client, start } of cluster.members)
+      if ((await client.status({ timeoutMs: 300 }).catch(() => null)) === null) await start();
   });
 
   const leaderOf = async () => {
@@ -305,7 +336,9 @@ describe('a transaction in a cluster of three', () => {
     } finally {
       for (const member of followers) thaw(member.process().pid);
     }
-    await expect.poll(() => create(leader.client, 'c/after', 'mine').catch(() => null), { timeout: 10_000 }).not.toBeNull();
+    await expect
+      .poll(() => create(leader.client, 'c/after', 'mine').catch(() => null), { timeout: 10_000 })
+      .not.toBeNull();
   });
 
   it('is refused with NO_QUORUM, within bounded time, when two of the three are gone', async () => {

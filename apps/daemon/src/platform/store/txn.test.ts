@@ -1,5 +1,5 @@
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { EtcdClient, EtcdStatus, TxnResult } from '@quorate/etcd/api';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { commit } from './txn';
 
 /** The port of a member that answers when the test says so. */
@@ -11,8 +11,13 @@ const createSilentEtcd = () => {
   const get = vi.fn(async () => null);
   const etcd = { txn, status, get };
   const write = (key = 'k', totalMs?: number) =>
-    commit({ etcd }, { compares: [{ kind: 'create-revision', key, equals: 0n }], then: [{ kind: 'put', key, value: Buffer.of(1) }] }, { totalMs });
-  const answer = (copy: number, succeeded = true) => copies[copy]?.({ succeeded, revision: 1n, gets: succeeded ? [] : [null] });
+    commit(
+      { etcd },
+      { compares: [{ kind: 'create-revision', key, equals: 0n }], then: [{ kind: 'put', key, value: Buffer.of(1) }] },
+      { totalMs },
+    );
+  const answer = (copy: number, succeeded = true) =>
+    copies[copy]?.({ succeeded, revision: 1n, gets: succeeded ? [] : [null] });
   return { write, answer, member, status, get, sent: () => copies.length };
 };
 

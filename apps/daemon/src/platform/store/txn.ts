@@ -56,7 +56,8 @@ export const commit = async (
   options: CommitOptions = {},
 ): Promise<CommitResult> => {
   const witness = txn.then[0];
-  if (!witness || txn.compares.length === 0) throw new AppError('INTERNAL', { message: 'a transaction requires at least one comparison and one write' });
+  if (!witness || txn.compares.length === 0)
+    throw new AppError('INTERNAL', { message: 'a transaction requires at least one comparison and one write' });
   const sent = await commitUnwitnessed(deps, { ...txn, reads: [witness.key, ...reads] }, options);
   if (sent.ok) return sent;
   const [found = null, ...asked] = sent.reads;
@@ -66,7 +67,9 @@ export const commit = async (
 };
 
 /** `isUnsure`: a copy of which nothing was heard may be why the comparison failed, at `revision`. */
-type Unwitnessed = Extract<CommitResult, { ok: true }> | (Extract<CommitResult, { ok: false }> & { readonly isUnsure: boolean; readonly revision: bigint });
+type Unwitnessed =
+  | Extract<CommitResult, { ok: true }>
+  | (Extract<CommitResult, { ok: false }> & { readonly isUnsure: boolean; readonly revision: bigint });
 
 /** As `commit`, for whoever finds out by itself what became of a copy whose answer was lost. */
 export const commitUnwitnessed = async (
@@ -77,7 +80,8 @@ export const commitUnwitnessed = async (
   const txn = { compares, then, otherwise: reads.map((key): Op => ({ kind: 'get', key })) };
   const { result, heard } = await repeat(deps, (call) => deps.etcd.txn(txn, call), options);
   const applied = () => heard.answers.find(({ succeeded }) => succeeded);
-  for (const dueAt = performance.now() + OTHER_COPIES_MS; !applied() && heard.open > 0 && performance.now() < dueAt; ) await untilNews(heard, dueAt);
+  for (const dueAt = performance.now() + OTHER_COPIES_MS; !applied() && heard.open > 0 && performance.now() < dueAt; )
+    await untilNews(heard, dueAt);
   const own = applied();
   if (own) return { ok: true, revision: own.revision, ...(own.gets.length === 0 ? {} : { gets: own.gets }) };
   return { ok: false, reads: result.gets, isUnsure: isUnsure(heard), revision: result.revision };
@@ -93,7 +97,11 @@ export type WriteOutcome = 'committed' | 'conflict' | 'deferred';
 export type JoinableCommitOptions = CommitOptions & { readonly together?: Together };
 
 /** Commits the transaction, or passes it to `together` if that is given. Throws the errors of `commit`. */
-export const commitOrJoin = async (deps: TxnDeps, txn: Txn, { together, ...write }: JoinableCommitOptions): Promise<WriteOutcome> => {
+export const commitOrJoin = async (
+  deps: TxnDeps,
+  txn: Txn,
+  { together, ...write }: JoinableCommitOptions,
+): Promise<WriteOutcome> => {
   if (!together) return (await commit(deps, txn, write)).ok ? 'committed' : 'conflict';
   together(txn);
   return 'deferred';
@@ -124,10 +132,21 @@ type Heard<T> = {
 };
 
 /** Sends until an answer comes: again when a copy failed, when another member leads, and after a long silence. Earlier copies stay under way. */
-const repeat = async <T>(deps: { readonly etcd: Pick<EtcdClient, 'status' | 'get'> }, send: Send<T>, options: CommitOptions) => {
+const repeat = async <T>(
+  deps: { readonly etcd: Pick<EtcdClient, 'status' | 'get'> },
+  send: Send<T>,
+  options: CommitOptions,
+) => {
   const { signal } = options;
   const deadline = performance.now() + (options.totalMs ?? TOTAL_MS);
-  const heard: Heard<T> = { answers: [], refusal: null, lastFailure: null, open: 0, isOneLost: false, wake: () => undefined };
+  const heard: Heard<T> = {
+    answers: [],
+    refusal: null,
+    lastFailure: null,
+    open: 0,
+    isOneLost: false,
+    wake: () => undefined,
+  };
   const lookout = lookoutOf(deps.etcd);
   for (;;) {
     signal?.throwIfAborted();
@@ -151,7 +170,9 @@ const repeat = async <T>(deps: { readonly etcd: Pick<EtcdClient, 'status' | 'get
     stopLooking();
     const isGivenUp = !isOver(heard) && performance.now() + PAUSE_MS >= deadline;
     // An answer that comes meanwhile counts: a confirmed read has waited for all that was committed before it.
-    const silence = isGivenUp ? await explainSilence(deps, { cause: heard.lastFailure, mayBeApplied: isUnsure(heard), signal }) : null;
+    const silence = isGivenUp
+      ? await explainSilence(deps, { cause: heard.lastFailure, mayBeApplied: isUnsure(heard), signal })
+      : null;
     const [result] = heard.answers;
     if (result !== undefined) return { result, heard };
     if (silence !== null) throw silence;
@@ -165,7 +186,11 @@ const isOver = (heard: Heard<unknown>): boolean => heard.answers.length > 0 || h
 const isUnsure = (heard: Heard<unknown>): boolean => heard.isOneLost || heard.open > 0;
 
 /** `onFailure`: it failed, and another may do better. */
-type Listener = { readonly signal: AbortSignal | undefined; readonly onAnswer: () => void; readonly onFailure: () => void };
+type Listener = {
+  readonly signal: AbortSignal | undefined;
+  readonly onAnswer: () => void;
+  readonly onFailure: () => void;
+};
 
 /** Notes what becomes of a copy. */
 const listen = <T>(heard: Heard<T>, copy: Promise<T>, { signal, onAnswer, onFailure }: Listener): void => {
@@ -202,7 +227,10 @@ const untilNews = (heard: Heard<unknown>, dueAt: number): Promise<void> =>
   });
 
 const isRepeatable = (error: unknown): error is AppError =>
-  isAppError(error, 'TIMEOUT') || isAppError(error, 'ETCD_UNAVAILABLE') || isAppError(error, 'NO_LEADER') || isAppError(error, 'NO_QUORUM');
+  isAppError(error, 'TIMEOUT') ||
+  isAppError(error, 'ETCD_UNAVAILABLE') ||
+  isAppError(error, 'NO_LEADER') ||
+  isAppError(error, 'NO_QUORUM');
 
 /** Whether a key is as this operation leaves it. */
 export const isApplied = (witness: Op, found: KeyValue | null): boolean => {
@@ -211,19 +239,27 @@ export const isApplied = (witness: Op, found: KeyValue | null): boolean => {
   return found.value.length === witness.value.length && found.value.every((byte, at) => byte === witness.value[at]);
 };
 
-type Silence = { readonly cause: AppError | null; readonly mayBeApplied: boolean; readonly signal: AbortSignal | undefined };
+type Silence = {
+  readonly cause: AppError | null;
+  readonly mayBeApplied: boolean;
+  readonly signal: AbortSignal | undefined;
+};
 
 /**
  * Why nothing came back. The local member answers without quorum too; but a leader that lost the others calls itself leader, and its followers
  * call it so, until an election time-out has passed. So its word counts only when the cluster confirms a read, or when it still has a
  * leader some seconds later: then the cluster is slow. NO_QUORUM is reported only when etcd has no leader.
  */
-const explainSilence = async (deps: { readonly etcd: Pick<EtcdClient, 'status' | 'get'> }, silence: Silence): Promise<AppError> => {
+const explainSilence = async (
+  deps: { readonly etcd: Pick<EtcdClient, 'status' | 'get'> },
+  silence: Silence,
+): Promise<AppError> => {
   const { cause, mayBeApplied } = silence;
   const data = { outcome: mayBeApplied ? 'unknown' : 'not-applied' };
   for (let tries = 0; tries < CONFIRM_TRIES && !silence.signal?.aborted; tries += 1) {
     const status = await deps.etcd.status({ timeoutMs: 500 }).catch(() => null);
-    if (status === null) return new AppError('ETCD_UNAVAILABLE', { message: "this replica's etcd did not respond in time", cause, data });
+    if (status === null)
+      return new AppError('ETCD_UNAVAILABLE', { message: "this replica's etcd did not respond in time", cause, data });
     if (status.leaderId === 0n) {
       const message = 'the cluster cannot accept writes: too few voters are reachable';
       return new AppError('NO_QUORUM', { message, hint: mayBeApplied ? HINT_UNKNOWN : HINT_NOT_APPLIED, cause, data });
@@ -236,9 +272,13 @@ const explainSilence = async (deps: { readonly etcd: Pick<EtcdClient, 'status' |
 
 const HINT_UNKNOWN =
   'Start the replicas that are down. Quorum was lost during the write, so it may or may not have been applied. When quorum is restored, check the result and retry if needed.';
-const HINT_NOT_APPLIED = 'Start the replicas that are down. Nothing was written. Retry when a majority of voters is available.';
+const HINT_NOT_APPLIED =
+  'Start the replicas that are down. Nothing was written. Retry when a majority of voters is available.';
 
-const confirmsReads = (deps: { readonly etcd: Pick<EtcdClient, 'get'> }, signal: AbortSignal | undefined): Promise<boolean> =>
+const confirmsReads = (
+  deps: { readonly etcd: Pick<EtcdClient, 'get'> },
+  signal: AbortSignal | undefined,
+): Promise<boolean> =>
   deps.etcd.get(keys.ca, { timeoutMs: CONFIRM_MS, ...(signal ? { signal } : {}) }).then(
     () => true,
     () => false,
@@ -263,6 +303,12 @@ export type AuditNotes = {
 };
 
 /** What everybody who changes something is given: in whose name, and what makes the change happen once and be told of. */
-export type Change<Who = { readonly name: string }> = { readonly actor: Who; readonly once: Once; readonly signal: AbortSignal };
+export type Change<Who = { readonly name: string }> = {
+  readonly actor: Who;
+  readonly once: Once;
+  readonly signal: AbortSignal;
+};
 /** Of a service that tells the audit log itself. */
-export type AuditedChange<Who = { readonly name: string }> = Change<Who> & { readonly audit: Pick<AuditNotes, 'change'> };
+export type AuditedChange<Who = { readonly name: string }> = Change<Who> & {
+  readonly audit: Pick<AuditNotes, 'change'>;
+};

@@ -1,6 +1,6 @@
 import { compareKeys } from '@quorate/core/browse/key-order';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { keys } from './keys';
 import { keyOfPath, pathOf, type Walk, walkRecords } from './walk-records';
 
@@ -9,7 +9,9 @@ let revision = 0n;
 const { signal } = new AbortController();
 const putAll = async (written: readonly string[], bytes = 20) => {
   for (let at = 0; at < written.length; at += 100) {
-    const then = written.slice(at, at + 100).map((key) => ({ kind: 'put' as const, key, value: new Uint8Array(bytes) }));
+    const then = written
+      .slice(at, at + 100)
+      .map((key) => ({ kind: 'put' as const, key, value: new Uint8Array(bytes) }));
     revision = (await etcd.client.txn({ compares: [], then })).revision;
   }
 };
@@ -37,7 +39,9 @@ afterAll(() => etcd.stop());
 
 describe('walking over records', () => {
   it('meets every record once, in the order of the keys', async () => {
-    const all = [...users, ...over, ...counts, ...foreign, keys.ca, keys.auditHead, keys.once].toSorted(compareKeys).map(pathOf);
+    const all = [...users, ...over, ...counts, ...foreign, keys.ca, keys.auditHead, keys.once]
+      .toSorted(compareKeys)
+      .map(pathOf);
     const { found, pages } = await walk();
     expect(found).toEqual(all);
     expect(pages).toBeLessThan(120);
@@ -59,7 +63,11 @@ describe('walking over records', () => {
   it('stays below a prefix, of a foreign one too, and goes on behind a record', async () => {
     expect((await walk({ prefix: 'access/users/' })).found).toEqual(users.toSorted(compareKeys).map(pathOf));
     expect((await walk({ prefix: 'access/users/', after: 'access/users/u8' })).found).toEqual(['access/users/u9']);
-    expect((await walk({ prefix: 'other:/quorate' })).found).toEqual(['other:/quorate/', 'other:/quorate/v1', 'other:/quorate/v10/x']);
+    expect((await walk({ prefix: 'other:/quorate' })).found).toEqual([
+      'other:/quorate/',
+      'other:/quorate/v1',
+      'other:/quorate/v10/x',
+    ]);
     expect((await walk({ prefix: 'nothing/' })).found).toEqual([]);
   });
 
@@ -77,7 +85,8 @@ describe('walking over records', () => {
     );
     const sizes: number[] = [];
     await putAll([keys.schedule('bigger')], 1_000_000);
-    for await (const page of walkRecords(etcd.client, { prefix: 'schedules/', revision }, signal)) sizes.push(page.length);
+    for await (const page of walkRecords(etcd.client, { prefix: 'schedules/', revision }, signal))
+      sizes.push(page.length);
     expect(sizes.reduce((sum, size) => sum + size, 0)).toBe(61);
     expect(Math.max(...sizes)).toBeLessThan(300);
   });

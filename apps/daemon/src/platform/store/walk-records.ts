@@ -3,13 +3,22 @@
  * that stay small whatever the records hold; only the pages are in memory.
  */
 
-import { behindPrefix, boundOf, compareKeys, FIRST_STRIDE, keyAfter, nextStride, strideFrom } from '@quorate/core/browse/key-order';
+import {
+  behindPrefix,
+  boundOf,
+  compareKeys,
+  FIRST_STRIDE,
+  keyAfter,
+  nextStride,
+  strideFrom,
+} from '@quorate/core/browse/key-order';
 import { isInternal, kindOf, otherKeyIn, otherPath } from '@quorate/core/browse/kinds';
 import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { keys } from './keys';
 
 /** What a record is called outside of this room: its key below the root, or "other:" and the key of one that is not ours. */
-export const pathOf = (key: string): string => (key.startsWith(keys.root) ? key.slice(keys.root.length) : otherPath(key));
+export const pathOf = (key: string): string =>
+  key.startsWith(keys.root) ? key.slice(keys.root.length) : otherPath(key);
 export const keyOfPath = (path: string): string => otherKeyIn(path) ?? `${keys.root}${path}`;
 
 export type Walk = {
@@ -32,16 +41,28 @@ const FIRST_PAGE = 50;
 const READ_MS = 30_000;
 
 /** Pages, some of them empty. Asks this member alone. Throws as a read does; CONFLICT when the revision is no longer known. */
-export async function* walkRecords(etcd: Pick<EtcdClient, 'range'>, walk: Walk, signal: AbortSignal): AsyncGenerator<readonly KeyValue[], void, void> {
+export async function* walkRecords(
+  etcd: Pick<EtcdClient, 'range'>,
+  walk: Walk,
+  signal: AbortSignal,
+): AsyncGenerator<readonly KeyValue[], void, void> {
   const prefix = walk.prefix === '' && !walk.withoutOthers ? '' : keyOfPath(walk.prefix);
   const isForeign = otherKeyIn(walk.prefix) !== null;
-  const isLeftOut = (key: string): boolean => (isForeign && key.startsWith(keys.root)) || (walk.withoutBookkeeping === true && isInternal(kindOf(pathOf(key))));
+  const isLeftOut = (key: string): boolean =>
+    (isForeign && key.startsWith(keys.root)) || (walk.withoutBookkeeping === true && isInternal(kindOf(pathOf(key))));
   let from = walk.after === undefined ? prefix : keyAfter(keyOfPath(walk.after));
   let stride = walk.after === undefined ? FIRST_STRIDE : strideFrom(from);
   let limit = FIRST_PAGE;
   for (;;) {
     const before = boundOf(stride, { from, prefix });
-    const range = { prefix, from, limit, revision: walk.revision, serializable: true, ...(before === null ? {} : { before }) };
+    const range = {
+      prefix,
+      from,
+      limit,
+      revision: walk.revision,
+      serializable: true,
+      ...(before === null ? {} : { before }),
+    };
     const { kvs, more, count } = await etcd.range(range, { signal, timeoutMs: READ_MS });
     yield kvs.filter(({ key }) => !isLeftOut(key));
     if (!more && before === null) return;

@@ -9,7 +9,9 @@ import { UsersPanel } from '../../features/access/users-panel';
 import { useAddressQuery } from '../../lib/use-address-query';
 import { AppFrame } from '../app-frame';
 
-const removedUsers = createLazyDialog(() => import('../../features/record-restore/removed-users-dialog').then((file) => file.RemovedUsersDialog));
+const removedUsers = createLazyDialog(() =>
+  import('../../features/record-restore/removed-users-dialog').then((file) => file.RemovedUsersDialog),
+);
 
 const tabs = [
   { name: 'users', label: 'Users', Part: UsersPanel },
@@ -39,7 +41,10 @@ const Access = ({ frame }: { readonly frame: Frame }) => {
       <PageTabs label="Access control" tabs={links} />
       <current.Part {...frame} />
       {address.has('removed') && (
-        <removedUsers.Part onClose={() => changeAddress({ removed: null })} onDone={(search) => changeAddress({ removed: null, search })} />
+        <removedUsers.Part
+          onClose={() => changeAddress({ removed: null })}
+          onDone={(search) => changeAddress({ removed: null, search })}
+        />
       )}
     </>
   );

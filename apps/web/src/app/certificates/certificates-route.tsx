@@ -5,7 +5,10 @@ import { AppFrame } from '../app-frame';
 
 /** Every certificate with the time it has left. */
 export const CertificatesRoute = () => (
-  <AppFrame title="Certificates" description="View the cluster's TLS certificates, their expiry dates and how they are renewed.">
+  <AppFrame
+    title="Certificates"
+    description="View the cluster's TLS certificates, their expiry dates and how they are renewed."
+  >
     {() => <CertificatesPage />}
   </AppFrame>
 );

@@ -28,7 +28,10 @@ const EventsPage = ({ frame }: { readonly frame: Frame }) => {
   const tab = tabs.find((one) => one.tab === asked)?.tab ?? null;
   return (
     <>
-      <PageTabs label="Events" tabs={tabs.map(({ href, label, tab: own }) => ({ href, label, isCurrent: own === tab }))} />
+      <PageTabs
+        label="Events"
+        tabs={tabs.map(({ href, label, tab: own }) => ({ href, label, isCurrent: own === tab }))}
+      />
       {tab === null && <EventLogPanel />}
       {tab === 'timeline' && <TimelinePanel />}
       {tab === 'audit' && (roleAllows(frame.reader.role, 'operator') ? <AuditPanel /> : <AuditRefusal frame={frame} />)}
@@ -39,8 +42,8 @@ const EventsPage = ({ frame }: { readonly frame: Frame }) => {
 const AuditRefusal = ({ frame }: { readonly frame: Frame }) => (
   <Notice tone="info" title="The audit log requires the operator or admin role">
     <p>
-      Your role is {frame.reader.role}. The audit log shows who made each change and from which IP address, so access is restricted. An administrator can change
-      your role on the Access control page.
+      Your role is {frame.reader.role}. The audit log shows who made each change and from which IP address, so access is
+      restricted. An administrator can change your role on the Access control page.
     </p>
   </Notice>
 );

@@ -5,7 +5,10 @@ import { AppFrame } from '../app-frame';
 
 /** Files on every replica. */
 export const FilesRoute = () => (
-  <AppFrame title="Files" description="Files that are copied to every replica, such as images and archives. You can download them from any replica.">
+  <AppFrame
+    title="Files"
+    description="Files that are copied to every replica, such as images and archives. You can download them from any replica."
+  >
     {() => <FilesPanel />}
   </AppFrame>
 );

@@ -26,7 +26,12 @@ export const JobsRoute = () => (
     title="Jobs"
     description="Background jobs are stored in the replicated queue and run on any available worker."
     actions={(frame) => (
-      <Button look="primary" icon={Plus} disabledReason={frame.refusalFor('operator')} onClick={() => navigate('/jobs?new=1')}>
+      <Button
+        look="primary"
+        icon={Plus}
+        disabledReason={frame.refusalFor('operator')}
+        onClick={() => navigate('/jobs?new=1')}
+      >
         Create job
       </Button>
     )}
@@ -40,7 +45,10 @@ const JobsPage = () => {
   const tab = tabs.find((one) => one.tab === asked)?.tab ?? null;
   return (
     <>
-      <PageTabs label="Jobs" tabs={tabs.map(({ href, label, tab: own }) => ({ href, label, isCurrent: own === tab }))} />
+      <PageTabs
+        label="Jobs"
+        tabs={tabs.map(({ href, label, tab: own }) => ({ href, label, isCurrent: own === tab }))}
+      />
       {tab === null && (
         <JobsPanel
           charts={

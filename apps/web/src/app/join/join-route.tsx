@@ -30,7 +30,12 @@ const Join = ({ status, refusalFor }: Frame) => {
       <div className="flex min-w-0 flex-col gap-4 xl:col-span-8">
         <JoinWizardPanel way={place.way} onWay={(way) => go({ way, tokenId: null })}>
           {place.way === 'invite' ? (
-            <InviteWizard status={status} refusal={refusal} tokenId={place.tokenId} onToken={(tokenId) => go({ tokenId })} />
+            <InviteWizard
+              status={status}
+              refusal={refusal}
+              tokenId={place.tokenId}
+              onToken={(tokenId) => go({ tokenId })}
+            />
           ) : (
             <PullInWizard
               status={status}

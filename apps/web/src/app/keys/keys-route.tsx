@@ -5,7 +5,10 @@ import { AppFrame } from '../app-frame';
 
 /** Keys and values of one's own. */
 export const KeysRoute = () => (
-  <AppFrame title="Key-value store" description="Store small, strongly consistent values for your applications, such as the address of a primary database.">
+  <AppFrame
+    title="Key-value store"
+    description="Store small, strongly consistent values for your applications, such as the address of a primary database."
+  >
     {() => <KeysPanel />}
   </AppFrame>
 );

@@ -18,7 +18,12 @@ export const ReplicasRoute = () => (
     title="Replicas"
     description="The control plane replicas, with their etcd roles and health."
     actions={(frame) => (
-      <Button look="primary" icon={Plus} disabledReason={frame.refusalFor('admission')} onClick={() => navigate('/join')}>
+      <Button
+        look="primary"
+        icon={Plus}
+        disabledReason={frame.refusalFor('admission')}
+        onClick={() => navigate('/join')}
+      >
         Add replica
       </Button>
     )}
@@ -27,7 +32,11 @@ export const ReplicasRoute = () => (
       <>
         <QuorumStrip quorum={status.quorum} />
         {status.members.length === 1 && <AloneNotice />}
-        <MembersPanel status={status} refusal={refusalFor('operator')} historyOf={(member) => <LagSparkline memberId={member.id} />} />
+        <MembersPanel
+          status={status}
+          refusal={refusalFor('operator')}
+          historyOf={(member) => <LagSparkline memberId={member.id} />}
+        />
         <Suspense>
           <rejoinsPanel.Part refusal={refusalFor('operator')} />
           <upgradePanel.Part refusal={refusalFor('admin')} />

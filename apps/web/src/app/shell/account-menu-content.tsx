@@ -43,7 +43,11 @@ export const AccountMenuContent = ({ onLeave }: { readonly onLeave: () => void }
         </div>
       </div>
       <div className="flex flex-col gap-2 border-t border-line p-4">
-        <PageLink href="/account" onClick={onLeave} className="flex items-center gap-2 font-medium text-accent underline-offset-4 hover:underline">
+        <PageLink
+          href="/account"
+          onClick={onLeave}
+          className="flex items-center gap-2 font-medium text-accent underline-offset-4 hover:underline"
+        >
           <UserCog aria-hidden className="size-4" />
           Account settings
         </PageLink>

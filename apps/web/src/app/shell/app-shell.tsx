@@ -21,7 +21,11 @@ export const AppShell = ({ path, children }: AppShellProps) => {
       <NavRail path={path} status={status} />
       <div className="lg:pl-56">
         <ShellHeader path={path} status={status} />
-        <main id="main" tabIndex={-1} className="mx-auto flex max-w-[140rem] flex-col gap-4 p-4 outline-none sm:px-6 sm:py-5">
+        <main
+          id="main"
+          tabIndex={-1}
+          className="mx-auto flex max-w-[140rem] flex-col gap-4 p-4 outline-none sm:px-6 sm:py-5"
+        >
           <ServingNotice />
           {status && <ReloadNotice status={status} />}
           {children}

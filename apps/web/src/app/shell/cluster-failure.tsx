@@ -14,7 +14,10 @@ export const ClusterFailure = ({ failure, onRetry }: ClusterFailureProps) => {
   const look = toneLooks[isPassing ? 'info' : 'critical'];
   const Icon = look.icon;
   return (
-    <div role="alert" className="mx-auto my-16 flex w-full max-w-lg flex-col items-start gap-4 rounded-xl border border-line bg-surface p-6 shadow-panel">
+    <div
+      role="alert"
+      className="mx-auto my-16 flex w-full max-w-lg flex-col items-start gap-4 rounded-xl border border-line bg-surface p-6 shadow-panel"
+    >
       <Icon aria-hidden className={`size-7 ${look.text}`} />
       <div className="flex flex-col gap-1.5">
         <h1 className="text-xl font-semibold tracking-tight text-balance">{titleOf(failure)}</h1>

@@ -82,7 +82,13 @@ export const CommandPalette = ({ commands, things, text, onText, note, onClose }
             </div>
             <div id={`${id}-list`} role="listbox" aria-label="Search results" className="min-h-0 overflow-y-auto p-1.5">
               {found.map((command, at) => (
-                <PaletteOption key={command.id} id={`${id}-${at}`} command={command} isMarked={command === current} onRun={() => run(command)} />
+                <PaletteOption
+                  key={command.id}
+                  id={`${id}-${at}`}
+                  command={command}
+                  isMarked={command === current}
+                  onRun={() => run(command)}
+                />
               ))}
             </div>
             <p role="status" className="px-4 pb-3 text-xs text-soft empty:hidden">
@@ -95,7 +101,12 @@ export const CommandPalette = ({ commands, things, text, onText, note, onClose }
   );
 };
 
-type PaletteOptionProps = { readonly id: string; readonly command: PaletteCommand; readonly isMarked: boolean; readonly onRun: () => void };
+type PaletteOptionProps = {
+  readonly id: string;
+  readonly command: PaletteCommand;
+  readonly isMarked: boolean;
+  readonly onRun: () => void;
+};
 
 const PaletteOption = ({ id, command, isMarked, onRun }: PaletteOptionProps) => {
   const Icon = command.icon;

@@ -25,7 +25,12 @@ export const Commands = ({ members }: { readonly members: readonly Member[] }) =
     gAtMs.current = command?.do === 'prefix' ? performance.now() : NEVER;
     if (command === null || command.do === 'prefix') return;
     // A dialog of a page is not to be covered.
-    if (open === null && command.do !== 'palette' && document.querySelector('[role="dialog"]:not([popover]), [role="alertdialog"]')) return;
+    if (
+      open === null &&
+      command.do !== 'palette' &&
+      document.querySelector('[role="dialog"]:not([popover]), [role="alertdialog"]')
+    )
+      return;
     event.preventDefault();
     if (command.do === 'go') navigate(command.path);
     else setOpen(command.do);
@@ -55,6 +60,8 @@ export const Commands = ({ members }: { readonly members: readonly Member[] }) =
 
 const keyOf = (event: KeyboardEvent) => {
   const { key, ctrlKey, metaKey, altKey, target } = event;
-  const isTyping = target instanceof HTMLElement && target.matches('input:not([type="checkbox"], [type="radio"]), textarea, select, [contenteditable]');
+  const isTyping =
+    target instanceof HTMLElement &&
+    target.matches('input:not([type="checkbox"], [type="radio"]), textarea, select, [contenteditable]');
   return { key, ctrlKey, metaKey, altKey, isTyping };
 };

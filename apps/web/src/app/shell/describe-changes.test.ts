@@ -8,7 +8,12 @@ const r3 = memberOf('r3');
 
 describe('describeChanges', () => {
   it('says nothing while only figures move', () => {
-    expect(describeChanges(clusterOf([r1, r2]), clusterOf([{ ...r1, raftAppliedIndex: '9', lastContactAt: '2026-01-02T03:04:06Z' }, r2]))).toEqual([]);
+    expect(
+      describeChanges(
+        clusterOf([r1, r2]),
+        clusterOf([{ ...r1, raftAppliedIndex: '9', lastContactAt: '2026-01-02T03:04:06Z' }, r2]),
+      ),
+    ).toEqual([]);
   });
   it('tells a lost member and what is left', () => {
     expect(describeChanges(clusterOf([r1, r2, r3]), clusterOf([r1, r2, { ...r3, phase: 'unreachable' }]))).toEqual([
@@ -25,7 +30,8 @@ describe('describeChanges', () => {
       'Survives 1 more failure.',
     ]);
   });
-  it('tells a removed member', () => expect(describeChanges(clusterOf([r1, r2]), clusterOf([r1]))).toContain('r2 was removed.'));
+  it('tells a removed member', () =>
+    expect(describeChanges(clusterOf([r1, r2]), clusterOf([r1]))).toContain('r2 was removed.'));
   it('tells a new leader, and that there is none', () => {
     const next = clusterOf([
       { ...r1, isLeader: false },

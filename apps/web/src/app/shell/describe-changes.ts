@@ -20,7 +20,8 @@ const describeMember = (before: Member | undefined, after: Member): string[] => 
   if (!before) return [`${memberLabel(after)} was added as a ${after.role}.`];
   const lines: string[] = [];
   if (before.role !== after.role) lines.push(`${memberLabel(after)} is now a ${after.role}.`);
-  if (before.phase !== after.phase) lines.push(`${memberLabel(after)} is now ${phaseLooks[after.phase].words.toLowerCase()}.`);
+  if (before.phase !== after.phase)
+    lines.push(`${memberLabel(after)} is now ${phaseLooks[after.phase].words.toLowerCase()}.`);
   return lines;
 };
 

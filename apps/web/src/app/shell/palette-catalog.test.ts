@@ -38,7 +38,9 @@ describe('the command palette', () => {
   ])('leads from %j to %s', (term, address) => expect(searchItems(catalog, term)[0]?.address).toBe(address));
 
   it('does not list a guide a second time as a document', () => {
-    expect(withoutCatalogGuides([{ title: 'Continuous backup' }, { title: 'Exit reasons' }], catalog)).toEqual([{ title: 'Exit reasons' }]);
+    expect(withoutCatalogGuides([{ title: 'Continuous backup' }, { title: 'Exit reasons' }], catalog)).toEqual([
+      { title: 'Exit reasons' },
+    ]);
   });
 
   it('links only to pages and guides that exist', () => {
@@ -46,7 +48,9 @@ describe('the command palette', () => {
       const file = address === '' || address.endsWith('/') ? `${address}README.md` : `${address}.md`;
       return existsSync(new URL(`../../../../../docs/${file}`, import.meta.url));
     };
-    const broken = catalog.filter(({ address, isGuide }) => (isGuide ? !guideExists(address) : findRoute(address.split('?')[0] ?? '') === null));
+    const broken = catalog.filter(({ address, isGuide }) =>
+      isGuide ? !guideExists(address) : findRoute(address.split('?')[0] ?? '') === null,
+    );
     expect(broken).toEqual([]);
   });
 });

@@ -14,9 +14,25 @@ export const listCatalog = (role: Role): readonly CatalogEntry[] => {
   const entriesOf = (places: typeof ACTIONS, group: string, icon: LucideIcon): CatalogEntry[] =>
     places
       .filter(([, , , leastRole = 'viewer']) => roleAllows(role, leastRole))
-      .map(([label, address, words]) => ({ id: `${group} ${label}`, group, label, words, icon, address, isGuide: places === GUIDES }));
+      .map(([label, address, words]) => ({
+        id: `${group} ${label}`,
+        group,
+        label,
+        words,
+        icon,
+        address,
+        isGuide: places === GUIDES,
+      }));
   return [
-    ...routes.map(({ path, label, icon }) => ({ id: path, group: 'Pages', label, words: PAGE_WORDS[path] ?? '', icon, address: path, isGuide: false })),
+    ...routes.map(({ path, label, icon }) => ({
+      id: path,
+      group: 'Pages',
+      label,
+      words: PAGE_WORDS[path] ?? '',
+      icon,
+      address: path,
+      isGuide: false,
+    })),
     ...entriesOf(TABS, 'Pages', ArrowRight),
     ...entriesOf(ACTIONS, 'Actions', Zap),
     ...entriesOf(GUIDES, 'Help', BookOpen),

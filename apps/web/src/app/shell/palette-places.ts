@@ -7,7 +7,8 @@ type Place = readonly [label: string, address: string, words: string, role?: Rol
 /** Additional search terms for the pages of the navigation, by path. */
 export const PAGE_WORDS: Readonly<Record<string, string>> = {
   '/': 'home dashboard status health checks quorum topology',
-  '/vms': 'virtual machines guests instances start stop shut down shutdown power off reboot restart reset migrate resize clone snapshot console',
+  '/vms':
+    'virtual machines guests instances start stop shut down shutdown power off reboot restart reset migrate resize clone snapshot console',
   '/images': 'iso qcow2 templates cloud image',
   '/nodes': 'hosts hypervisors cordon uncordon drain evacuate capacity cpu memory',
   '/storage': 'pools disks volumes scan nfs cephfs datastore',
@@ -63,7 +64,12 @@ export const ACTIONS: readonly Place[] = [
   ['Create schedule', '/jobs?tab=schedules&new=1', 'new cron', 'operator'],
   ['Create key', '/keys?new=1', 'new kv put value', 'operator'],
   ['Upload file', '/files?new=1', 'new put', 'operator'],
-  ['Create alert channel', '/alerts?new=1', 'new notification webhook email e-mail smtp slack mattermost ntfy chat', 'admin'],
+  [
+    'Create alert channel',
+    '/alerts?new=1',
+    'new notification webhook email e-mail smtp slack mattermost ntfy chat',
+    'admin',
+  ],
   ['Mute an alert or test a channel', '/alerts', 'silence', 'operator'],
   ['Create user', '/access?new=1', 'new add', 'admin'],
   ['Restore deleted user', '/access?removed=1', 'removed undelete', 'admin'],
@@ -91,7 +97,11 @@ export const GUIDES: readonly Place[] = [
   ['Roll back a VM to a snapshot', 'guides/virtual-machines', 'rollback revert'],
   ['Roll back an upgrade', 'guides/upgrade', 'rollback downgrade'],
   ['Continuous backup', 'guides/continuous-backup', 'rpo'],
-  ['Defragment the etcd database', 'troubleshooting/full-or-corrupt-database', 'defrag compact nospace quota full corrupt'],
+  [
+    'Defragment the etcd database',
+    'troubleshooting/full-or-corrupt-database',
+    'defrag compact nospace quota full corrupt',
+  ],
   ['Monitor with Prometheus', 'guides/monitoring', 'grafana metrics'],
   ['Reverse proxies and load balancers', 'guides/reverse-proxy', 'nginx haproxy proxy'],
   ['Troubleshooting', 'troubleshooting/', 'symptoms error problem cause debug help'],

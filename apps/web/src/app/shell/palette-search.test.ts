@@ -25,6 +25,9 @@ describe('the search of the palette', () => {
       { id: 'rare', group: '', label: 'Snap', isRare: true },
       { id: 'usual', group: '', label: 'Take a snapshot' },
     ];
-    expect(['', 'snap'].map((text) => searchItems(some, text).map(({ id }) => id))).toEqual([['usual'], ['usual', 'rare']]);
+    expect(['', 'snap'].map((text) => searchItems(some, text).map(({ id }) => id))).toEqual([
+      ['usual'],
+      ['usual', 'rare'],
+    ]);
   });
 });

@@ -30,7 +30,10 @@ export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
   const settings = useQuery(settingsQuery(useTRPC(), useApi(), members.find(({ isSelf }) => isSelf)?.id ?? ''));
   const catalog = listCatalog(role);
   const commands: readonly PaletteCommand[] = [
-    ...catalog.map(({ address, isGuide, ...entry }) => ({ ...entry, run: isGuide ? read(address) : () => navigate(address) })),
+    ...catalog.map(({ address, isGuide, ...entry }) => ({
+      ...entry,
+      run: isGuide ? read(address) : () => navigate(address),
+    })),
     ...members.map((member) => ({
       id: member.id,
       group: 'Replicas',
@@ -41,10 +44,28 @@ export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
     })),
     { id: 'light', group: 'Actions', label: 'Light theme', icon: Sun, run: () => themePreference.write('light') },
     { id: 'dark', group: 'Actions', label: 'Dark theme', icon: Moon, run: () => themePreference.write('dark') },
-    { id: 'utc', group: 'Actions', label: 'Show times in UTC', icon: Clock, run: () => timeZonePreference.write('utc') },
-    { id: 'local', group: 'Actions', label: 'Show local times', icon: Clock, run: () => timeZonePreference.write('local') },
+    {
+      id: 'utc',
+      group: 'Actions',
+      label: 'Show times in UTC',
+      icon: Clock,
+      run: () => timeZonePreference.write('utc'),
+    },
+    {
+      id: 'local',
+      group: 'Actions',
+      label: 'Show local times',
+      icon: Clock,
+      run: () => timeZonePreference.write('local'),
+    },
     { id: 'keys', group: 'Actions', label: 'Keyboard shortcuts', icon: Keyboard, run: onHelp },
-    { id: 'out', group: 'Actions', label: 'Sign out', icon: LogOut, run: () => void session.end(false).catch(() => undefined) },
+    {
+      id: 'out',
+      group: 'Actions',
+      label: 'Sign out',
+      icon: LogOut,
+      run: () => void session.end(false).catch(() => undefined),
+    },
     ...(roleAllows(role, 'operator') ? memberActions(members) : []),
     ...withoutCatalogGuides(documents.data ?? [], catalog).map(({ path, title, words }) => ({
       id: path,
@@ -64,7 +85,9 @@ export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
       run: () => navigate(`/settings?search=${key}`),
     })),
   ];
-  return <CommandPalette commands={commands} {...useThings(text, role)} text={text} onText={setText} onClose={onClose} />;
+  return (
+    <CommandPalette commands={commands} {...useThings(text, role)} text={text} onText={setText} onClose={onClose} />
+  );
 };
 
 const memberActions = (members: readonly Member[]): readonly PaletteCommand[] =>
@@ -84,7 +107,9 @@ const memberActions = (members: readonly Member[]): readonly PaletteCommand[] =>
 /** Written by `render-documents.mjs`. */
 const documentsQuery = queryOptions({
   queryKey: ['documents'],
-  queryFn: async ({ signal }): Promise<readonly { readonly path: string; readonly title: string; readonly words: string }[]> =>
+  queryFn: async ({
+    signal,
+  }): Promise<readonly { readonly path: string; readonly title: string; readonly words: string }[]> =>
     (await fetch(linkTo('/docs/titles.json'), { signal })).json().then((list) => (Array.isArray(list) ? list : [])),
   staleTime: Number.POSITIVE_INFINITY,
   retry: false,

@@ -35,7 +35,10 @@ export const ReloadNotice = ({ status }: { readonly status: ClusterStatus }) => 
         </>
       }
     >
-      <p>Reload the page so that the dashboard can fail over to new replicas if {status.servedBy.name} fails. You stay signed in.</p>
+      <p>
+        Reload the page so that the dashboard can fail over to new replicas if {status.servedBy.name} fails. You stay
+        signed in.
+      </p>
     </Notice>
   );
 };

@@ -24,5 +24,13 @@ export const ServingNotice = () => {
   const present = `${serving.left?.atMs} ${isBack} ${fate?.kind}`;
   if (fault !== null && fault !== 'unreachable') return null;
   if (serving.phase === 'serving' && (serving.left === null || present === seen)) return null;
-  return <ServingBanner serving={serving} home={home} fate={fate} onReturn={isBack ? goBack : null} onDismiss={() => setSeen(present)} />;
+  return (
+    <ServingBanner
+      serving={serving}
+      home={home}
+      fate={fate}
+      onReturn={isBack ? goBack : null}
+      onDismiss={() => setSeen(present)}
+    />
+  );
 };

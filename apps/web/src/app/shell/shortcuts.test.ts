@@ -2,7 +2,14 @@ import { describe, expect, it } from 'vitest';
 import { routes } from '../routes';
 import { readKey } from './shortcuts';
 
-const press = (key: string, part: object = {}) => ({ key, ctrlKey: false, metaKey: false, altKey: false, isTyping: false, ...part });
+const press = (key: string, part: object = {}) => ({
+  key,
+  ctrlKey: false,
+  metaKey: false,
+  altKey: false,
+  isTyping: false,
+  ...part,
+});
 
 describe('the keys of the page', () => {
   it('opens the palette by Ctrl-K and ⌘-K, also while text is typed', () => {

@@ -9,8 +9,14 @@ export const shortcuts: readonly Shortcut[] = [
   ...routes.map((route) => ({ keys: [`g ${route.key}`], what: route.label })),
 ];
 
-export type KeyPress = Pick<KeyboardEvent, 'key' | 'ctrlKey' | 'metaKey' | 'altKey'> & { /** The focus is where text is typed. */ readonly isTyping: boolean };
-export type KeyCommand = { readonly do: 'palette' } | { readonly do: 'help' } | { readonly do: 'prefix' } | { readonly do: 'go'; readonly path: string };
+export type KeyPress = Pick<KeyboardEvent, 'key' | 'ctrlKey' | 'metaKey' | 'altKey'> & {
+  /** The focus is where text is typed. */ readonly isTyping: boolean;
+};
+export type KeyCommand =
+  | { readonly do: 'palette' }
+  | { readonly do: 'help' }
+  | { readonly do: 'prefix' }
+  | { readonly do: 'go'; readonly path: string };
 
 /** What a key means after `g` was pressed or not; null: nothing of ours. Pure. */
 export const readKey = ({ key, ctrlKey, metaKey, altKey, isTyping }: KeyPress, afterG: boolean): KeyCommand | null => {

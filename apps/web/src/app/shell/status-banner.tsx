@@ -15,8 +15,8 @@ import { Notice } from '../../ui/notice';
 export const RestoreBanner = () => (
   <Notice tone="info" role="status" title="A cluster restore is in progress">
     <p>
-      The replicas are restarting with the restored data. The cluster is read-only for a few seconds, and you may need to sign in again. The dashboard
-      reconnects automatically.{' '}
+      The replicas are restarting with the restored data. The cluster is read-only for a few seconds, and you may need
+      to sign in again. The dashboard reconnects automatically.{' '}
       <PageLink href="/backups" className="font-medium text-accent underline underline-offset-4">
         View progress
       </PageLink>
@@ -42,10 +42,11 @@ export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => 
   return (
     <Notice tone="critical" role="alert" title="Quorum lost: the cluster is read-only">
       <p>
-        {reachable} of {formatPlural(voters, 'voter')} {reachable === 1 ? 'is' : 'are'} reachable, and quorum requires {needed}. Data shown by{' '}
-        {status.servedBy.name} may be out of date.{' '}
-        {down.length > 0 && `Start ${formatList(down, down.length > needed - reachable ? 'or' : 'and')} to restore quorum.`} If the failed replicas cannot be
-        restarted,{' '}
+        {reachable} of {formatPlural(voters, 'voter')} {reachable === 1 ? 'is' : 'are'} reachable, and quorum requires{' '}
+        {needed}. Data shown by {status.servedBy.name} may be out of date.{' '}
+        {down.length > 0 &&
+          `Start ${formatList(down, down.length > needed - reachable ? 'or' : 'and')} to restore quorum.`}{' '}
+        If the failed replicas cannot be restarted,{' '}
         <PageLink href="/recovery" className="font-medium text-accent underline underline-offset-4">
           recover the cluster
         </PageLink>
@@ -70,7 +71,9 @@ type StaleBannerProps = { readonly status: ClusterStatus; readonly failure: ApiF
 
 /** What is shown is no longer current: since when, why, and where else to look. */
 export const StaleBanner = ({ status, failure }: StaleBannerProps) => {
-  const others = status.members.flatMap((member) => (member.isSelf || member.publicUrl === null ? [] : [{ ...member, publicUrl: member.publicUrl }]));
+  const others = status.members.flatMap((member) =>
+    member.isSelf || member.publicUrl === null ? [] : [{ ...member, publicUrl: member.publicUrl }],
+  );
   return (
     <Notice
       tone="warning"
@@ -82,7 +85,8 @@ export const StaleBanner = ({ status, failure }: StaleBannerProps) => {
       }
     >
       <p>
-        {failure ? `${failure.message} ${failure.hint}` : `${status.servedBy.name} has stopped sending updates.`} The dashboard keeps retrying.
+        {failure ? `${failure.message} ${failure.hint}` : `${status.servedBy.name} has stopped sending updates.`} The
+        dashboard keeps retrying.
         {others.length > 0 && ' You can also open the dashboard on another replica: '}
         {others.map((member, index) => (
           <span key={member.id}>

@@ -4,7 +4,18 @@ import type { AccessRule, Role } from '@quorate/core/access/role';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import { type QueryKey, useQueries } from '@tanstack/react-query';
-import { Archive, Braces, CalendarClock, File, KeyRound, ListTodo, type LucideIcon, Monitor, PlugZap, UserRound } from 'lucide-react';
+import {
+  Archive,
+  Braces,
+  CalendarClock,
+  File,
+  KeyRound,
+  ListTodo,
+  type LucideIcon,
+  Monitor,
+  PlugZap,
+  UserRound,
+} from 'lucide-react';
 import { useEffect, useState } from 'react';
 import { describePayload } from '../../components/jobs/describe-payload';
 import { type ApiClient, type Trpc, useApi, useTRPC } from '../../lib/api-context';
@@ -19,7 +30,10 @@ const LEAST_LETTERS = 2;
 /** Of each kind; who wants more is led to its list. */
 const SHOWN = 4;
 
-type Found = { readonly things: readonly (readonly [label: string, address: string])[]; readonly nextCursor: string | null };
+type Found = {
+  readonly things: readonly (readonly [label: string, address: string])[];
+  readonly nextCursor: string | null;
+};
 type Kind = {
   readonly group: string;
   readonly icon: LucideIcon;
@@ -28,7 +42,11 @@ type Kind = {
   readonly list: string;
   /** The procedure that `find` calls. Search results are cached under its key. */
   readonly procedure: (trpc: Trpc) => { readonly pathKey: () => QueryKey };
-  readonly find: (api: ApiClient, wish: { readonly search: string; readonly limit: number }, at: { readonly signal: AbortSignal }) => Promise<Found>;
+  readonly find: (
+    api: ApiClient,
+    wish: { readonly search: string; readonly limit: number },
+    at: { readonly signal: AbortSignal },
+  ) => Promise<Found>;
 };
 
 const word = encodeURIComponent;
@@ -39,7 +57,10 @@ const KINDS: readonly Kind[] = [
     icon: Monitor,
     list: '/vms?',
     procedure: (trpc) => trpc.vms.list,
-    find: (api, ...ask) => api.vms.list.query(...ask).then((page) => ({ ...page, things: page.vms.map(({ name }) => [name, `/vms?name=${name}`]) })),
+    find: (api, ...ask) =>
+      api.vms.list
+        .query(...ask)
+        .then((page) => ({ ...page, things: page.vms.map(({ name }) => [name, `/vms?name=${name}`]) })),
   },
   {
     group: 'Users',
@@ -48,7 +69,12 @@ const KINDS: readonly Kind[] = [
     list: '/access?',
     procedure: (trpc) => trpc.access.users.list,
     find: (api, ...ask) =>
-      api.access.users.list.query(...ask).then((page) => ({ ...page, things: page.users.map(({ userName, id }) => [userName, `/access?user=${word(id)}`]) })),
+      api.access.users.list
+        .query(...ask)
+        .then((page) => ({
+          ...page,
+          things: page.users.map(({ userName, id }) => [userName, `/access?user=${word(id)}`]),
+        })),
   },
   {
     group: 'Cluster backups',
@@ -56,14 +82,19 @@ const KINDS: readonly Kind[] = [
     list: '/backups?',
     procedure: (trpc) => trpc.backups.list,
     find: (api, ...ask) =>
-      api.backups.list.query(...ask).then((page) => ({ ...page, things: page.snapshots.map(({ name }) => [name, `/backups?name=${word(name)}`]) })),
+      api.backups.list
+        .query(...ask)
+        .then((page) => ({ ...page, things: page.snapshots.map(({ name }) => [name, `/backups?name=${word(name)}`]) })),
   },
   {
     group: 'Keys',
     icon: Braces,
     list: '/keys?',
     procedure: (trpc) => trpc.kv.list,
-    find: (api, ...ask) => api.kv.list.query(...ask).then((page) => ({ ...page, things: page.entries.map(({ key }) => [key, `/keys?prefix=${word(key)}`]) })),
+    find: (api, ...ask) =>
+      api.kv.list
+        .query(...ask)
+        .then((page) => ({ ...page, things: page.entries.map(({ key }) => [key, `/keys?prefix=${word(key)}`]) })),
   },
   {
     group: 'Files',
@@ -71,7 +102,9 @@ const KINDS: readonly Kind[] = [
     list: '/files?',
     procedure: (trpc) => trpc.files.list,
     find: async (api, { search }, at) => {
-      const files = (await api.files.list.query(undefined, at)).files.filter(({ name }) => name.toLowerCase().includes(search.toLowerCase()));
+      const files = (await api.files.list.query(undefined, at)).files.filter(({ name }) =>
+        name.toLowerCase().includes(search.toLowerCase()),
+      );
       return { nextCursor: null, things: files.map(({ name }) => [name, `/files?search=${word(name)}`]) };
     },
   },
@@ -83,7 +116,10 @@ const KINDS: readonly Kind[] = [
     find: (api, ...ask) =>
       api.schedules.list
         .query(...ask)
-        .then((page) => ({ ...page, things: page.schedules.map(({ name }) => [name, `/jobs?tab=schedules&search=${word(name)}`]) })),
+        .then((page) => ({
+          ...page,
+          things: page.schedules.map(({ name }) => [name, `/jobs?tab=schedules&search=${word(name)}`]),
+        })),
   },
   {
     group: 'API tokens',
@@ -91,7 +127,12 @@ const KINDS: readonly Kind[] = [
     list: '/access?tab=tokens&',
     procedure: (trpc) => trpc.access.tokens.list,
     find: (api, ...ask) =>
-      api.access.tokens.list.query(...ask).then((page) => ({ ...page, things: page.tokens.map(({ name, id }) => [name, `/access?tab=tokens&search=${id}`]) })),
+      api.access.tokens.list
+        .query(...ask)
+        .then((page) => ({
+          ...page,
+          things: page.tokens.map(({ name, id }) => [name, `/access?tab=tokens&search=${id}`]),
+        })),
   },
   {
     group: 'Join tokens',
@@ -99,7 +140,12 @@ const KINDS: readonly Kind[] = [
     list: '/?show=tokens&',
     procedure: (trpc) => trpc.joinTokens.list,
     find: (api, ...ask) =>
-      api.joinTokens.list.query(...ask).then((page) => ({ ...page, things: page.tokens.map(({ name, id }) => [name ?? id, `/?show=tokens&search=${id}`]) })),
+      api.joinTokens.list
+        .query(...ask)
+        .then((page) => ({
+          ...page,
+          things: page.tokens.map(({ name, id }) => [name ?? id, `/?show=tokens&search=${id}`]),
+        })),
   },
   {
     group: 'Jobs',
@@ -109,14 +155,22 @@ const KINDS: readonly Kind[] = [
     find: async (api, { search }, at) => {
       // By its id a job is found however far back it is.
       const own = parseJobId(search) === null ? null : await api.jobs.show.query({ id: search }, at).catch(() => null);
-      const { jobs, nextCursor } = own ? { jobs: [own], nextCursor: null } : await api.jobs.list.query({ search, limit: 100 }, at);
-      return { nextCursor, things: jobs.map(({ kind, payload, id }) => [`${kind} ${describePayload(kind, payload)}`, `/jobs?id=${id}`]) };
+      const { jobs, nextCursor } = own
+        ? { jobs: [own], nextCursor: null }
+        : await api.jobs.list.query({ search, limit: 100 }, at);
+      return {
+        nextCursor,
+        things: jobs.map(({ kind, payload, id }) => [`${kind} ${describePayload(kind, payload)}`, `/jobs?id=${id}`]),
+      };
     },
   },
 ];
 
 /** What the replica knows by this name, and a word about what is missing from it. */
-export const useThings = (text: string, role: Role): { readonly things: readonly PaletteCommand[]; readonly note: string | null } => {
+export const useThings = (
+  text: string,
+  role: Role,
+): { readonly things: readonly PaletteCommand[]; readonly note: string | null } => {
   const api = useApi();
   const trpc = useTRPC();
   const typed = text.trim();
@@ -141,9 +195,26 @@ export const useThings = (text: string, role: Role): { readonly things: readonly
   const pending = answers.findIndex(({ isPending }) => isPending);
   const things = kinds.slice(0, pending === -1 ? undefined : pending).flatMap(({ group, icon, list }, at) => {
     const { things: all = [], nextCursor = null } = answers[at]?.data ?? {};
-    const more = nextCursor !== null || all.length > SHOWN ? [[`Show all results for “${search}”`, `${list}search=${word(search)}`] as const] : [];
-    return [...all.slice(0, SHOWN), ...more].map(([label, address], place) => ({ id: `${group} ${place}`, group, icon, label, run: () => navigate(address) }));
+    const more =
+      nextCursor !== null || all.length > SHOWN
+        ? [[`Show all results for “${search}”`, `${list}search=${word(search)}`] as const]
+        : [];
+    return [...all.slice(0, SHOWN), ...more].map(([label, address], place) => ({
+      id: `${group} ${place}`,
+      group,
+      icon,
+      label,
+      run: () => navigate(address),
+    }));
   });
   const failed = kinds.filter((_, at) => answers[at]?.isError).map(({ group }) => group);
-  return { things, note: pending !== -1 ? 'Searching…' : failed.length > 0 ? `Search is currently unavailable for: ${formatList(failed)}.` : null };
+  return {
+    things,
+    note:
+      pending !== -1
+        ? 'Searching…'
+        : failed.length > 0
+          ? `Search is currently unavailable for: ${formatList(failed)}.`
+          : null,
+  };
 };

@@ -5,7 +5,10 @@ import { AppFrame } from '../app-frame';
 
 /** The VM backups page. */
 export const VmBackupsRoute = () => (
-  <AppFrame title="VM backups" description="Restore, verify and delete the backups of all VMs, including VMs that were deleted.">
+  <AppFrame
+    title="VM backups"
+    description="Restore, verify and delete the backups of all VMs, including VMs that were deleted."
+  >
     {() => <BackupsPanel vm={null} />}
   </AppFrame>
 );

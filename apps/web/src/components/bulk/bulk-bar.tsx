@@ -21,9 +21,19 @@ type BulkBarProps<Item> = {
 };
 
 /** Above a list: ticks all of it, and offers what can be done with those that are ticked. Keep it mounted while the list is empty: its report stays. */
-export const BulkBar = <Item,>({ selection, noun, nameOf, actions, isNarrowed, refusal, onSettled }: BulkBarProps<Item>) => {
+export const BulkBar = <Item,>({
+  selection,
+  noun,
+  nameOf,
+  actions,
+  isNarrowed,
+  refusal,
+  onSettled,
+}: BulkBarProps<Item>) => {
   // As they were at the click: the list goes on changing.
-  const [doing, setDoing] = useState<{ readonly action: BulkAction<Item>; readonly items: readonly Item[] } | null>(null);
+  const [doing, setDoing] = useState<{ readonly action: BulkAction<Item>; readonly items: readonly Item[] } | null>(
+    null,
+  );
   const { items, chosen } = selection;
   const meant = chosen.length === 0 && isNarrowed ? items : chosen;
   return (
@@ -40,13 +50,21 @@ export const BulkBar = <Item,>({ selection, noun, nameOf, actions, isNarrowed, r
               onChange={(event) => selection.set(items, event.target.checked)}
               className="size-4 shrink-0 accent-accent"
             />
-            {chosen.length === 0 ? `Select all ${formatCount(items.length)} listed` : `${formatCount(chosen.length)} of ${formatCount(items.length)} selected`}
+            {chosen.length === 0
+              ? `Select all ${formatCount(items.length)} listed`
+              : `${formatCount(chosen.length)} of ${formatCount(items.length)} selected`}
           </label>
           {actions.map((action) => {
             const some = meant.filter((item) => action.appliesTo?.(item) ?? true);
             return (
               some.length > 0 && (
-                <Button key={action.verb} size="small" icon={action.icon} disabledReason={refusal} onClick={() => setDoing({ action, items: some })}>
+                <Button
+                  key={action.verb}
+                  size="small"
+                  icon={action.icon}
+                  disabledReason={refusal}
+                  onClick={() => setDoing({ action, items: some })}
+                >
                   {action.verb} {formatPlural(some.length, noun)}…
                 </Button>
               )

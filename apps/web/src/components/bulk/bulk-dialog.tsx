@@ -139,11 +139,18 @@ const useBulk = <Item,>({ action, items, onSettled }: BulkDialogProps<Item>) => 
   return { phase, outcomes, start: () => void start(), stop: () => stopper.current?.abort() };
 };
 
-type NamesProps = { readonly label: string; readonly rows: readonly { readonly key: string; readonly name: string; readonly why?: string }[] };
+type NamesProps = {
+  readonly label: string;
+  readonly rows: readonly { readonly key: string; readonly name: string; readonly why?: string }[];
+};
 
 const Names = ({ label, rows }: NamesProps) => (
   // biome-ignore lint/a11y/noNoninteractiveTabindex: a region that scrolls must be reachable with the keyboard
-  <section aria-label={`${label}, scrollable`} tabIndex={0} className="max-h-56 overflow-y-auto rounded-md border border-line focus-visible:-outline-offset-2">
+  <section
+    aria-label={`${label}, scrollable`}
+    tabIndex={0}
+    className="max-h-56 overflow-y-auto rounded-md border border-line focus-visible:-outline-offset-2"
+  >
     <ul aria-label={label} className="divide-y divide-line text-xs">
       {rows.map(({ key, name, why }) => (
         <li key={key} className="px-3 py-1.5 wrap-anywhere">

@@ -14,7 +14,11 @@ it('does it to each once, a few at a time, and goes on after a failure', async (
     open -= 1;
     if (item === 3) throw new Error('no');
   };
-  await runBulk(items, { run, onEach: (item, failure) => told.set(item, failure === null), signal: new AbortController().signal });
+  await runBulk(items, {
+    run,
+    onEach: (item, failure) => told.set(item, failure === null),
+    signal: new AbortController().signal,
+  });
   expect([told.size, most, items.filter((item) => !told.get(item))]).toEqual([20, 4, [3]]);
 });
 

@@ -10,7 +10,11 @@ export const runBulk = async <Item>(
     run,
     onEach,
     signal,
-  }: { readonly run: (item: Item) => Promise<unknown>; readonly onEach: (item: Item, failure: ApiFailure | null) => void; readonly signal: AbortSignal },
+  }: {
+    readonly run: (item: Item) => Promise<unknown>;
+    readonly onEach: (item: Item, failure: ApiFailure | null) => void;
+    readonly signal: AbortSignal;
+  },
 ): Promise<void> => {
   const waiting = items.values();
   const work = async (): Promise<void> => {

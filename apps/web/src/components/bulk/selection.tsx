@@ -55,7 +55,15 @@ export const Selectable = <Item,>({ selection, item, name, children }: Selectabl
 );
 
 /** The tick alone. */
-export const Tick = <Item,>({ selection, item, name }: { readonly selection: Selection<Item>; readonly item: Item; readonly name: string }) => (
+export const Tick = <Item,>({
+  selection,
+  item,
+  name,
+}: {
+  readonly selection: Selection<Item>;
+  readonly item: Item;
+  readonly name: string;
+}) => (
   <input
     type="checkbox"
     aria-label={`Select ${name}`}

@@ -11,7 +11,10 @@ import { TextArea } from '../../ui/text-area';
 import { TextField } from '../../ui/text-field';
 
 /** Identifies one field of a form. */
-export type FieldProps<Values extends FieldValues, Input> = { readonly control: Control<Values, unknown, Input>; readonly name: FieldPath<Values> };
+export type FieldProps<Values extends FieldValues, Input> = {
+  readonly control: Control<Values, unknown, Input>;
+  readonly name: FieldPath<Values>;
+};
 
 type TextProps<Props> = Omit<Props, 'name' | 'value' | 'onValue' | 'error' | 'ref'> & {
   /** The `name` attribute of the element, which password managers use. */
@@ -22,7 +25,9 @@ type TextProps<Props> = Omit<Props, 'name' | 'value' | 'onValue' | 'error' | 're
   readonly onValue?: (value: string) => void;
 };
 
-const useTextField = <Values extends FieldValues, Input, Props extends TextProps<unknown>>(props: FieldProps<Values, Input> & Props) => {
+const useTextField = <Values extends FieldValues, Input, Props extends TextProps<unknown>>(
+  props: FieldProps<Values, Input> & Props,
+) => {
   const { control, name, inputName, externalError, onValue, ...rest } = props;
   const { field, fieldState } = useController({ control, name });
   return {
@@ -40,14 +45,14 @@ const useTextField = <Values extends FieldValues, Input, Props extends TextProps
 };
 
 /** A single-line field whose value is a string. Screen readers announce its hint, or its error if it has one. */
-export const FormText = <Values extends FieldValues, Input>(props: FieldProps<Values, Input> & TextProps<ComponentProps<typeof TextField>>) => (
-  <TextField {...useTextField<Values, Input, TextProps<ComponentProps<typeof TextField>>>(props)} />
-);
+export const FormText = <Values extends FieldValues, Input>(
+  props: FieldProps<Values, Input> & TextProps<ComponentProps<typeof TextField>>,
+) => <TextField {...useTextField<Values, Input, TextProps<ComponentProps<typeof TextField>>>(props)} />;
 
 /** A multi-line field whose value is a string. */
-export const FormTextArea = <Values extends FieldValues, Input>(props: FieldProps<Values, Input> & TextProps<ComponentProps<typeof TextArea>>) => (
-  <TextArea {...useTextField<Values, Input, TextProps<ComponentProps<typeof TextArea>>>(props)} />
-);
+export const FormTextArea = <Values extends FieldValues, Input>(
+  props: FieldProps<Values, Input> & TextProps<ComponentProps<typeof TextArea>>,
+) => <TextArea {...useTextField<Values, Input, TextProps<ComponentProps<typeof TextArea>>>(props)} />;
 
 type SelectProps = {
   readonly label: string;
@@ -57,7 +62,12 @@ type SelectProps = {
 };
 
 /** A drop-down list whose value is the value of one option. */
-export const FormSelect = <Values extends FieldValues, Input>({ control, name, onValue, ...rest }: FieldProps<Values, Input> & SelectProps) => {
+export const FormSelect = <Values extends FieldValues, Input>({
+  control,
+  name,
+  onValue,
+  ...rest
+}: FieldProps<Values, Input> & SelectProps) => {
   const { field, fieldState } = useController({ control, name });
   const previous: string = field.value;
   const change = (value: string): void => {
@@ -75,7 +85,11 @@ export const FormSelect = <Values extends FieldValues, Input>({ control, name, o
 type SegmentedProps = { readonly label: string; readonly segments: readonly Segment<string>[] };
 
 /** A row of radio buttons whose value is the value of one segment. */
-export const FormSegmented = <Values extends FieldValues, Input>({ control, name, ...rest }: FieldProps<Values, Input> & SegmentedProps) => {
+export const FormSegmented = <Values extends FieldValues, Input>({
+  control,
+  name,
+  ...rest
+}: FieldProps<Values, Input> & SegmentedProps) => {
   const { field } = useController({ control, name });
   return <Segmented<string> {...rest} value={field.value} onChange={field.onChange} />;
 };
@@ -83,7 +97,11 @@ export const FormSegmented = <Values extends FieldValues, Input>({ control, name
 type Labelled = { readonly children: ReactNode };
 
 /** A checkbox whose value is a boolean. */
-export const FormCheckbox = <Values extends FieldValues, Input>({ control, name, children }: FieldProps<Values, Input> & Labelled) => {
+export const FormCheckbox = <Values extends FieldValues, Input>({
+  control,
+  name,
+  children,
+}: FieldProps<Values, Input> & Labelled) => {
   const { field } = useController({ control, name });
   return (
     <Checkbox checked={field.value} onChange={field.onChange}>
@@ -93,7 +111,11 @@ export const FormCheckbox = <Values extends FieldValues, Input>({ control, name,
 };
 
 /** A switch whose value is a boolean. */
-export const FormSwitch = <Values extends FieldValues, Input>({ control, name, children }: FieldProps<Values, Input> & Labelled) => {
+export const FormSwitch = <Values extends FieldValues, Input>({
+  control,
+  name,
+  children,
+}: FieldProps<Values, Input> & Labelled) => {
   const { field } = useController({ control, name });
   return (
     <Switch checked={field.value} onChange={() => field.onChange(!field.value)}>
@@ -117,7 +139,8 @@ export const FormCheckboxList = <Values extends FieldValues, Input>({
 }: FieldProps<Values, Input> & CheckboxListProps) => {
   const { field, fieldState } = useController({ control, name });
   const checked: readonly string[] = field.value ?? fallback;
-  const toggle = (value: string, isChecked: boolean): void => field.onChange(isChecked ? [...checked, value] : checked.filter((other) => other !== value));
+  const toggle = (value: string, isChecked: boolean): void =>
+    field.onChange(isChecked ? [...checked, value] : checked.filter((other) => other !== value));
   return (
     <>
       {options.map(({ value, label }) => (

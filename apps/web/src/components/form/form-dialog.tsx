@@ -52,14 +52,27 @@ export const FormDialog = <Values extends FieldValues, Input>({
   const footer = (
     <>
       <Button onClick={onClose}>Cancel</Button>
-      <Button look={isDanger ? 'danger' : 'primary'} type="submit" form={formId} icon={icon} disabledReason={refusal} busy={change.isPending}>
+      <Button
+        look={isDanger ? 'danger' : 'primary'}
+        type="submit"
+        form={formId}
+        icon={icon}
+        disabledReason={refusal}
+        busy={change.isPending}
+      >
         {verb}
       </Button>
     </>
   );
   return (
     <Dialog open sticky onClose={onClose} title={title} description={description} footer={footer}>
-      <Form form={form} id={formId} className="flex flex-col gap-3" isBlocked={refusal !== null || change.isPending} onSubmit={onSubmit}>
+      <Form
+        form={form}
+        id={formId}
+        className="flex flex-col gap-3"
+        isBlocked={refusal !== null || change.isPending}
+        onSubmit={onSubmit}
+      >
         {children}
       </Form>
       {change.failure && (
@@ -74,7 +87,9 @@ export const FormDialog = <Values extends FieldValues, Input>({
 const bringIntoSight = (element: HTMLElement | null): void => element?.scrollIntoView({ block: 'nearest' });
 
 /** The name of a VM, a storage pool, a network or a snapshot. */
-export const NameField = <Values extends FieldValues, Input>(props: FieldProps<Values, Input> & { readonly label?: string }) => (
+export const NameField = <Values extends FieldValues, Input>(
+  props: FieldProps<Values, Input> & { readonly label?: string },
+) => (
   <FormText
     label="Name"
     mono

@@ -19,18 +19,32 @@ describe('readForm', () => {
   it('reports each error as a sentence on the field that caused it', () => {
     expect(readForm(rules, { name: '', dns: '10.0.0.1, x', first: 'y' })).toEqual({
       ok: false,
-      errors: { name: 'This field is required.', dns: 'The value must be an IPv4 address.', first: 'The value must be an IPv4 address.' },
+      errors: {
+        name: 'This field is required.',
+        dns: 'The value must be an IPv4 address.',
+        first: 'The value must be an IPv4 address.',
+      },
     });
   });
 
   it('reports an error on the form if no field holds the invalid value', () => {
     const result = readForm({ ...rules, fields: {} }, { ...valid, first: 'y' });
-    expect(result).toEqual({ ok: false, errors: { form: 'The request is not valid: range.first must be an IPv4 address.' } });
+    expect(result).toEqual({
+      ok: false,
+      errors: { form: 'The request is not valid: range.first must be an IPv4 address.' },
+    });
   });
 
   it("prefers the form's own checks and messages to the schema's messages", () => {
-    const own = { ...rules, messages: { name: 'Unused.', dns: 'Enter addresses.' }, check: () => ({ name: 'The name is taken.', first: null }) };
-    expect(readForm(own, { ...valid, name: 'LAN', dns: 'x' })).toEqual({ ok: false, errors: { name: 'The name is taken.', dns: 'Enter addresses.' } });
+    const own = {
+      ...rules,
+      messages: { name: 'Unused.', dns: 'Enter addresses.' },
+      check: () => ({ name: 'The name is taken.', first: null }),
+    };
+    expect(readForm(own, { ...valid, name: 'LAN', dns: 'x' })).toEqual({
+      ok: false,
+      errors: { name: 'The name is taken.', dns: 'Enter addresses.' },
+    });
   });
 });
 

@@ -23,7 +23,9 @@ export type FormRules<Values extends FieldValues, Input, Schema extends z.ZodTyp
   readonly check?: (values: Values) => FieldMessages<NoInfer<Values>>;
 };
 
-export type FormResult<Input> = { readonly ok: true; readonly input: Input } | { readonly ok: false; readonly errors: Readonly<Record<string, string>> };
+export type FormResult<Input> =
+  | { readonly ok: true; readonly input: Input }
+  | { readonly ok: false; readonly errors: Readonly<Record<string, string>> };
 
 /**
  * Builds the request from a form's values and validates it.
@@ -31,7 +33,10 @@ export type FormResult<Input> = { readonly ok: true; readonly input: Input } | {
  * @returns The request as `toInput` built it, or one sentence for each invalid field. The schema's output is not used,
  *   because the API expects the input before transformation (for example, "15m" and not 900000).
  */
-export const readForm = <Values extends FieldValues, Input>(rules: FormRules<Values, Input>, values: Values): FormResult<Input> => {
+export const readForm = <Values extends FieldValues, Input>(
+  rules: FormRules<Values, Input>,
+  values: Values,
+): FormResult<Input> => {
   const errors: Record<string, string> = {};
   for (const [field, message] of Object.entries(rules.check?.(values) ?? {})) {
     if (typeof message === 'string') errors[field] = message;
@@ -41,7 +46,8 @@ export const readForm = <Values extends FieldValues, Input>(rules: FormRules<Val
   for (const issue of rules.schema.safeParse(input).error?.issues ?? []) {
     const path = issue.path.map(String);
     const field = findField(path, values, rules.fields ?? {});
-    if (field === null) formError ??= toSentence(`The request is not valid: ${describeIssue(path.join('.'), issue.message)}`);
+    if (field === null)
+      formError ??= toSentence(`The request is not valid: ${describeIssue(path.join('.'), issue.message)}`);
     else errors[field] ??= rules.messages?.[field] ?? describeFieldIssue(issue.message, get(values, field));
   }
   // An error without a field is usually a consequence of a field's error, so it is reported only on its own.
@@ -57,11 +63,15 @@ const findField = <Values extends FieldValues>(
 ): FieldPath<Values> | null => {
   const prefixes = path.map((_, index) => path.slice(0, index + 1).join('.'));
   const mapped = prefixes.map((prefix) => fields[prefix]).findLast((field) => field !== undefined);
-  return mapped ?? (prefixes.find((prefix) => isFieldValue(get(values, prefix))) as FieldPath<Values> | undefined) ?? null;
+  return (
+    mapped ?? (prefixes.find((prefix) => isFieldValue(get(values, prefix))) as FieldPath<Values> | undefined) ?? null
+  );
 };
 
 const isFieldValue = (value: unknown): boolean =>
-  Array.isArray(value) ? value.every((item) => typeof item === 'string') : typeof value === 'string' || typeof value === 'boolean';
+  Array.isArray(value)
+    ? value.every((item) => typeof item === 'string')
+    : typeof value === 'string' || typeof value === 'boolean';
 
 const describeFieldIssue = (message: string, value: unknown): string => {
   if (typeof value === 'string' && value.trim() === '') return 'This field is required.';
@@ -90,7 +100,11 @@ export const pickDirty = <Input extends object>(
   input: Input,
   dirtyFields: Readonly<Record<string, unknown>>,
   fields: Readonly<Record<string, string>> = {},
-): Partial<Input> => Object.fromEntries(Object.entries(input).filter(([key]) => isDirty(dirtyFields[fields[key] ?? key]))) as Partial<Input>;
+): Partial<Input> =>
+  Object.fromEntries(
+    Object.entries(input).filter(([key]) => isDirty(dirtyFields[fields[key] ?? key])),
+  ) as Partial<Input>;
 
 /** The entry of a list or an object in `dirtyFields` has the same shape as the value, with a flag for each field. */
-const isDirty = (entry: unknown): boolean => (typeof entry === 'object' && entry !== null ? Object.values(entry).some(isDirty) : entry === true);
+const isDirty = (entry: unknown): boolean =>
+  typeof entry === 'object' && entry !== null ? Object.values(entry).some(isDirty) : entry === true;

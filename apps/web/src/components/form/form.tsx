@@ -14,13 +14,20 @@ export type FormProps<Values extends FieldValues, Input> = Omit<ComponentProps<'
 };
 
 /** The `<form>` element for `useApiForm`. Components inside it can reach the form with `useFormContext`. */
-export const Form = <Values extends FieldValues, Input>({ form, isBlocked = false, onSubmit, children, ...rest }: FormProps<Values, Input>) => {
+export const Form = <Values extends FieldValues, Input>({
+  form,
+  isBlocked = false,
+  onSubmit,
+  children,
+  ...rest
+}: FormProps<Values, Input>) => {
   const element = useRef<HTMLFormElement>(null);
   const { errors, submitCount } = form.formState;
   useEffect(() => {
     if (submitCount === 0) return;
     // An error inside a collapsed section would be invisible.
-    for (const section of element.current?.querySelectorAll('details:has([aria-invalid])') ?? []) section.setAttribute('open', '');
+    for (const section of element.current?.querySelectorAll('details:has([aria-invalid])') ?? [])
+      section.setAttribute('open', '');
   }, [submitCount]);
   return (
     <FormProvider {...form}>

@@ -52,12 +52,15 @@ export const useApiForm = <Values extends FieldValues, Schema extends z.ZodType,
   return { form, control: form.control, values };
 };
 
-const createResolver = <Values extends FieldValues, Input>(rules: FormRules<Values, Input>): Resolver<Values, unknown, Input> =>
+const createResolver = <Values extends FieldValues, Input>(
+  rules: FormRules<Values, Input>,
+): Resolver<Values, unknown, Input> =>
   zodResolver(
     z.transform((values: Values, context) => {
       const result = readForm(rules, values);
       if (result.ok) return result.input;
-      for (const [field, message] of Object.entries(result.errors)) context.issues.push({ code: 'custom', path: field.split('.'), message, input: values });
+      for (const [field, message] of Object.entries(result.errors))
+        context.issues.push({ code: 'custom', path: field.split('.'), message, input: values });
       return z.NEVER;
     }) as z.ZodType<Input, Values>,
   );

@@ -18,7 +18,10 @@ describe('describePayload', () => {
   });
 
   it('keeps to one line of bounded length', () => {
-    const told = describePayload('command.run', { command: '/bin/sh', args: ['-c', `echo a\n\techo ${'b'.repeat(500)}`] });
+    const told = describePayload('command.run', {
+      command: '/bin/sh',
+      args: ['-c', `echo a\n\techo ${'b'.repeat(500)}`],
+    });
     expect(told).toHaveLength(160);
     expect(told.startsWith('/bin/sh -c echo a echo b')).toBe(true);
     expect(told.endsWith('…')).toBe(true);

@@ -10,8 +10,10 @@ export const describePayload = (kind: string, payload: Payload): string => {
 };
 
 const tellers: Readonly<Record<string, (payload: Payload) => string | null>> = {
-  'http.request': ({ url, method }) => (typeof url === 'string' ? `${typeof method === 'string' ? method : 'POST'} ${url}` : null),
-  'command.run': ({ command, args }) => (typeof command === 'string' ? [command, ...(Array.isArray(args) ? args.map(String) : [])].join(' ') : null),
+  'http.request': ({ url, method }) =>
+    typeof url === 'string' ? `${typeof method === 'string' ? method : 'POST'} ${url}` : null,
+  'command.run': ({ command, args }) =>
+    typeof command === 'string' ? [command, ...(Array.isArray(args) ? args.map(String) : [])].join(' ') : null,
 };
 
 const tellRest = (payload: Payload): string => (Object.keys(payload).length === 0 ? '' : JSON.stringify(payload));

@@ -6,7 +6,10 @@ import { useTRPC } from '../../lib/api-context';
 import { FormSelect, FormText, FormTextArea } from '../form/fields';
 import { type JobValues, KIND_EXAMPLES, OTHER_KIND, withKind } from './job-draft';
 
-const kindOptions = [...Object.keys(KIND_EXAMPLES).map((kind) => ({ value: kind, label: kind })), { value: OTHER_KIND, label: 'Custom kind…' }];
+const kindOptions = [
+  ...Object.keys(KIND_EXAMPLES).map((kind) => ({ value: kind, label: kind })),
+  { value: OTHER_KIND, label: 'Custom kind…' },
+];
 const priorityOptions = Array.from({ length: 10 }, (_, priority) => ({
   value: String(priority),
   label: `${priority}${{ 0: ' (highest)', 5: ' (default)', 9: ' (lowest)' }[priority] ?? ''}`,
@@ -46,7 +49,8 @@ export const JobDraftFields = ({ replicas, withDelay }: JobDraftFieldsProps) => 
           )}
         </div>
         <p className="text-xs text-soft">
-          {KIND_EXAMPLES[draft.choice]?.meaning ?? 'An external worker that you provide claims and runs the job through the REST or tRPC API.'}
+          {KIND_EXAMPLES[draft.choice]?.meaning ??
+            'An external worker that you provide claims and runs the job through the REST or tRPC API.'}
         </p>
         {draft.choice === 'command.run' && commands !== null && <AllowedCommands commands={commands} />}
       </div>
@@ -86,7 +90,10 @@ export const JobDraftFields = ({ replicas, withDelay }: JobDraftFieldsProps) => 
           control={control}
           name="job.replica"
           label="Runs on"
-          options={[{ value: '', label: 'Any replica' }, ...replicas.map((name) => ({ value: name, label: `Only ${name}` }))]}
+          options={[
+            { value: '', label: 'Any replica' },
+            ...replicas.map((name) => ({ value: name, label: `Only ${name}` })),
+          ]}
         />
       </div>
     </>

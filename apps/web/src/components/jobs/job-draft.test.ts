@@ -16,12 +16,25 @@ describe('the job form', () => {
   });
 
   it('asks only for what was filled in', () => {
-    const read = readJobDraft({ ...newJobDraft, choice: OTHER_KIND, otherKind: ' mail.send ', payload: '', delay: ' 15m ', replica: 'r2', priority: '0' });
-    expect(read).toEqual({ ok: true, input: { kind: 'mail.send', payload: {}, queue: 'default', priority: 0, delay: '15m', replica: 'r2' } });
+    const read = readJobDraft({
+      ...newJobDraft,
+      choice: OTHER_KIND,
+      otherKind: ' mail.send ',
+      payload: '',
+      delay: ' 15m ',
+      replica: 'r2',
+      priority: '0',
+    });
+    expect(read).toEqual({
+      ok: true,
+      input: { kind: 'mail.send', payload: {}, queue: 'default', priority: 0, delay: '15m', replica: 'r2' },
+    });
   });
 
   it('says where the JSON ends to be JSON', () => {
-    expect(problemsOf({ payload: '{"a": 1,}' })['job.payload']).toMatch(/^The payload is not valid JSON\. .*position 8/);
+    expect(problemsOf({ payload: '{"a": 1,}' })['job.payload']).toMatch(
+      /^The payload is not valid JSON\. .*position 8/,
+    );
   });
 
   it.each(['[1]', '7', 'null', '"text"'])('wants an object and not %s', (payload) => {
@@ -29,18 +42,20 @@ describe('the job form', () => {
   });
 
   it('names every field that is wrong, and no other', () => {
-    expect(Object.keys(problemsOf({ choice: OTHER_KIND, otherKind: 'Mail', queue: '-x', delay: 'soon', payload: '{' })).toSorted()).toEqual([
-      'job.delay',
-      'job.otherKind',
-      'job.payload',
-      'job.queue',
-    ]);
+    expect(
+      Object.keys(
+        problemsOf({ choice: OTHER_KIND, otherKind: 'Mail', queue: '-x', delay: 'soon', payload: '{' }),
+      ).toSorted(),
+    ).toEqual(['job.delay', 'job.otherKind', 'job.payload', 'job.queue']);
   });
 
-  it.each(['a', 'mail.send', 'a.b.c.d.e', 'a.b.c.d.e.f', 'A', '9a', 'a..b', ''])('agrees with the API about the kind "%s"', (otherKind) => {
-    const isTaken = EnqueueJobSchema.safeParse({ kind: otherKind }).success;
-    expect(problemsOf({ choice: OTHER_KIND, otherKind })['job.otherKind'] === undefined).toBe(isTaken);
-  });
+  it.each(['a', 'mail.send', 'a.b.c.d.e', 'a.b.c.d.e.f', 'A', '9a', 'a..b', ''])(
+    'agrees with the API about the kind "%s"',
+    (otherKind) => {
+      const isTaken = EnqueueJobSchema.safeParse({ kind: otherKind }).success;
+      expect(problemsOf({ choice: OTHER_KIND, otherKind })['job.otherKind'] === undefined).toBe(isTaken);
+    },
+  );
 
   it.each(['5s', '100ms', '1d', '5', 's', '-1s', '1.5h'])('agrees with the API about the delay "%s"', (delay) => {
     const isTaken = EnqueueJobSchema.safeParse({ kind: 'a', delay }).success;

@@ -23,7 +23,8 @@ export type JobDraft = {
 /** Kinds that Quorate runs itself, each with an input to begin with. */
 export const KIND_EXAMPLES: Readonly<Record<string, { readonly meaning: string; readonly payload: unknown }>> = {
   'http.request': {
-    meaning: 'Sends one HTTP request, such as a webhook call. The request is retried if the response status is 500 or higher.',
+    meaning:
+      'Sends one HTTP request, such as a webhook call. The request is retried if the response status is 500 or higher.',
     payload: { url: 'https://example.org/hook', method: 'POST', body: { hello: 'world' } },
   },
   'command.run': {
@@ -47,7 +48,9 @@ export const newJobDraft: JobDraft = {
 /** The draft with another kind. An input that nobody has changed makes room for the example of the new kind; `command`: one that some replica allows. */
 export const withKind = (draft: JobDraft, choice: string, command?: string): JobDraft => {
   const exampleOf = (kind: string): string =>
-    pretty(kind === 'command.run' && command !== undefined ? { command, args: [] } : (KIND_EXAMPLES[kind]?.payload ?? {}));
+    pretty(
+      kind === 'command.run' && command !== undefined ? { command, args: [] } : (KIND_EXAMPLES[kind]?.payload ?? {}),
+    );
   const isUntouched = draft.payload.trim() === '' || draft.payload === exampleOf(draft.choice);
   return { ...draft, choice, payload: isUntouched ? exampleOf(choice) : draft.payload };
 };

@@ -3,7 +3,12 @@ import { Ban, CalendarClock, CirclePlay, Hourglass, type LucideIcon, RotateCw, S
 import type { Tone } from '../../ui/tone';
 import { ToneMark } from '../../ui/tone-mark';
 
-type JobPhaseLook = { readonly tone: Tone; readonly words: string; readonly meaning: string; readonly icon?: LucideIcon };
+type JobPhaseLook = {
+  readonly tone: Tone;
+  readonly words: string;
+  readonly meaning: string;
+  readonly icon?: LucideIcon;
+};
 
 /** How each phase of a job is told, in the order in which people ask for them: what lives, what needs somebody, what is over. */
 export const jobPhaseLooks = {

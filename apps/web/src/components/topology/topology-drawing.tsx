@@ -45,7 +45,9 @@ export const TopologyDrawing = ({ nodes, links, label, onNode, onLink }: Topolog
             <TopologyLine key={key} link={link} {...line} onPress={onLink && (() => onLink(link.fromId, link.toId))} />
           ))}
           {ends.map(({ key, link, from, to }) =>
-            drawn.isCrowded && link.state === 'up' ? null : <TopologyLabel key={key} link={link} from={from} to={to} share={shareOf(nodes, link)} />,
+            drawn.isCrowded && link.state === 'up' ? null : (
+              <TopologyLabel key={key} link={link} from={from} to={to} share={shareOf(nodes, link)} />
+            ),
           )}
           {drawn.nodes.map((placed, at) => (
             <TopologyNodeView
@@ -62,10 +64,13 @@ export const TopologyDrawing = ({ nodes, links, label, onNode, onLink }: Topolog
   );
 };
 
-const findNode = (nodes: readonly Placed<DrawnNode>[], id: string): Placed<DrawnNode> | undefined => nodes.find(({ node }) => node.id === id);
+const findNode = (nodes: readonly Placed<DrawnNode>[], id: string): Placed<DrawnNode> | undefined =>
+  nodes.find(({ node }) => node.id === id);
 
 /** The two diagonals of four replicas cross in the middle of both: there the words stand a little off it. */
 const shareOf = (nodes: readonly DrawnNode[], link: DrawnLink): number => {
-  const distance = Math.abs(nodes.findIndex(({ id }) => id === link.fromId) - nodes.findIndex(({ id }) => id === link.toId));
+  const distance = Math.abs(
+    nodes.findIndex(({ id }) => id === link.fromId) - nodes.findIndex(({ id }) => id === link.toId),
+  );
   return nodes.length === 4 && distance === 2 ? 0.36 : 0.5;
 };

@@ -2,7 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { NODE, placeNodes, requiredHeight, shortNames } from './topology-layout';
 
 const nodes = (count: number) => Array.from({ length: count }, (_, index) => `r${index + 1}`);
-const cases = [290, 480, 560, 760, 1200].flatMap((width) => [1, 2, 3, 4, 5, 6, 7, 9].map((count) => [count, width] as const));
+const cases = [290, 480, 560, 760, 1200].flatMap((width) =>
+  [1, 2, 3, 4, 5, 6, 7, 9].map((count) => [count, width] as const),
+);
 
 describe('placeNodes', () => {
   it.each(cases)('keeps %i replicas inside a drawing %i pixels wide, and apart from each other', (count, width) => {
@@ -39,7 +41,11 @@ describe('names that are drawn', () => {
   it('are told apart although they begin alike, and keep what fits', () => {
     expect(shortNames(['n1', 'n2'], 14)).toEqual(['n1', 'n2']);
     expect(shortNames(['node-17.lab.example.org', 'node-18.lab.example.org'], 14)).toEqual(['node-17', 'node-18']);
-    expect(shortNames(['storage-rack-east-1', 'storage-rack-east-2', 'b'], 14)).toEqual(['…e-rack-east-1', '…e-rack-east-2', 'b']);
+    expect(shortNames(['storage-rack-east-1', 'storage-rack-east-2', 'b'], 14)).toEqual([
+      '…e-rack-east-1',
+      '…e-rack-east-2',
+      'b',
+    ]);
     expect(shortNames(['a-very-long-name-indeed', 'b'], 10)).toEqual(['a-very-lo…', 'b']);
   });
 });

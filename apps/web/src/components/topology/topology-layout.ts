@@ -29,7 +29,10 @@ export type Placement<Node> = {
 };
 
 /** Places up to about nine nodes in a drawing of this width and at least the height they need. x and y are centres. */
-export const placeNodes = <Node>(nodes: readonly Node[], available: { readonly width: number; readonly height: number }): Placement<Node> => {
+export const placeNodes = <Node>(
+  nodes: readonly Node[],
+  available: { readonly width: number; readonly height: number },
+): Placement<Node> => {
   const { width } = available;
   const isNarrow = isNarrowFor(nodes.length, width);
   const isZigzag = isNarrow && nodes.length <= ZIGZAG_UP_TO;
@@ -46,8 +49,10 @@ export const placeNodes = <Node>(nodes: readonly Node[], available: { readonly w
 
 /** The height that so many nodes need in a drawing of this width. */
 export const requiredHeight = (count: number, width: number): number => {
-  if (width < NARROW_BELOW && count <= ZIGZAG_UP_TO) return count * (NODE.height + ZIGZAG_GAP) - ZIGZAG_GAP + 2 * MARGIN;
-  if (isNarrowFor(count, width)) return Math.ceil(count / 2) * (NODE.height + ROW_GAP) - (count > 1 ? ROW_GAP : 0) + 2 * MARGIN;
+  if (width < NARROW_BELOW && count <= ZIGZAG_UP_TO)
+    return count * (NODE.height + ZIGZAG_GAP) - ZIGZAG_GAP + 2 * MARGIN;
+  if (isNarrowFor(count, width))
+    return Math.ceil(count / 2) * (NODE.height + ROW_GAP) - (count > 1 ? ROW_GAP : 0) + 2 * MARGIN;
   if (count <= 2) return 150;
   if (count <= 4) return 250;
   return count < MANY ? 320 : 420;
@@ -113,7 +118,9 @@ export const shortNames = (names: readonly string[], letters: number): readonly 
     if (name.length <= letters) return name;
     const alike = Math.max(0, ...bare.map((other, index) => (index === at ? 0 : sharedLength(name, other))));
     if (alike < letters - 1) return `${name.slice(0, letters - 1)}…`;
-    return name.length - alike < letters ? `…${name.slice(1 - letters)}` : `…${name.slice(alike, alike + letters - 2)}…`;
+    return name.length - alike < letters
+      ? `…${name.slice(1 - letters)}`
+      : `…${name.slice(alike, alike + letters - 2)}…`;
   });
 };
 

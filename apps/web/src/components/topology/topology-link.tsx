@@ -23,23 +23,55 @@ type Look = {
 /** The state of a link is its kind of line and a word; the colour only underlines it. */
 const looks = {
   up: { line: 'stroke-accent-line', width: 1.75, words: null, text: 'fill-soft', pill: 'fill-surface stroke-line' },
-  'one-way': { line: 'stroke-warning', width: 2, dash: '10 5', words: 'one-way', text: 'fill-warning', pill: 'fill-warning-soft stroke-warning' },
-  cut: { line: 'stroke-critical', width: 2.5, dash: '3 7', words: 'down', text: 'fill-critical', pill: 'fill-critical-soft stroke-critical' },
-  unknown: { line: 'stroke-field', width: 1.25, dash: '1 5', words: 'unknown', text: 'fill-soft', pill: 'fill-surface stroke-line' },
+  'one-way': {
+    line: 'stroke-warning',
+    width: 2,
+    dash: '10 5',
+    words: 'one-way',
+    text: 'fill-warning',
+    pill: 'fill-warning-soft stroke-warning',
+  },
+  cut: {
+    line: 'stroke-critical',
+    width: 2.5,
+    dash: '3 7',
+    words: 'down',
+    text: 'fill-critical',
+    pill: 'fill-critical-soft stroke-critical',
+  },
+  unknown: {
+    line: 'stroke-field',
+    width: 1.25,
+    dash: '1 5',
+    words: 'unknown',
+    text: 'fill-soft',
+    pill: 'fill-surface stroke-line',
+  },
   off: { line: 'stroke-line', width: 1, dash: '2 6', words: null, text: 'fill-soft', pill: 'fill-surface stroke-line' },
 } as const satisfies Record<DrawnLink['state'], Look>;
 
 type LinkProps = { readonly link: DrawnLink; readonly from: Point; readonly to: Point };
 
 /** The line, and a wide invisible one over it for the pointer where it can be pressed. */
-export const TopologyLine = ({ link, from, to, onPress }: LinkProps & { readonly onPress?: (() => void) | undefined }) => {
+export const TopologyLine = ({
+  link,
+  from,
+  to,
+  onPress,
+}: LinkProps & { readonly onPress?: (() => void) | undefined }) => {
   const look: Look = looks[link.state];
   const ends = { x1: from.x, y1: from.y, x2: to.x, y2: to.y };
   return (
     // biome-ignore lint/a11y/noStaticElementInteractions: the same is a switch in the list beside the drawing
     <g onClick={onPress} className={onPress ? 'group cursor-pointer' : undefined}>
       {onPress && <line {...ends} strokeWidth="22" className="stroke-transparent group-hover:stroke-accent-soft" />}
-      <line {...ends} strokeWidth={look.width} strokeDasharray={look.dash} strokeLinecap="round" className={look.line} />
+      <line
+        {...ends}
+        strokeWidth={look.width}
+        strokeDasharray={look.dash}
+        strokeLinecap="round"
+        className={look.line}
+      />
     </g>
   );
 };
@@ -64,7 +96,12 @@ export const TopologyLabel = ({ link, from, to, share }: LinkProps & { readonly 
           className="stroke-critical"
         />
       )}
-      <text x={isCut ? 7 : 0} y="4" textAnchor="middle" className={`text-[11px] tabular-nums select-none ${isCut ? 'font-semibold' : ''} ${look.text}`}>
+      <text
+        x={isCut ? 7 : 0}
+        y="4"
+        textAnchor="middle"
+        className={`text-[11px] tabular-nums select-none ${isCut ? 'font-semibold' : ''} ${look.text}`}
+      >
         {words}
       </text>
     </g>

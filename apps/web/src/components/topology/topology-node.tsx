@@ -37,7 +37,11 @@ type TopologyNodeViewProps = {
 /** One replica: a card with a glyph for its role, its name and its state. Pressing is for the pointer; the keyboard has the list beside the drawing. */
 export const TopologyNodeView = ({ placed: { node, x, y }, name, width, onPress }: TopologyNodeViewProps) => (
   // biome-ignore lint/a11y/noStaticElementInteractions: the same is a switch or a link in the list beside the drawing
-  <g transform={`translate(${x - width / 2} ${y - NODE.height / 2})`} onClick={onPress} className={onPress ? 'group cursor-pointer' : undefined}>
+  <g
+    transform={`translate(${x - width / 2} ${y - NODE.height / 2})`}
+    onClick={onPress}
+    className={onPress ? 'group cursor-pointer' : undefined}
+  >
     <rect
       width={width}
       height={NODE.height}
@@ -78,7 +82,8 @@ const Glyph = ({ node }: { readonly node: DrawnNode }) => {
       </>
     );
   }
-  if (node.look === 'learner' || node.look === 'stalled') return <ProgressRing percent={node.percent} isStalled={node.look === 'stalled'} />;
+  if (node.look === 'learner' || node.look === 'stalled')
+    return <ProgressRing percent={node.percent} isStalled={node.look === 'stalled'} />;
   if (node.look === 'leader') {
     return (
       <>
@@ -111,4 +116,5 @@ const ProgressRing = ({ percent, isStalled }: { readonly percent: number | null;
 const clip = (name: string, length: number): string => (name.length <= length ? name : `${name.slice(0, length - 1)}…`);
 
 /** What stands behind the last comma is the first to go. */
-const fitCaption = (caption: string, length: number): string => (caption.length <= length ? caption : clip(caption.split(', ')[0] ?? '', length));
+const fitCaption = (caption: string, length: number): string =>
+  caption.length <= length ? caption : clip(caption.split(', ')[0] ?? '', length);

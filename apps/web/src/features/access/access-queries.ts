@@ -12,22 +12,29 @@ const pages = { ...PAGINATED, refetchInterval: POLL_MS };
 const pageOf = (search: string) => ({ limit: PAGE_SIZE, ...searchInput(search) });
 
 /** All users, by name. For administrators. */
-export const usersQuery = (trpc: Trpc, search: string) => trpc.access.users.list.infiniteQueryOptions(pageOf(search), pages);
+export const usersQuery = (trpc: Trpc, search: string) =>
+  trpc.access.users.list.infiniteQueryOptions(pageOf(search), pages);
 
 /** One user, as it is now. */
-export const userQuery = (trpc: Trpc, id: string) => trpc.access.users.get.queryOptions({ id }, { ...ABORT_ON_UNMOUNT, staleTime: 0, gcTime: 0 });
+export const userQuery = (trpc: Trpc, id: string) =>
+  trpc.access.users.get.queryOptions({ id }, { ...ABORT_ON_UNMOUNT, staleTime: 0, gcTime: 0 });
 
 /** API tokens: all of them for administrators, else the own ones; newest first. */
-export const apiTokensQuery = (trpc: Trpc, search: string) => trpc.access.tokens.list.infiniteQueryOptions(pageOf(search), pages);
+export const apiTokensQuery = (trpc: Trpc, search: string) =>
+  trpc.access.tokens.list.infiniteQueryOptions(pageOf(search), pages);
 
 /** Live sessions, newest first. `all` is for administrators. */
-export const sessionsQuery = (trpc: Trpc, all: boolean, search = '') => trpc.access.sessions.list.infiniteQueryOptions({ ...pageOf(search), all }, pages);
+export const sessionsQuery = (trpc: Trpc, all: boolean, search = '') =>
+  trpc.access.sessions.list.infiniteQueryOptions({ ...pageOf(search), all }, pages);
 
 /** After any change here: reads all of it anew, the events with it. */
 export const useInvalidateAccess = (): (() => Promise<void>) => {
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   return async () => {
-    await Promise.all([queryClient.invalidateQueries(trpc.access.pathFilter()), queryClient.invalidateQueries(trpc.events.list.queryFilter())]);
+    await Promise.all([
+      queryClient.invalidateQueries(trpc.access.pathFilter()),
+      queryClient.invalidateQueries(trpc.events.list.queryFilter()),
+    ]);
   };
 };

@@ -5,7 +5,9 @@ import { describeScopes, lifetimes, scopeWords, toCreateInput } from './api-toke
 
 describe('a new API token', () => {
   it.each(lifetimes.map(({ value }) => value))('is taken by the daemon with the lifetime %s', (lifetime) => {
-    const input = CreateApiTokenInputSchema.strict().parse(toCreateInput({ name: ' deploy ', role: 'operator', scopes: null, lifetime }));
+    const input = CreateApiTokenInputSchema.strict().parse(
+      toCreateInput({ name: ' deploy ', role: 'operator', scopes: null, lifetime }),
+    );
     expect(input).toMatchObject({ name: 'deploy', role: 'operator' });
     expect(input.ttl === null).toBe(lifetime === 'never');
   });
@@ -17,5 +19,6 @@ describe('a new API token', () => {
     expect(describeScopes(['events', 'jobs'])).toBe('Events, Jobs');
   });
 
-  it('can be narrowed to every noun there is', () => expect(Object.keys(scopeWords).toSorted()).toEqual([...SCOPES].toSorted()));
+  it('can be narrowed to every noun there is', () =>
+    expect(Object.keys(scopeWords).toSorted()).toEqual([...SCOPES].toSorted()));
 });

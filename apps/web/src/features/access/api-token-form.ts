@@ -48,7 +48,11 @@ export const toCreateInput = ({ name, role, scopes, lifetime, password = '' }: N
 export const widenings = (role: Role, scopes: readonly Scope[]): readonly string[] =>
   role !== 'admin'
     ? []
-    : scopes.flatMap((scope) => (scope in scopesLikeAll ? [`The “${scopeWords[scope]}” scope ${scopesLikeAll[scope as keyof typeof scopesLikeAll]}.`] : []));
+    : scopes.flatMap((scope) =>
+        scope in scopesLikeAll
+          ? [`The “${scopeWords[scope]}” scope ${scopesLikeAll[scope as keyof typeof scopesLikeAll]}.`]
+          : [],
+      );
 
 /** "all that an operator may", "Events, Jobs". */
 export const describeScopes = (scopes: readonly Scope[] | null): string =>

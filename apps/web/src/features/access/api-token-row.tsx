@@ -36,7 +36,9 @@ export const ApiTokenRow = ({ token, refusal, onRevoke }: ApiTokenRowProps) => {
         <span className="text-xs text-soft">{describeScopes(token.scopes)}</span>
       </div>
       <div className="flex min-w-0 flex-col">
-        <span>{token.lastUsedAt === null ? 'Never used' : <>Last used {<RelativeTime at={token.lastUsedAt} />}</>}</span>
+        <span>
+          {token.lastUsedAt === null ? 'Never used' : <>Last used {<RelativeTime at={token.lastUsedAt} />}</>}
+        </span>
         <span className="text-xs text-soft">
           {token.lastUsedFrom !== null && <>from {token.lastUsedFrom}, </>}
           {token.expiresAt === null ? 'never expires' : <>expires {<RelativeTime at={token.expiresAt} />}</>}
@@ -47,7 +49,13 @@ export const ApiTokenRow = ({ token, refusal, onRevoke }: ApiTokenRowProps) => {
       </ToneMark>
       <div className="-my-1 lg:text-right">
         {token.state === 'active' && (
-          <Button look="quiet-danger" size="small" aria-label={`Revoke ${token.name}…`} disabledReason={refusal} onClick={onRevoke}>
+          <Button
+            look="quiet-danger"
+            size="small"
+            aria-label={`Revoke ${token.name}…`}
+            disabledReason={refusal}
+            onClick={onRevoke}
+          >
             Revoke…
           </Button>
         )}

@@ -42,7 +42,13 @@ export const ApiTokensPanel = ({ refusal, reader }: ApiTokensPanelProps) => {
       title={reader.role === 'admin' ? 'API tokens' : 'Your API tokens'}
       note={countWords(query.data, { read: tokens.length, search })}
       actions={
-        <Button size="small" look="primary" icon={KeyRound} disabledReason={refusal} onClick={() => setIsCreating(true)}>
+        <Button
+          size="small"
+          look="primary"
+          icon={KeyRound}
+          disabledReason={refusal}
+          onClick={() => setIsCreating(true)}
+        >
           Create API token
         </Button>
       }
@@ -77,8 +83,8 @@ export const ApiTokensPanel = ({ refusal, reader }: ApiTokensPanelProps) => {
           ) : (
             <Empty icon={KeyRound} title="No API tokens">
               <p>
-                Scripts, monitoring and other API clients authenticate with an API token instead of a password. Create a separate token with minimal permissions
-                for each client, so that you can revoke the tokens individually.
+                Scripts, monitoring and other API clients authenticate with an API token instead of a password. Create a
+                separate token with minimal permissions for each client, so that you can revoke the tokens individually.
               </p>
             </Empty>
           )
@@ -96,17 +102,26 @@ export const ApiTokensPanel = ({ refusal, reader }: ApiTokensPanelProps) => {
         </ul>
       </ListState>
       {isCreating && <CreateTokenDialog refusal={refusal} limit={reader.role} onClose={() => setIsCreating(false)} />}
-      {revoking && <RevokeApiTokenDialog key={revoking.id} token={revoking} refusal={refusal} onClose={() => setRevoking(null)} />}
+      {revoking && (
+        <RevokeApiTokenDialog key={revoking.id} token={revoking} refusal={refusal} onClose={() => setRevoking(null)} />
+      )}
     </Panel>
   );
 };
 
-type RevokeApiTokenDialogProps = { readonly token: ApiToken; readonly refusal: string | null; readonly onClose: () => void };
+type RevokeApiTokenDialogProps = {
+  readonly token: ApiToken;
+  readonly refusal: string | null;
+  readonly onClose: () => void;
+};
 
 /** Before an API token ends. */
 const RevokeApiTokenDialog = ({ token, refusal, onClose }: RevokeApiTokenDialogProps) => {
   const { access } = useApi();
-  const revocation = useChange({ run: (input: { id: string }, once) => access.tokens.revoke.mutate(input, once), onSettled: useInvalidateAccess() });
+  const revocation = useChange({
+    run: (input: { id: string }, once) => access.tokens.revoke.mutate(input, once),
+    onSettled: useInvalidateAccess(),
+  });
   return (
     <ConfirmDialog
       title={`Revoke “${token.name}”?`}
@@ -122,7 +137,11 @@ const RevokeApiTokenDialog = ({ token, refusal, onClose }: RevokeApiTokenDialogP
     >
       <p>
         All replicas immediately reject requests that use this token.{' '}
-        {token.lastUsedAt === null ? 'The token has never been used.' : <>The token was last used {<RelativeTime at={token.lastUsedAt} />}.</>}
+        {token.lastUsedAt === null ? (
+          'The token has never been used.'
+        ) : (
+          <>The token was last used {<RelativeTime at={token.lastUsedAt} />}.</>
+        )}
       </p>
     </ConfirmDialog>
   );

@@ -42,7 +42,14 @@ export const CreateTokenDialog = ({ refusal, limit, onClose }: CreateTokenDialog
   const hasPassword = session.phase === 'signed-in' && session.user?.hasPassword === true;
   const { form, control, values } = useApiForm({
     schema: CreateApiTokenInputSchema,
-    defaultValues: { name: '', role: 'viewer' as Role, range: 'all', scopes: [] as Scope[], lifetime: '90d' as Lifetime, password: '' },
+    defaultValues: {
+      name: '',
+      role: 'viewer' as Role,
+      range: 'all',
+      scopes: [] as Scope[],
+      lifetime: '90d' as Lifetime,
+      password: '',
+    },
     toInput: (draft) => toCreateInput({ ...draft, scopes: draft.range === 'all' ? null : draft.scopes }),
     messages: { scopes: 'Select at least one scope.' },
   });
@@ -52,7 +59,8 @@ export const CreateTokenDialog = ({ refusal, limit, onClose }: CreateTokenDialog
     onSettled: useInvalidateAccess(),
     gcTime: 0,
   });
-  if (creation.data) return <MadeToken plaintext={creation.data.plaintext} name={creation.data.token.name} onClose={onClose} />;
+  if (creation.data)
+    return <MadeToken plaintext={creation.data.plaintext} name={creation.data.token.name} onClose={onClose} />;
 
   return (
     <Dialog
@@ -63,7 +71,14 @@ export const CreateTokenDialog = ({ refusal, limit, onClose }: CreateTokenDialog
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
-          <Button type="submit" form={formId} look="primary" icon={KeyRound} disabledReason={refusal} busy={creation.isPending}>
+          <Button
+            type="submit"
+            form={formId}
+            look="primary"
+            icon={KeyRound}
+            disabledReason={refusal}
+            busy={creation.isPending}
+          >
             Create
           </Button>
         </>
@@ -86,7 +101,11 @@ export const CreateTokenDialog = ({ refusal, limit, onClose }: CreateTokenDialog
           maxLength={80}
           placeholder="monitoring"
         />
-        <Controller control={control} name="role" render={({ field }) => <RoleField value={field.value} onValue={field.onChange} limit={limit} />} />
+        <Controller
+          control={control}
+          name="role"
+          render={({ field }) => <RoleField value={field.value} onValue={field.onChange} limit={limit} />}
+        />
         <div className="flex flex-col items-start gap-2">
           <span aria-hidden className="text-sm font-medium">
             Access
@@ -99,7 +118,9 @@ export const CreateTokenDialog = ({ refusal, limit, onClose }: CreateTokenDialog
             </fieldset>
           )}
           {range === 'some' && widenings(role, scopes).length > 0 && (
-            <p className="text-xs text-warning">These scopes are equivalent to full administrator access. {widenings(role, scopes).join(' ')}</p>
+            <p className="text-xs text-warning">
+              These scopes are equivalent to full administrator access. {widenings(role, scopes).join(' ')}
+            </p>
           )}
         </div>
         <div className="flex flex-col items-start gap-2">
@@ -109,7 +130,8 @@ export const CreateTokenDialog = ({ refusal, limit, onClose }: CreateTokenDialog
           <FormSegmented control={control} name="lifetime" label="Expires after" segments={lifetimes} />
           {lifetime === 'never' && (
             <p className="text-xs text-warning">
-              The token stays valid until it is revoked. It is safer to set an expiration date and rotate the token regularly.
+              The token stays valid until it is revoked. It is safer to set an expiration date and rotate the token
+              regularly.
             </p>
           )}
         </div>
@@ -131,7 +153,15 @@ export const CreateTokenDialog = ({ refusal, limit, onClose }: CreateTokenDialog
   );
 };
 
-const MadeToken = ({ plaintext, name, onClose }: { readonly plaintext: string; readonly name: string; readonly onClose: () => void }) => (
+const MadeToken = ({
+  plaintext,
+  name,
+  onClose,
+}: {
+  readonly plaintext: string;
+  readonly name: string;
+  readonly onClose: () => void;
+}) => (
   <Dialog
     open
     sticky

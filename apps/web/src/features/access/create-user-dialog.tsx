@@ -25,19 +25,32 @@ export const CreateUserDialog = ({ refusal, onClose }: CreateUserDialogProps) =>
   const { access } = useApi();
   const formId = useId();
   const creation = useChange({
-    run: (input: { userName: string; displayName?: string; role: Role }, once) => access.users.create.mutate(input, once),
+    run: (input: { userName: string; displayName?: string; role: Role }, once) =>
+      access.users.create.mutate(input, once),
     onSettled: useInvalidateAccess(),
     gcTime: 0,
   });
   const { form, control } = useApiForm({
     schema: CreateUserInputSchema,
     defaultValues: { userName: '', displayName: '', role: 'viewer' as Role },
-    toInput: ({ userName, displayName, role }) => ({ userName: userName.trim(), displayName: toOptional(displayName), role }),
+    toInput: ({ userName, displayName, role }) => ({
+      userName: userName.trim(),
+      displayName: toOptional(displayName),
+      role,
+    }),
     messages: { userName: 'Use lowercase letters, digits, ".", "_", "-" or "@", and start with a letter or digit.' },
     onChange: () => creation.isError && creation.reset(),
   });
   const made = creation.data;
-  if (made) return <MadePassword title={`User ${made.user.userName} created`} userName={made.user.userName} password={made.password} onClose={onClose} />;
+  if (made)
+    return (
+      <MadePassword
+        title={`User ${made.user.userName} created`}
+        userName={made.user.userName}
+        password={made.password}
+        onClose={onClose}
+      />
+    );
 
   const isTaken = creation.failure?.code === 'USER_NAME_TAKEN';
   return (
@@ -49,7 +62,14 @@ export const CreateUserDialog = ({ refusal, onClose }: CreateUserDialogProps) =>
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
-          <Button type="submit" form={formId} look="primary" icon={UserPlus} disabledReason={refusal} busy={creation.isPending}>
+          <Button
+            type="submit"
+            form={formId}
+            look="primary"
+            icon={UserPlus}
+            disabledReason={refusal}
+            busy={creation.isPending}
+          >
             Create
           </Button>
         </>
@@ -74,8 +94,19 @@ export const CreateUserDialog = ({ refusal, onClose }: CreateUserDialogProps) =>
           maxLength={64}
           externalError={isTaken ? creation.failure?.message : null}
         />
-        <FormText control={control} name="displayName" label="Display name" hint="Optional. Defaults to the username." autoComplete="off" maxLength={80} />
-        <Controller control={control} name="role" render={({ field }) => <RoleField value={field.value} onValue={field.onChange} />} />
+        <FormText
+          control={control}
+          name="displayName"
+          label="Display name"
+          hint="Optional. Defaults to the username."
+          autoComplete="off"
+          maxLength={80}
+        />
+        <Controller
+          control={control}
+          name="role"
+          render={({ field }) => <RoleField value={field.value} onValue={field.onChange} />}
+        />
       </Form>
       {creation.failure && !isTaken && <FailureNotice failure={creation.failure} what="Failed to create the user" />}
     </Dialog>

@@ -18,12 +18,16 @@ const session = (id: string, userName: string, isCurrent = false): Session => ({
 
 describe('sessions', () => {
   it('stand by user, the own ones first', () => {
-    const groups = groupSessions([session('1', 'zoe'), session('2', 'ada'), session('3', 'zoe', true), session('4', 'bob')], 'id-zoe');
+    const groups = groupSessions(
+      [session('1', 'zoe'), session('2', 'ada'), session('3', 'zoe', true), session('4', 'bob')],
+      'id-zoe',
+    );
     expect(groups.map(({ userName, sessions }) => [userName, sessions.map(({ id }) => id)])).toEqual([
       ['zoe', ['1', '3']],
       ['ada', ['2']],
       ['bob', ['4']],
     ]);
   });
-  it('end with the present one last', () => expect(idsToEnd([session('1', 'a', true), session('2', 'a')])).toEqual(['2', '1']));
+  it('end with the present one last', () =>
+    expect(idsToEnd([session('1', 'a', true), session('2', 'a')])).toEqual(['2', '1']));
 });

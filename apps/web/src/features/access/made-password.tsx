@@ -5,7 +5,12 @@ import { CopyBlock } from '../../ui/copy-block';
 import { Dialog } from '../../ui/dialog';
 import { Notice } from '../../ui/notice';
 
-type MadePasswordProps = { readonly title: string; readonly userName: string; readonly password: string | null; readonly onClose: () => void };
+type MadePasswordProps = {
+  readonly title: string;
+  readonly userName: string;
+  readonly password: string | null;
+  readonly onClose: () => void;
+};
 
 /** The one sight of a password that was made for somebody. */
 export const MadePassword = ({ title, userName, password, onClose }: MadePasswordProps) => (
@@ -21,7 +26,10 @@ export const MadePassword = ({ title, userName, password, onClose }: MadePasswor
     }
   >
     <Notice tone="warning" role="status" title="Shown only once">
-      <p>Send the password to the user over a secure channel. The user must change it at the next sign-in. If the password is lost, reset it again.</p>
+      <p>
+        Send the password to the user over a secure channel. The user must change it at the next sign-in. If the
+        password is lost, reset it again.
+      </p>
     </Notice>
     <CopyBlock label="Username" text={userName} />
     {password !== null && <CopyBlock label="Password" text={password} />}

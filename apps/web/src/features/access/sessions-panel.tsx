@@ -55,7 +55,9 @@ export const SessionsPanel = ({ refusal, reader }: SessionsPanelProps) => {
     <Panel
       title={isAdmin ? 'Sessions' : 'Your sessions'}
       note={countWords(query.data, { read: sessions.length, search })}
-      actions={isAdmin ? <Segmented label="Sessions to show" segments={ranges} value={range} onChange={setRange} /> : undefined}
+      actions={
+        isAdmin ? <Segmented label="Sessions to show" segments={ranges} value={range} onChange={setRange} /> : undefined
+      }
       flush
     >
       <ListSearch what="sessions" placeholder="User, IP address or browser" />
@@ -76,7 +78,11 @@ export const SessionsPanel = ({ refusal, reader }: SessionsPanelProps) => {
         more="Show older sessions"
       >
         {groupSessions(sessions, selfId).map((group) => (
-          <section key={group.userId} aria-label={`Sessions of ${group.userName}`} className="border-b border-line last:border-b-0">
+          <section
+            key={group.userId}
+            aria-label={`Sessions of ${group.userName}`}
+            className="border-b border-line last:border-b-0"
+          >
             <div className="flex flex-wrap items-center justify-between gap-2 bg-raised/60 px-4 py-1.5">
               <h3 className="font-semibold wrap-anywhere">
                 {group.userName}
@@ -119,7 +125,11 @@ export const SessionsPanel = ({ refusal, reader }: SessionsPanelProps) => {
 
 const nameOf = ({ userName, agent, from }: Session): string => `${userName}: ${agent} from ${from}`;
 
-const EndMany = (bar: { readonly selection: Selection<Session>; readonly isNarrowed: boolean; readonly refusal: string | null }) => {
+const EndMany = (bar: {
+  readonly selection: Selection<Session>;
+  readonly isNarrowed: boolean;
+  readonly refusal: string | null;
+}) => {
   const { access } = useApi();
   const consequence = 'The users of these sessions must sign in again. Your current session is not affected.';
   return (
@@ -127,7 +137,16 @@ const EndMany = (bar: { readonly selection: Selection<Session>; readonly isNarro
       {...bar}
       noun="session"
       nameOf={nameOf}
-      actions={[{ verb: 'Revoke', done: 'revoked', icon: LogOut, word: null, consequence, run: ({ id }, once) => access.sessions.revoke.mutate({ id }, once) }]}
+      actions={[
+        {
+          verb: 'Revoke',
+          done: 'revoked',
+          icon: LogOut,
+          word: null,
+          consequence,
+          run: ({ id }, once) => access.sessions.revoke.mutate({ id }, once),
+        },
+      ]}
       onSettled={useInvalidateAccess()}
     />
   );

@@ -26,7 +26,12 @@ type StaleEditProps = {
 export const StaleEdit = ({ was, mine, onTake, onOverwrite }: StaleEditProps) => {
   const query = useQuery(userQuery(useTRPC(), was.id));
   if (query.isError)
-    return <FailureNotice failure={readFailure(query.error)} what="This user was modified concurrently, and the current values could not be loaded" />;
+    return (
+      <FailureNotice
+        failure={readFailure(query.error)}
+        what="This user was modified concurrently, and the current values could not be loaded"
+      />
+    );
   const now = query.data?.user;
   if (!now || query.isFetching) return <Skeleton className="h-40 w-full" />;
   return (

@@ -36,7 +36,15 @@ export const ResetPasswordDialog = ({ user, refusal, isSelf, onClose }: UserDial
     onSettled: useInvalidateAccess(),
     gcTime: 0,
   });
-  if (reset.data) return <MadePassword title={`New password for ${user.userName}`} userName={user.userName} password={reset.data.password} onClose={onClose} />;
+  if (reset.data)
+    return (
+      <MadePassword
+        title={`New password for ${user.userName}`}
+        userName={user.userName}
+        password={reset.data.password}
+        onClose={onClose}
+      />
+    );
   return (
     <ConfirmDialog
       title={`Reset the password for ${user.userName}?`}
@@ -51,10 +59,15 @@ export const ResetPasswordDialog = ({ user, refusal, isSelf, onClose }: UserDial
       onClose={onClose}
     >
       <p>
-        The user's current password and passkeys stop working, and all of the user's sessions are revoked. A temporary password is shown once and must be
-        changed at the next sign-in.
+        The user's current password and passkeys stop working, and all of the user's sessions are revoked. A temporary
+        password is shown once and must be changed at the next sign-in.
       </p>
-      {user.oidcSubject !== null && <p>If the user linked this account to the identity provider, the link is removed. The user can link the account again.</p>}
+      {user.oidcSubject !== null && (
+        <p>
+          If the user linked this account to the identity provider, the link is removed. The user can link the account
+          again.
+        </p>
+      )}
       <SelfWarning
         isSelf={isSelf}
         text="You will be signed out and must sign in with the temporary password. To change your own password, go to the Account page instead."
@@ -62,7 +75,9 @@ export const ResetPasswordDialog = ({ user, refusal, isSelf, onClose }: UserDial
       {user.hasTwoFactor && (
         <Checkbox checked={disableTwoFactor} onChange={setDisableTwoFactor}>
           <span className="font-medium">Also disable two-factor authentication</span>
-          <span className="block text-soft">Select this option if the user has lost both the authenticator app and the recovery codes.</span>
+          <span className="block text-soft">
+            Select this option if the user has lost both the authenticator app and the recovery codes.
+          </span>
         </Checkbox>
       )}
     </ConfirmDialog>
@@ -90,16 +105,26 @@ export const DisableUserDialog = ({ user, refusal, isSelf, onClose }: UserDialog
       onClose={onClose}
     >
       <p>
-        All sessions of <span className="font-semibold wrap-anywhere">{user.displayName}</span> will be revoked immediately, and the user's API tokens will stop
-        working. The user cannot sign in until the account is enabled again.
+        All sessions of <span className="font-semibold wrap-anywhere">{user.displayName}</span> will be revoked
+        immediately, and the user's API tokens will stop working. The user cannot sign in until the account is enabled
+        again.
       </p>
-      <SelfWarning isSelf={isSelf} text="You will be signed out immediately. Only another administrator can enable your account again." />
+      <SelfWarning
+        isSelf={isSelf}
+        text="You will be signed out immediately. Only another administrator can enable your account again."
+      />
     </ConfirmDialog>
   );
 };
 
 /** Before a user goes for good. */
-export const RemoveUserDialog = ({ user, refusal, isSelf, onClose, onRemoved }: UserDialogProps & { readonly onRemoved: () => void }) => {
+export const RemoveUserDialog = ({
+  user,
+  refusal,
+  isSelf,
+  onClose,
+  onRemoved,
+}: UserDialogProps & { readonly onRemoved: () => void }) => {
   const { access } = useApi();
   const removal = useChange({
     run: (input: { id: string; ifMatch: string }, once) => access.users.remove.mutate(input, once),
@@ -119,15 +144,19 @@ export const RemoveUserDialog = ({ user, refusal, isSelf, onClose, onRemoved }: 
       onClose={onClose}
     >
       <p>
-        <span className="font-semibold wrap-anywhere">{user.displayName}</span> will be permanently deleted, including all sessions, API tokens and two-factor
-        authentication settings. Audit log entries are kept. The username can be reused.
+        <span className="font-semibold wrap-anywhere">{user.displayName}</span> will be permanently deleted, including
+        all sessions, API tokens and two-factor authentication settings. Audit log entries are kept. The username can be
+        reused.
       </p>
       <SelfWarning isSelf={isSelf} text="You will be signed out immediately and will not be able to sign in again." />
     </ConfirmDialog>
   );
 };
 
-type EndSessionsDialogProps = Omit<UserDialogProps, 'user'> & { readonly userName: string; readonly sessionIds: readonly string[] };
+type EndSessionsDialogProps = Omit<UserDialogProps, 'user'> & {
+  readonly userName: string;
+  readonly sessionIds: readonly string[];
+};
 
 /** Before all sessions of somebody end. */
 export const EndSessionsDialog = ({ userName, sessionIds, refusal, isSelf, onClose }: EndSessionsDialogProps) => {
@@ -146,8 +175,9 @@ export const EndSessionsDialog = ({ userName, sessionIds, refusal, isSelf, onClo
       onClose={onClose}
     >
       <p>
-        {sessionIds.length === 1 ? 'The only session' : `All ${sessionIds.length} sessions`} of <span className="font-semibold wrap-anywhere">{userName}</span>{' '}
-        will be revoked immediately on every replica. The user can sign in again. API tokens are not affected.
+        {sessionIds.length === 1 ? 'The only session' : `All ${sessionIds.length} sessions`} of{' '}
+        <span className="font-semibold wrap-anywhere">{userName}</span> will be revoked immediately on every replica.
+        The user can sign in again. API tokens are not affected.
       </p>
       <SelfWarning isSelf={isSelf} text="You will also be signed out of this browser." />
     </ConfirmDialog>

@@ -53,7 +53,8 @@ export const UserDrawer = ({ user, refusal, lastAdmin, isSelf, onClose }: UserDr
         <SignInWay user={user} />
       </Fact>
       <Fact name="Created">
-        <RelativeTime at={user.createdAt} /> <span className="text-xs wrap-anywhere text-soft">by {user.createdBy}</span>
+        <RelativeTime at={user.createdAt} />{' '}
+        <span className="text-xs wrap-anywhere text-soft">by {user.createdBy}</span>
       </Fact>
       {user.oidcSubject !== null && (
         <Fact name="OIDC subject" wide>
@@ -75,9 +76,13 @@ const UserActions = ({ user, refusal, lastAdmin, isSelf, onRemoved }: UserAction
   const [ask, setAsk] = useState<Ask | null>(null);
   const sessions = useInfiniteQuery(sessionsQuery(trpc, true));
   const own = sessions.data?.pages.flatMap((page) => page.sessions).filter(({ userId }) => userId === user.id);
-  const unlock = useChange({ run: (input: { id: string }, once) => api.access.users.unlock.mutate(input, once), onSettled });
+  const unlock = useChange({
+    run: (input: { id: string }, once) => api.access.users.unlock.mutate(input, once),
+    onSettled,
+  });
   const enable = useChange({
-    run: (input: { id: string; isDisabled: boolean; ifMatch: string }, once) => api.access.users.update.mutate(input, once),
+    run: (input: { id: string; isDisabled: boolean; ifMatch: string }, once) =>
+      api.access.users.update.mutate(input, once),
     onSettled,
   });
   const failure = unlock.failure ?? enable.failure;
@@ -89,7 +94,12 @@ const UserActions = ({ user, refusal, lastAdmin, isSelf, onRemoved }: UserAction
       {failure && <FailureNotice failure={failure} what="Failed to update the user" />}
       <div className="flex flex-wrap gap-2">
         {user.state === 'locked' && (
-          <Button icon={LockOpen} disabledReason={refusal} busy={unlock.isPending} onClick={() => unlock.mutate({ id: user.id })}>
+          <Button
+            icon={LockOpen}
+            disabledReason={refusal}
+            busy={unlock.isPending}
+            onClick={() => unlock.mutate({ id: user.id })}
+          >
             Unlock
           </Button>
         )}
@@ -123,7 +133,15 @@ const UserActions = ({ user, refusal, lastAdmin, isSelf, onRemoved }: UserAction
       {ask === 'reset' && <ResetPasswordDialog {...shared} />}
       {ask === 'disable' && <DisableUserDialog {...shared} />}
       {ask === 'remove' && <RemoveUserDialog {...shared} onRemoved={onRemoved} />}
-      {ask === 'sessions' && <EndSessionsDialog userName={user.userName} sessionIds={idsToEnd(own ?? [])} refusal={refusal} isSelf={isSelf} onClose={close} />}
+      {ask === 'sessions' && (
+        <EndSessionsDialog
+          userName={user.userName}
+          sessionIds={idsToEnd(own ?? [])}
+          refusal={refusal}
+          isSelf={isSelf}
+          onClose={close}
+        />
+      )}
     </section>
   );
 };

@@ -48,7 +48,8 @@ describe('the last administrator', () => {
     expect(lastAdminReason(ada, [ada, user('bob', { role: 'admin', state: 'locked' })], true)).toBeNull();
     expect(lastAdminReason(user('bob'), [ada, user('bob')], true)).toBeNull();
   });
-  it('is left to the daemon while not all users are known', () => expect(lastAdminReason(ada, [ada], false)).toBeNull());
+  it('is left to the daemon while not all users are known', () =>
+    expect(lastAdminReason(ada, [ada], false)).toBeNull());
 });
 
 it('nobody hands out a role above the own one', () => {

@@ -61,7 +61,10 @@ export const UserForm = ({ user, refusal, lastAdmin }: UserFormProps) => {
   }, [isOutdated]);
   const save = (upon: User): void => {
     setBase(upon);
-    update.mutate({ id: user.id, ifMatch: upon.etag, ...changesOf(upon, edit) }, { onSuccess: ({ user: saved }) => rebase(saved) });
+    update.mutate(
+      { id: user.id, ifMatch: upon.etag, ...changesOf(upon, edit) },
+      { onSuccess: ({ user: saved }) => rebase(saved) },
+    );
   };
 
   const problem = form.formState.errors.displayName?.message ?? null;
@@ -77,7 +80,11 @@ export const UserForm = ({ user, refusal, lastAdmin }: UserFormProps) => {
       onSubmit={() => save(base)}
     >
       <FormText control={control} name="displayName" label="Display name" autoComplete="off" maxLength={80} />
-      <Controller control={control} name="role" render={({ field }) => <RoleField value={field.value} onValue={field.onChange} />} />
+      <Controller
+        control={control}
+        name="role"
+        render={({ field }) => <RoleField value={field.value} onValue={field.onChange} />}
+      />
       {demotion !== null && <p className="text-sm font-medium text-warning">{demotion}</p>}
       {isStale && <StaleEdit was={base} mine={edit} onTake={takeTheirs} onOverwrite={save} />}
       {update.failure && !isStale && <FailureNotice failure={update.failure} what="Failed to update the user" />}

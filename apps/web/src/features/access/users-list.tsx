@@ -5,7 +5,11 @@ import { Fact } from '../../ui/fact';
 import { Cell, Head, RowHead, Table } from '../../ui/table';
 import { LastSignIn, SignInWay, UserIdentity, UserStateMark } from './user-facts';
 
-export type UsersListProps = { readonly users: readonly User[]; readonly selfId: string | null; readonly onOpen: (user: User) => void };
+export type UsersListProps = {
+  readonly users: readonly User[];
+  readonly selfId: string | null;
+  readonly onOpen: (user: User) => void;
+};
 
 /** The users, one row each. */
 export const UserTable = ({ users, selfId, onOpen }: UsersListProps) => (

@@ -29,7 +29,10 @@ export const UsersPanel = (frame: UsersPanelProps) => {
   return (
     <Panel title="Users">
       <Notice tone="info" icon={Users} title="Only administrators can view users">
-        <p>Your role is {frame.reader.role}. You can view your own API tokens and sessions here, and change your password on the Account page.</p>
+        <p>
+          Your role is {frame.reader.role}. You can view your own API tokens and sessions here, and change your password
+          on the Account page.
+        </p>
       </Notice>
     </Panel>
   );
@@ -60,7 +63,13 @@ const AllUsers = ({ refusalFor }: UsersPanelProps) => {
           <Button size="small" icon={ArchiveRestore} onClick={() => setQuery({ removed: '1', user: null })}>
             Restore deleted user…
           </Button>
-          <Button size="small" look="primary" icon={UserPlus} disabledReason={refusal} onClick={() => setIsCreating(true)}>
+          <Button
+            size="small"
+            look="primary"
+            icon={UserPlus}
+            disabledReason={refusal}
+            onClick={() => setIsCreating(true)}
+          >
             Create user
           </Button>
         </>
@@ -69,12 +78,18 @@ const AllUsers = ({ refusalFor }: UsersPanelProps) => {
     >
       <ListSearch what="users" placeholder="Name or role" />
       {isUnlisted && linked.isError && <NoSuchUser error={linked.error} />}
-      <ListState query={query} what="The users" isEmpty={users.length === 0} empty={<NothingFound search={search} />} more="Show more users">
+      <ListState
+        query={query}
+        what="The users"
+        isEmpty={users.length === 0}
+        empty={<NothingFound search={search} />}
+        more="Show more users"
+      >
         <List users={users} selfId={selfId} onOpen={({ id }) => setQuery({ user: id })} />
         {users.length === 1 && search === '' && (
           <p className="border-t border-line px-4 py-3 text-soft">
-            This is the only user. Create a separate user for each person, so that the audit log shows who made each change. A second administrator can unlock
-            your account if you are locked out.
+            This is the only user. Create a separate user for each person, so that the audit log shows who made each
+            change. A second administrator can unlock your account if you are locked out.
           </p>
         )}
       </ListState>

@@ -29,10 +29,22 @@ const optionsOf = <Value extends string>(labels: Readonly<Record<Value, string>>
 
 /** `secret` null: this kind has none. */
 const kindFields = {
-  webhook: { example: 'https://hooks.example.net/quorate', secret: 'Signing secret', without: 'Leave empty to generate a secret.' },
+  webhook: {
+    example: 'https://hooks.example.net/quorate',
+    secret: 'Signing secret',
+    without: 'Leave empty to generate a secret.',
+  },
   slack: { example: 'https://chat.example.net/hooks/…', secret: null, without: '' },
-  ntfy: { example: 'https://ntfy.example.net/topic', secret: 'Access token', without: 'Required only if the topic is protected.' },
-  mail: { example: 'smtp://user@mail.example.net:587', secret: 'Password', without: 'Required only if the URL contains a username.' },
+  ntfy: {
+    example: 'https://ntfy.example.net/topic',
+    secret: 'Access token',
+    without: 'Required only if the topic is protected.',
+  },
+  mail: {
+    example: 'smtp://user@mail.example.net:587',
+    secret: 'Password',
+    without: 'Required only if the URL contains a username.',
+  },
 } as const satisfies Record<ChannelKind, object>;
 
 const draftOf = (channel: Channel | null) => ({
@@ -56,7 +68,11 @@ const inputOf = ({ name, kind, url, secret, from, to, severity, hasQuietHours, q
 });
 
 /** Makes a channel or changes one. `taken`: the names that there are. */
-export const ChannelDialog = ({ edited, taken, onClose }: Closing & { readonly edited: Channel | null; readonly taken: readonly string[] }) => {
+export const ChannelDialog = ({
+  edited,
+  taken,
+  onClose,
+}: Closing & { readonly edited: Channel | null; readonly taken: readonly string[] }) => {
   const api = useApi();
   const formId = useId();
   const keptOrigin = (kind: ChannelKind): string | null => (edited?.kind === kind ? edited.origin : null);
@@ -83,7 +99,12 @@ export const ChannelDialog = ({ edited, taken, onClose }: Closing & { readonly e
   const refusal = useFrame().refusalFor('admin') ?? (isTaken ? 'A channel with this name already exists.' : null);
   if (put.data?.secret)
     return (
-      <Dialog open onClose={onClose} title={`Channel ${put.data.channel.name} saved`} footer={<Button onClick={onClose}>Done</Button>}>
+      <Dialog
+        open
+        onClose={onClose}
+        title={`Channel ${put.data.channel.name} saved`}
+        footer={<Button onClick={onClose}>Done</Button>}
+      >
         <p>Quorate signs the webhook requests with this secret. Copy it now, because it cannot be displayed again.</p>
         <CopyBlock label="Secret" text={put.data.secret} />
       </Dialog>
@@ -103,7 +124,13 @@ export const ChannelDialog = ({ edited, taken, onClose }: Closing & { readonly e
         </>
       }
     >
-      <Form form={form} id={formId} className="flex flex-col gap-3" isBlocked={refusal !== null || put.isPending} onSubmit={(input) => put.mutate(input)}>
+      <Form
+        form={form}
+        id={formId}
+        className="flex flex-col gap-3"
+        isBlocked={refusal !== null || put.isPending}
+        onSubmit={(input) => put.mutate(input)}
+      >
         {edited === null && (
           <FormText
             control={control}
@@ -146,14 +173,25 @@ const TargetFields = ({ kept }: { readonly kept: string | null }) => {
           name="secret"
           label={fields.secret}
           type="password"
-          hint={kept === null ? fields.without : 'Leave empty to keep the current value. If you change the host in the URL, enter the value again.'}
+          hint={
+            kept === null
+              ? fields.without
+              : 'Leave empty to keep the current value. If you change the host in the URL, enter the value again.'
+          }
           autoComplete="off"
         />
       )}
       {kind === 'mail' && (
         <>
           <FormText control={control} name="from" label="Sender" required autoComplete="off" />
-          <FormText control={control} name="to" label="Recipients" required hint="Separate multiple email addresses with commas." autoComplete="off" />
+          <FormText
+            control={control}
+            name="to"
+            label="Recipients"
+            required
+            hint="Separate multiple email addresses with commas."
+            autoComplete="off"
+          />
         </>
       )}
     </>
@@ -167,7 +205,9 @@ const WhenFields = () => {
       <FormSelect control={control} name="severity" label="Severity" options={optionsOf(severityLabels)} />
       <FormCheckbox control={control} name="hasQuietHours">
         <span className="font-medium">Quiet hours</span>
-        <span className="block text-soft">During quiet hours, only critical alerts are sent. Other alerts are sent afterward if they are still firing.</span>
+        <span className="block text-soft">
+          During quiet hours, only critical alerts are sent. Other alerts are sent afterward if they are still firing.
+        </span>
       </FormCheckbox>
       {watch('hasQuietHours') && (
         <div className="grid grid-cols-2 gap-3 sm:grid-cols-3">
@@ -200,7 +240,10 @@ export const DeleteChannelDialog = ({ name, onClose }: Closing & { readonly name
       onConfirm={() => change.mutate(undefined)}
       onClose={onClose}
     >
-      <p>The channel will receive no further notifications, even when a firing alert is resolved. Its URL and secret are deleted.</p>
+      <p>
+        The channel will receive no further notifications, even when a firing alert is resolved. Its URL and secret are
+        deleted.
+      </p>
     </ConfirmDialog>
   );
 };
@@ -212,7 +255,12 @@ export const MuteDialog = ({ alert: { code, subject, title }, onClose }: Closing
   const { form, control } = useApiForm({
     schema: MuteInputSchema,
     defaultValues: { span: '1d', reason: '' },
-    toInput: ({ span, reason }) => ({ code: code as ConditionCode, for: span, subject: subject ?? undefined, reason: toOptional(reason) }),
+    toInput: ({ span, reason }) => ({
+      code: code as ConditionCode,
+      for: span,
+      subject: subject ?? undefined,
+      reason: toOptional(reason),
+    }),
   });
   const change = useChange({
     run: (asked: z.input<typeof MuteInputSchema>, once) => api.alerts.mute.mutate(asked, once),
@@ -234,8 +282,8 @@ export const MuteDialog = ({ alert: { code, subject, title }, onClose }: Closing
       onClose={onClose}
     >
       <p>
-        <span className="font-medium">{title}</span> No notifications are sent for this alert while it is muted. The health check is still shown on the Overview
-        page.
+        <span className="font-medium">{title}</span> No notifications are sent for this alert while it is muted. The
+        health check is still shown on the Overview page.
       </p>
       <FormSelect control={control} name="span" label="Duration" options={optionsOf(SPANS)} />
       <FormText control={control} name="reason" label="Reason" maxLength={80} />

@@ -20,5 +20,14 @@ export const useReadAlertsAgain = (): (() => Promise<void>) => {
   return () => queryClient.invalidateQueries(trpc.alerts.pathFilter());
 };
 
-export const kindLabels = { webhook: 'Webhook', slack: 'Slack-compatible webhook', ntfy: 'ntfy', mail: 'Email' } as const satisfies Record<ChannelKind, string>;
-export const severityLabels = { critical: 'Critical only', warning: 'Warning and critical', info: 'All severities' } as const;
+export const kindLabels = {
+  webhook: 'Webhook',
+  slack: 'Slack-compatible webhook',
+  ntfy: 'ntfy',
+  mail: 'Email',
+} as const satisfies Record<ChannelKind, string>;
+export const severityLabels = {
+  critical: 'Critical only',
+  warning: 'Warning and critical',
+  info: 'All severities',
+} as const;

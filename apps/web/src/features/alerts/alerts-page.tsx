@@ -49,7 +49,13 @@ export const AlertsPage = () => {
         title="Alert channels"
         note={fitting.data && `${listed.length} ${search === '' ? 'total' : 'found'}`}
         actions={
-          <Button size="small" look="primary" icon={BellPlus} disabledReason={refusalFor('admin')} onClick={() => setDoing({ action: 'set', channel: null })}>
+          <Button
+            size="small"
+            look="primary"
+            icon={BellPlus}
+            disabledReason={refusalFor('admin')}
+            onClick={() => setDoing({ action: 'set', channel: null })}
+          >
             Create channel
           </Button>
         }
@@ -66,8 +72,8 @@ export const AlertsPage = () => {
             ) : (
               <Empty icon={BellOff} title="No alert channels">
                 <p className="max-w-prose">
-                  Create a webhook, Slack, ntfy or email channel to be notified when an alert fires and when it is resolved. Notifications are sent even if the
-                  cluster has lost quorum.
+                  Create a webhook, Slack, ntfy or email channel to be notified when an alert fires and when it is
+                  resolved. Notifications are sent even if the cluster has lost quorum.
                 </p>
               </Empty>
             )
@@ -81,7 +87,11 @@ export const AlertsPage = () => {
         </ListState>
       </Panel>
       {query.data && (
-        <Panel title="Alerts" note={`${alerts.filter(({ until }) => until === null).length} firing`} flush={alerts.length > 0}>
+        <Panel
+          title="Alerts"
+          note={`${alerts.filter(({ until }) => until === null).length} firing`}
+          flush={alerts.length > 0}
+        >
           {alerts.length === 0 ? (
             <Empty icon={CircleCheck} title="No alerts" />
           ) : (
@@ -102,14 +112,21 @@ export const AlertsPage = () => {
           </ul>
         </Panel>
       )}
-      {doing?.action === 'set' && <channelDialog.Part edited={doing.channel} taken={channels.map(({ name }) => name)} onClose={close} />}
+      {doing?.action === 'set' && (
+        <channelDialog.Part edited={doing.channel} taken={channels.map(({ name }) => name)} onClose={close} />
+      )}
       {doing?.action === 'delete' && <deleteDialog.Part name={doing.channel.name} onClose={close} />}
       {doing?.action === 'mute' && <muteDialog.Part alert={doing.alert} onClose={close} />}
     </>
   );
 };
 
-type ItemProps = { readonly title: ReactNode; readonly buttons: ReactNode; readonly below?: ReactNode; readonly children: ReactNode };
+type ItemProps = {
+  readonly title: ReactNode;
+  readonly buttons: ReactNode;
+  readonly below?: ReactNode;
+  readonly children: ReactNode;
+};
 
 const Item = ({ title, buttons, below, children }: ItemProps) => (
   <li className="flex flex-col gap-2 px-4 py-3">
@@ -124,29 +141,58 @@ const Item = ({ title, buttons, below, children }: ItemProps) => (
   </li>
 );
 
-const ChannelItem = ({ channel, onAct }: { readonly channel: Channel; readonly onAct: (action: 'set' | 'delete') => void }) => {
+const ChannelItem = ({
+  channel,
+  onAct,
+}: {
+  readonly channel: Channel;
+  readonly onAct: (action: 'set' | 'delete') => void;
+}) => {
   const api = useApi();
   const { refusalFor } = useFrame();
   const { name, kind, origin, to, severity, quiet, failure } = channel;
-  const test = useChange({ run: (_input: undefined, once) => api.alerts.testChannel.mutate({ name }, once), onSettled: useReadAlertsAgain() });
+  const test = useChange({
+    run: (_input: undefined, once) => api.alerts.testChannel.mutate({ name }, once),
+    onSettled: useReadAlertsAgain(),
+  });
   return (
     <Item
       title={
         <>
           {name}
           {failure !== null && <ToneMark tone="warning">Failing</ToneMark>}
-          <span role="status">{test.isSuccess && failure === null && <ToneMark tone="ok">Test notification sent</ToneMark>}</span>
+          <span role="status">
+            {test.isSuccess && failure === null && <ToneMark tone="ok">Test notification sent</ToneMark>}
+          </span>
         </>
       }
       buttons={
         <>
-          <Button size="small" aria-label={`Test ${name}`} disabledReason={refusalFor('operator')} busy={test.isPending} onClick={() => test.mutate(undefined)}>
+          <Button
+            size="small"
+            aria-label={`Test ${name}`}
+            disabledReason={refusalFor('operator')}
+            busy={test.isPending}
+            onClick={() => test.mutate(undefined)}
+          >
             Test
           </Button>
-          <Button size="small" look="quiet" aria-label={`Edit ${name}…`} disabledReason={refusalFor('admin')} onClick={() => onAct('set')}>
+          <Button
+            size="small"
+            look="quiet"
+            aria-label={`Edit ${name}…`}
+            disabledReason={refusalFor('admin')}
+            onClick={() => onAct('set')}
+          >
             Edit…
           </Button>
-          <Button size="small" look="quiet-danger" aria-label={`Delete ${name}…`} disabledReason={refusalFor('admin')} onClick={() => onAct('delete')}>
+          <Button
+            size="small"
+            look="quiet-danger"
+            aria-label={`Delete ${name}…`}
+            disabledReason={refusalFor('admin')}
+            onClick={() => onAct('delete')}
+          >
             Delete…
           </Button>
         </>
@@ -160,23 +206,41 @@ const ChannelItem = ({ channel, onAct }: { readonly channel: Channel; readonly o
       }
     >
       {kindLabels[kind]} to {to.length === 0 ? origin : formatList(to)}. {severityLabels[severity]}
-      {quiet !== null && severity !== 'critical' && `, with quiet hours from ${quiet.from} to ${quiet.to} (${quiet.timeZone})`}.
+      {quiet !== null &&
+        severity !== 'critical' &&
+        `, with quiet hours from ${quiet.from} to ${quiet.to} (${quiet.timeZone})`}
+      .
     </Item>
   );
 };
 
-const AlertItem = ({ alert: { title, severity, since, until, notifiedChannels, isMuted }, onMute }: { readonly alert: Alert; readonly onMute: () => void }) => {
+const AlertItem = ({
+  alert: { title, severity, since, until, notifiedChannels, isMuted },
+  onMute,
+}: {
+  readonly alert: Alert;
+  readonly onMute: () => void;
+}) => {
   const { refusalFor } = useFrame();
   return (
     <Item
       title={
         <>
-          {title} <ToneMark tone={until === null ? severity : 'ok'}>{until === null ? capitalise(severity) : 'Resolved'}</ToneMark>
+          {title}{' '}
+          <ToneMark tone={until === null ? severity : 'ok'}>
+            {until === null ? capitalise(severity) : 'Resolved'}
+          </ToneMark>
         </>
       }
       buttons={
         !isMuted && (
-          <Button size="small" look="quiet" aria-label={`Mute: ${title}`} disabledReason={refusalFor('operator')} onClick={onMute}>
+          <Button
+            size="small"
+            look="quiet"
+            aria-label={`Mute: ${title}`}
+            disabledReason={refusalFor('operator')}
+            onClick={onMute}
+          >
             Mute…
           </Button>
         )
@@ -200,7 +264,8 @@ const MuteItem = ({ mute: { code, subject, until, reason, by } }: { readonly mut
   const { refusalFor } = useFrame();
   const label = subject === null ? code : `${code} (${subject})`;
   const unmute = useChange({
-    run: (_input: undefined, once) => api.alerts.unmute.mutate({ code: code as ConditionCode, ...(subject === null ? {} : { subject }) }, once),
+    run: (_input: undefined, once) =>
+      api.alerts.unmute.mutate({ code: code as ConditionCode, ...(subject === null ? {} : { subject }) }, once),
     onSettled: useReadAlertsAgain(),
   });
   return (

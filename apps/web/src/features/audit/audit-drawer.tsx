@@ -10,11 +10,21 @@ import { Fact } from '../../ui/fact';
 import { diffRecords, type FieldChange, prettyJson } from './diff-records';
 import { ResultMark } from './result-mark';
 
-const actorKinds = { session: 'user session', 'api-token': 'API token', 'admin-socket': 'admin socket (root)', anonymous: 'unauthenticated' } as const;
+const actorKinds = {
+  session: 'user session',
+  'api-token': 'API token',
+  'admin-socket': 'admin socket (root)',
+  anonymous: 'unauthenticated',
+} as const;
 
 /** Everything that an entry says. */
 export const AuditDrawer = ({ entry, onClose }: { readonly entry: AuditEntry; readonly onClose: () => void }) => (
-  <Drawer open onClose={onClose} title={`Entry ${entry.seq}: ${entry.action}`} description={<ResultMark entry={entry} />}>
+  <Drawer
+    open
+    onClose={onClose}
+    title={`Entry ${entry.seq}: ${entry.action}`}
+    description={<ResultMark entry={entry} />}
+  >
     <dl className="grid grid-cols-2 gap-x-6 gap-y-4">
       <Fact name="User">
         <span className="font-medium wrap-anywhere">{entry.actor.name}</span>{' '}
@@ -33,7 +43,11 @@ export const AuditDrawer = ({ entry, onClose }: { readonly entry: AuditEntry; re
       </Fact>
       <Fact name="Replica">{entry.replica}</Fact>
       <Fact name="Target" wide>
-        {entry.target === '' ? <span className="text-faint">None</span> : <Copyable text={entry.target} what="target" />}
+        {entry.target === '' ? (
+          <span className="text-faint">None</span>
+        ) : (
+          <Copyable text={entry.target} what="target" />
+        )}
       </Fact>
       <Fact name="Request ID" wide>
         <Copyable text={entry.requestId} what="request ID" />
@@ -52,7 +66,8 @@ export const AuditDrawer = ({ entry, onClose }: { readonly entry: AuditEntry; re
     </Part>
     <Part title="Hash chain">
       <p className="text-soft">
-        Each hash covers the entry and the hash of the previous entry. Modifying or deleting an entry breaks the chain, which verification detects.
+        Each hash covers the entry and the hash of the previous entry. Modifying or deleting an entry breaks the chain,
+        which verification detects.
       </p>
       <CopyBlock label="Hash" text={entry.hash} />
       <CopyBlock label="Previous hash" text={entry.prevHash} />
@@ -78,7 +93,12 @@ const signs = { added: '+', removed: '−', changed: '±', same: '' } as const;
 const kindWords = { added: 'added', removed: 'removed', changed: 'changed', same: 'unchanged' } as const;
 
 const Changes = ({ changes }: { readonly changes: readonly FieldChange[] }) => {
-  if (changes.length === 0) return <p className="text-soft">No changes were recorded. The action does not modify a record, or it did not complete.</p>;
+  if (changes.length === 0)
+    return (
+      <p className="text-soft">
+        No changes were recorded. The action does not modify a record, or it did not complete.
+      </p>
+    );
   return (
     <dl className="flex flex-col divide-y divide-line overflow-hidden rounded-lg border border-line">
       {changes.map((change) => (
@@ -96,7 +116,9 @@ const Changes = ({ changes }: { readonly changes: readonly FieldChange[] }) => {
             {change.before !== null && change.kind !== 'same' && (
               <del className="block rounded-sm bg-critical-soft px-1 text-critical no-underline">{change.before}</del>
             )}
-            {change.after !== null && change.kind !== 'same' && <ins className="block rounded-sm bg-ok-soft px-1 text-ok no-underline">{change.after}</ins>}
+            {change.after !== null && change.kind !== 'same' && (
+              <ins className="block rounded-sm bg-ok-soft px-1 text-ok no-underline">{change.after}</ins>
+            )}
           </dd>
         </div>
       ))}

@@ -34,6 +34,10 @@ describe('the fields for date and time', () => {
   });
 
   it('that are empty or half filled stand for nothing', () => {
-    expect([fromFieldTime('', 'utc'), fromFieldTime('2026-03-', 'local'), toFieldTime(undefined, 'utc')]).toEqual([null, null, '']);
+    expect([fromFieldTime('', 'utc'), fromFieldTime('2026-03-', 'local'), toFieldTime(undefined, 'utc')]).toEqual([
+      null,
+      null,
+      '',
+    ]);
   });
 });

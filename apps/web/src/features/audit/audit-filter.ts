@@ -2,10 +2,23 @@ import type { ListAuditInput } from '@quorate/core/api/audit';
 import type { TimeZone } from '../../lib/time-zone';
 
 export type AuditFilter = Omit<ListAuditInput, 'limit' | 'cursor'>;
-export const AUDIT_RESULTS = ['done', 'refused', 'failed', 'unknown'] as const satisfies readonly AuditFilter['result'][];
+export const AUDIT_RESULTS = [
+  'done',
+  'refused',
+  'failed',
+  'unknown',
+] as const satisfies readonly AuditFilter['result'][];
 
 /** The names in the address; `q` is the text. */
-export const NO_AUDIT_FILTER = { actor: null, action: null, target: null, result: null, q: null, since: null, until: null } as const;
+export const NO_AUDIT_FILTER = {
+  actor: null,
+  action: null,
+  target: null,
+  result: null,
+  q: null,
+  since: null,
+  until: null,
+} as const;
 
 /** From the query string; what the server would refuse is left out. */
 export const readAuditFilter = (query: Pick<URLSearchParams, 'get'>): AuditFilter => {

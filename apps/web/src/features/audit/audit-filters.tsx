@@ -8,12 +8,22 @@ import type { QueryChanges } from '../../lib/use-address-query';
 import { Button } from '../../ui/button';
 import { FilterField } from '../../ui/filter-field';
 import { SelectField } from '../../ui/select-field';
-import { AUDIT_RESULTS, type AuditFilter, fromFieldTime, isWholeLog, NO_AUDIT_FILTER, toFieldTime } from './audit-filter';
+import {
+  AUDIT_RESULTS,
+  type AuditFilter,
+  fromFieldTime,
+  isWholeLog,
+  NO_AUDIT_FILTER,
+  toFieldTime,
+} from './audit-filter';
 import { resultLabel } from './result-mark';
 
 type AuditFiltersProps = { readonly filter: AuditFilter; readonly onChange: (changes: QueryChanges) => void };
 
-const resultOptions = [{ value: '', label: 'All results' }, ...AUDIT_RESULTS.map((result) => ({ value: result as string, label: resultLabel(result) }))];
+const resultOptions = [
+  { value: '', label: 'All results' },
+  ...AUDIT_RESULTS.map((result) => ({ value: result as string, label: resultLabel(result) })),
+];
 
 /** What narrows the audit log. It stands in the address. */
 export const AuditFilters = ({ filter, onChange }: AuditFiltersProps) => {
@@ -24,22 +34,70 @@ export const AuditFilters = ({ filter, onChange }: AuditFiltersProps) => {
       className="grid grid-cols-2 items-end gap-3 border-b border-line px-4 py-3 md:grid-cols-4 2xl:grid-cols-[2fr_1fr_1fr_1fr_1fr_1fr_1fr_auto]"
     >
       <div className="col-span-2 md:col-span-1">
-        <FilterField label="Contains" placeholder="Text in any field" maxLength={128} value={filter.text ?? ''} onValue={(q) => onChange({ q })} />
+        <FilterField
+          label="Contains"
+          placeholder="Text in any field"
+          maxLength={128}
+          value={filter.text ?? ''}
+          onValue={(q) => onChange({ q })}
+        />
       </div>
-      <FilterField label="User" placeholder="User or token name" maxLength={80} value={filter.actor ?? ''} onValue={(actor) => onChange({ actor })} />
-      <FilterField label="Action prefix" placeholder="joinTokens" maxLength={80} value={filter.action ?? ''} onValue={(action) => onChange({ action })} />
-      <FilterField label="Target" placeholder="ID or name" maxLength={128} value={filter.target ?? ''} onValue={(target) => onChange({ target })} />
-      <SelectField label="Result" options={resultOptions} value={filter.result ?? ''} onValue={(result) => onChange({ result })} />
-      <TimeField label={`From (${zone === 'utc' ? 'UTC' : 'local'})`} zone={zone} value={filter.since} onValue={(since) => onChange({ since })} />
-      <TimeField label={`To (${zone === 'utc' ? 'UTC' : 'local'})`} zone={zone} value={filter.until} onValue={(until) => onChange({ until })} />
-      <Button icon={FilterX} disabledReason={isWholeLog(filter) ? 'No filters are set.' : null} onClick={() => onChange(NO_AUDIT_FILTER)}>
+      <FilterField
+        label="User"
+        placeholder="User or token name"
+        maxLength={80}
+        value={filter.actor ?? ''}
+        onValue={(actor) => onChange({ actor })}
+      />
+      <FilterField
+        label="Action prefix"
+        placeholder="joinTokens"
+        maxLength={80}
+        value={filter.action ?? ''}
+        onValue={(action) => onChange({ action })}
+      />
+      <FilterField
+        label="Target"
+        placeholder="ID or name"
+        maxLength={128}
+        value={filter.target ?? ''}
+        onValue={(target) => onChange({ target })}
+      />
+      <SelectField
+        label="Result"
+        options={resultOptions}
+        value={filter.result ?? ''}
+        onValue={(result) => onChange({ result })}
+      />
+      <TimeField
+        label={`From (${zone === 'utc' ? 'UTC' : 'local'})`}
+        zone={zone}
+        value={filter.since}
+        onValue={(since) => onChange({ since })}
+      />
+      <TimeField
+        label={`To (${zone === 'utc' ? 'UTC' : 'local'})`}
+        zone={zone}
+        value={filter.until}
+        onValue={(until) => onChange({ until })}
+      />
+      <Button
+        icon={FilterX}
+        disabledReason={isWholeLog(filter) ? 'No filters are set.' : null}
+        onClick={() => onChange(NO_AUDIT_FILTER)}
+      >
         Clear
       </Button>
     </search>
   );
 };
 
-type TimeFieldProps = { readonly label: string; readonly zone: TimeZone; readonly value: string | undefined; readonly onValue: (value: string | null) => void };
+type TimeFieldProps = {
+  readonly label: string;
+  readonly zone: TimeZone;
+  readonly value: string | undefined;
+  readonly onValue: (value: string | null) => void;
+};
 
 /** The browser's own field for date and time, in the zone that the page shows. */
 const TimeField = ({ label, zone, value, onValue }: TimeFieldProps) => {

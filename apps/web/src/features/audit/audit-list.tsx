@@ -37,7 +37,11 @@ export const AuditList = ({ query, isWhole, onChange }: AuditListProps) => {
   const reach = `Searched ${formatCount(searched)} ${searched === 1 ? 'entry' : 'entries'}. ${hasNextPage ? 'Searching older entries…' : 'End of the audit log.'}`;
   return (
     <>
-      <ListFailure error={query.error} what="The audit log" onRetry={() => void (data ? fetchNextPage() : query.refetch())} />
+      <ListFailure
+        error={query.error}
+        what="The audit log"
+        onRetry={() => void (data ? fetchNextPage() : query.refetch())}
+      />
       {query.isPending && <Skeleton className="m-4 h-40" />}
       {data && entries.length === 0 && !hasNextPage && (
         <div className="p-4">
@@ -59,7 +63,15 @@ export const AuditList = ({ query, isWhole, onChange }: AuditListProps) => {
           estimateHeight={ROW_HEIGHT}
           renderItem={(entry) => <AuditLine entry={entry} onOpen={(seq) => onChange({ entry: String(seq) })} />}
           onEndNear={readOn.readMore}
-          footer={readOn.isHalted ? <SearchHalted onGoOn={readOn.goOn}>{`Searched the latest ${formatCount(searched)} entries.`}</SearchHalted> : reach}
+          footer={
+            readOn.isHalted ? (
+              <SearchHalted
+                onGoOn={readOn.goOn}
+              >{`Searched the latest ${formatCount(searched)} entries.`}</SearchHalted>
+            ) : (
+              reach
+            )
+          }
         />
       )}
     </>

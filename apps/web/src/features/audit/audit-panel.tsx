@@ -38,10 +38,19 @@ export const AuditPanel = () => {
     <Panel
       title="Audit log"
       flush
-      note={query.data && !isWhole ? `${formatCount(entries.length)} matching, ${formatCount(searched)} searched` : undefined}
+      note={
+        query.data && !isWhole
+          ? `${formatCount(entries.length)} matching, ${formatCount(searched)} searched`
+          : undefined
+      }
       actions={
         <>
-          <Button size="small" icon={RefreshCw} busy={query.isRefetching && !query.isFetchingNextPage} onClick={() => void query.refetch()}>
+          <Button
+            size="small"
+            icon={RefreshCw}
+            busy={query.isRefetching && !query.isFetchingNextPage}
+            onClick={() => void query.refetch()}
+          >
             Refresh
           </Button>
           <AuditExport filter={filter} isWhole={isWhole} onFailure={setExportFailure} />
@@ -66,7 +75,11 @@ const withoutEntry = (address: URLSearchParams): string => {
   return rest.toString();
 };
 
-type AuditExportProps = { readonly filter: AuditFilter; readonly isWhole: boolean; readonly onFailure: (failure: ApiFailure | null) => void };
+type AuditExportProps = {
+  readonly filter: AuditFilter;
+  readonly isWhole: boolean;
+  readonly onFailure: (failure: ApiFailure | null) => void;
+};
 
 /** Saves what fits the filter as a file, one JSON object a line. Says how far it is, and can be stopped. */
 const AuditExport = ({ filter, isWhole, onFailure }: AuditExportProps) => {

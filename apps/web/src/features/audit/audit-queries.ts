@@ -7,7 +7,8 @@ const PAGE = 100;
 const EXPORT_PAGE = 200;
 
 /** The audit log, page by page, newest first. */
-export const auditQuery = (trpc: Trpc, filter: AuditFilter) => trpc.audit.list.infiniteQueryOptions({ limit: PAGE, ...filter }, { ...PAGINATED, gcTime: 0 });
+export const auditQuery = (trpc: Trpc, filter: AuditFilter) =>
+  trpc.audit.list.infiniteQueryOptions({ limit: PAGE, ...filter }, { ...PAGINATED, gcTime: 0 });
 
 /**
  * Every entry that fits, oldest first, one JSON object a line: the form of `quorate audit export`. Page by page, because the browser cannot send the

@@ -6,7 +6,10 @@ import type { Change } from '../../lib/use-change';
 import { Notice } from '../../ui/notice';
 import { verifyWords } from './verify-words';
 
-type AuditReportsProps = { readonly verify: Change<undefined, VerifyAuditOutput>; readonly exportFailure: ApiFailure | null };
+type AuditReportsProps = {
+  readonly verify: Change<undefined, VerifyAuditOutput>;
+  readonly exportFailure: ApiFailure | null;
+};
 
 /** What came of verifying and exporting. */
 export const AuditReports = ({ verify, exportFailure }: AuditReportsProps) => {
@@ -18,11 +21,17 @@ export const AuditReports = ({ verify, exportFailure }: AuditReportsProps) => {
       {verdict && (
         <Notice tone={verdict.tone} role={verdict.tone === 'critical' ? 'alert' : 'status'} title={verdict.title}>
           <p>{verdict.text}</p>
-          {verify.data?.lastHash && <p className="font-mono text-xs wrap-anywhere text-soft">Latest hash: {verify.data.lastHash}</p>}
+          {verify.data?.lastHash && (
+            <p className="font-mono text-xs wrap-anywhere text-soft">Latest hash: {verify.data.lastHash}</p>
+          )}
         </Notice>
       )}
-      {verify.failure && <FailureNotice failure={verify.failure} hint={readObstacle} what="Failed to verify the audit log" />}
-      {exportFailure && <FailureNotice failure={exportFailure} hint={readObstacle} what="Failed to export the audit log" />}
+      {verify.failure && (
+        <FailureNotice failure={verify.failure} hint={readObstacle} what="Failed to verify the audit log" />
+      )}
+      {exportFailure && (
+        <FailureNotice failure={exportFailure} hint={readObstacle} what="Failed to export the audit log" />
+      )}
     </div>
   );
 };

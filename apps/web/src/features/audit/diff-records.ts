@@ -15,7 +15,12 @@ export const diffRecords = (before: string | null, after: string | null): readon
   const changes = paths.map((path): FieldChange => {
     const was = left.get(path) ?? null;
     const is = right.get(path) ?? null;
-    return { path, kind: was === is ? 'same' : was === null ? 'added' : is === null ? 'removed' : 'changed', before: was, after: is };
+    return {
+      path,
+      kind: was === is ? 'same' : was === null ? 'added' : is === null ? 'removed' : 'changed',
+      before: was,
+      after: is,
+    };
   });
   return [...changes.filter(({ kind }) => kind !== 'same'), ...changes.filter(({ kind }) => kind === 'same')];
 };

@@ -5,7 +5,11 @@ const intact = { ok: true, entries: 12, firstSeq: 3, lastSeq: 14, lastHash: 'a',
 
 describe('what a check of the audit log found', () => {
   it('is told in words', () => {
-    expect(verifyWords(intact)).toMatchObject({ tone: 'ok', title: 'The audit log is intact', text: expect.stringContaining('12 entries (3 to 14)') });
+    expect(verifyWords(intact)).toMatchObject({
+      tone: 'ok',
+      title: 'The audit log is intact',
+      text: expect.stringContaining('12 entries (3 to 14)'),
+    });
     expect(verifyWords({ ...intact, entries: 1 }).text).toContain('1 entry (');
   });
 

@@ -18,7 +18,8 @@ export const verifyWords = ({ ok, entries, firstSeq, lastSeq, problem }: VerifyA
       title: 'Audit log verification failed',
       text: 'The verification did not identify the affected entry. Export the audit log and inspect it.',
     };
-  if (entries === 0) return { tone: 'info', title: 'The audit log is empty', text: 'No changes have been recorded yet.' };
+  if (entries === 0)
+    return { tone: 'info', title: 'The audit log is empty', text: 'No changes have been recorded yet.' };
   return {
     tone: 'ok',
     title: 'The audit log is intact',

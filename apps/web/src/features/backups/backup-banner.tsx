@@ -36,26 +36,41 @@ export const BackupBanner = ({ verdict }: { readonly verdict: BackupVerdict }) =
 };
 
 /** Below the words, so that they keep their room on a narrow screen. */
-const Mending = ({ children }: { readonly children: ReactNode }) => <div className="flex flex-wrap items-start gap-2 pt-1.5">{children}</div>;
+const Mending = ({ children }: { readonly children: ReactNode }) => (
+  <div className="flex flex-wrap items-start gap-2 pt-1.5">{children}</div>
+);
 
 /** One click for the whole cluster. */
 const TurnOn = () => {
   const { policy } = useSetPolicy();
   const off = policy?.replicas.filter(({ overrides }) => overrides.some(({ key }) => key === 'enabled')) ?? [];
   const isUpToFiles = policy !== null && off.length > 0 && off.length === policy.replicas.length;
-  const places = [...new Set(off.flatMap(({ overrides }) => overrides.filter(({ key }) => key === 'enabled').map(({ source }) => source)))];
+  const places = [
+    ...new Set(
+      off.flatMap(({ overrides }) => overrides.filter(({ key }) => key === 'enabled').map(({ source }) => source)),
+    ),
+  ];
   return (
     <SetRules
       part={{ enabled: true }}
       icon={Power}
-      refusal={isUpToFiles ? `Backups are disabled in the configuration of every replica (${formatList(places)}). Enable backups in the configuration.` : null}
+      refusal={
+        isUpToFiles
+          ? `Backups are disabled in the configuration of every replica (${formatList(places)}). Enable backups in the configuration.`
+          : null
+      }
     >
       Enable backups
     </SetRules>
   );
 };
 
-type SetRulesProps = { readonly part: Partial<Rules>; readonly icon?: typeof Power; readonly refusal?: string | null; readonly children: ReactNode };
+type SetRulesProps = {
+  readonly part: Partial<Rules>;
+  readonly icon?: typeof Power;
+  readonly refusal?: string | null;
+  readonly children: ReactNode;
+};
 
 const SetRules = ({ part, icon, refusal = null, children }: SetRulesProps) => {
   const { refusalFor } = useFrame();
@@ -63,7 +78,13 @@ const SetRules = ({ part, icon, refusal = null, children }: SetRulesProps) => {
   const reason = refusalFor('admin') ?? refusal ?? (policy === null ? 'The backup policy is still loading.' : null);
   return (
     <div className="flex flex-col items-start gap-1">
-      <Button look="primary" {...(icon === undefined ? {} : { icon })} disabledReason={reason} busy={change.isPending} onClick={() => set(part)}>
+      <Button
+        look="primary"
+        {...(icon === undefined ? {} : { icon })}
+        disabledReason={reason}
+        busy={change.isPending}
+        onClick={() => set(part)}
+      >
         {children}
       </Button>
       {change.failure && <FailureNotice failure={change.failure} what="Failed to update the backup policy" />}
@@ -71,7 +92,13 @@ const SetRules = ({ part, icon, refusal = null, children }: SetRulesProps) => {
   );
 };
 
-const FINDINGS = ['BACKUP_RETENTION_SUSPENDED', 'BACKUP_ON_ONE_DISK', 'BACKUP_ON_REMOVED_REPLICAS', 'RECOVERY_KIT_MISSING', 'RECOVERY_KIT_OUTDATED'] as const;
+const FINDINGS = [
+  'BACKUP_RETENTION_SUSPENDED',
+  'BACKUP_ON_ONE_DISK',
+  'BACKUP_ON_REMOVED_REPLICAS',
+  'RECOVERY_KIT_MISSING',
+  'RECOVERY_KIT_OUTDATED',
+] as const;
 type Finding = (typeof FINDINGS)[number];
 const isFinding = (code: string): code is Finding => FINDINGS.some((one) => one === code);
 
@@ -122,7 +149,13 @@ const mendOf = (code: Finding, replicas: BackupStatus['replicas']): ReactNode =>
 /** As many as before the restore, at once; or fewer, after it was seen which go. */
 const DecideRetention = ({ kept }: { readonly kept: BackupStatus['replicas'][number]['retention'] | undefined }) => {
   if (kept === undefined) return null;
-  const part = { retention: kept.newest, keep_hourly: kept.hourly, keep_daily: kept.daily, keep_weekly: kept.weekly, keep_monthly: kept.monthly };
+  const part = {
+    retention: kept.newest,
+    keep_hourly: kept.hourly,
+    keep_daily: kept.daily,
+    keep_weekly: kept.weekly,
+    keep_monthly: kept.monthly,
+  };
   return (
     <>
       <SetRules part={part}>Keep the last {kept.newest}</SetRules>

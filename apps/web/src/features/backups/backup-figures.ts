@@ -4,18 +4,29 @@ import { formatList, formatRelative, formatSpan } from '../../lib/format';
 import type { Tone } from '../../ui/tone';
 import { formatTook } from './format-took';
 
-export type Figure = { readonly value: string; readonly note: string /** Only where it asks to be looked at. */; readonly tone: Tone | undefined };
+export type Figure = {
+  readonly value: string;
+  readonly note: string /** Only where it asks to be looked at. */;
+  readonly tone: Tone | undefined;
+};
 
 /** How much would be lost if the data were lost now. */
 export const newestVerifiedFigure = ({ newestVerifiedAgeMs, targetAgeMs }: BackupStatus): Figure => {
   const target = targetAgeMs === null ? 'scheduled backups are disabled' : `target: under ${formatSpan(targetAgeMs)}`;
   if (newestVerifiedAgeMs === null) return { value: 'None', note: target, tone: 'warning' };
   const isLate = targetAgeMs !== null && newestVerifiedAgeMs > targetAgeMs;
-  return { value: `${formatSpan(newestVerifiedAgeMs)} old`, note: isLate ? `overdue (${target})` : target, tone: isLate ? 'critical' : undefined };
+  return {
+    value: `${formatSpan(newestVerifiedAgeMs)} old`,
+    note: isLate ? `overdue (${target})` : target,
+    tone: isLate ? 'critical' : undefined,
+  };
 };
 
 /** The same if the host with the newest one were lost too. */
-export const offHostFigure = ({ newestOffHostAgeMs, targetAgeMs, replicas }: BackupStatus, { replicaCount }: { readonly replicaCount: number }): Figure => {
+export const offHostFigure = (
+  { newestOffHostAgeMs, targetAgeMs, replicas }: BackupStatus,
+  { replicaCount }: { readonly replicaCount: number },
+): Figure => {
   if (newestOffHostAgeMs === null)
     return replicaCount < 2
       ? { value: 'None', note: 'the cluster has only one replica', tone: undefined }
@@ -23,7 +34,9 @@ export const offHostFigure = ({ newestOffHostAgeMs, targetAgeMs, replicas }: Bac
   const isLate = targetAgeMs !== null && newestOffHostAgeMs > targetAgeMs;
   return {
     value: `${formatSpan(newestOffHostAgeMs)} old`,
-    note: replicas.some(({ offSite }) => offSite) ? 'on two replicas or in the object store' : 'verified on at least two replicas',
+    note: replicas.some(({ offSite }) => offSite)
+      ? 'on two replicas or in the object store'
+      : 'verified on at least two replicas',
     tone: isLate ? 'warning' : undefined,
   };
 };
@@ -45,5 +58,9 @@ export const nextRunFigure = ({ replicas }: BackupStatus, nowMs: number): Figure
       : { value: 'Never', note: 'scheduled backups are disabled', tone: 'warning' };
   }
   const same = planned.filter(({ atMs }) => atMs === first.atMs).map(({ replica }) => replica);
-  return { value: first.atMs <= nowMs ? 'Due now' : formatRelative(first.atMs, nowMs), note: `on ${formatList(same)}`, tone: undefined };
+  return {
+    value: first.atMs <= nowMs ? 'Due now' : formatRelative(first.atMs, nowMs),
+    note: `on ${formatList(same)}`,
+    tone: undefined,
+  };
 };

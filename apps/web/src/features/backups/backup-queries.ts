@@ -49,7 +49,9 @@ export const operationsQuery = (trpc: Trpc, api: ApiClient) =>
   queryOptions({
     queryKey: operationsKey(trpc),
     queryFn: async ({ signal }): Promise<readonly Job[]> => {
-      const answers = await Promise.all(KINDS.map((kind) => api.jobs.list.query({ kind, phase: 'running', limit: 50 }, { signal })));
+      const answers = await Promise.all(
+        KINDS.map((kind) => api.jobs.list.query({ kind, phase: 'running', limit: 50 }, { signal })),
+      );
       return answers.flatMap(({ jobs }) => jobs);
     },
     refetchInterval: POLL_OPERATIONS_MS,

@@ -7,7 +7,10 @@ import { useNow } from '../../components/clock';
 import { type Tone, toneLooks } from '../../ui/tone';
 import { type Figure, newestVerifiedFigure, nextRunFigure, offHostFigure, restoreFigure } from './backup-figures';
 
-type BackupTilesProps = { /** Null while it is asked for. */ readonly status: BackupStatus | null; readonly replicaCount: number };
+type BackupTilesProps = {
+  /** Null while it is asked for. */ readonly status: BackupStatus | null;
+  readonly replicaCount: number;
+};
 
 /** The four questions of an operator: how old, how safe, how fast, and when again. */
 export const BackupTiles = ({ status, replicaCount }: BackupTilesProps) => {
@@ -24,7 +27,15 @@ export const BackupTiles = ({ status, replicaCount }: BackupTilesProps) => {
   );
 };
 
-const Tile = ({ icon: Icon, name, figure }: { readonly icon: LucideIcon; readonly name: string; readonly figure: Figure | null }) => (
+const Tile = ({
+  icon: Icon,
+  name,
+  figure,
+}: {
+  readonly icon: LucideIcon;
+  readonly name: string;
+  readonly figure: Figure | null;
+}) => (
   <div className="flex min-w-0 flex-col gap-1 bg-surface px-4 py-3">
     <dt className="flex items-center gap-1.5 text-xs text-faint">
       <Icon aria-hidden className="size-3.5 shrink-0" />
@@ -41,7 +52,9 @@ const Tile = ({ icon: Icon, name, figure }: { readonly icon: LucideIcon; readonl
 export const FigureValue = ({ tone, children }: { readonly tone: Tone | undefined; readonly children: ReactNode }) => {
   const Mark = tone ? toneLooks[tone].icon : null;
   return (
-    <span className={`flex items-center gap-1.5 text-lg leading-snug font-semibold tabular-nums ${tone ? toneLooks[tone].text : ''}`}>
+    <span
+      className={`flex items-center gap-1.5 text-lg leading-snug font-semibold tabular-nums ${tone ? toneLooks[tone].text : ''}`}
+    >
       {Mark && <Mark aria-hidden className="size-4 shrink-0" />}
       <span className="min-w-0 truncate">{children}</span>
     </span>

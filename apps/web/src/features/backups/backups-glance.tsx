@@ -14,10 +14,16 @@ export const BackupsGlance = ({ replicaCount }: { readonly replicaCount: number 
   const nowMs = useNow();
   const status = useQuery(backupStatusQuery(useTRPC())).data?.status ?? null;
   return (
-    <section aria-label="Backup summary" className="flex flex-col rounded-xl border border-line bg-surface shadow-panel sm:flex-row sm:items-stretch">
+    <section
+      aria-label="Backup summary"
+      className="flex flex-col rounded-xl border border-line bg-surface shadow-panel sm:flex-row sm:items-stretch"
+    >
       <div className="flex items-center justify-between gap-4 px-4 py-2 sm:w-28 sm:shrink-0 sm:flex-col sm:items-start sm:justify-center sm:gap-0">
         <h2 className="text-sm font-semibold">Backups</h2>
-        <PageLink href="/backups" className="py-1 text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink">
+        <PageLink
+          href="/backups"
+          className="py-1 text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink"
+        >
           View all
         </PageLink>
         <BrowseLatestLink />

@@ -42,7 +42,11 @@ export const BackupsPanel = () => {
       <div className="grid grid-cols-1 items-start gap-4 xl:grid-cols-[minmax(0,1fr)_24rem]">
         <SnapshotListPanel filter={readSnapshotFilter(address)} onFilter={changeAddress} onOpen={open} />
         <div className="flex min-w-0 flex-col gap-4">
-          <CoverageCalendar snapshots={snapshots} chosen={address.get('day')} onChoose={(day) => changeAddress({ day })} />
+          <CoverageCalendar
+            snapshots={snapshots}
+            chosen={address.get('day')}
+            onChoose={(day) => changeAddress({ day })}
+          />
           <Suspense fallback={<Skeleton className="h-48" />}>
             <policyPanel.Part />
           </Suspense>
@@ -68,7 +72,10 @@ const News = ({ text, onDismiss }: { readonly text: string; readonly onDismiss: 
   />
 );
 
-type BackupsHeadProps = { /** Null before the first answer. */ readonly status: BackupStatus | null; readonly error: QueryError | null };
+type BackupsHeadProps = {
+  /** Null before the first answer. */ readonly status: BackupStatus | null;
+  readonly error: QueryError | null;
+};
 
 /** Whether one could restore now: what is wrong and what to do, and the figures. */
 const BackupsHead = ({ status, error }: BackupsHeadProps) => {
@@ -84,13 +91,20 @@ const BackupsHead = ({ status, error }: BackupsHeadProps) => {
   );
 };
 
-const importDialog = createLazyDialog(() => import('./import-snapshot-dialog').then((file) => file.ImportSnapshotDialog));
+const importDialog = createLazyDialog(() =>
+  import('./import-snapshot-dialog').then((file) => file.ImportSnapshotDialog),
+);
 const takeDialog = createLazyDialog(() => import('./take-snapshot-dialog').then((file) => file.TakeSnapshotDialog));
 const policyDialog = createLazyDialog(() => import('./policy-dialog').then((file) => file.PolicyDialog));
-const policyResetDialog = createLazyDialog(() => import('./policy-reset-dialog').then((file) => file.PolicyResetDialog));
+const policyResetDialog = createLazyDialog(() =>
+  import('./policy-reset-dialog').then((file) => file.PolicyResetDialog),
+);
 const snapshotDrawer = createLazyDialog(() => import('./snapshot-drawer').then((file) => file.SnapshotDrawer));
 
-type BackupsDialogsProps = { /** Every snapshot that is known. */ readonly snapshots: readonly Snapshot[]; readonly onNews: (news: string) => void };
+type BackupsDialogsProps = {
+  /** Every snapshot that is known. */ readonly snapshots: readonly Snapshot[];
+  readonly onNews: (news: string) => void;
+};
 
 /** What the address opens over the page: `?name=` a snapshot, `?take=1` the question whether to take one, `?import=1` the dialog that brings one, `?policy=edit` and `=files` those of the policy. */
 const BackupsDialogs = ({ snapshots, onNews }: BackupsDialogsProps) => {

@@ -12,7 +12,9 @@ const REFRESH_MS = 60_000;
 export const BrowseLatestLink = () => {
   const trpc = useTRPC();
   const canBrowse = roleAllows(useFrame().reader.role, 'operator');
-  const query = useQuery(trpc.backups.list.queryOptions({ limit: 1 }, { refetchInterval: REFRESH_MS, enabled: canBrowse }));
+  const query = useQuery(
+    trpc.backups.list.queryOptions({ limit: 1 }, { refetchInterval: REFRESH_MS, enabled: canBrowse }),
+  );
   const latest = query.data?.snapshots[0];
   if (latest === undefined) return null;
   return (

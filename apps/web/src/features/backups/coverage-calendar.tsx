@@ -43,7 +43,12 @@ export const CoverageCalendar = ({ snapshots, chosen, onChoose }: CoverageCalend
         {describeCoverage(coverage)}
       </p>
       <div ref={showToday} className="-mx-2 overflow-x-auto px-2 py-1">
-        <table ref={grid} aria-label="Backups by day" aria-describedby={summaryId} className="border-separate border-spacing-0">
+        <table
+          ref={grid}
+          aria-label="Backups by day"
+          aria-describedby={summaryId}
+          className="border-separate border-spacing-0"
+        >
           <thead>
             <tr className="text-left text-xs text-faint">
               <td />

@@ -1,9 +1,22 @@
 import { describe, expect, it } from 'vitest';
-import { COVERAGE_WEEKS, type Coverage, coverageStart, coverDays, describeCoverage, describeDay, monthLabel, moveInCalendar } from './coverage';
+import {
+  COVERAGE_WEEKS,
+  type Coverage,
+  coverageStart,
+  coverDays,
+  describeCoverage,
+  describeDay,
+  monthLabel,
+  moveInCalendar,
+} from './coverage';
 
 /** A Saturday. */
 const NOW = Date.parse('2026-11-21T12:00:00.000Z');
-const taken = (takenAt: string, state: 'verified' | 'not-yet' | 'failed' = 'verified', currentAt = takenAt) => ({ takenAt, currentAt, state });
+const taken = (takenAt: string, state: 'verified' | 'not-yet' | 'failed' = 'verified', currentAt = takenAt) => ({
+  takenAt,
+  currentAt,
+  state,
+});
 const dayIn = ({ weeks }: Coverage, day: string) => weeks.flat().find((one) => one.day === day);
 
 describe('coverDays', () => {
@@ -24,7 +37,11 @@ describe('coverDays', () => {
 
   it('shows the best of a day, and how many were taken on it', () => {
     const coverage = coverDays(
-      [taken('2026-11-20T18:00:00.000Z', 'failed'), taken('2026-11-20T12:00:00.000Z'), taken('2026-11-20T06:00:00.000Z', 'not-yet')],
+      [
+        taken('2026-11-20T18:00:00.000Z', 'failed'),
+        taken('2026-11-20T12:00:00.000Z'),
+        taken('2026-11-20T06:00:00.000Z', 'not-yet'),
+      ],
       NOW,
     );
     expect(dayIn(coverage, '2026-11-20')).toEqual({ day: '2026-11-20', state: 'verified', taken: 3 });
@@ -34,14 +51,12 @@ describe('coverDays', () => {
 
   it('covers the days on which nothing had changed since', () => {
     const coverage = coverDays([taken('2026-11-17T23:00:00.000Z', 'verified', '2026-11-19T05:00:00.000Z')], NOW);
-    expect(['2026-11-16', '2026-11-17', '2026-11-18', '2026-11-19', '2026-11-20'].map((day) => dayIn(coverage, day)?.state)).toEqual([
-      'none',
-      'verified',
-      'verified',
-      'verified',
-      'none',
-    ]);
-    expect(describeDay({ day: '2026-11-18', state: 'verified', taken: 0 })).toBe('2026-11-18: verified, no changes since the previous backup');
+    expect(
+      ['2026-11-16', '2026-11-17', '2026-11-18', '2026-11-19', '2026-11-20'].map((day) => dayIn(coverage, day)?.state),
+    ).toEqual(['none', 'verified', 'verified', 'verified', 'none']);
+    expect(describeDay({ day: '2026-11-18', state: 'verified', taken: 0 })).toBe(
+      '2026-11-18: verified, no changes since the previous backup',
+    );
   });
 
   it('does not go through years for a snapshot that began before the calendar, or ends after now', () => {
@@ -53,8 +68,14 @@ describe('coverDays', () => {
 
 describe('the words of the calendar', () => {
   it('sums up in a sentence, leaving out what there is none of', () => {
-    expect(describeCoverage(coverDays([taken('2026-11-20T12:00:00.000Z')], NOW))).toBe('Last 83 days: 1 with a verified backup, 82 without a backup.');
-    expect(describeCoverage(coverDays([taken('2026-11-20T12:00:00.000Z', 'not-yet'), taken('2026-11-19T12:00:00.000Z', 'failed')], NOW))).toBe(
+    expect(describeCoverage(coverDays([taken('2026-11-20T12:00:00.000Z')], NOW))).toBe(
+      'Last 83 days: 1 with a verified backup, 82 without a backup.',
+    );
+    expect(
+      describeCoverage(
+        coverDays([taken('2026-11-20T12:00:00.000Z', 'not-yet'), taken('2026-11-19T12:00:00.000Z', 'failed')], NOW),
+      ),
+    ).toBe(
       'Last 83 days: 0 with a verified backup, 1 with an unverified backup, 1 with a backup that failed verification, 81 without a backup.',
     );
   });
@@ -66,7 +87,20 @@ describe('the words of the calendar', () => {
 
   it('names a month above its first week, and one that is only begun not at all', () => {
     const { weeks } = coverDays([], NOW);
-    expect(weeks.map((_, index) => monthLabel(weeks, index))).toEqual(['', 'Sep', '', '', '', 'Oct', '', '', '', 'Nov', '', '']);
+    expect(weeks.map((_, index) => monthLabel(weeks, index))).toEqual([
+      '',
+      'Sep',
+      '',
+      '',
+      '',
+      'Oct',
+      '',
+      '',
+      '',
+      'Nov',
+      '',
+      '',
+    ]);
   });
 });
 

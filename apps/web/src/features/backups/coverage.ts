@@ -27,7 +27,10 @@ const mondayOf = (ms: number): number => {
 export const coverageStart = (nowMs: number): number => mondayOf(nowMs) - (COVERAGE_WEEKS - 1) * 7 * DAY_MS;
 
 const better: Record<DayState, number> = { future: 0, none: 0, failed: 1, taken: 2, verified: 3 };
-const stateOf = { verified: 'verified', 'not-yet': 'taken', failed: 'failed' } as const satisfies Record<Snapshot['state'], DayState>;
+const stateOf = { verified: 'verified', 'not-yet': 'taken', failed: 'failed' } as const satisfies Record<
+  Snapshot['state'],
+  DayState
+>;
 
 /** The calendar. A snapshot covers the day it was taken on, and those up to the last on which nothing had changed since. */
 export const coverDays = (snapshots: readonly Covering[], nowMs: number): Coverage => {
@@ -79,13 +82,24 @@ export const describeCoverage = ({ weeks }: Coverage): string => {
 };
 
 /** Where an arrow key leads in the calendar: weeks are columns, days rows. Null: no key of ours. */
-export const moveInCalendar = (place: { readonly week: number; readonly weekday: number }, key: string): { week: number; weekday: number } | null => {
+export const moveInCalendar = (
+  place: { readonly week: number; readonly weekday: number },
+  key: string,
+): { week: number; weekday: number } | null => {
   const { week, weekday } = place;
   switch (key) {
     case 'ArrowUp':
-      return weekday > 0 ? { week, weekday: weekday - 1 } : week > 0 ? { week: week - 1, weekday: 6 } : { week, weekday };
+      return weekday > 0
+        ? { week, weekday: weekday - 1 }
+        : week > 0
+          ? { week: week - 1, weekday: 6 }
+          : { week, weekday };
     case 'ArrowDown':
-      return weekday < 6 ? { week, weekday: weekday + 1 } : week < COVERAGE_WEEKS - 1 ? { week: week + 1, weekday: 0 } : { week, weekday };
+      return weekday < 6
+        ? { week, weekday: weekday + 1 }
+        : week < COVERAGE_WEEKS - 1
+          ? { week: week + 1, weekday: 0 }
+          : { week, weekday };
     case 'ArrowLeft':
       return { week: Math.max(0, week - 1), weekday };
     case 'ArrowRight':

@@ -46,7 +46,9 @@ export const DeleteSnapshotDialog = ({ snapshot, others, refusal, onClose, onDon
       busy={change.isPending}
       failure={change.failure}
       what="Failed to delete the backup"
-      onConfirm={() => change.mutate({ name: snapshot.name, force: plan.force }, { onSuccess: ({ waiting }) => onDone(tell(waiting)) })}
+      onConfirm={() =>
+        change.mutate({ name: snapshot.name, force: plan.force }, { onSuccess: ({ waiting }) => onDone(tell(waiting)) })
+      }
       onClose={onClose}
     >
       <p className="font-mono text-xs wrap-anywhere">{snapshot.name}</p>

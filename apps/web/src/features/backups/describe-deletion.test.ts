@@ -31,12 +31,18 @@ describe('describeDeletion', () => {
   it('does not count what was imported or failed as something to fall back to', () => {
     const failed = snapshotAt('2026-11-19T03:15:00.000Z', { state: 'failed' });
     const foreign = snapshotAt('2026-11-18T03:15:00.000Z', { isOfThisCluster: false });
-    expect(describeDeletion(newest, [newest, failed, foreign], Date.now()).consequences).toContain('No verified backups will remain.');
+    expect(describeDeletion(newest, [newest, failed, foreign], Date.now()).consequences).toContain(
+      'No verified backups will remain.',
+    );
     expect(describeDeletion(foreign, [newest, foreign], Date.now())).toMatchObject({ word: 'delete', force: false });
   });
 
   it('says where a copy goes only later', () => {
-    const spread = snapshotAt('2026-11-20T03:15:00.000Z', { copies: [copyOf('r1'), copyOf('r2', { isReachable: false, copiedFrom: 'r1' })] });
-    expect(describeDeletion(spread, [newest, spread], Date.now()).consequences).toContain('r2 is offline. Its copy will be deleted when it reconnects.');
+    const spread = snapshotAt('2026-11-20T03:15:00.000Z', {
+      copies: [copyOf('r1'), copyOf('r2', { isReachable: false, copiedFrom: 'r1' })],
+    });
+    expect(describeDeletion(spread, [newest, spread], Date.now()).consequences).toContain(
+      'r2 is offline. Its copy will be deleted when it reconnects.',
+    );
   });
 });

@@ -15,7 +15,9 @@ export type DeletionWords = {
 export const describeDeletion = (snapshot: Snapshot, known: readonly Snapshot[], nowMs: number): DeletionWords => {
   const all = known.some(({ name }) => name === snapshot.name) ? known : [snapshot, ...known];
   const { from, refusal } = planDeletion(all, { name: snapshot.name, replica: null, nowMs });
-  const left = all.filter(({ name, state, isOfThisCluster }) => name !== snapshot.name && state === 'verified' && isOfThisCluster);
+  const left = all.filter(
+    ({ name, state, isOfThisCluster }) => name !== snapshot.name && state === 'verified' && isOfThisCluster,
+  );
   const away = snapshot.copies.filter(({ isReachable }) => !isReachable).map(({ replica }) => replica);
   const force = refusal !== null;
   return {

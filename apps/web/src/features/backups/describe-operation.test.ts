@@ -4,7 +4,15 @@ import { describeOperation, findingOf, nameOperation, snapshotOf } from './descr
 
 const NAME = 'quorate-20261121T031500Z.db';
 type Part = Pick<Job, 'kind' | 'phase' | 'history' | 'progress' | 'error' | 'replica' | 'result'>;
-const attempt = { number: 1, replica: 'r2', worker: 'w', startedAt: '2026-11-21T03:15:00.000Z', endedAt: null, outcome: 'running', error: null } as const;
+const attempt = {
+  number: 1,
+  replica: 'r2',
+  worker: 'w',
+  startedAt: '2026-11-21T03:15:00.000Z',
+  endedAt: null,
+  outcome: 'running',
+  error: null,
+} as const;
 const jobIn = (part: Partial<Part>): Part => ({
   kind: 'backup.snapshot',
   phase: 'running',
@@ -33,7 +41,10 @@ describe('describeOperation', () => {
     [jobIn({ phase: 'succeeded' }), 'Completed on r2.'],
     [jobIn({ phase: 'failed', error: { code: 'INTERNAL', message: 'disk full' } }), 'disk full'],
     [jobIn({ phase: 'failed' }), 'Failed on r2.'],
-    [jobIn({ phase: 'retrying', error: { code: 'INTERNAL', message: 'disk full' } }), 'Failed on r2 and will be retried: disk full'],
+    [
+      jobIn({ phase: 'retrying', error: { code: 'INTERNAL', message: 'disk full' } }),
+      'Failed on r2 and will be retried: disk full',
+    ],
     [jobIn({ phase: 'cancelled' }), 'Canceled.'],
   ])('tells %j as %s', (job, words) => {
     expect(describeOperation(job)).toBe(words);
@@ -52,13 +63,17 @@ describe('findingOf', () => {
     expect(findingOf({ kind: 'backup.verify', result: broken })).toBe(
       'The backup failed verification: its content does not have the SHA-256 that its last 32 bytes tell.',
     );
-    expect(describeOperation(jobIn({ kind: 'backup.verify', phase: 'succeeded', result: broken }))).toMatch(/^The backup failed verification/);
+    expect(describeOperation(jobIn({ kind: 'backup.verify', phase: 'succeeded', result: broken }))).toMatch(
+      /^The backup failed verification/,
+    );
   });
   it('finds nothing in what is verified, in other jobs, and in results of another form', () => {
     expect(findingOf({ kind: 'backup.verify', result: { ...broken, verified: true } })).toBeNull();
     expect(findingOf({ kind: 'backup.snapshot', result: broken })).toBeNull();
     expect(findingOf({ kind: 'backup.verify', result: null })).toBeNull();
-    expect(findingOf({ kind: 'backup.verify', result: { verified: false } })).toBe('The backup failed verification: a check failed.');
+    expect(findingOf({ kind: 'backup.verify', result: { verified: false } })).toBe(
+      'The backup failed verification: a check failed.',
+    );
   });
 });
 

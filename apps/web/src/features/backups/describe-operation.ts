@@ -11,7 +11,9 @@ export const nameOperation = ({ kind, payload }: Pick<Job, 'kind' | 'payload'>):
 };
 
 /** What it is at, in a sentence; where it runs is said when it is known. */
-export const describeOperation = (job: Pick<Job, 'kind' | 'phase' | 'history' | 'progress' | 'error' | 'replica' | 'result'>): string => {
+export const describeOperation = (
+  job: Pick<Job, 'kind' | 'phase' | 'history' | 'progress' | 'error' | 'replica' | 'result'>,
+): string => {
   const on = job.history.at(-1)?.replica ?? job.replica;
   const where = on === null ? '' : ` on ${on}`;
   switch (job.phase) {
@@ -35,7 +37,14 @@ export const describeOperation = (job: Pick<Job, 'kind' | 'phase' | 'history' | 
 
 /** What a verification found wrong; null: nothing, or the job is no verification. A broken snapshot is a result of it, no failure of the job. */
 export const findingOf = ({ kind, result }: Pick<Job, 'kind' | 'result'>): string | null => {
-  if (kind !== 'backup.verify' || typeof result !== 'object' || result === null || !('verified' in result) || result['verified'] !== false) return null;
+  if (
+    kind !== 'backup.verify' ||
+    typeof result !== 'object' ||
+    result === null ||
+    !('verified' in result) ||
+    result['verified'] !== false
+  )
+    return null;
   return `The backup failed verification: ${typeof result['detail'] === 'string' ? result['detail'] : 'a check failed'}.`;
 };
 

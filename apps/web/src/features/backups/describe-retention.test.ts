@@ -8,7 +8,10 @@ describe('describeRetention', () => {
     [none, 'the last 7 backups'],
     [{ ...none, newest: 1 }, 'the latest backup'],
     [{ ...none, daily: 14 }, 'the last 7 backups, plus 14 daily'],
-    [{ newest: 3, hourly: 24, daily: 7, weekly: 4, monthly: 1 }, 'the last 3 backups, plus 24 hourly, 7 daily, 4 weekly and 1 monthly'],
+    [
+      { newest: 3, hourly: 24, daily: 7, weekly: 4, monthly: 1 },
+      'the last 3 backups, plus 24 hourly, 7 daily, 4 weekly and 1 monthly',
+    ],
   ])('tells %j in words', (retention, words) => {
     expect(describeRetention(retention)).toBe(words);
   });

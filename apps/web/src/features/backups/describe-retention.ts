@@ -2,7 +2,13 @@ import type { BackupStatus } from '@quorate/core/api/backups';
 import { formatList } from '../../lib/format';
 
 /** "the last 7 backups, plus 7 daily and 4 weekly". */
-export const describeRetention = ({ newest, hourly, daily, weekly, monthly }: BackupStatus['replicas'][number]['retention']): string => {
+export const describeRetention = ({
+  newest,
+  hourly,
+  daily,
+  weekly,
+  monthly,
+}: BackupStatus['replicas'][number]['retention']): string => {
   const tiers = [
     { count: hourly, unit: 'hourly' },
     { count: daily, unit: 'daily' },

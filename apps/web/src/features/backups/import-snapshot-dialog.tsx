@@ -16,7 +16,10 @@ import { ProgressBar } from '../../ui/progress-bar';
 import { readBackupsAgain } from './backup-queries';
 import { importNameOf } from './import-name';
 
-type ImportSnapshotDialogProps = { readonly onClose: () => void /** Told the name it has in the cluster. */; readonly onDone: (name: string) => void };
+type ImportSnapshotDialogProps = {
+  readonly onClose: () => void /** Told the name it has in the cluster. */;
+  readonly onDone: (name: string) => void;
+};
 
 /** Brings a snapshot from the reader's disk to the replica that serves the page; it is then verified like any other. */
 export const ImportSnapshotDialog = ({ onClose, onDone }: ImportSnapshotDialogProps) => {
@@ -75,7 +78,8 @@ export const ImportSnapshotDialog = ({ onClose, onDone }: ImportSnapshotDialogPr
       />
       {file && (
         <p className="text-soft">
-          {formatBytes(file.size)}. The backup will be named <code className="font-mono text-xs wrap-anywhere">{name}</code>
+          {formatBytes(file.size)}. The backup will be named{' '}
+          <code className="font-mono text-xs wrap-anywhere">{name}</code>
         </p>
       )}
       {change.isPending && <ProgressBar label="Import progress" percent={percent} />}

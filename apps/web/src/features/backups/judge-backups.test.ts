@@ -3,7 +3,11 @@ import { judgeBackups } from './judge-backups';
 import { replicaStatus, statusOf } from './testing/snapshots';
 
 const HOUR_MS = 3_600_000;
-const failure = { at: '2026-11-21T03:15:00.000Z', code: 'FILE_PERMISSION_DENIED', message: 'permission denied: /var/backups/quorate' };
+const failure = {
+  at: '2026-11-21T03:15:00.000Z',
+  code: 'FILE_PERMISSION_DENIED',
+  message: 'permission denied: /var/backups/quorate',
+};
 const OFF = replicaStatus('r1', { enabled: false, lastSuccessAt: null, nextAt: null });
 
 describe('judgeBackups', () => {
@@ -12,7 +16,9 @@ describe('judgeBackups', () => {
   });
 
   it('says what it means that no replica takes any', () => {
-    const verdict = judgeBackups(statusOf({ replicas: [OFF], newestVerifiedAgeMs: null, newestOffHostAgeMs: null, targetAgeMs: null }));
+    const verdict = judgeBackups(
+      statusOf({ replicas: [OFF], newestVerifiedAgeMs: null, newestOffHostAgeMs: null, targetAgeMs: null }),
+    );
     expect(verdict).toMatchObject({ kind: 'off', tone: 'warning' });
     expect(verdict.sentences).toContain('There is no verified backup to restore if the cluster data is lost.');
   });
@@ -32,20 +38,32 @@ describe('judgeBackups', () => {
     const young = judgeBackups(statusOf({ replicas }));
     expect(young).toMatchObject({ kind: 'failing', tone: 'warning', title: 'Backups are failing on r1 and r3' });
     expect(young.sentences.slice(0, 2)).toEqual(['r1: permission denied: /var/backups/quorate', 'r3: disk full']);
-    expect(judgeBackups(statusOf({ replicas, newestVerifiedAgeMs: 13 * HOUR_MS }))).toMatchObject({ kind: 'failing', tone: 'critical' });
-    expect(judgeBackups(statusOf({ replicas, newestVerifiedAgeMs: null }))).toMatchObject({ kind: 'failing', tone: 'critical' });
+    expect(judgeBackups(statusOf({ replicas, newestVerifiedAgeMs: 13 * HOUR_MS }))).toMatchObject({
+      kind: 'failing',
+      tone: 'critical',
+    });
+    expect(judgeBackups(statusOf({ replicas, newestVerifiedAgeMs: null }))).toMatchObject({
+      kind: 'failing',
+      tone: 'critical',
+    });
   });
 
   it('does not count what a replica failed at before its backups were turned off', () => {
-    expect(judgeBackups(statusOf({ replicas: [replicaStatus('r1'), replicaStatus('r2', { enabled: false, lastFailure: failure })] })).kind).toBe('fine');
+    expect(
+      judgeBackups(
+        statusOf({ replicas: [replicaStatus('r1'), replicaStatus('r2', { enabled: false, lastFailure: failure })] }),
+      ).kind,
+    ).toBe('fine');
   });
 
   it('tells waiting for the first snapshot from snapshots that nobody could prove', () => {
     const none = { newestVerifiedAgeMs: null, newestOffHostAgeMs: null };
-    expect(judgeBackups(statusOf({ ...none, replicas: [replicaStatus('r1', { lastSuccessAt: null })] }))).toMatchObject({
-      kind: 'unproven',
-      tone: 'info',
-    });
+    expect(judgeBackups(statusOf({ ...none, replicas: [replicaStatus('r1', { lastSuccessAt: null })] }))).toMatchObject(
+      {
+        kind: 'unproven',
+        tone: 'info',
+      },
+    );
     expect(judgeBackups(statusOf(none))).toMatchObject({ kind: 'unproven', tone: 'warning' });
   });
 

@@ -17,7 +17,10 @@ type Replica = BackupStatus['replicas'][number];
 export const judgeBackups = (status: BackupStatus): BackupVerdict => {
   const enabled = status.replicas.filter((replica) => replica.enabled);
   if (enabled.length === 0) return off(status);
-  const isStale = status.targetAgeMs !== null && status.newestVerifiedAgeMs !== null && status.newestVerifiedAgeMs > status.targetAgeMs;
+  const isStale =
+    status.targetAgeMs !== null &&
+    status.newestVerifiedAgeMs !== null &&
+    status.newestVerifiedAgeMs > status.targetAgeMs;
   const failing = enabled.filter(({ lastFailure }) => lastFailure !== null);
   if (failing.length > 0) return failingVerdict(failing, { isStale, isUnproven: status.newestVerifiedAgeMs === null });
   if (status.newestVerifiedAgeMs === null) return unproven(enabled);
@@ -30,20 +33,32 @@ const off = ({ newestVerifiedAgeMs, replicas }: BackupStatus): BackupVerdict => 
   tone: 'warning',
   title: 'Scheduled backups are disabled',
   sentences: [
-    replicas.length < 2 ? 'The replica does not create backups automatically.' : 'No replica creates backups automatically.',
+    replicas.length < 2
+      ? 'The replica does not create backups automatically.'
+      : 'No replica creates backups automatically.',
     newestVerifiedAgeMs === null
       ? 'There is no verified backup to restore if the cluster data is lost.'
       : `The latest verified backup is ${formatSpan(newestVerifiedAgeMs)} old.`,
   ],
 });
 
-const failingVerdict = (failing: readonly Replica[], { isStale, isUnproven }: { readonly isStale: boolean; readonly isUnproven: boolean }): BackupVerdict => ({
+const failingVerdict = (
+  failing: readonly Replica[],
+  { isStale, isUnproven }: { readonly isStale: boolean; readonly isUnproven: boolean },
+): BackupVerdict => ({
   kind: 'failing',
   tone: isStale || isUnproven ? 'critical' : 'warning',
   title: `Backups are failing on ${formatList(failing.map(({ replica }) => replica))}`,
   sentences: [
-    ...failing.map(({ replica, lastFailure }) => `${replica}: ${lastFailure?.message ?? ''}${lastFailure?.hint ? `. ${lastFailure.hint}` : ''}`),
-    ...(isUnproven ? ['There is no verified backup.'] : isStale ? ['The latest verified backup is older than the target age in the backup policy.'] : []),
+    ...failing.map(
+      ({ replica, lastFailure }) =>
+        `${replica}: ${lastFailure?.message ?? ''}${lastFailure?.hint ? `. ${lastFailure.hint}` : ''}`,
+    ),
+    ...(isUnproven
+      ? ['There is no verified backup.']
+      : isStale
+        ? ['The latest verified backup is older than the target age in the backup policy.']
+        : []),
     'Failed backups are retried automatically. After you fix the cause, create a backup to test the fix.',
   ],
 });
@@ -53,7 +68,9 @@ const unproven = (enabled: readonly Replica[]): BackupVerdict => ({
   tone: enabled.some(({ lastSuccessAt }) => lastSuccessAt !== null) ? 'warning' : 'info',
   title: 'No verified backup yet',
   sentences: enabled.some(({ lastSuccessAt }) => lastSuccessAt !== null)
-    ? ['Backups exist, but none has passed a test restore. Open a backup below and click Verify to see the result of each check.']
+    ? [
+        'Backups exist, but none has passed a test restore. Open a backup below and click Verify to see the result of each check.',
+      ]
     : ['The first scheduled backup has not run yet. Create a backup now to confirm that backups work.'],
 });
 

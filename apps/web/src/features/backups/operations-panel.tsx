@@ -56,10 +56,15 @@ const OperationItem = ({ job, onDismiss, onOpen }: OperationItemProps) => {
   const made = over ? snapshotOf(job) : null;
   return (
     <li className="flex flex-wrap items-center gap-x-4 gap-y-2 px-4 py-3">
-      {findingOf(job) === null ? <JobPhaseMark phase={job.phase} /> : <ToneMark tone="critical">Verification failed</ToneMark>}
+      {findingOf(job) === null ? (
+        <JobPhaseMark phase={job.phase} />
+      ) : (
+        <ToneMark tone="critical">Verification failed</ToneMark>
+      )}
       <div className="flex min-w-48 grow basis-0 flex-col gap-1">
         <p role="status" className="wrap-anywhere">
-          <span className="font-medium">{nameOperation(job)}.</span> <span className="text-soft">{describeOperation(job)}</span>
+          <span className="font-medium">{nameOperation(job)}.</span>{' '}
+          <span className="text-soft">{describeOperation(job)}</span>
         </p>
         {(job.phase === 'running' || job.phase === 'queued') && (
           <ProgressBar label={`Progress of ${nameOperation(job)}`} percent={job.progress?.percent ?? null} />
@@ -71,7 +76,10 @@ const OperationItem = ({ job, onDismiss, onOpen }: OperationItemProps) => {
             View backup
           </Button>
         )}
-        <PageLink href={`/jobs?id=${job.id}`} className="text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink">
+        <PageLink
+          href={`/jobs?id=${job.id}`}
+          className="text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink"
+        >
           View job
         </PageLink>
         {over && onDismiss && (

@@ -50,7 +50,15 @@ export const PolicyConsequence = ({ preview, typed = '', onTyped }: PolicyConseq
           {removed.length > SHOWN && <p className="text-xs text-soft">and {removed.length - SHOWN} more</p>}
         </Notice>
       )}
-      {removed.length > 0 && onTyped && <TextField label="Type delete to confirm" autoComplete="off" spellCheck={false} value={typed} onValue={onTyped} />}
+      {removed.length > 0 && onTyped && (
+        <TextField
+          label="Type delete to confirm"
+          autoComplete="off"
+          spellCheck={false}
+          value={typed}
+          onValue={onTyped}
+        />
+      )}
     </div>
   );
 };

@@ -18,7 +18,11 @@ export const PolicyDialog = ({ onClose, onDone }: PolicyDialogProps) => {
   if (query.data) return <PolicyForm now={query.data.policy} onClose={onClose} onDone={onDone} />;
   return (
     <Dialog open onClose={onClose} title="Backup policy" footer={<Button onClick={onClose}>Close</Button>}>
-      {query.error ? <FailureNotice failure={readFailure(query.error)} what="Failed to load the backup policy" /> : <Skeleton className="h-80 w-full" />}
+      {query.error ? (
+        <FailureNotice failure={readFailure(query.error)} what="Failed to load the backup policy" />
+      ) : (
+        <Skeleton className="h-80 w-full" />
+      )}
     </Dialog>
   );
 };

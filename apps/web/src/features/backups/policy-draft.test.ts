@@ -2,7 +2,15 @@ import { SetBackupPolicyInputSchema } from '@quorate/core/api/backup-policy';
 import { rulesTextOf } from '@quorate/core/backup/rules-text';
 import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { describe, expect, it } from 'vitest';
-import { isSameRules, placeChangeOf, placeDraftOf, policyDraftOf, problemsOfIssues, readPolicyDraft, ruleChanges } from './policy-draft';
+import {
+  isSameRules,
+  placeChangeOf,
+  placeDraftOf,
+  policyDraftOf,
+  problemsOfIssues,
+  readPolicyDraft,
+  ruleChanges,
+} from './policy-draft';
 
 const rules = rulesTextOf(BackupRulesSchema.parse({ enabled: true, keep_daily: 14 }));
 
@@ -16,7 +24,10 @@ describe('the form of the policy', () => {
   });
 
   it.each(['', 'ten', '-1', '1.5'])('says that %j is no number', (text) => {
-    expect(readPolicyDraft({ ...policyDraftOf(rules), keep_weekly: text })).toEqual({ ok: false, problems: { keep_weekly: 'Enter a whole number.' } });
+    expect(readPolicyDraft({ ...policyDraftOf(rules), keep_weekly: text })).toEqual({
+      ok: false,
+      problems: { keep_weekly: 'Enter a whole number.' },
+    });
   });
 
   it('puts what the replica refuses beside the rule it is about', () => {
@@ -43,7 +54,14 @@ describe('the form of the policy', () => {
   });
 });
 
-const s3 = { endpoint: 'https://s3.example.com', bucket: 'acme', region: 'eu', prefix: '', access_key_id: 'AK', path_style: false };
+const s3 = {
+  endpoint: 'https://s3.example.com',
+  bucket: 'acme',
+  region: 'eu',
+  prefix: '',
+  access_key_id: 'AK',
+  path_style: false,
+};
 const now = { dir: '/mnt/backups', s3, pingHost: 'hc.example.com' };
 const nothing = { dir: null, s3: null, pingHost: null };
 
@@ -55,17 +73,25 @@ describe('the place of backups in a form', () => {
 
   it('keeps a secret that is not typed anew, and what the form does not show', () => {
     expect(placeChangeOf({ ...placeDraftOf(now), bucket: ' other ' }, now)).toEqual({ s3: { ...s3, bucket: 'other' } });
-    expect(placeChangeOf({ ...placeDraftOf(now), secret: 'new' }, now)).toEqual({ s3: { ...s3, secret_access_key: 'new' } });
+    expect(placeChangeOf({ ...placeDraftOf(now), secret: 'new' }, now)).toEqual({
+      s3: { ...s3, secret_access_key: 'new' },
+    });
   });
 
   it('takes away what is emptied', () => {
-    expect(placeChangeOf({ ...placeDraftOf(now), dir: '', endpoint: '', pingUrl: 'none' }, now)).toEqual({ dir: null, s3: null, ping_url: null });
+    expect(placeChangeOf({ ...placeDraftOf(now), dir: '', endpoint: '', pingUrl: 'none' }, now)).toEqual({
+      dir: null,
+      s3: null,
+      ping_url: null,
+    });
   });
 });
 
 describe('the continuous copy', () => {
   it('is switched on with the object store as it is, whose secret stays', () => {
     const now = { dir: null, s3, pingHost: null };
-    expect(placeChangeOf({ ...placeDraftOf(now), isContinuous: true }, now)).toEqual({ s3: { ...s3, continuous: true } });
+    expect(placeChangeOf({ ...placeDraftOf(now), isContinuous: true }, now)).toEqual({
+      s3: { ...s3, continuous: true },
+    });
   });
 });

@@ -8,7 +8,14 @@ type NumberRule = { [Rule in keyof Rules]: Rules[Rule] extends number ? Rule : n
 export type PolicyDraft = Omit<Rules, NumberRule> & Readonly<Record<NumberRule, string>>;
 export type RuleProblems = Partial<Record<keyof Rules, string>>;
 
-const NUMBERS = ['retention', 'keep_hourly', 'keep_daily', 'keep_weekly', 'keep_monthly', 'rate_limit'] as const satisfies readonly NumberRule[];
+const NUMBERS = [
+  'retention',
+  'keep_hourly',
+  'keep_daily',
+  'keep_weekly',
+  'keep_monthly',
+  'rate_limit',
+] as const satisfies readonly NumberRule[];
 
 export const ruleNames: Record<keyof Rules, string> = {
   enabled: 'Scheduled backups',
@@ -38,9 +45,12 @@ export const policyDraftOf = (rules: Rules): PolicyDraft => ({
 });
 
 /** Only what could not even be asked is a problem here. */
-export const readPolicyDraft = (draft: PolicyDraft): { readonly ok: true; readonly rules: Rules } | { readonly ok: false; readonly problems: RuleProblems } => {
+export const readPolicyDraft = (
+  draft: PolicyDraft,
+): { readonly ok: true; readonly rules: Rules } | { readonly ok: false; readonly problems: RuleProblems } => {
   const wrong = NUMBERS.filter((rule) => !/^\d{1,15}$/.test(draft[rule].trim()));
-  if (wrong.length > 0) return { ok: false, problems: Object.fromEntries(wrong.map((rule) => [rule, 'Enter a whole number.'])) };
+  if (wrong.length > 0)
+    return { ok: false, problems: Object.fromEntries(wrong.map((rule) => [rule, 'Enter a whole number.'])) };
   const number = (rule: NumberRule): number => Number(draft[rule]);
   return {
     ok: true,
@@ -63,7 +73,14 @@ export const problemsOfIssues = (issues: unknown): RuleProblems => {
   if (!Array.isArray(issues)) return {};
   const found = issues.flatMap((issue: { readonly path?: unknown; readonly message?: unknown }) =>
     RULES.some((rule) => rule === issue.path)
-      ? [[String(issue.path), `The value ${String(issue.message)}.`.replace(/^The value (?!must |is )(.)/, (_, first: string) => first.toUpperCase())]]
+      ? [
+          [
+            String(issue.path),
+            `The value ${String(issue.message)}.`.replace(/^The value (?!must |is )(.)/, (_, first: string) =>
+              first.toUpperCase(),
+            ),
+          ],
+        ]
       : [],
   );
   return Object.fromEntries(found);
@@ -80,17 +97,29 @@ export const ruleText = (rules: Rules, rule: keyof Rules): string => {
   return String(value);
 };
 
-export type RuleChange = { readonly rule: keyof Rules; readonly name: string; readonly now: string; readonly mine: string };
+export type RuleChange = {
+  readonly rule: keyof Rules;
+  readonly name: string;
+  readonly now: string;
+  readonly mine: string;
+};
 
 /** Where the form differs from what is there now. */
 export const ruleChanges = (now: Rules, mine: Rules): readonly RuleChange[] =>
-  RULES.filter((rule) => now[rule] !== mine[rule]).map((rule) => ({ rule, name: ruleNames[rule], now: ruleText(now, rule), mine: ruleText(mine, rule) }));
+  RULES.filter((rule) => now[rule] !== mine[rule]).map((rule) => ({
+    rule,
+    name: ruleNames[rule],
+    now: ruleText(now, rule),
+    mine: ruleText(mine, rule),
+  }));
 
 type Place = BackupPolicy['place'];
 export type PlaceChange = Pick<SetBackupPolicy, 'dir' | 's3' | 'ping_url'>;
 
 /** `endpoint` empty: no object store. `secret` and `pingUrl` empty: as they are; they are never shown. */
-export type PlaceDraft = Readonly<Record<'dir' | 'endpoint' | 'bucket' | 'region' | 'prefix' | 'accessKeyId' | 'secret' | 'pingUrl', string>> & {
+export type PlaceDraft = Readonly<
+  Record<'dir' | 'endpoint' | 'bucket' | 'region' | 'prefix' | 'accessKeyId' | 'secret' | 'pingUrl', string>
+> & {
   readonly isContinuous: boolean;
 };
 
@@ -111,7 +140,9 @@ export const placeDraftOf = ({ dir, s3 }: Place): PlaceDraft => ({
 
 /** Only what differs from what is there: the rest stays, secrets included. */
 export const placeChangeOf = (draft: PlaceDraft, now: Place): PlaceChange => {
-  const typed = Object.fromEntries(Object.entries(draft).map(([key, text]) => [key, typeof text === 'string' ? text.trim() : text])) as PlaceDraft;
+  const typed = Object.fromEntries(
+    Object.entries(draft).map(([key, text]) => [key, typeof text === 'string' ? text.trim() : text]),
+  ) as PlaceDraft;
   const before = placeDraftOf(now);
   const isSame = (...keys: readonly (keyof PlaceDraft)[]): boolean => keys.every((key) => typed[key] === before[key]);
   const { endpoint, bucket, region, prefix, accessKeyId: access_key_id, secret } = typed;
@@ -128,7 +159,9 @@ export const placeChangeOf = (draft: PlaceDraft, now: Place): PlaceChange => {
   };
   return {
     ...(isSame('dir') ? {} : { dir: typed.dir === '' ? null : typed.dir }),
-    ...(isSame('endpoint', 'bucket', 'region', 'prefix', 'accessKeyId', 'secret', 'isContinuous') ? {} : { s3: endpoint === '' ? null : s3 }),
+    ...(isSame('endpoint', 'bucket', 'region', 'prefix', 'accessKeyId', 'secret', 'isContinuous')
+      ? {}
+      : { s3: endpoint === '' ? null : s3 }),
     ...(typed.pingUrl === '' ? {} : { ping_url: typed.pingUrl === NO_PING ? null : typed.pingUrl }),
   };
 };
@@ -137,4 +170,7 @@ export const placeChangeOf = (draft: PlaceDraft, now: Place): PlaceChange => {
 export type PolicyValues = PolicyDraft & { readonly place: PlaceDraft };
 
 /** Fills the policy form from a stored policy. */
-export const policyValuesOf = ({ rules, place }: BackupPolicy): PolicyValues => ({ ...policyDraftOf(rules), place: placeDraftOf(place) });
+export const policyValuesOf = ({ rules, place }: BackupPolicy): PolicyValues => ({
+  ...policyDraftOf(rules),
+  place: placeDraftOf(place),
+});

@@ -20,7 +20,13 @@ const encryptions = [
   { value: 'cluster-key', label: 'Cluster key' },
 ] as const;
 /** Below the legend "Retention". */
-const tiers = { retention: 'Last', keep_hourly: 'Hourly', keep_daily: 'Daily', keep_weekly: 'Weekly', keep_monthly: 'Monthly' } as const;
+const tiers = {
+  retention: 'Last',
+  keep_hourly: 'Hourly',
+  keep_daily: 'Daily',
+  keep_weekly: 'Weekly',
+  keep_monthly: 'Monthly',
+} as const;
 const TIERS = ['retention', 'keep_hourly', 'keep_daily', 'keep_weekly', 'keep_monthly'] as const;
 
 /** Every rule that may hold for the whole cluster. */
@@ -53,7 +59,8 @@ export const PolicyFields = ({ problems }: { readonly problems: RuleProblems }) 
         <legend className="mb-1 text-sm font-medium">Retention</legend>
         <div className="grid grid-cols-2 items-start gap-3 sm:grid-cols-5">{TIERS.map((tier) => text(tier))}</div>
         <p className="text-xs text-faint">
-          Quorate keeps the most recent backups, plus the last backup of each hour, day, week and month (UTC), up to the numbers above.
+          Quorate keeps the most recent backups, plus the last backup of each hour, day, week and month (UTC), up to the
+          numbers above.
         </p>
       </fieldset>
       <div className="grid grid-cols-1 gap-3 sm:grid-cols-2">
@@ -113,7 +120,9 @@ export const PlaceFields = ({ now }: { readonly now: BackupPolicy['place'] }) =>
           {text(
             'secret',
             'Secret access key',
-            now.s3 === null ? 'The key is stored encrypted and cannot be displayed again.' : 'Leave empty to keep the current key.',
+            now.s3 === null
+              ? 'The key is stored encrypted and cannot be displayed again.'
+              : 'Leave empty to keep the current key.',
           )}
         </div>
         {watch('place.endpoint').trim() !== '' && (
@@ -135,7 +144,9 @@ export const PlaceFields = ({ now }: { readonly now: BackupPolicy['place'] }) =>
 
 /** What configurations of replicas say themselves: it goes before the policy there. Nothing where none says anything. */
 export const SaidByFiles = ({ replicas }: Pick<BackupPolicy, 'replicas'>) => {
-  const said = replicas.flatMap(({ replica, overrides: here }) => here.map(({ key, source }) => ({ replica, key, source })));
+  const said = replicas.flatMap(({ replica, overrides: here }) =>
+    here.map(({ key, source }) => ({ replica, key, source })),
+  );
   if (said.length === 0) return null;
   return (
     <div className="flex flex-col gap-1">

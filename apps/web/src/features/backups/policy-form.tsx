@@ -1,9 +1,9 @@
 'use client';
 
+import { toClientError } from '@quorate/client/client-error';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import type { BackupPolicy } from '@quorate/core/api/backup-policy';
 import { SetBackupPolicyInputSchema } from '@quorate/core/api/backup-policy';
-import { toClientError } from '@quorate/client/client-error';
 import { useQuery } from '@tanstack/react-query';
 import { Save } from 'lucide-react';
 import { useEffect, useEffectEvent, useId, useState } from 'react';
@@ -18,7 +18,15 @@ import { Dialog } from '../../ui/dialog';
 import { Notice } from '../../ui/notice';
 import { Cell, Head, RowHead, Table } from '../../ui/table';
 import { PolicyConsequence } from './policy-consequence';
-import { isSameRules, placeChangeOf, policyValuesOf, problemsOfIssues, type Rules, readPolicyDraft, ruleChanges } from './policy-draft';
+import {
+  isSameRules,
+  placeChangeOf,
+  policyValuesOf,
+  problemsOfIssues,
+  type Rules,
+  readPolicyDraft,
+  ruleChanges,
+} from './policy-draft';
 import { PlaceFields, PolicyFields, SaidByFiles } from './policy-fields';
 import { policyPreviewQuery } from './policy-queries';
 import { useSetPolicy } from './use-set-policy';
@@ -55,7 +63,11 @@ export const PolicyForm = ({ now, onClose, onDone }: PolicyFormProps) => {
     toInput: ({ place: placeDraft, ...rulesDraft }) => {
       // The form cannot be submitted while a number is invalid, so the stored rules are never sent in its place.
       const parsed = readPolicyDraft(rulesDraft);
-      return { ...(parsed.ok ? parsed.rules : base.rules), ...placeChangeOf(placeDraft, base.place), ifMatch: base.etag };
+      return {
+        ...(parsed.ok ? parsed.rules : base.rules),
+        ...placeChangeOf(placeDraft, base.place),
+        ifMatch: base.etag,
+      };
     },
     fields: PLACE_FIELDS,
     // A confirmation applies only to the values for which the user gave it.
@@ -105,7 +117,14 @@ export const PolicyForm = ({ now, onClose, onDone }: PolicyFormProps) => {
       footer={
         <>
           <Button onClick={onClose}>{isReader ? 'Close' : 'Cancel'}</Button>
-          <Button type="submit" form={formId} look="primary" icon={Save} disabledReason={reason} busy={saving.isPending}>
+          <Button
+            type="submit"
+            form={formId}
+            look="primary"
+            icon={Save}
+            disabledReason={reason}
+            busy={saving.isPending}
+          >
             Save
           </Button>
         </>
@@ -120,7 +139,9 @@ export const PolicyForm = ({ now, onClose, onDone }: PolicyFormProps) => {
         form={form}
         id={formId}
         isBlocked={reason !== null || saving.isPending}
-        onSubmit={(input) => saving.mutate(input, { onSuccess: () => onDone('The backup policy was saved and applies to all replicas.') })}
+        onSubmit={(input) =>
+          saving.mutate(input, { onSuccess: () => onDone('The backup policy was saved and applies to all replicas.') })
+        }
       >
         <fieldset disabled={isReader} className="flex min-w-0 flex-col gap-4">
           <PolicyFields problems={problems} />
@@ -130,8 +151,12 @@ export const PolicyForm = ({ now, onClose, onDone }: PolicyFormProps) => {
         </fieldset>
       </Form>
       {isStale && <PolicyStale now={now} mine={mine} onTake={take} onKeep={() => setBase(now)} />}
-      {preview.error && Object.keys(refused).length === 0 && <FailureNotice failure={readFailure(preview.error)} what="Failed to preview the changes" />}
-      {saving.failure && saving.failure.code !== 'STALE_EDIT' && <FailureNotice failure={saving.failure} what="Failed to save the backup policy" />}
+      {preview.error && Object.keys(refused).length === 0 && (
+        <FailureNotice failure={readFailure(preview.error)} what="Failed to preview the changes" />
+      )}
+      {saving.failure && saving.failure.code !== 'STALE_EDIT' && (
+        <FailureNotice failure={saving.failure} what="Failed to save the backup policy" />
+      )}
     </Dialog>
   );
 };
@@ -167,7 +192,9 @@ const PolicyStale = ({ now, mine, onTake, onKeep }: PolicyStaleProps) => (
     tone="warning"
     role="alert"
     title={
-      now.source === 'cluster' ? `${now.setBy ?? 'Another user'} modified the policy while you were editing` : 'The policy was reset while you were editing'
+      now.source === 'cluster'
+        ? `${now.setBy ?? 'Another user'} modified the policy while you were editing`
+        : 'The policy was reset while you were editing'
     }
   >
     <p>Your changes were not saved.</p>

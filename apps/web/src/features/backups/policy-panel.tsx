@@ -31,7 +31,12 @@ export const PolicyPanel = () => {
       actions={
         <>
           {(policy?.source === 'cluster' || query.error) && (
-            <Button size="small" look="quiet" disabledReason={refusalFor('admin')} onClick={() => changeAddress({ policy: 'files' })}>
+            <Button
+              size="small"
+              look="quiet"
+              disabledReason={refusalFor('admin')}
+              onClick={() => changeAddress({ policy: 'files' })}
+            >
               Reset policy
             </Button>
           )}
@@ -42,7 +47,9 @@ export const PolicyPanel = () => {
       }
     >
       {policy ? <PolicyWords policy={policy} /> : query.error ? null : <Skeleton className="h-24 w-full" />}
-      {query.error && <FailureNotice tone="warning" failure={readFailure(query.error)} what="Failed to load the backup policy" />}
+      {query.error && (
+        <FailureNotice tone="warning" failure={readFailure(query.error)} what="Failed to load the backup policy" />
+      )}
     </Panel>
   );
 };
@@ -62,8 +69,9 @@ const PolicyWords = ({ policy }: { readonly policy: BackupPolicy }) => {
       </p>
       {policy.differing.length > 0 && (
         <p>
-          <ToneMark tone="warning">The replicas have different settings</ToneMark> ({formatList(policy.differing.map((rule) => nameOf(rule)))}). Set a
-          cluster-wide policy to apply the same settings to all replicas.
+          <ToneMark tone="warning">The replicas have different settings</ToneMark> (
+          {formatList(policy.differing.map((rule) => nameOf(rule)))}). Set a cluster-wide policy to apply the same
+          settings to all replicas.
         </p>
       )}
       {late.length > 0 && <p className="text-soft">The policy has not yet been applied on {formatList(late)}.</p>}

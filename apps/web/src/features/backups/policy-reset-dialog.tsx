@@ -43,7 +43,10 @@ export const PolicyResetDialog = ({ onClose, onDone }: PolicyResetDialogProps) =
       }
       onClose={onClose}
     >
-      <p>The cluster-wide policy will be deleted. Each replica will immediately use the backup settings in its own configuration file.</p>
+      <p>
+        The cluster-wide policy will be deleted. Each replica will immediately use the backup settings in its own
+        configuration file.
+      </p>
       {preview.data && <PolicyConsequence preview={preview.data} />}
     </ConfirmDialog>
   );

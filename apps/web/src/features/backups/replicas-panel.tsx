@@ -21,10 +21,16 @@ export const ReplicasPanel = ({ replicas }: { readonly replicas: readonly Replic
 );
 
 /** How much the loss of all replicas would cost. */
-export const ContinuousPanel = ({ copy: { lagMs, isBehind, problem, replica, place, base } }: { readonly copy: NonNullable<BackupStatus['continuous']> }) => (
+export const ContinuousPanel = ({
+  copy: { lagMs, isBehind, problem, replica, place, base },
+}: {
+  readonly copy: NonNullable<BackupStatus['continuous']>;
+}) => (
   <Panel title="Continuous backup">
     <div className="flex flex-col gap-2">
-      <ToneMark tone={isBehind ? 'warning' : problem === null ? 'ok' : 'info'}>{formatSpan(Math.ceil(lagMs / 1_000) * 1_000)} maximum lag</ToneMark>
+      <ToneMark tone={isBehind ? 'warning' : problem === null ? 'ok' : 'info'}>
+        {formatSpan(Math.ceil(lagMs / 1_000) * 1_000)} maximum lag
+      </ToneMark>
       <dl className="grid grid-cols-[auto_minmax(0,1fr)] gap-x-3 gap-y-1 text-xs wrap-anywhere">
         {problem !== null && <Line name="Error">{problem}</Line>}
         <Line name="Uploaded by">{replica}</Line>
@@ -51,7 +57,9 @@ const ReplicaItem = ({ replica }: { readonly replica: Replica }) => (
       </Line>
       {replica.enabled && <Line name="Interval">{formatSpan(replica.intervalMs)}</Line>}
       <Line name="Retention">{describeRetention(replica.retention)}</Line>
-      <Line name="Last backup">{replica.lastSuccessAt === null ? 'Never' : <TimeText at={replica.lastSuccessAt} />}</Line>
+      <Line name="Last backup">
+        {replica.lastSuccessAt === null ? 'Never' : <TimeText at={replica.lastSuccessAt} />}
+      </Line>
       {replica.nextAt !== null && (
         <Line name="Next backup">
           <TimeText at={replica.nextAt} />
@@ -110,7 +118,11 @@ const StateMark = ({ replica }: { readonly replica: Replica }) => {
         <span className="whitespace-normal">Disabled (only stores copies from other replicas)</span>
       </ToneMark>
     );
-  return replica.lastFailure ? <ToneMark tone="critical">Last backup failed</ToneMark> : <ToneMark tone="ok">Enabled</ToneMark>;
+  return replica.lastFailure ? (
+    <ToneMark tone="critical">Last backup failed</ToneMark>
+  ) : (
+    <ToneMark tone="ok">Enabled</ToneMark>
+  );
 };
 
 const Line = ({ name, children }: { readonly name: string; readonly children: ReactNode }) => (

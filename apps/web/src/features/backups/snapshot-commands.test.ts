@@ -12,17 +12,27 @@ describe('snapshotCommands', () => {
   });
 
   it('plans a restore before anything is replaced', () => {
-    expect(snapshotCommands(snapshot, []).map(({ text }) => text)).toContain('quorate restore plan quorate-20261121T031500Z.db');
+    expect(snapshotCommands(snapshot, []).map(({ text }) => text)).toContain(
+      'quorate restore plan quorate-20261121T031500Z.db',
+    );
   });
 
   it('restores from the directory of a replica that has the file', () => {
     const replicas = [replicaStatus('r1'), replicaStatus('r2', { dir: '/srv/snapshots/' })];
-    expect(restoreOf(replicas)?.text).toContain('sudo quorated restore --from /srv/snapshots/quorate-20261121T031500Z.db\n');
+    expect(restoreOf(replicas)?.text).toContain(
+      'sudo quorated restore --from /srv/snapshots/quorate-20261121T031500Z.db\n',
+    );
     expect(restoreOf(replicas)?.hint).toBe('the file is stored on r2');
   });
 
   it('says how to decode one that is compressed or encrypted, and only then', () => {
-    const encoding = { compression: 'gzip', encryption: 'cluster-key', keyId: '0123456789abcdef', plainSizeBytes: 9, plainSha256: 'ab' } as const;
+    const encoding = {
+      compression: 'gzip',
+      encryption: 'cluster-key',
+      keyId: '0123456789abcdef',
+      plainSizeBytes: 9,
+      plainSha256: 'ab',
+    } as const;
     const stored = snapshotAt('2026-11-21T03:15:00.000Z', { copies: [copyOf('r2')], encoding });
     expect(snapshotCommands(stored, [replicaStatus('r2')]).at(-1)?.text).toBe(
       'quorated backup decode /var/backups/quorate/quorate-20261121T031500Z.db --to plain.db',

@@ -16,9 +16,21 @@ export const snapshotCommands = (
     text: `quorated backup decode ${file} --to plain.db`,
   };
   return [
-    { label: 'Command to browse the backup', hint: 'run on any computer with the quorate CLI', text: `quorate backup browse ${name}` },
-    { label: 'Command to compare the backup with the live data', hint: 'run on any computer with the quorate CLI', text: `quorate backup diff ${name}` },
-    { label: 'Command to preview a cluster restore', hint: 'dry run; connect to a replica that has the backup', text: `quorate restore plan ${name}` },
+    {
+      label: 'Command to browse the backup',
+      hint: 'run on any computer with the quorate CLI',
+      text: `quorate backup browse ${name}`,
+    },
+    {
+      label: 'Command to compare the backup with the live data',
+      hint: 'run on any computer with the quorate CLI',
+      text: `quorate backup diff ${name}`,
+    },
+    {
+      label: 'Command to preview a cluster restore',
+      hint: 'dry run; connect to a replica that has the backup',
+      text: `quorate restore plan ${name}`,
+    },
     {
       label: 'Commands to create a new cluster from the backup',
       hint: holder === undefined ? 'run on a host that has the backup file' : `the file is stored on ${holder.replica}`,

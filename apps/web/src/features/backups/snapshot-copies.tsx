@@ -12,10 +12,16 @@ type Copy = Snapshot['copies'][number];
 export const SnapshotCopies = ({ copies }: { readonly copies: readonly Copy[] }) => (
   <ul aria-label="Copies" className="flex flex-col gap-3">
     {copies.map((copy) => (
-      <li key={copy.replica} aria-label={copy.replica} className="flex flex-col gap-2 rounded-lg border border-line px-3.5 py-3">
+      <li
+        key={copy.replica}
+        aria-label={copy.replica}
+        className="flex flex-col gap-2 rounded-lg border border-line px-3.5 py-3"
+      >
         <div className="flex flex-wrap items-baseline justify-between gap-x-3">
           <h4 className="font-medium">{copy.replica}</h4>
-          <ToneMark tone={stateLooks[copy.verification.state].tone}>{stateLooks[copy.verification.state].words}</ToneMark>
+          <ToneMark tone={stateLooks[copy.verification.state].tone}>
+            {stateLooks[copy.verification.state].words}
+          </ToneMark>
         </div>
         <p className="text-xs text-soft">{whereFrom(copy)}</p>
         {!isOffSite(copy.replica) && <Verification copy={copy} />}

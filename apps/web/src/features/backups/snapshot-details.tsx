@@ -63,7 +63,13 @@ export const SnapshotDetails = ({ snapshot, others, onFollow, onGone }: Snapshot
         <JobsLink kind="backup.verify">View verification jobs</JobsLink>
       </p>
       {isDeleting && (
-        <DeleteSnapshotDialog snapshot={snapshot} others={others} refusal={refusalFor('admin')} onClose={() => setIsDeleting(false)} onDone={onGone} />
+        <DeleteSnapshotDialog
+          snapshot={snapshot}
+          others={others}
+          refusal={refusalFor('admin')}
+          onClose={() => setIsDeleting(false)}
+          onDone={onGone}
+        />
       )}
     </>
   );
@@ -77,7 +83,10 @@ const sentenceOf = (snapshot: Snapshot): string => {
 };
 
 const JobsLink = ({ kind, children }: { readonly kind: string; readonly children: ReactNode }) => (
-  <PageLink href={`/jobs?kind=${kind}`} className="text-soft underline decoration-field underline-offset-4 hover:text-ink">
+  <PageLink
+    href={`/jobs?kind=${kind}`}
+    className="text-soft underline decoration-field underline-offset-4 hover:text-ink"
+  >
     {children}
   </PageLink>
 );
@@ -98,7 +107,11 @@ const RestoreClusterButton = ({ name, isBroken }: { readonly name: string; reado
     (isUnderWay ? 'A restore is in progress.' : null) ??
     (isBroken ? 'This backup cannot be restored because all of its copies failed verification.' : null);
   return (
-    <Button icon={TimerReset} disabledReason={reason} onClick={() => navigate(`/backups?restore=${encodeURIComponent(name)}`)}>
+    <Button
+      icon={TimerReset}
+      disabledReason={reason}
+      onClick={() => navigate(`/backups?restore=${encodeURIComponent(name)}`)}
+    >
       Restore cluster…
     </Button>
   );
@@ -119,13 +132,19 @@ const SnapshotCommandList = ({ snapshot }: { readonly snapshot: Snapshot }) => {
 /** Leads into the snapshot. Looking needs no quorum, so that only the role decides. */
 const LookInside = ({ name }: { readonly name: string }) => {
   const { reader } = useFrame();
-  const refusal = roleAllows(reader.role, 'operator') ? null : `This action requires the operator role. Your role is ${reader.role}.`;
+  const refusal = roleAllows(reader.role, 'operator')
+    ? null
+    : `This action requires the operator role. Your role is ${reader.role}.`;
   return (
     <>
       <Button icon={FolderSearch} disabledReason={refusal} onClick={() => navigate(`/backups?browse=${name}`)}>
         Browse
       </Button>
-      <Button icon={GitCompare} disabledReason={refusal} onClick={() => navigate(`/backups?browse=${name}&view=compare`)}>
+      <Button
+        icon={GitCompare}
+        disabledReason={refusal}
+        onClick={() => navigate(`/backups?browse=${name}&view=compare`)}
+      >
         Compare
       </Button>
     </>
@@ -149,7 +168,12 @@ const VerifyButton = ({ snapshot, onFollow }: VerifyButtonProps) => {
   });
   return (
     <>
-      <Button icon={ShieldCheck} disabledReason={refusalFor('operator')} busy={change.isPending} onClick={() => change.mutate({ name: snapshot.name })}>
+      <Button
+        icon={ShieldCheck}
+        disabledReason={refusalFor('operator')}
+        busy={change.isPending}
+        onClick={() => change.mutate({ name: snapshot.name })}
+      >
         Verify
       </Button>
       {change.failure && (

@@ -36,7 +36,9 @@ export const SnapshotDrawer = ({ name, others, onFollow, onNews, onClose }: Snap
       title="Backup"
       description={
         <span className="flex flex-wrap items-center gap-x-3">
-          {snapshot && !isGone && <ToneMark tone={stateLooks[snapshot.state].tone}>{stateLooks[snapshot.state].words}</ToneMark>}
+          {snapshot && !isGone && (
+            <ToneMark tone={stateLooks[snapshot.state].tone}>{stateLooks[snapshot.state].words}</ToneMark>
+          )}
           <span className="inline-flex items-center gap-1 font-mono text-xs wrap-anywhere">
             {name}
             <CopyButton text={name} what="backup name" />

@@ -13,18 +13,25 @@ export const SnapshotFacts = ({ snapshot }: { readonly snapshot: Snapshot }) => 
     <Fact name="Created">
       <SnapshotTime at={snapshot.takenAt} />
     </Fact>
-    <Fact name="Up to date as of">{snapshot.currentAt === snapshot.takenAt ? 'Creation time' : <SnapshotTime at={snapshot.currentAt} />}</Fact>
+    <Fact name="Up to date as of">
+      {snapshot.currentAt === snapshot.takenAt ? 'Creation time' : <SnapshotTime at={snapshot.currentAt} />}
+    </Fact>
     <Fact name="Size">{formatBytes(snapshot.sizeBytes)}</Fact>
     <Fact name="Revision">{snapshot.revision === null ? 'Unknown' : formatCount(snapshot.revision)}</Fact>
     <Fact name="Trigger">{capitalise(originWords[snapshot.origin])}</Fact>
     <Fact name="Duration">{formatTook(snapshot.durationMs)}</Fact>
     <Fact name="Cluster">
-      {snapshot.isOfThisCluster ? 'This cluster' : snapshot.isFromEarlierGeneration ? 'This cluster, before a restore' : 'Another cluster'}
+      {snapshot.isOfThisCluster
+        ? 'This cluster'
+        : snapshot.isFromEarlierGeneration
+          ? 'This cluster, before a restore'
+          : 'Another cluster'}
     </Fact>
     <Fact name="Generation">{snapshot.generation ?? 'Unknown'}</Fact>
     {snapshot.encoding && (
       <Fact name="Format" wide>
-        {encodingWords(snapshot.encoding)} <span className="text-xs text-faint">{formatBytes(snapshot.encoding.plainSizeBytes)} when decoded</span>
+        {encodingWords(snapshot.encoding)}{' '}
+        <span className="text-xs text-faint">{formatBytes(snapshot.encoding.plainSizeBytes)} when decoded</span>
       </Fact>
     )}
     <Fact name="SHA-256" wide>

@@ -16,13 +16,9 @@ describe('readSnapshotFilter', () => {
 describe('fits', () => {
   const snapshot = snapshotAt('2026-11-18T23:30:00.000Z', { currentAt: '2026-11-20T01:00:00.000Z' });
   it('takes the day it was taken on, and those on which nothing had changed', () => {
-    expect(['2026-11-17', '2026-11-18', '2026-11-19', '2026-11-20', '2026-11-21'].map((day) => fits(snapshot, { day }))).toEqual([
-      false,
-      true,
-      true,
-      true,
-      false,
-    ]);
+    expect(
+      ['2026-11-17', '2026-11-18', '2026-11-19', '2026-11-20', '2026-11-21'].map((day) => fits(snapshot, { day })),
+    ).toEqual([false, true, true, true, false]);
   });
   it('takes the state alone, or both', () => {
     expect(fits(snapshot, {})).toBe(true);

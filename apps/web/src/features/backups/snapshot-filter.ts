@@ -2,7 +2,10 @@ import type { Snapshot } from '@quorate/core/api/backups';
 import type { QueryChanges } from '../../lib/use-address-query';
 import { SNAPSHOT_STATES, type SnapshotState } from './snapshot-looks';
 
-export type SnapshotFilter = { readonly state?: SnapshotState /** Taken on this day, in UTC. */; readonly day?: string };
+export type SnapshotFilter = {
+  readonly state?: SnapshotState /** Taken on this day, in UTC. */;
+  readonly day?: string;
+};
 
 export const NO_FILTER: QueryChanges = { state: null, day: null, search: null };
 
@@ -16,5 +19,9 @@ export const readSnapshotFilter = (query: Pick<URLSearchParams, 'get'>): Snapsho
 export const isFiltered = (filter: SnapshotFilter): boolean => Object.keys(filter).length > 0;
 
 /** Taken that day, or still as good as one of that day. */
-export const fits = (snapshot: Pick<Snapshot, 'state' | 'takenAt' | 'currentAt'>, { state, day }: SnapshotFilter): boolean =>
-  (state === undefined || snapshot.state === state) && (day === undefined || (snapshot.takenAt.slice(0, 10) <= day && day <= snapshot.currentAt.slice(0, 10)));
+export const fits = (
+  snapshot: Pick<Snapshot, 'state' | 'takenAt' | 'currentAt'>,
+  { state, day }: SnapshotFilter,
+): boolean =>
+  (state === undefined || snapshot.state === state) &&
+  (day === undefined || (snapshot.takenAt.slice(0, 10) <= day && day <= snapshot.currentAt.slice(0, 10)));

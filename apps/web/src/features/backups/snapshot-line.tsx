@@ -6,7 +6,13 @@ import { originWords, reasonOf, restoreMsOf, stateLooks } from './snapshot-looks
 import { SnapshotTime } from './snapshot-time';
 
 /** One snapshot in a row: whether it is proven and why, when, how big, how fast it came back, and where it is. The whole row opens it. */
-export const SnapshotLine = ({ snapshot, onOpen }: { readonly snapshot: Snapshot; readonly onOpen: (name: string) => void }) => {
+export const SnapshotLine = ({
+  snapshot,
+  onOpen,
+}: {
+  readonly snapshot: Snapshot;
+  readonly onOpen: (name: string) => void;
+}) => {
   const look = stateLooks[snapshot.state];
   const restoreMs = restoreMsOf(snapshot);
   return (
@@ -28,11 +34,14 @@ export const SnapshotLine = ({ snapshot, onOpen }: { readonly snapshot: Snapshot
       </div>
       <div className="flex flex-col text-right tabular-nums md:row-span-2 2xl:order-last 2xl:row-span-1">
         <span>{formatBytes(snapshot.sizeBytes)}</span>
-        <span className="text-xs text-faint">{snapshot.revision === null ? 'revision unknown' : `revision ${formatCount(snapshot.revision)}`}</span>
+        <span className="text-xs text-faint">
+          {snapshot.revision === null ? 'revision unknown' : `revision ${formatCount(snapshot.revision)}`}
+        </span>
       </div>
       <p className="order-last col-span-2 min-w-0 text-xs text-faint md:col-span-1 md:col-start-2 2xl:order-none 2xl:col-start-3">
         on {formatList(snapshot.copies.map(({ replica }) => replica))}, {originWords[snapshot.origin]}
-        {!snapshot.isOfThisCluster && (snapshot.isFromEarlierGeneration ? ', created before a restore' : ', from another cluster')}
+        {!snapshot.isOfThisCluster &&
+          (snapshot.isFromEarlierGeneration ? ', created before a restore' : ', from another cluster')}
       </p>
     </div>
   );

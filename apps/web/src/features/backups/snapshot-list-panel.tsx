@@ -30,7 +30,10 @@ type SnapshotListPanelProps = {
 };
 
 const ROW_HEIGHT = 81;
-const segments = [{ value: '', label: 'All' }, ...SNAPSHOT_STATES.map((state) => ({ value: state as string, label: stateLooks[state].words }))];
+const segments = [
+  { value: '', label: 'All' },
+  ...SNAPSHOT_STATES.map((state) => ({ value: state as string, label: stateLooks[state].words })),
+];
 
 /** Every snapshot that is known, newest first. */
 export const SnapshotListPanel = ({ filter, onFilter, onOpen }: SnapshotListPanelProps) => {
@@ -44,15 +47,32 @@ export const SnapshotListPanel = ({ filter, onFilter, onOpen }: SnapshotListPane
     ? `${fitting.length}${list.isComplete ? '' : ' or more'} of ${list.count}${filter.day ? `, created on ${filter.day}` : ''}`
     : list.count;
   return (
-    <Panel title="Backups" flush note={list.count && note} actions={isNarrowed && <ClearButton onClear={() => onFilter(NO_FILTER)} />}>
+    <Panel
+      title="Backups"
+      flush
+      note={list.count && note}
+      actions={isNarrowed && <ClearButton onClear={() => onFilter(NO_FILTER)} />}
+    >
       <ListSearch what="backups" placeholder="Name, date, trigger or replica">
         <div className="max-w-full overflow-x-auto">
-          <Segmented label="Filter by status" segments={segments} value={filter.state ?? ''} onChange={(state) => onFilter({ state })} />
+          <Segmented
+            label="Filter by status"
+            segments={segments}
+            value={filter.state ?? ''}
+            onChange={(state) => onFilter({ state })}
+          />
         </div>
       </ListSearch>
       <DeleteMany selection={selection} isNarrowed={isNarrowed} />
       <ListFailure error={list.error} what="The backups" onRetry={list.readAgain} />
-      <ListBody key={`${filter.state} ${filter.day} ${search}`} list={list} fitting={fitting} selection={selection} isNarrowed={isNarrowed} onOpen={onOpen} />
+      <ListBody
+        key={`${filter.state} ${filter.day} ${search}`}
+        list={list}
+        fitting={fitting}
+        selection={selection}
+        isNarrowed={isNarrowed}
+        onOpen={onOpen}
+      />
     </Panel>
   );
 };
@@ -107,8 +127,8 @@ const ListBody = ({ list, fitting, selection, isNarrowed, onOpen }: ListBodyProp
         ) : (
           <Empty icon={Archive} title="No backups yet">
             <p className="max-w-prose">
-              A cluster backup is an etcd snapshot of the complete cluster state. Quorate verifies each backup by restoring it into a temporary etcd instance
-              and checking its contents.
+              A cluster backup is an etcd snapshot of the complete cluster state. Quorate verifies each backup by
+              restoring it into a temporary etcd instance and checking its contents.
             </p>
           </Empty>
         )}
@@ -127,7 +147,9 @@ const ListBody = ({ list, fitting, selection, isNarrowed, onOpen }: ListBodyProp
       )}
       onEndNear={list.readMore}
       footer={
-        list.isComplete ? `${formatPlural(fitting.length, 'backup')}. Old backups are pruned according to each replica's retention settings.` : 'Loading…'
+        list.isComplete
+          ? `${formatPlural(fitting.length, 'backup')}. Old backups are pruned according to each replica's retention settings.`
+          : 'Loading…'
       }
     />
   );

@@ -7,7 +7,9 @@ const AT = '2026-11-21T03:15:00.000Z';
 describe('reasonOf', () => {
   it('says how many copies are proven', () => {
     expect(reasonOf(snapshotAt(AT))).toBe('passed a test restore');
-    expect(reasonOf(snapshotAt(AT, { copies: [copyOf('r1'), copyOf('r2', {}, 'not-yet')] }))).toBe('1 of 2 copies passed a test restore');
+    expect(reasonOf(snapshotAt(AT, { copies: [copyOf('r1'), copyOf('r2', {}, 'not-yet')] }))).toBe(
+      '1 of 2 copies passed a test restore',
+    );
   });
 
   it('gives the finding of the check that failed', () => {
@@ -16,9 +18,9 @@ describe('reasonOf', () => {
 
   it('tells waiting from being away', () => {
     expect(reasonOf(snapshotAt(AT, { state: 'not-yet' }))).toBe('the backup is waiting for a test restore');
-    expect(reasonOf(snapshotAt(AT, { state: 'not-yet', copies: [copyOf('r1', { isReachable: false }, 'not-yet')] }))).toBe(
-      'all replicas with a copy are offline',
-    );
+    expect(
+      reasonOf(snapshotAt(AT, { state: 'not-yet', copies: [copyOf('r1', { isReachable: false }, 'not-yet')] })),
+    ).toBe('all replicas with a copy are offline');
   });
 });
 

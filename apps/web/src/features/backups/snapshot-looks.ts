@@ -44,11 +44,15 @@ export const outcomeLooks = {
 export const reasonOf = (snapshot: Pick<Snapshot, 'state' | 'copies'>): string => {
   if (snapshot.state === 'verified') {
     const count = snapshot.copies.filter(({ verification }) => verification.state === 'verified').length;
-    return count === snapshot.copies.length ? 'passed a test restore' : `${count} of ${snapshot.copies.length} copies passed a test restore`;
+    return count === snapshot.copies.length
+      ? 'passed a test restore'
+      : `${count} of ${snapshot.copies.length} copies passed a test restore`;
   }
   if (snapshot.copies.every(({ isReachable }) => !isReachable)) return 'all replicas with a copy are offline';
   if (snapshot.state === 'not-yet') return 'the backup is waiting for a test restore';
-  const failed = snapshot.copies.flatMap(({ verification }) => verification.checks).find(({ outcome }) => outcome === 'failed');
+  const failed = snapshot.copies
+    .flatMap(({ verification }) => verification.checks)
+    .find(({ outcome }) => outcome === 'failed');
   return failed === undefined ? 'one of the backup checks did not pass' : failed.detail;
 };
 
@@ -56,4 +60,5 @@ export const reasonOf = (snapshot: Pick<Snapshot, 'state' | 'copies'>): string =
 export const restoreMsOf = ({ copies }: Pick<Snapshot, 'copies'>): number | null =>
   copies
     .filter(({ verification }) => verification.restoreMs !== null)
-    .toSorted((one, other) => (other.verification.at ?? '').localeCompare(one.verification.at ?? ''))[0]?.verification.restoreMs ?? null;
+    .toSorted((one, other) => (other.verification.at ?? '').localeCompare(one.verification.at ?? ''))[0]?.verification
+    .restoreMs ?? null;

@@ -24,7 +24,10 @@ export const TakeSnapshotDialog = () => {
       onConfirm={() => change.mutate({ replica: null })}
       onClose={() => changeAddress({ take: null })}
     >
-      <p>One replica saves the complete cluster state to a file and then verifies the file. The cluster keeps accepting writes during the backup.</p>
+      <p>
+        One replica saves the complete cluster state to a file and then verifies the file. The cluster keeps accepting
+        writes during the backup.
+      </p>
     </ConfirmDialog>
   );
 };

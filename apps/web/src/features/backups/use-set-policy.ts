@@ -11,7 +11,8 @@ export const useSetPolicy = () => {
   const trpc = useTRPC();
   const policy = useQuery(backupPolicyQuery(trpc)).data?.policy ?? null;
   const change = useChange({
-    run: (input: Rules & PlaceChange & { readonly ifMatch: string }, once) => api.backups.policy.set.mutate(input, once),
+    run: (input: Rules & PlaceChange & { readonly ifMatch: string }, once) =>
+      api.backups.policy.set.mutate(input, once),
     onSettled: () => readPolicyAgain(queryClient, trpc),
   });
   return {

@@ -26,7 +26,12 @@ export const useSnapshots = (search = ''): Snapshots => {
   const startMs = coverageStart(useNow());
   const snapshots = useMemo(() => query.data?.pages.flatMap((page) => page.snapshots) ?? null, [query.data]);
   const oldest = snapshots?.at(-1);
-  const isWanting = query.hasNextPage && !query.isFetching && !query.isError && oldest !== undefined && Date.parse(oldest.takenAt) >= startMs;
+  const isWanting =
+    query.hasNextPage &&
+    !query.isFetching &&
+    !query.isError &&
+    oldest !== undefined &&
+    Date.parse(oldest.takenAt) >= startMs;
   const { fetchNextPage } = query;
   useEffect(() => {
     if (isWanting) void fetchNextPage();

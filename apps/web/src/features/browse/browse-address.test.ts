@@ -46,9 +46,17 @@ describe('the address of a view into a snapshot', () => {
 
   it('is short where nothing is unusual', () => {
     expect(browseHref({ snapshot: NAME })).toBe(`/backups?browse=${NAME}`);
-    expect(browseHref({ snapshot: NAME, view: 'records', against: 'live', prefix: '', change: null, includeInternal: false, record: null })).toBe(
-      `/backups?browse=${NAME}`,
-    );
+    expect(
+      browseHref({
+        snapshot: NAME,
+        view: 'records',
+        against: 'live',
+        prefix: '',
+        change: null,
+        includeInternal: false,
+        record: null,
+      }),
+    ).toBe(`/backups?browse=${NAME}`);
   });
 
   it('changes only what is named', () => {

@@ -48,7 +48,15 @@ export const browseHref = (at: Partial<BrowseAddress> & Pick<BrowseAddress, 'sna
 };
 
 /** The same as changes of the address that is open; what is not named stays. */
-export const browseChanges = ({ view, prefix, text, against, change, includeInternal, record }: Partial<BrowseAddress>): QueryChanges => ({
+export const browseChanges = ({
+  view,
+  prefix,
+  text,
+  against,
+  change,
+  includeInternal,
+  record,
+}: Partial<BrowseAddress>): QueryChanges => ({
   ...(view === undefined ? {} : { view: view === 'records' ? null : view }),
   ...(prefix === undefined ? {} : { prefix: prefix || null }),
   ...(text === undefined ? {} : { text: text || null }),

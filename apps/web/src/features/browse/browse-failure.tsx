@@ -22,13 +22,23 @@ type BrowseFailureProps = {
 export const BrowseFailure = ({ error, what, others = [], onRetry }: BrowseFailureProps) => {
   const { readObstacle, status } = useFrame();
   const failure = readFailure(error);
-  const holders = failure.code === 'SNAPSHOT_NOT_LOCAL' ? toClientError(error).data.replicas : failure.code === 'SNAPSHOT_CORRUPT' ? others : null;
+  const holders =
+    failure.code === 'SNAPSHOT_NOT_LOCAL'
+      ? toClientError(error).data.replicas
+      : failure.code === 'SNAPSHOT_CORRUPT'
+        ? others
+        : null;
   const place = placeToGo(holders, status.members);
   // A comparison that the live store has forgotten is begun again, not continued.
   const again = failure.code === 'STALE_EDIT' ? 'Restart comparison' : 'Retry';
   return (
     <div className="flex flex-col items-start gap-3">
-      <FailureNotice failure={failure} tone="warning" what={what} hint={hintOf(failure.code, place !== null) ?? readObstacle} />
+      <FailureNotice
+        failure={failure}
+        tone="warning"
+        what={what}
+        hint={hintOf(failure.code, place !== null) ?? readObstacle}
+      />
       <div className="flex flex-wrap gap-2">
         {place && <GoThere replica={place.replica} url={place.publicUrl} onDone={onRetry} />}
         <Button onClick={onRetry}>{again}</Button>
@@ -51,7 +61,15 @@ const hintOf = (code: string, canGo: boolean): string | null => {
 };
 
 /** The page goes to another replica only because somebody asks for it. */
-const GoThere = ({ replica, url, onDone }: { readonly replica: string; readonly url: string; readonly onDone: () => void }) => {
+const GoThere = ({
+  replica,
+  url,
+  onDone,
+}: {
+  readonly replica: string;
+  readonly url: string;
+  readonly onDone: () => void;
+}) => {
   const serving = useServing();
   const [state, setState] = useState<'idle' | 'busy' | 'failed'>('idle');
   const go = async (): Promise<void> => {

@@ -18,7 +18,8 @@ type CompareWish = { readonly snapshot: string; readonly against: string; readon
 export const aboutQuery = (trpc: Trpc, name: string) => trpc.backups.get.queryOptions({ name });
 
 /** The names that can be chosen, newest first. */
-export const snapshotNamesQuery = (trpc: Trpc) => trpc.backups.list.queryOptions({ limit: SNAPSHOTS }, { select: ({ snapshots }) => snapshots });
+export const snapshotNamesQuery = (trpc: Trpc) =>
+  trpc.backups.list.queryOptions({ limit: SNAPSHOTS }, { select: ({ snapshots }) => snapshots });
 
 /** The first question to a snapshot: it opens it. */
 export const kindsQuery = (trpc: Trpc, name: string) =>
@@ -27,14 +28,21 @@ export const kindsQuery = (trpc: Trpc, name: string) =>
     {
       ...ABORT_ON_UNMOUNT,
       staleTime,
-      refetchInterval: ({ state }) => (state.data?.kinds.some(({ bytes }) => bytes === null) === true && state.status !== 'error' ? MEASURE_AGAIN_MS : false),
+      refetchInterval: ({ state }) =>
+        state.data?.kinds.some(({ bytes }) => bytes === null) === true && state.status !== 'error'
+          ? MEASURE_AGAIN_MS
+          : false,
     },
   );
 
 export const recordsQuery = (trpc: Trpc, { snapshot: name, prefix, text }: RecordsWish) =>
-  trpc.browse.list.infiniteQueryOptions({ name, prefix, limit: PAGE, ...(text === '' ? {} : { text }) }, { ...PAGINATED, staleTime });
+  trpc.browse.list.infiniteQueryOptions(
+    { name, prefix, limit: PAGE, ...(text === '' ? {} : { text }) },
+    { ...PAGINATED, staleTime },
+  );
 
-export const recordQuery = (trpc: Trpc, name: string, path: string) => trpc.browse.get.queryOptions({ name, path }, { ...ABORT_ON_UNMOUNT, staleTime });
+export const recordQuery = (trpc: Trpc, name: string, path: string) =>
+  trpc.browse.get.queryOptions({ name, path }, { ...ABORT_ON_UNMOUNT, staleTime });
 
 export const diffQuery = (trpc: Trpc, { snapshot: name, against, prefix, change, includeInternal }: DiffWish) =>
   trpc.browse.diff.infiniteQueryOptions(

@@ -24,10 +24,12 @@ export const BrowseView = ({ restore }: BrowseViewProps) => {
   if (!roleAllows(reader.role, 'operator'))
     return (
       <Stop title="Browsing backups requires the operator role">
-        Your role is {reader.role}. A backup contains all records of the cluster. Ask an administrator for the operator role.
+        Your role is {reader.role}. A backup contains all records of the cluster. Ask an administrator for the operator
+        role.
       </Stop>
     );
-  if (at === null) return <Stop title="Backup not found">A backup name consists of “quorate-”, a UTC timestamp and “.db”.</Stop>;
+  if (at === null)
+    return <Stop title="Backup not found">A backup name consists of “quorate-”, a UTC timestamp and “.db”.</Stop>;
   const change = (part: Partial<BrowseAddress>): void => changeAddress(browseChanges(part));
   return (
     <>

@@ -53,7 +53,12 @@ export const ComparePanel = ({ at, onChange }: ComparePanelProps) => {
             <BrowseFailure error={list.error} what="Failed to compare the backup" onRetry={list.readAgain} />
           </div>
         )}
-        <DifferenceList key={JSON.stringify({ ...at, record: null })} at={at} list={list} onOpen={(record) => onChange({ record })} />
+        <DifferenceList
+          key={JSON.stringify({ ...at, record: null })}
+          at={at}
+          list={list}
+          onOpen={(record) => onChange({ record })}
+        />
       </Panel>
       <DifferenceSumsPanel at={at} list={list} />
     </div>
@@ -63,11 +68,16 @@ export const ComparePanel = ({ at, onChange }: ComparePanelProps) => {
 const Sides = ({ list: { sides } }: { readonly list: Differences }) =>
   sides && (
     <span className="tabular-nums">
-      between this backup and revision {formatCount(sides.after.revision)} of <span className="wrap-anywhere">{sideWords(sides.after.name)}</span>
+      between this backup and revision {formatCount(sides.after.revision)} of{' '}
+      <span className="wrap-anywhere">{sideWords(sides.after.name)}</span>
     </span>
   );
 
-type DifferenceListProps = { readonly at: BrowseAddress; readonly list: Differences; readonly onOpen: (path: string) => void };
+type DifferenceListProps = {
+  readonly at: BrowseAddress;
+  readonly list: Differences;
+  readonly onOpen: (path: string) => void;
+};
 
 const DifferenceList = ({ at, list, onOpen }: DifferenceListProps) => {
   if (list.sides === null) return list.error === null && <OpeningNotice what="Comparing records" usualMs={null} />;
@@ -107,7 +117,10 @@ type CompareFiltersProps = {
   readonly onChange: (at: Partial<BrowseAddress>) => void;
 };
 
-const segments = [{ value: '', label: 'All' }, ...CHANGES.map((change) => ({ value: change as string, label: changeLooks[change].words }))];
+const segments = [
+  { value: '', label: 'All' },
+  ...CHANGES.map((change) => ({ value: change as string, label: changeLooks[change].words })),
+];
 
 /** What the snapshot is compared with, and which differences are shown. It stands in the address. */
 const CompareFilters = ({ at, snapshots, onChange }: CompareFiltersProps) => {
@@ -119,11 +132,20 @@ const CompareFilters = ({ at, snapshots, onChange }: CompareFiltersProps) => {
       <div className="grid grid-cols-1 items-end gap-3 sm:grid-cols-2">
         <SelectField
           label="Compare with"
-          options={[{ value: LIVE, label: 'Live data' }, ...known.map((name) => ({ value: name, label: labelOf(name, zone) }))]}
+          options={[
+            { value: LIVE, label: 'Live data' },
+            ...known.map((name) => ({ value: name, label: labelOf(name, zone) })),
+          ]}
           value={at.against}
           onValue={(against) => onChange({ against })}
         />
-        <FilterField label="Path prefix" placeholder="access/users/" maxLength={4096} value={at.prefix} onValue={(prefix) => onChange({ prefix })} />
+        <FilterField
+          label="Path prefix"
+          placeholder="access/users/"
+          maxLength={4096}
+          value={at.prefix}
+          onValue={(prefix) => onChange({ prefix })}
+        />
       </div>
       <div className="flex flex-wrap items-center gap-x-6 gap-y-2">
         <Segmented
@@ -140,4 +162,5 @@ const CompareFilters = ({ at, snapshots, onChange }: CompareFiltersProps) => {
   );
 };
 
-const labelOf = (name: string, zone: TimeZone): string => `Backup from ${formatTimestamp(snapshotTimeOf(name) ?? 0, zone)}`;
+const labelOf = (name: string, zone: TimeZone): string =>
+  `Backup from ${formatTimestamp(snapshotTimeOf(name) ?? 0, zone)}`;

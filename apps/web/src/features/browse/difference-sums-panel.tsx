@@ -11,7 +11,11 @@ import { type Differences, MOST_DIFFERENCES } from './use-differences';
 
 /** How many differences there are of each kind; each kind leads to its own. */
 export const DifferenceSumsPanel = ({ at, list }: { readonly at: BrowseAddress; readonly list: Differences }) => (
-  <Panel title="By type" note={list.isOver ? formatPlural(list.differences.length, 'difference') : 'partial results'} flush>
+  <Panel
+    title="By type"
+    note={list.isOver ? formatPlural(list.differences.length, 'difference') : 'partial results'}
+    flush
+  >
     {list.sums.length === 0 ? (
       <p className="p-4 text-soft">{list.isOver ? 'No differences.' : 'No differences so far.'}</p>
     ) : (
@@ -55,8 +59,8 @@ const ReadAll = ({ list }: { readonly list: Differences }) => {
   if (list.isFull)
     return (
       <p className="border-t border-line p-4 text-xs text-soft">
-        The dashboard shows up to {formatCount(MOST_DIFFERENCES)} differences. Narrow the filter, or export all differences with{' '}
-        <code>quorate backup diff … --all</code>.
+        The dashboard shows up to {formatCount(MOST_DIFFERENCES)} differences. Narrow the filter, or export all
+        differences with <code>quorate backup diff … --all</code>.
       </p>
     );
   return (

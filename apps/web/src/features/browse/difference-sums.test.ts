@@ -18,7 +18,10 @@ describe('differences by kind', () => {
   });
 
   it('lead to the records of the kind, also to one that is a kind by itself', () => {
-    const prefixes = sumDifferences([difference('access/setup', 'access/setup', 'removed'), difference('other:/registry/a', 'other', 'added')]);
+    const prefixes = sumDifferences([
+      difference('access/setup', 'access/setup', 'removed'),
+      difference('other:/registry/a', 'other', 'added'),
+    ]);
     expect(prefixes.map(({ prefix }) => prefix)).toEqual(['access/setup', 'other:']);
   });
 

@@ -5,7 +5,9 @@ export type ChangeSums = Readonly<Record<RecordChange, number>>;
 export type KindDifferences = ChangeSums & { readonly kind: string; readonly prefix: string; readonly total: number };
 
 /** In the order in which they were found, which is that of their paths. */
-export const sumDifferences = (differences: readonly Pick<RecordDifference, 'path' | 'kind' | 'change'>[]): readonly KindDifferences[] => {
+export const sumDifferences = (
+  differences: readonly Pick<RecordDifference, 'path' | 'kind' | 'change'>[],
+): readonly KindDifferences[] => {
   const kinds = new Map<string, { kind: string; prefix: string; total: number } & Record<RecordChange, number>>();
   for (const { path, kind, change } of differences) {
     const sums = kinds.get(kind) ?? { kind, prefix: prefixIn(path, kind), total: 0, added: 0, removed: 0, changed: 0 };
@@ -17,4 +19,5 @@ export const sumDifferences = (differences: readonly Pick<RecordDifference, 'pat
 };
 
 /** How the paths of the kind begin, read off one of them. */
-const prefixIn = (path: string, kind: string): string => ['/', ':'].map((end) => kind + end).find((prefix) => path.startsWith(prefix)) ?? kind;
+const prefixIn = (path: string, kind: string): string =>
+  ['/', ':'].map((end) => kind + end).find((prefix) => path.startsWith(prefix)) ?? kind;

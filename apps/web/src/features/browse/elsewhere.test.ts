@@ -34,7 +34,12 @@ describe('other copies of a snapshot that does not open', () => {
   });
 
   it('are those of other replicas that are there and not known to be bad', () => {
-    expect(otherCopies({ copies: [copy('r1'), copy('r2', 'failed'), copy('r3', 'verified', false), copy('r4', 'not-yet')] }, 'r1')).toEqual(['r4']);
+    expect(
+      otherCopies(
+        { copies: [copy('r1'), copy('r2', 'failed'), copy('r3', 'verified', false), copy('r4', 'not-yet')] },
+        'r1',
+      ),
+    ).toEqual(['r4']);
     expect(otherCopies(undefined, 'r1')).toEqual([]);
   });
 });

@@ -5,7 +5,14 @@ import { findWords, noSearch, withAnswer, withFailure, withStart, withStop } fro
 const A = 'quorate-20260606T031500Z.db';
 const B = 'quorate-20260605T031500Z.db';
 const C = 'quorate-20260604T031500Z.db';
-const record: RecordHead = { path: 'schedules/a', kind: 'schedules', sizeBytes: 3, createRevision: '1', modRevision: '2', isLeased: false };
+const record: RecordHead = {
+  path: 'schedules/a',
+  kind: 'schedules',
+  sizeBytes: 3,
+  createRevision: '1',
+  modRevision: '2',
+  isLeased: false,
+};
 const answer = (name: string, part: Partial<LastSeenOutput> = {}): LastSeenOutput => ({
   found: null,
   searched: [{ name, outcome: 'not-there' }],
@@ -19,7 +26,10 @@ describe('the search for the newest snapshot with a record', () => {
     expect(findWords(begun)).toBe(`Searching ${A}…`);
     const second = withAnswer(begun, answer(A, { nextName: B }));
     expect(second).toMatchObject({ phase: 'searching', nextName: B });
-    const found = withAnswer(second, answer(B, { searched: [{ name: B, outcome: 'there' }], found: { name: B, record }, nextName: C }));
+    const found = withAnswer(
+      second,
+      answer(B, { searched: [{ name: B, outcome: 'there' }], found: { name: B, record }, nextName: C }),
+    );
     expect(found).toMatchObject({ phase: 'found', searched: [{ name: A }, { name: B }] });
     expect(findWords(found)).toBe(`The latest backup that contains this record is ${B}.`);
   });
@@ -32,14 +42,20 @@ describe('the search for the newest snapshot with a record', () => {
     ];
     const over = withAnswer(withStart(noSearch, A), { found: null, searched, nextName: null });
     expect(over.phase).toBe('over');
-    expect(findWords(over)).toBe('The record was not found in 1 searched backup. 2 backups could not be searched on this replica.');
+    expect(findWords(over)).toBe(
+      'The record was not found in 1 searched backup. 2 backups could not be searched on this replica.',
+    );
   });
 
   it('stops where the reader stops it, and goes on from there', () => {
     const stopped = withStop(withAnswer(withStart(noSearch, A), answer(A, { nextName: B })));
     expect(findWords(stopped)).toBe('Search stopped after 1 backup.');
     expect(withAnswer(stopped, answer(B))).toBe(stopped);
-    expect(withStart(stopped, stopped.nextName ?? '')).toMatchObject({ phase: 'searching', searched: [{ name: A }], nextName: B });
+    expect(withStart(stopped, stopped.nextName ?? '')).toMatchObject({
+      phase: 'searching',
+      searched: [{ name: A }],
+      nextName: B,
+    });
     expect(withStop(noSearch)).toBe(noSearch);
   });
 

@@ -19,13 +19,20 @@ const live = { name: 'live', revision: '9' };
 describe('the comparison of one record', () => {
   it('says where it is, and whether it is the same', () => {
     const field = { field: '', before: 1, after: 2 };
-    expect(judgeComparison({ after: live, records: { before: record, after: null }, fields: [field] }).words).toBe('Not in the live data');
-    expect(judgeComparison({ after: live, records: { before: null, after: record }, fields: [field] }).words).toBe('Only in the live data');
+    expect(judgeComparison({ after: live, records: { before: record, after: null }, fields: [field] }).words).toBe(
+      'Not in the live data',
+    );
+    expect(judgeComparison({ after: live, records: { before: null, after: record }, fields: [field] }).words).toBe(
+      'Only in the live data',
+    );
     expect(judgeComparison({ after: live, records: { before: record, after: record }, fields: [] })).toEqual({
       tone: 'ok',
       words: 'Identical to the live data',
     });
-    expect(judgeComparison({ after: { ...live, name: 'b.db' }, records: { before: record, after: record }, fields: [field] }).words).toBe('Differs from b.db');
+    expect(
+      judgeComparison({ after: { ...live, name: 'b.db' }, records: { before: record, after: record }, fields: [field] })
+        .words,
+    ).toBe('Differs from b.db');
   });
 
   it('names the fields whose difference is not shown', () => {

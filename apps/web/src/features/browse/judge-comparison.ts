@@ -5,7 +5,11 @@ import { sideWords } from './change-looks';
 
 type Compared = Pick<CompareRecordOutput, 'after' | 'records' | 'fields'>;
 
-export const judgeComparison = ({ after, records, fields }: Compared): { readonly tone: Tone; readonly words: string } => {
+export const judgeComparison = ({
+  after,
+  records,
+  fields,
+}: Compared): { readonly tone: Tone; readonly words: string } => {
   const other = sideWords(after.name);
   if (records.before === null) return { tone: 'info', words: `Only in ${other}` };
   if (records.after === null) return { tone: 'warning', words: `Not in ${other}` };
@@ -17,6 +21,9 @@ export const judgeComparison = ({ after, records, fields }: Compared): { readonl
 export const hiddenFields = (fields: CompareRecordOutput['fields']): ReadonlySet<string> =>
   new Set(
     fields
-      .filter(({ before, after }) => before !== undefined && after !== undefined && JSON.stringify(before) === JSON.stringify(after))
+      .filter(
+        ({ before, after }) =>
+          before !== undefined && after !== undefined && JSON.stringify(before) === JSON.stringify(after),
+      )
       .map(({ field }) => field),
   );

@@ -12,7 +12,12 @@ type KindTreePanelProps = { readonly at: BrowseAddress; readonly families: reado
 export const KindTreePanel = ({ at, families }: KindTreePanelProps) => {
   const all = sumKinds(families);
   const rowOf = (label: string, prefix: string, sums: Sums) => (
-    <KindRow label={label} href={browseHref({ snapshot: at.snapshot, prefix })} isCurrent={at.prefix === prefix} sums={sums} />
+    <KindRow
+      label={label}
+      href={browseHref({ snapshot: at.snapshot, prefix })}
+      isCurrent={at.prefix === prefix}
+      sums={sums}
+    />
   );
   return (
     <Panel title="Record types" flush>
@@ -51,7 +56,9 @@ const KindRow = ({ label, href, isCurrent, sums }: KindRowProps) => (
       {formatCount(sums.records)}
       <span className="sr-only"> {sums.records === 1 ? 'record' : 'records'},</span>
     </span>
-    <span className="w-16 shrink-0 text-right text-xs text-faint tabular-nums">{sums.bytes === null ? <Measuring /> : formatBytes(sums.bytes)}</span>
+    <span className="w-16 shrink-0 text-right text-xs text-faint tabular-nums">
+      {sums.bytes === null ? <Measuring /> : formatBytes(sums.bytes)}
+    </span>
   </PageLink>
 );
 

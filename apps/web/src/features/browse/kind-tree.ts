@@ -20,9 +20,13 @@ const OTHER = 'other';
 
 /** In the order of their names; what is not Quorate's comes last. */
 export const buildKindTree = (kinds: readonly RecordKind[]): readonly KindFamily[] => {
-  const names = [...new Set(kinds.map(({ family }) => family))].toSorted((one, next) => rank(one) - rank(next) || one.localeCompare(next));
+  const names = [...new Set(kinds.map(({ family }) => family))].toSorted(
+    (one, next) => rank(one) - rank(next) || one.localeCompare(next),
+  );
   return names.map((family) => {
-    const own = kinds.filter((kind) => kind.family === family).toSorted((one, next) => one.kind.localeCompare(next.kind));
+    const own = kinds
+      .filter((kind) => kind.family === family)
+      .toSorted((one, next) => one.kind.localeCompare(next.kind));
     const leaves = own.map((kind) => leafOf(kind, kinds));
     const [only] = leaves;
     const isOne = leaves.length === 1 && only?.kind === family;
@@ -37,7 +41,10 @@ export const sumKinds = (kinds: readonly Sums[]): Sums => ({
 });
 
 /** How the paths of this kind begin. A kind of one record may be that record itself, with nothing below it. */
-export const prefixOfKind = ({ kind, records }: Pick<RecordKind, 'kind' | 'records'>, known: readonly string[]): string => {
+export const prefixOfKind = (
+  { kind, records }: Pick<RecordKind, 'kind' | 'records'>,
+  known: readonly string[],
+): string => {
   if (kind === OTHER) return `${OTHER}:`;
   const isAmbiguous = known.some((other) => other !== kind && other.startsWith(kind));
   return records > 1 || isAmbiguous ? `${kind}/` : kind;

@@ -18,7 +18,11 @@ import { RecordsPanel } from './records-panel';
 import type { RestorePart } from './restore-part';
 import { usualOpeningMs } from './usual-opening';
 
-type OpenSnapshotProps = { readonly at: BrowseAddress; readonly restore: RestorePart; readonly onChange: (at: Partial<BrowseAddress>) => void };
+type OpenSnapshotProps = {
+  readonly at: BrowseAddress;
+  readonly restore: RestorePart;
+  readonly onChange: (at: Partial<BrowseAddress>) => void;
+};
 
 /** Its first question opens the snapshot; the others wait for that. */
 export const OpenSnapshot = ({ at, restore, onChange }: OpenSnapshotProps) => {
@@ -57,7 +61,15 @@ export const OpenSnapshot = ({ at, restore, onChange }: OpenSnapshotProps) => {
           <RecordsPanel at={at} families={families} restore={restore} onChange={onChange} />
         </div>
       )}
-      {at.record !== null && <RecordDrawer key={at.record} at={at} path={at.record} restore={restore} onClose={() => onChange({ record: null })} />}
+      {at.record !== null && (
+        <RecordDrawer
+          key={at.record}
+          at={at}
+          path={at.record}
+          restore={restore}
+          onClose={() => onChange({ record: null })}
+        />
+      )}
     </>
   );
 };

@@ -33,11 +33,13 @@ export const OpeningNotice = ({ what, usualMs }: OpeningNoticeProps) => {
     <div role="status" className="flex flex-col gap-2 p-4">
       <p className="font-medium">{what}</p>
       <p className="text-soft">
-        The backup is being restored into a temporary etcd instance that only this replica can access. The instance is removed after five minutes of inactivity.
+        The backup is being restored into a temporary etcd instance that only this replica can access. The instance is
+        removed after five minutes of inactivity.
       </p>
       <ProgressBar label={what} percent={percent} />
       <p aria-hidden className="text-xs text-faint tabular-nums">
-        {Math.floor(tookMs / 1000)} s{usualMs !== null && ` elapsed. The last test restore took ${formatRoundTrip(usualMs)}.`}
+        {Math.floor(tookMs / 1000)} s
+        {usualMs !== null && ` elapsed. The last test restore took ${formatRoundTrip(usualMs)}.`}
       </p>
     </div>
   );

@@ -24,17 +24,30 @@ export const RecordComparison = ({ snapshot, path, against }: RecordComparisonPr
   if (query.isPending) return <Skeleton className="h-24" />;
   if (query.isError) {
     if (readFailure(query.error).code === 'NOT_FOUND') return <p className="text-soft">{neither(against)}</p>;
-    return <BrowseFailure error={query.error} what="Failed to compare the record" onRetry={() => void query.refetch()} />;
+    return (
+      <BrowseFailure error={query.error} what="Failed to compare the record" onRetry={() => void query.refetch()} />
+    );
   }
   return <Compared data={query.data} isBusy={query.isFetching} onAgain={() => void query.refetch()} />;
 };
 
 const neither = (against: string): string => `The record does not exist in this backup or in ${sideWords(against)}.`;
 
-const Compared = ({ data, isBusy, onAgain }: { readonly data: CompareRecordOutput; readonly isBusy: boolean; readonly onAgain: () => void }) => {
+const Compared = ({
+  data,
+  isBusy,
+  onAgain,
+}: {
+  readonly data: CompareRecordOutput;
+  readonly isBusy: boolean;
+  readonly onAgain: () => void;
+}) => {
   const { before, after, records, fields } = data;
   const isOnBoth = records.before !== null && records.after !== null;
-  const lines = useMemo(() => sideBySide({ before: records.before?.value, after: records.after?.value }, hiddenFields(fields)), [records, fields]);
+  const lines = useMemo(
+    () => sideBySide({ before: records.before?.value, after: records.after?.value }, hiddenFields(fields)),
+    [records, fields],
+  );
   const { tone, words } = judgeComparison(data);
   return (
     <div className="flex flex-col gap-2">

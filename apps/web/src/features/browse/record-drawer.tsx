@@ -24,7 +24,12 @@ import { RestoreButton } from './restore-button';
 import type { RestorePart } from './restore-part';
 import { useFindRecord } from './use-find-record';
 
-type RecordDrawerProps = { readonly at: BrowseAddress; readonly path: string; readonly restore: RestorePart; readonly onClose: () => void };
+type RecordDrawerProps = {
+  readonly at: BrowseAddress;
+  readonly path: string;
+  readonly restore: RestorePart;
+  readonly onClose: () => void;
+};
 
 /** One record: what it says in the snapshot, what it says elsewhere, and which snapshot still has it. */
 export const RecordDrawer = ({ at, path, restore, onClose }: RecordDrawerProps) => {
@@ -53,10 +58,14 @@ export const RecordDrawer = ({ at, path, restore, onClose }: RecordDrawerProps) 
       {query.isPending && <OpeningNotice what="Loading the record" usualMs={null} />}
       {isMissing && (
         <Notice tone="neutral" role="status" title="Record not found in this backup">
-          <p className="text-soft">The record may have been created after the backup or deleted before it. Also check that the path is correct.</p>
+          <p className="text-soft">
+            The record may have been created after the backup or deleted before it. Also check that the path is correct.
+          </p>
         </Notice>
       )}
-      {query.isError && !isMissing && <BrowseFailure error={query.error} what="Failed to load the record" onRetry={() => void query.refetch()} />}
+      {query.isError && !isMissing && (
+        <BrowseFailure error={query.error} what="Failed to load the record" onRetry={() => void query.refetch()} />
+      )}
       {record && (
         <div role="group" aria-label="Actions" className="flex flex-wrap gap-2 empty:hidden">
           <RestoreButton part={restore} snapshot={snapshot} paths={[path]}>
@@ -109,7 +118,9 @@ const FindRecord = ({ path }: { readonly path: string }) => {
           </Button>
         )}
         {search.phase === 'idle' && (
-          <span className="text-xs text-faint">Backups are searched from newest to oldest. Searching each backup takes a few seconds.</span>
+          <span className="text-xs text-faint">
+            Backups are searched from newest to oldest. Searching each backup takes a few seconds.
+          </span>
         )}
       </div>
       {isSearching && <ProgressBar label="Searching backups" percent={null} />}
@@ -126,7 +137,10 @@ const FindRecord = ({ path }: { readonly path: string }) => {
         </PageLink>
       )}
       {search.searched.length > 0 && (
-        <ul aria-label="Searched backups" className="flex flex-col divide-y divide-line rounded-lg border border-line text-xs">
+        <ul
+          aria-label="Searched backups"
+          className="flex flex-col divide-y divide-line rounded-lg border border-line text-xs"
+        >
           {search.searched.map(({ name, outcome }) => (
             <li key={name} className="flex flex-wrap gap-x-3 px-3 py-1.5">
               <span className="font-mono wrap-anywhere">{name}</span>

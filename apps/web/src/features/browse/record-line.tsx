@@ -17,7 +17,9 @@ export const RecordLine = ({ record: { path, kind, sizeBytes, modRevision, isLea
     </button>
     <span className="hidden text-xs text-faint md:block">{isLeased && 'leased'}</span>
     <span className="text-right text-xs text-soft tabular-nums">{formatBytes(sizeBytes)}</span>
-    <span className="hidden text-right text-xs text-faint tabular-nums md:block">revision {formatCount(modRevision)}</span>
+    <span className="hidden text-right text-xs text-faint tabular-nums md:block">
+      revision {formatCount(modRevision)}
+    </span>
   </div>
 );
 

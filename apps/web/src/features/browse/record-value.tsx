@@ -35,15 +35,24 @@ export const RecordValue = ({ snapshot, record }: RecordValueProps) => {
           </Button>
         )}
       </div>
-      {record.isRedacted && revealed === null && <Reveal snapshot={snapshot} path={record.path} onRevealed={setRevealed} />}
+      {record.isRedacted && revealed === null && (
+        <Reveal snapshot={snapshot} path={record.path} onRevealed={setRevealed} />
+      )}
     </div>
   );
 };
 
 const ValueBlock = ({ text }: { readonly text: string }) => (
-  <div role="group" aria-label="Value" className="flex items-start gap-1 rounded-md border border-line bg-raised pr-1.5">
+  <div
+    role="group"
+    aria-label="Value"
+    className="flex items-start gap-1 rounded-md border border-line bg-raised pr-1.5"
+  >
     {/* biome-ignore lint/a11y/noNoninteractiveTabindex: a region that scrolls must be reachable with the keyboard */}
-    <pre tabIndex={0} className="max-h-[60dvh] min-w-0 grow overflow-y-auto py-2 pl-3 font-mono text-xs leading-5 whitespace-pre-wrap wrap-anywhere">
+    <pre
+      tabIndex={0}
+      className="max-h-[60dvh] min-w-0 grow overflow-y-auto py-2 pl-3 font-mono text-xs leading-5 whitespace-pre-wrap wrap-anywhere"
+    >
       {text}
     </pre>
     <div className="pt-1.5">
@@ -52,7 +61,11 @@ const ValueBlock = ({ text }: { readonly text: string }) => (
   </div>
 );
 
-type RevealProps = { readonly snapshot: string; readonly path: string; readonly onRevealed: (record: SnapshotRecord) => void };
+type RevealProps = {
+  readonly snapshot: string;
+  readonly path: string;
+  readonly onRevealed: (record: SnapshotRecord) => void;
+};
 
 const Reveal = ({ snapshot, path, onRevealed }: RevealProps) => {
   const { browse } = useApi();
@@ -66,7 +79,13 @@ const Reveal = ({ snapshot, path, onRevealed }: RevealProps) => {
   return (
     <div className="flex flex-col items-start gap-2">
       <div className="flex flex-wrap items-center gap-3">
-        <Button size="small" icon={Eye} disabledReason={refusalFor('admin')} busy={change.isPending} onClick={() => change.mutate({ name: snapshot, path })}>
+        <Button
+          size="small"
+          icon={Eye}
+          disabledReason={refusalFor('admin')}
+          busy={change.isPending}
+          onClick={() => change.mutate({ name: snapshot, path })}
+        >
           Reveal secrets
         </Button>
         <span className="text-xs text-faint">Revealing secrets is recorded in the audit log.</span>

@@ -126,17 +126,36 @@ const RecordFilters = ({ at, families, onChange }: RecordFiltersProps) => {
   ]);
   const isKind = at.prefix === '' || kinds.some(({ value }) => value === at.prefix);
   return (
-    <search aria-label="Filter records" className="grid grid-cols-1 items-end gap-3 border-b border-line px-4 py-3 sm:grid-cols-[1fr_1fr_auto]">
+    <search
+      aria-label="Filter records"
+      className="grid grid-cols-1 items-end gap-3 border-b border-line px-4 py-3 sm:grid-cols-[1fr_1fr_auto]"
+    >
       <div className="sm:col-span-3 lg:hidden">
         <SelectField
           label="Type"
-          options={[{ value: '', label: 'All records' }, ...kinds, ...(isKind ? [] : [{ value: OTHER_PREFIX, label: at.prefix }])]}
+          options={[
+            { value: '', label: 'All records' },
+            ...kinds,
+            ...(isKind ? [] : [{ value: OTHER_PREFIX, label: at.prefix }]),
+          ]}
           value={isKind ? at.prefix : OTHER_PREFIX}
           onValue={(prefix) => prefix !== OTHER_PREFIX && onChange({ prefix })}
         />
       </div>
-      <FilterField label="Path prefix" placeholder="access/users/" maxLength={4096} value={at.prefix} onValue={(prefix) => onChange({ prefix })} />
-      <FilterField label="Path contains" placeholder="nightly" maxLength={256} value={at.text} onValue={(text) => onChange({ text })} />
+      <FilterField
+        label="Path prefix"
+        placeholder="access/users/"
+        maxLength={4096}
+        value={at.prefix}
+        onValue={(prefix) => onChange({ prefix })}
+      />
+      <FilterField
+        label="Path contains"
+        placeholder="nightly"
+        maxLength={256}
+        value={at.text}
+        onValue={(text) => onChange({ text })}
+      />
       <Button
         icon={FilterX}
         disabledReason={at.prefix === '' && at.text === '' ? 'No filters are set.' : null}

@@ -7,7 +7,11 @@ import { Button } from '../../ui/button';
 import type { RestorePart, RestoreWish } from './restore-part';
 import { restoreRefusal } from './restore-refusal';
 
-type RestoreButtonProps = RestoreWish & { readonly part: RestorePart; readonly small?: boolean; readonly children: string };
+type RestoreButtonProps = RestoreWish & {
+  readonly part: RestorePart;
+  readonly small?: boolean;
+  readonly children: string;
+};
 
 /** Opens the dialog that brings records back, where the page has one: what it would do may be seen by whoever may look. */
 export const RestoreButton = ({ part: Part, small = false, children, ...wish }: RestoreButtonProps) => {

@@ -3,7 +3,9 @@ import { restoreRefusal } from './restore-refusal';
 
 describe('what cannot be restored by itself', () => {
   it('is a record of the cluster as it is now', () => {
-    expect(restoreRefusal(['ca'])).toBe('This record describes the current state of the cluster, so an older version cannot be restored.');
+    expect(restoreRefusal(['ca'])).toBe(
+      'This record describes the current state of the cluster, so an older version cannot be restored.',
+    );
   });
 
   it('is not a schedule, nor several records of which one can be', () => {

@@ -24,7 +24,10 @@ export const SideBySideView = ({ lines, names }: SideBySideViewProps) => {
       tabIndex={0}
       className="relative max-h-[70dvh] overflow-auto rounded-lg border border-line focus-visible:-outline-offset-2"
     >
-      <table aria-label="Side-by-side comparison" className="w-full table-fixed border-collapse font-mono text-xs leading-5">
+      <table
+        aria-label="Side-by-side comparison"
+        className="w-full table-fixed border-collapse font-mono text-xs leading-5"
+      >
         <thead className="text-left font-sans text-faint">
           <tr className="border-b border-line">
             {isNarrow ? (
@@ -52,7 +55,9 @@ export const SideBySideView = ({ lines, names }: SideBySideViewProps) => {
               </tr>
             ) : (
               // biome-ignore lint/suspicious/noArrayIndexKey: a line has no name but its place
-              own.map((line, at) => (isNarrow ? <StackedLine key={from + at} line={line} /> : <PairLine key={from + at} line={line} />))
+              own.map((line, at) =>
+                isNarrow ? <StackedLine key={from + at} line={line} /> : <PairLine key={from + at} line={line} />,
+              )
             ),
           )}
         </tbody>

@@ -1,8 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { foldSame, type SideLine, sideBySide } from './side-by-side';
 
-const compare = (before: unknown, after: unknown, hidden: readonly string[] = []) => sideBySide({ before, after }, new Set(hidden));
-const told = (lines: readonly SideLine[]) => lines.map(({ before, after, mark }) => `${mark} | ${before ?? ''} | ${after ?? ''}`);
+const compare = (before: unknown, after: unknown, hidden: readonly string[] = []) =>
+  sideBySide({ before, after }, new Set(hidden));
+const told = (lines: readonly SideLine[]) =>
+  lines.map(({ before, after, mark }) => `${mark} | ${before ?? ''} | ${after ?? ''}`);
 
 describe('two versions side by side', () => {
   it('puts a field beside the one of the same name', () => {
@@ -52,7 +54,11 @@ describe('two versions side by side', () => {
   });
 
   it('marks a secret that differs although the same is shown', () => {
-    const lines = compare({ user: 'ada', second: { sealed: '[redacted]' } }, { user: 'ada', second: { sealed: '[redacted]' } }, ['second.sealed']);
+    const lines = compare(
+      { user: 'ada', second: { sealed: '[redacted]' } },
+      { user: 'ada', second: { sealed: '[redacted]' } },
+      ['second.sealed'],
+    );
     expect(lines.filter(({ isHidden }) => isHidden)).toEqual([
       { before: '    "sealed": "[redacted]"', after: '    "sealed": "[redacted]"', mark: 'changed', isHidden: true },
     ]);

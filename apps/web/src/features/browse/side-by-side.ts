@@ -10,18 +10,25 @@ export type SideLine = {
   readonly isHidden: boolean;
 };
 /** What stands between two differences, and is folded away until somebody asks. */
-export type SideBlock = { readonly kind: 'lines' | 'folded'; readonly from: number; readonly lines: readonly SideLine[] };
+export type SideBlock = {
+  readonly kind: 'lines' | 'folded';
+  readonly from: number;
+  readonly lines: readonly SideLine[];
+};
 
 type Pair = { readonly before: unknown; readonly after: unknown };
 /** `label` begins the first line: `"name": `. `field`: the way from the top, "job.retry". */
 type Place = { readonly label: string; readonly depth: number; readonly field: string };
 
 /** `hidden`: fields that differ although the same is shown of both, because they are secret. Undefined: the side has no such record. */
-export const sideBySide = (pair: Pair, hidden: ReadonlySet<string>): readonly SideLine[] => compareAt({ label: '', depth: 0, field: '' }, pair, hidden);
+export const sideBySide = (pair: Pair, hidden: ReadonlySet<string>): readonly SideLine[] =>
+  compareAt({ label: '', depth: 0, field: '' }, pair, hidden);
 
 /** Runs of equal lines are folded, but for a few around each difference. */
 export const foldSame = (lines: readonly SideLine[], around: number): readonly SideBlock[] => {
-  const isKept = lines.map((_, at) => lines.slice(Math.max(0, at - around), at + around + 1).some(({ mark }) => mark !== 'same'));
+  const isKept = lines.map((_, at) =>
+    lines.slice(Math.max(0, at - around), at + around + 1).some(({ mark }) => mark !== 'same'),
+  );
   const blocks: { kind: SideBlock['kind']; from: number; lines: SideLine[] }[] = [];
   for (const [at, line] of lines.entries()) {
     const kind = isKept[at] === true ? 'lines' : 'folded';
@@ -35,8 +42,10 @@ export const foldSame = (lines: readonly SideLine[], around: number): readonly S
 
 const compareAt = (place: Place, { before, after }: Pair, hidden: ReadonlySet<string>): readonly SideLine[] => {
   const { label, depth, field } = place;
-  if (before === undefined) return linesOf(place, after).map((line) => ({ before: null, after: line, mark: 'added', isHidden: false }));
-  if (after === undefined) return linesOf(place, before).map((line) => ({ before: line, after: null, mark: 'removed', isHidden: false }));
+  if (before === undefined)
+    return linesOf(place, after).map((line) => ({ before: null, after: line, mark: 'added', isHidden: false }));
+  if (after === undefined)
+    return linesOf(place, before).map((line) => ({ before: line, after: null, mark: 'removed', isHidden: false }));
   if (hidden.has(field)) return beside(linesOf(place, before), linesOf(place, after), true);
   const fields = fieldsOf(before, after);
   if (fields === null) return beside(linesOf(place, before), linesOf(place, after), false);
@@ -48,16 +57,27 @@ const compareAt = (place: Place, { before, after }: Pair, hidden: ReadonlySet<st
 };
 
 /** Null: they are not both objects, nor both lists, or there is nothing in either. */
-const fieldsOf = (before: unknown, after: unknown): readonly { readonly name: string; readonly label: string; readonly pair: Pair }[] | null => {
+const fieldsOf = (
+  before: unknown,
+  after: unknown,
+): readonly { readonly name: string; readonly label: string; readonly pair: Pair }[] | null => {
   if (Array.isArray(before) && Array.isArray(after)) {
     const length = Math.max(before.length, after.length);
     if (length === 0) return null;
-    return Array.from({ length }, (_, at) => ({ name: String(at), label: '', pair: { before: before[at], after: after[at] } }));
+    return Array.from({ length }, (_, at) => ({
+      name: String(at),
+      label: '',
+      pair: { before: before[at], after: after[at] },
+    }));
   }
   if (!isObject(before) || !isObject(after)) return null;
   const names = [...new Set([...Object.keys(before), ...Object.keys(after)])];
   if (names.length === 0) return null;
-  return names.map((name) => ({ name, label: `${JSON.stringify(name)}: `, pair: { before: before[name], after: after[name] } }));
+  return names.map((name) => ({
+    name,
+    label: `${JSON.stringify(name)}: `,
+    pair: { before: before[name], after: after[name] },
+  }));
 };
 
 const beside = (before: readonly string[], after: readonly string[], isHidden: boolean): readonly SideLine[] => {
@@ -77,13 +97,20 @@ const linesOf = ({ label, depth, field }: Place, value: unknown): readonly strin
   const start = indent(depth) + label;
   const inside = { depth: depth + 1, field };
   if (Array.isArray(value) && value.length > 0)
-    return [`${start}[`, ...value.flatMap((item: unknown) => linesOf({ ...inside, label: '' }, item)), `${indent(depth)}]`];
+    return [
+      `${start}[`,
+      ...value.flatMap((item: unknown) => linesOf({ ...inside, label: '' }, item)),
+      `${indent(depth)}]`,
+    ];
   if (isObject(value) && Object.keys(value).length > 0) {
-    const fields = Object.entries(value).flatMap(([name, item]) => linesOf({ ...inside, label: `${JSON.stringify(name)}: ` }, item));
+    const fields = Object.entries(value).flatMap(([name, item]) =>
+      linesOf({ ...inside, label: `${JSON.stringify(name)}: ` }, item),
+    );
     return [`${start}{`, ...fields, `${indent(depth)}}`];
   }
   return [start + JSON.stringify(value)];
 };
 
 const indent = (depth: number): string => '  '.repeat(depth);
-const isObject = (value: unknown): value is Readonly<Record<string, unknown>> => typeof value === 'object' && value !== null && !Array.isArray(value);
+const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);

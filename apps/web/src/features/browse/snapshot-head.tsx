@@ -41,8 +41,16 @@ export const SnapshotHead = ({ at }: { readonly at: BrowseAddress }) => {
       <PageTabs
         label="Backup views"
         tabs={[
-          { href: browseHref({ ...at, view: 'records', record: null }), label: 'Records', isCurrent: at.view === 'records' },
-          { href: browseHref({ ...at, view: 'compare', record: null }), label: 'Compare', isCurrent: at.view === 'compare' },
+          {
+            href: browseHref({ ...at, view: 'records', record: null }),
+            label: 'Records',
+            isCurrent: at.view === 'records',
+          },
+          {
+            href: browseHref({ ...at, view: 'compare', record: null }),
+            label: 'Compare',
+            isCurrent: at.view === 'compare',
+          },
         ]}
       />
     </header>
@@ -52,7 +60,8 @@ export const SnapshotHead = ({ at }: { readonly at: BrowseAddress }) => {
 const Facts = ({ about }: { readonly about: Snapshot }) => (
   <span className="text-soft tabular-nums">
     {formatBytes(about.sizeBytes)}
-    {about.revision !== null && `, revision ${formatCount(about.revision)}`}, on {formatList(about.copies.map(({ replica }) => replica))}
+    {about.revision !== null && `, revision ${formatCount(about.revision)}`}, on{' '}
+    {formatList(about.copies.map(({ replica }) => replica))}
     {!about.isOfThisCluster && ', from another cluster or created before a restore'}
   </span>
 );

@@ -11,7 +11,11 @@ const copy = (at: string | null, restoreMs: number | null): Snapshot['copies'][n
 
 describe('how long a snapshot usually takes to open', () => {
   it('is what its newest verification measured', () => {
-    expect(usualOpeningMs({ copies: [copy('2026-06-06T03:00:00.000Z', 900), copy('2026-06-07T03:00:00.000Z', 700), copy(null, null)] })).toBe(700);
+    expect(
+      usualOpeningMs({
+        copies: [copy('2026-06-06T03:00:00.000Z', 900), copy('2026-06-07T03:00:00.000Z', 700), copy(null, null)],
+      }),
+    ).toBe(700);
   });
 
   it('is not known before it was restored once', () => {

@@ -24,8 +24,8 @@ export const CaPanel = ({ cas, fingerprint, isReplaced, nowMs }: CaPanelProps) =
       {cas.length > 1 && !isReplaced && (
         <Notice tone="critical" title="The replicas have different cluster CAs">
           <p>
-            Replicas with different CAs do not trust each other. Copy ca/cluster-ca.crt and its private key from a voter with the correct CA to the affected
-            replicas, then restart them.
+            Replicas with different CAs do not trust each other. Copy ca/cluster-ca.crt and its private key from a voter
+            with the correct CA to the affected replicas, then restart them.
           </p>
         </Notice>
       )}
@@ -48,7 +48,11 @@ export const CaPanel = ({ cas, fingerprint, isReplaced, nowMs }: CaPanelProps) =
             <div className="flex min-w-0 flex-col gap-3">
               <CopyBlock
                 label="CA fingerprint"
-                hint={ca.fingerprint === fingerprint ? 'pinned by joining hosts and API clients' : "does not match this cluster's CA"}
+                hint={
+                  ca.fingerprint === fingerprint
+                    ? 'pinned by joining hosts and API clients'
+                    : "does not match this cluster's CA"
+                }
                 text={ca.fingerprint}
               />
               <dl className="grid grid-cols-2 gap-x-6 gap-y-3 md:grid-cols-3">

@@ -18,7 +18,13 @@ export const Countdown = ({ certificate, nowMs }: { readonly certificate: Certif
 };
 
 /** Its beginning, to compare at a glance, and the whole to copy. */
-export const FingerprintText = ({ certificate, what }: { readonly certificate: Certificate; readonly what: string }) => (
+export const FingerprintText = ({
+  certificate,
+  what,
+}: {
+  readonly certificate: Certificate;
+  readonly what: string;
+}) => (
   <span className="inline-flex items-center gap-1 whitespace-nowrap">
     <span className="font-mono text-xs" title={certificate.fingerprint}>
       {certificate.fingerprint.replace('sha256:', '').slice(0, 12)}…

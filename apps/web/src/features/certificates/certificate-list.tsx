@@ -9,7 +9,8 @@ import { endWords, type OwnedCertificate, renewalWords, useWords } from './plan-
 type CertificateListProps = { readonly certificates: readonly OwnedCertificate[]; readonly nowMs: number };
 
 /** All but the CA, what ends first on top: a table, or cards where there is no room for one. */
-export const CertificateList = (props: CertificateListProps) => (useMediaQuery(NARROW) ? <Cards {...props} /> : <Rows {...props} />);
+export const CertificateList = (props: CertificateListProps) =>
+  useMediaQuery(NARROW) ? <Cards {...props} /> : <Rows {...props} />;
 
 const keyOf = ({ replica, use, fingerprint }: OwnedCertificate): string => `${replica} ${use} ${fingerprint}`;
 const leftMs = ({ notAfter }: OwnedCertificate, nowMs: number): number => Date.parse(notAfter) - nowMs;
@@ -30,7 +31,11 @@ const Rows = ({ certificates, nowMs }: CertificateListProps) => (
     {certificates.map((certificate) => {
       const words = useWords[certificate.use];
       return (
-        <tr key={keyOf(certificate)} aria-label={`${words.name} of ${certificate.replica}`} className="hover:bg-raised/50">
+        <tr
+          key={keyOf(certificate)}
+          aria-label={`${words.name} of ${certificate.replica}`}
+          className="hover:bg-raised/50"
+        >
           <RowHead>
             <span className="font-medium">{certificate.replica}</span> {words.name}
             <span className="block min-w-40 text-xs text-soft">{words.purpose}</span>

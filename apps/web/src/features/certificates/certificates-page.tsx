@@ -42,14 +42,22 @@ export const CertificatesPage = () => {
     );
   const { replicas } = query.data;
   const certificates = sortByExpiry(replicas);
-  const silent = replicas.filter((replica) => replica.certificates === null).map(({ name, memberId }) => (name === '' ? memberId : name));
+  const silent = replicas
+    .filter((replica) => replica.certificates === null)
+    .map(({ name, memberId }) => (name === '' ? memberId : name));
   const horizon = splitByHorizon(certificates, nowMs);
   const worrying = certificates.filter((one) => expiryTone(one, Date.parse(one.notAfter) - nowMs) !== 'ok');
   return (
     <>
       {failure}
       {status.healthChecks
-        .filter(({ code }) => code === 'CERTIFICATE_EXPIRING' || code === 'TLS_FILES_INVALID' || code === 'CA_KEY_MISSING' || code === 'CA_ROTATION_RUNNING')
+        .filter(
+          ({ code }) =>
+            code === 'CERTIFICATE_EXPIRING' ||
+            code === 'TLS_FILES_INVALID' ||
+            code === 'CA_KEY_MISSING' ||
+            code === 'CA_ROTATION_RUNNING',
+        )
         .map((condition) => (
           <Notice key={`${condition.code} ${condition.evidence}`} tone={condition.severity} title={condition.title}>
             <p>{condition.why}</p>
@@ -89,8 +97,10 @@ export const CertificatesPage = () => {
         <div className="flex flex-col gap-2 border-b border-line p-4">
           <ExpiryAxis certificates={horizon.drawn} nowMs={nowMs} />
           <p className="text-xs text-faint">
-            Each dot marks the expiration date of a certificate. The thick line before a dot is the automatic renewal period. The vertical line marks today.
-            {horizon.laterCount > 0 && ` The chart omits ${formatPlural(horizon.laterCount, 'long-lived certificate')}, which you can find in the table.`}
+            Each dot marks the expiration date of a certificate. The thick line before a dot is the automatic renewal
+            period. The vertical line marks today.
+            {horizon.laterCount > 0 &&
+              ` The chart omits ${formatPlural(horizon.laterCount, 'long-lived certificate')}, which you can find in the table.`}
           </p>
         </div>
         <CertificateList certificates={certificates} nowMs={nowMs} />

@@ -7,7 +7,8 @@ const wordsOf = {
   never: {
     tone: 'warning',
     mark: 'Not created',
-    sentence: 'If all replicas are lost, you need the CA key and the cluster key from a recovery kit to restore a backup.',
+    sentence:
+      'If all replicas are lost, you need the CA key and the cluster key from a recovery kit to restore a backup.',
   },
   'older-ca': {
     tone: 'critical',
@@ -26,11 +27,21 @@ const wordsOf = {
 /** What the newest kit is good for. */
 export const describeKit = ({ problem }: Pick<RecoveryKitState, 'problem'>): KitWords =>
   problem === null
-    ? { tone: 'ok', mark: 'Up to date', sentence: 'With the recovery kit and a cluster backup, you can restore the cluster with the same CA.' }
+    ? {
+        tone: 'ok',
+        mark: 'Up to date',
+        sentence: 'With the recovery kit and a cluster backup, you can restore the cluster with the same CA.',
+      }
     : wordsOf[problem];
 
 /** Why these two are no passphrase yet; null: nothing that can be seen here. The replica knows the common ones. */
-export const passphraseProblem = (passphrase: string, again: string): { readonly first: string | null; readonly second: string | null } => ({
-  first: passphrase !== '' && [...passphrase].length < 12 ? 'Use at least 12 characters. Five random words make a strong passphrase.' : null,
+export const passphraseProblem = (
+  passphrase: string,
+  again: string,
+): { readonly first: string | null; readonly second: string | null } => ({
+  first:
+    passphrase !== '' && [...passphrase].length < 12
+      ? 'Use at least 12 characters. Five random words make a strong passphrase.'
+      : null,
   second: again !== '' && passphrase !== again ? 'The passphrases do not match.' : null,
 });

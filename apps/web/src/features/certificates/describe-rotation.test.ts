@@ -18,10 +18,18 @@ describe('the steps of a rotation', () => {
 
   it('have a mark in words', () => {
     expect(
-      [null, { phase: 'issue' as const }, { phase: 'take-back' as const }, { phase: 'done' as const }, { phase: 'aborted' as const }].map(
-        (one) => caMark(one).mark,
-      ),
+      [
+        null,
+        { phase: 'issue' as const },
+        { phase: 'take-back' as const },
+        { phase: 'done' as const },
+        { phase: 'aborted' as const },
+      ].map((one) => caMark(one).mark),
     ).toEqual(['Never rotated', 'In progress', 'Rolling back', 'Rotated', 'Rolled back']);
-    expect([null, { phase: 'use' as const }, { phase: 'done' as const }].map((one) => keyMark(one).mark)).toEqual(['Never rotated', 'In progress', 'Rotated']);
+    expect([null, { phase: 'use' as const }, { phase: 'done' as const }].map((one) => keyMark(one).mark)).toEqual([
+      'Never rotated',
+      'In progress',
+      'Rotated',
+    ]);
   });
 });

@@ -16,15 +16,22 @@ const KEY_STEPS = [
   { phase: 'reseal', text: 'Re-encrypt stored secrets' },
 ] as const;
 
-const stepsOf = (steps: readonly { readonly phase: string; readonly text: string }[], phase: string): readonly RotationStep[] => {
+const stepsOf = (
+  steps: readonly { readonly phase: string; readonly text: string }[],
+  phase: string,
+): readonly RotationStep[] => {
   const at = steps.findIndex((step) => step.phase === phase);
-  return steps.map(({ text }, index) => ({ text, state: at === -1 || index < at ? 'done' : index === at ? 'now' : 'next' }));
+  return steps.map(({ text }, index) => ({
+    text,
+    state: at === -1 || index < at ? 'done' : index === at ? 'now' : 'next',
+  }));
 };
 
 /** Empty when it is over or taken back: there is nothing to wait for. */
 export const caSteps = ({ phase, now }: Pick<CaRotationStatus, 'phase' | 'now'>): readonly RotationStep[] =>
   now === null || phase === 'take-back' ? [] : stepsOf(CA_STEPS, phase);
-export const keySteps = ({ phase, now }: Pick<KeyRotationStatus, 'phase' | 'now'>): readonly RotationStep[] => (now === null ? [] : stepsOf(KEY_STEPS, phase));
+export const keySteps = ({ phase, now }: Pick<KeyRotationStatus, 'phase' | 'now'>): readonly RotationStep[] =>
+  now === null ? [] : stepsOf(KEY_STEPS, phase);
 
 export const caMark = (rotation: Pick<CaRotationStatus, 'phase'> | null): Mark => {
   if (rotation === null) return { tone: 'neutral', mark: 'Never rotated' };

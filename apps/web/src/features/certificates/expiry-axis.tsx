@@ -12,7 +12,13 @@ const DAY_MS = 86_400_000;
 const LANE = 34;
 const AXIS = 22;
 const DOT = 5;
-const fills = { ok: 'fill-ok', warning: 'fill-warning', critical: 'fill-critical', info: 'fill-info', neutral: 'fill-faint' } as const;
+const fills = {
+  ok: 'fill-ok',
+  warning: 'fill-warning',
+  critical: 'fill-critical',
+  info: 'fill-info',
+  neutral: 'fill-faint',
+} as const;
 
 type ExpiryAxisProps = { readonly certificates: readonly OwnedCertificate[]; readonly nowMs: number };
 
@@ -67,7 +73,12 @@ export const ExpiryAxis = ({ certificates, nowMs }: ExpiryAxisProps) => {
                           className="stroke-accent-line"
                         />
                       )}
-                      <circle cx={x(endMs)} cy={LANE - 10} r={DOT} className={`stroke-surface ${fills[expiryTone(certificate, endMs - nowMs)]}`}>
+                      <circle
+                        cx={x(endMs)}
+                        cy={LANE - 10}
+                        r={DOT}
+                        className={`stroke-surface ${fills[expiryTone(certificate, endMs - nowMs)]}`}
+                      >
                         <title>{`${name}, ${useWords[certificate.use].name}: ${formatDate(endMs, zone)}, ${countDown(endMs - nowMs)}`}</title>
                       </circle>
                     </g>
@@ -75,7 +86,14 @@ export const ExpiryAxis = ({ certificates, nowMs }: ExpiryAxisProps) => {
                 })}
             </g>
           ))}
-          <line x1={Math.max(1, x(nowMs))} x2={Math.max(1, x(nowMs))} y1={14} y2={height - AXIS} strokeWidth={2} className="stroke-accent" />
+          <line
+            x1={Math.max(1, x(nowMs))}
+            x2={Math.max(1, x(nowMs))}
+            y1={14}
+            y2={height - AXIS}
+            strokeWidth={2}
+            className="stroke-accent"
+          />
         </svg>
       )}
     </div>

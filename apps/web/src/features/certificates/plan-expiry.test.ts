@@ -1,6 +1,14 @@
 import type { Certificate } from '@quorate/core/api/certificates';
 import { describe, expect, it } from 'vitest';
-import { countDown, distinctCas, endWords, expiryTone, renewalWords, sortByExpiry, splitByHorizon } from './plan-expiry';
+import {
+  countDown,
+  distinctCas,
+  endWords,
+  expiryTone,
+  renewalWords,
+  sortByExpiry,
+  splitByHorizon,
+} from './plan-expiry';
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
@@ -30,7 +38,11 @@ describe('the time that a certificate has left', () => {
   it('worries at the same limits as the conditions', () => {
     const renewed = { use: 'peer', isRenewed: true } as const;
     const own = { use: 'public', isRenewed: false } as const;
-    expect([expiryTone(renewed, 31 * DAY), expiryTone(renewed, 29 * DAY), expiryTone(renewed, 6 * DAY)]).toEqual(['ok', 'warning', 'critical']);
+    expect([expiryTone(renewed, 31 * DAY), expiryTone(renewed, 29 * DAY), expiryTone(renewed, 6 * DAY)]).toEqual([
+      'ok',
+      'warning',
+      'critical',
+    ]);
     expect([expiryTone(own, 15 * DAY), expiryTone(own, 13 * DAY)]).toEqual(['ok', 'warning']);
     expect(expiryTone({ use: 'cluster-ca', isRenewed: false }, 300 * DAY)).toBe('warning');
   });
@@ -45,7 +57,12 @@ describe('the time that a certificate has left', () => {
   });
 
   it('says when it is renewed as its replica does it: with a third of its life left', () => {
-    const peer = { use: 'peer', isRenewed: true, notBefore: '2025-12-02T00:00:00.000Z', notAfter: '2026-10-28T00:00:00.000Z' } as const;
+    const peer = {
+      use: 'peer',
+      isRenewed: true,
+      notBefore: '2025-12-02T00:00:00.000Z',
+      notAfter: '2026-10-28T00:00:00.000Z',
+    } as const;
     expect(endWords(peer, 250 * DAY)).toBe('The certificate will be renewed in 150 days. No restart is required.');
     expect(endWords(peer, 90 * DAY)).toBe('The certificate will be renewed within an hour. No restart is required.');
   });
@@ -53,8 +70,22 @@ describe('the time that a certificate has left', () => {
 
 describe('the certificates of all replicas', () => {
   const replicas = [
-    { memberId: 'a', name: 'r1', certificates: [certificate('cluster-ca', '2036-01-01T00:00:00.000Z'), certificate('peer', '2027-03-01T00:00:00.000Z')] },
-    { memberId: 'b', name: 'r2', certificates: [certificate('cluster-ca', '2036-01-01T00:00:00.000Z'), certificate('server', '2027-02-01T00:00:00.000Z')] },
+    {
+      memberId: 'a',
+      name: 'r1',
+      certificates: [
+        certificate('cluster-ca', '2036-01-01T00:00:00.000Z'),
+        certificate('peer', '2027-03-01T00:00:00.000Z'),
+      ],
+    },
+    {
+      memberId: 'b',
+      name: 'r2',
+      certificates: [
+        certificate('cluster-ca', '2036-01-01T00:00:00.000Z'),
+        certificate('server', '2027-02-01T00:00:00.000Z'),
+      ],
+    },
     { memberId: 'c', name: 'r3', certificates: null },
   ];
 
@@ -64,7 +95,10 @@ describe('the certificates of all replicas', () => {
 
   it('are drawn for a year, and counted beyond', () => {
     const certificates = [{ notAfter: '2027-01-01T00:00:00.000Z' }, { notAfter: '2036-01-01T00:00:00.000Z' }];
-    expect(splitByHorizon(certificates, Date.parse('2026-01-02T00:00:00.000Z'))).toEqual({ drawn: certificates.slice(0, 1), laterCount: 1 });
+    expect(splitByHorizon(certificates, Date.parse('2026-01-02T00:00:00.000Z'))).toEqual({
+      drawn: certificates.slice(0, 1),
+      laterCount: 1,
+    });
   });
 
   it('have one CA, held by those that answered', () => {
@@ -72,7 +106,11 @@ describe('the certificates of all replicas', () => {
   });
 
   it('show a second CA when somebody holds another', () => {
-    const other = { memberId: 'd', name: 'r4', certificates: [certificate('cluster-ca', '2036-01-01T00:00:00.000Z', 'sha256:bb')] };
+    const other = {
+      memberId: 'd',
+      name: 'r4',
+      certificates: [certificate('cluster-ca', '2036-01-01T00:00:00.000Z', 'sha256:bb')],
+    };
     expect(distinctCas([...replicas, other])).toHaveLength(2);
   });
 });

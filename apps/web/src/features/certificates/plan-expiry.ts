@@ -20,11 +20,20 @@ export type UseWords = { readonly name: string; readonly purpose: string };
 
 export const useWords = {
   'cluster-ca': { name: 'Cluster CA', purpose: 'Root CA for all replica certificates. Clients pin its fingerprint.' },
-  'issuing-ca': { name: 'Issuing CA', purpose: "Intermediate CA that signed this replica's certificates. It is rotated automatically every month." },
+  'issuing-ca': {
+    name: 'Issuing CA',
+    purpose: "Intermediate CA that signed this replica's certificates. It is rotated automatically every month.",
+  },
   peer: { name: 'Peer', purpose: 'Secures Raft traffic between etcd members.' },
   replica: { name: 'Replica', purpose: 'Authenticates this replica to other replicas.' },
-  server: { name: 'Server', purpose: 'Secures the replica listener, and the public listener unless a custom certificate is configured.' },
-  'client-ca': { name: 'Client CA', purpose: 'Signs the etcd client and client listener certificates. It is used only on this host.' },
+  server: {
+    name: 'Server',
+    purpose: 'Secures the replica listener, and the public listener unless a custom certificate is configured.',
+  },
+  'client-ca': {
+    name: 'Client CA',
+    purpose: 'Signs the etcd client and client listener certificates. It is used only on this host.',
+  },
   'client-server': { name: 'Client listener', purpose: 'Secures the etcd client port on the loopback interface.' },
   client: { name: 'Client', purpose: 'Authenticates quorated to the local etcd member.' },
   public: { name: 'Public listener', purpose: 'Custom certificate presented to browsers and API clients.' },
@@ -37,7 +46,12 @@ export const sortByExpiry = (replicas: ListCertificatesOutput['replicas']): read
   replicas
     .flatMap(({ name, certificates }) => (certificates ?? []).map((certificate) => ({ ...certificate, replica: name })))
     .filter(({ use }) => use !== 'cluster-ca')
-    .sort((a, b) => Date.parse(a.notAfter) - Date.parse(b.notAfter) || inNaturalOrder(a.replica, b.replica) || inNaturalOrder(a.use, b.use));
+    .sort(
+      (a, b) =>
+        Date.parse(a.notAfter) - Date.parse(b.notAfter) ||
+        inNaturalOrder(a.replica, b.replica) ||
+        inNaturalOrder(a.use, b.use),
+    );
 
 /** Those that the axis of time has room for, and how many end later: a year is drawn, the ten years of what never leaves a host are not. */
 export const splitByHorizon = <Shown extends Pick<Certificate, 'notAfter'>>(
@@ -49,7 +63,9 @@ export const splitByHorizon = <Shown extends Pick<Certificate, 'notAfter'>>(
 };
 
 /** The cluster CA as the replicas hold it: one, unless somebody holds another. */
-export const distinctCas = (replicas: ListCertificatesOutput['replicas']): readonly { readonly ca: Certificate; readonly heldBy: readonly string[] }[] => {
+export const distinctCas = (
+  replicas: ListCertificatesOutput['replicas'],
+): readonly { readonly ca: Certificate; readonly heldBy: readonly string[] }[] => {
   const byFingerprint = new Map<string, { ca: Certificate; heldBy: string[] }>();
   for (const { name, certificates } of replicas) {
     for (const ca of certificates ?? []) {
@@ -88,7 +104,10 @@ export const renewalWords = ({ use, isRenewed }: Pick<Certificate, 'use' | 'isRe
 };
 
 /** What to do, as far as anything is to be done. */
-export const endWords = (certificate: Pick<Certificate, 'use' | 'isRenewed' | 'notBefore' | 'notAfter'>, leftMs: number): string => {
+export const endWords = (
+  certificate: Pick<Certificate, 'use' | 'isRenewed' | 'notBefore' | 'notAfter'>,
+  leftMs: number,
+): string => {
   const tone = expiryTone(certificate, leftMs);
   if (certificate.use === 'cluster-ca')
     return tone === 'ok'
@@ -98,9 +117,12 @@ export const endWords = (certificate: Pick<Certificate, 'use' | 'isRenewed' | 'n
     return tone === 'ok'
       ? 'Renew this certificate with its issuer. Quorate reloads the certificate file within a minute, without a restart.'
       : 'Replace the files set in listeners.public.cert_file and key_file with a new certificate and key. Quorate reloads them within a minute, without a restart.';
-  if (leftMs <= 0) return 'Restart quorated on this replica to reissue expired certificates. If the replica does not reconnect, rejoin it with a join token.';
+  if (leftMs <= 0)
+    return 'Restart quorated on this replica to reissue expired certificates. If the replica does not reconnect, rejoin it with a join token.';
   if (tone === 'ok') {
-    const untilMs = renewsAtMs({ from: certificate.notBefore, to: certificate.notAfter }) - (Date.parse(certificate.notAfter) - leftMs);
+    const untilMs =
+      renewsAtMs({ from: certificate.notBefore, to: certificate.notAfter }) -
+      (Date.parse(certificate.notAfter) - leftMs);
     return untilMs > 0
       ? `The certificate will be renewed in ${countDown(untilMs)}. No restart is required.`
       : 'The certificate will be renewed within an hour. No restart is required.';

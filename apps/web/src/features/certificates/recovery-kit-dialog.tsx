@@ -17,7 +17,10 @@ import { CopyBlock } from '../../ui/copy-block';
 import { Dialog } from '../../ui/dialog';
 import { passphraseProblem } from './describe-kit';
 
-type RecoveryKitDialogProps = { /** Of the reader's account. */ readonly hasPassword: boolean; readonly onClose: () => void };
+type RecoveryKitDialogProps = {
+  /** Of the reader's account. */ readonly hasPassword: boolean;
+  readonly onClose: () => void;
+};
 
 /** Passphrase and own password, then the browser saves the file; it is shown nowhere and kept nowhere. */
 export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogProps) => {
@@ -33,7 +36,8 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
   });
   const { passphrase, again } = values;
   const change = useChange({
-    run: (input: { readonly passphrase: string; readonly password?: string }, once) => api.recoveryKit.create.mutate(input, once),
+    run: (input: { readonly passphrase: string; readonly password?: string }, once) =>
+      api.recoveryKit.create.mutate(input, once),
     onSuccess: ({ fileName, kit }) => {
       save(fileName, `${JSON.stringify(kit, null, 2)}\n`);
       return queryClient.invalidateQueries(trpc.recoveryKit.state.queryFilter());
@@ -55,10 +59,16 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
           </Button>
         }
       >
-        <p>Test the kit now on a host where quorated is installed. This command prompts for the passphrase and shows which cluster the kit belongs to:</p>
+        <p>
+          Test the kit now on a host where quorated is installed. This command prompts for the passphrase and shows
+          which cluster the kit belongs to:
+        </p>
         <CopyBlock label="Test command" text={`quorated recovery-kit open ${change.data.fileName}`} />
         <p>If all replicas are lost, run this command on a new host:</p>
-        <CopyBlock label="Restore command" text={`sudo quorated restore --from BACKUP_FILE --kit ${change.data.fileName}`} />
+        <CopyBlock
+          label="Restore command"
+          text={`sudo quorated restore --from BACKUP_FILE --kit ${change.data.fileName}`}
+        />
       </Dialog>
     );
   return (
@@ -77,7 +87,9 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
             look="primary"
             icon={Download}
             busy={change.isPending}
-            disabledReason={refusalFor('admin') ?? (isReady ? null : 'Enter and confirm a passphrase of at least 12 characters.')}
+            disabledReason={
+              refusalFor('admin') ?? (isReady ? null : 'Enter and confirm a passphrase of at least 12 characters.')
+            }
           >
             Create and download
           </Button>
@@ -85,7 +97,13 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
       }
     >
       {change.failure && <FailureNotice failure={change.failure} what="Failed to create the recovery kit" />}
-      <Form form={form} id={formId} className="flex flex-col gap-4" isBlocked={!isReady || change.isPending} onSubmit={(input) => change.mutate(input)}>
+      <Form
+        form={form}
+        id={formId}
+        className="flex flex-col gap-4"
+        isBlocked={!isReady || change.isPending}
+        onSubmit={(input) => change.mutate(input)}
+      >
         <FormText
           control={control}
           name="passphrase"
@@ -119,7 +137,9 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
             hint="Enter your account password to confirm your identity."
           />
         ) : (
-          <p className="text-xs text-faint">Your account has no password, so you must have signed in within the last ten minutes.</p>
+          <p className="text-xs text-faint">
+            Your account has no password, so you must have signed in within the last ten minutes.
+          </p>
         )}
       </Form>
     </Dialog>

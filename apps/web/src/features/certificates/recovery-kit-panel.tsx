@@ -49,7 +49,13 @@ export const RecoveryKitPanel = () => {
       }
     >
       <div className="flex flex-col gap-4">
-        {query.isError && <FailureNotice tone="warning" failure={readFailure(query.error)} what="Failed to load the recovery kit status" />}
+        {query.isError && (
+          <FailureNotice
+            tone="warning"
+            failure={readFailure(query.error)}
+            what="Failed to load the recovery kit status"
+          />
+        )}
         {query.isPending && <Skeleton className="h-12" />}
         {words && (
           <p className="flex flex-wrap items-baseline gap-x-3 gap-y-1">
@@ -78,7 +84,9 @@ export const RecoveryKitPanel = () => {
           </dl>
         )}
       </div>
-      {address.get('kit') !== null && user && <kitDialog.Part hasPassword={user.hasPassword} onClose={() => changeAddress({ kit: null })} />}
+      {address.get('kit') !== null && user && (
+        <kitDialog.Part hasPassword={user.hasPassword} onClose={() => changeAddress({ kit: null })} />
+      )}
     </Panel>
   );
 };

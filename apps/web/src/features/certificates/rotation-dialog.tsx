@@ -54,8 +54,8 @@ export const RotationDialog = ({ what, fingerprint, replicas, onClose }: Rotatio
         <Checkbox checked={hold} onChange={setHold}>
           <span className="font-medium">Pause after the first step</span>
           <span className="block text-soft">
-            This gives you time to add the new CA to clients that pin the old CA, before the replicas present new certificates. You must resume the rotation
-            manually.
+            This gives you time to add the new CA to clients that pin the old CA, before the replicas present new
+            certificates. You must resume the rotation manually.
           </span>
         </Checkbox>
       )}
@@ -71,7 +71,10 @@ const CaWords = ({ replicas }: Pick<RotationDialogProps, 'replicas'>) => (
         : 'Each replica restarts twice. With fewer than three replicas, writes are unavailable for a few seconds during each restart.'}
     </li>
     <li>No replicas can join until the rotation is complete.</li>
-    <li>After the rotation, invitations and clients that pin the old CA need the new fingerprint. Browsers need the new CA certificate.</li>
+    <li>
+      After the rotation, invitations and clients that pin the old CA need the new fingerprint. Browsers need the new CA
+      certificate.
+    </li>
     <li>Create a new recovery kit when the rotation is complete.</li>
   </ul>
 );

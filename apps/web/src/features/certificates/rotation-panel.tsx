@@ -35,7 +35,9 @@ export const RotationPanel = () => {
   return (
     <Panel id="rotation" title="CA and cluster key rotation" note="runs while the cluster is online">
       <div className="flex flex-col gap-5">
-        {failed && <FailureNotice tone="warning" failure={readFailure(failed)} what="Failed to load the rotation status" />}
+        {failed && (
+          <FailureNotice tone="warning" failure={readFailure(failed)} what="Failed to load the rotation status" />
+        )}
         {(ca.isPending || key.isPending) && <Skeleton className="h-20" />}
         {ca.data && (
           <Subject
@@ -47,7 +49,12 @@ export const RotationPanel = () => {
               ca.data.rotation?.canAbort ? (
                 <CaRotationActions rotation={ca.data.rotation} refusal={refusal} />
               ) : (
-                <Button size="small" icon={RefreshCw} disabledReason={refusal ?? busyReason(ca.data.rotation)} onClick={() => setAsked('ca')}>
+                <Button
+                  size="small"
+                  icon={RefreshCw}
+                  disabledReason={refusal ?? busyReason(ca.data.rotation)}
+                  onClick={() => setAsked('ca')}
+                >
                   Rotate CA
                 </Button>
               )
@@ -55,8 +62,8 @@ export const RotationPanel = () => {
           >
             {ca.data.rotation?.isHeld && (
               <p className="max-w-prose text-soft">
-                The rotation pauses when all replicas trust both CAs. Before you resume it, give your clients both CA certificates:{' '}
-                <code className="font-mono text-xs">quorate ca bundle</code>
+                The rotation pauses when all replicas trust both CAs. Before you resume it, give your clients both CA
+                certificates: <code className="font-mono text-xs">quorate ca bundle</code>
               </p>
             )}
             {ca.data.rotation?.now && <Replicas replicas={ca.data.rotation.replicas} />}
@@ -69,19 +76,32 @@ export const RotationPanel = () => {
             rotation={key.data.rotation}
             steps={key.data.rotation ? keySteps(key.data.rotation) : []}
             action={
-              <Button size="small" icon={RefreshCw} disabledReason={refusal ?? busyReason(key.data.rotation)} onClick={() => setAsked('cluster-key')}>
+              <Button
+                size="small"
+                icon={RefreshCw}
+                disabledReason={refusal ?? busyReason(key.data.rotation)}
+                onClick={() => setAsked('cluster-key')}
+              >
                 Rotate cluster key
               </Button>
             }
           />
         )}
       </div>
-      {asked !== null && <dialog.Part what={asked} fingerprint={status.caFingerprint} replicas={status.members.length} onClose={() => setAsked(null)} />}
+      {asked !== null && (
+        <dialog.Part
+          what={asked}
+          fingerprint={status.caFingerprint}
+          replicas={status.members.length}
+          onClose={() => setAsked(null)}
+        />
+      )}
     </Panel>
   );
 };
 
-const busyReason = (rotation: { readonly now: string | null } | null): string | null => (rotation?.now ? 'A rotation is already in progress.' : null);
+const busyReason = (rotation: { readonly now: string | null } | null): string | null =>
+  rotation?.now ? 'A rotation is already in progress.' : null;
 
 type SubjectProps = {
   readonly name: string;
@@ -118,7 +138,9 @@ const Subject = ({ name, mark, rotation, steps, action, children }: SubjectProps
           >
             {text}
             {state === 'done' && ': completed'}
-            {state === 'now' && rotation?.now && <span className="font-normal text-soft wrap-anywhere">: {rotation.now}</span>}
+            {state === 'now' && rotation?.now && (
+              <span className="font-normal text-soft wrap-anywhere">: {rotation.now}</span>
+            )}
           </li>
         ))}
       </ol>
@@ -154,7 +176,10 @@ const Replicas = ({ replicas }: Pick<CaRotationStatus, 'replicas'>) => (
   </Table>
 );
 
-type CaRotationActionsProps = { readonly rotation: Pick<CaRotationStatus, 'canAbort' | 'isHeld'>; readonly refusal: string | null };
+type CaRotationActionsProps = {
+  readonly rotation: Pick<CaRotationStatus, 'canAbort' | 'isHeld'>;
+  readonly refusal: string | null;
+};
 
 /** What can be done with a replacing of the CA that is under way: let it go on where it is held, and take it back. */
 const CaRotationActions = ({ rotation: { canAbort, isHeld }, refusal }: CaRotationActionsProps) => {
@@ -168,12 +193,25 @@ const CaRotationActions = ({ rotation: { canAbort, isHeld }, refusal }: CaRotati
     <div className="flex flex-col gap-2">
       <div className="flex flex-wrap gap-2">
         {isHeld && (
-          <Button size="small" look="primary" icon={Play} busy={resume.isPending} disabledReason={refusal} onClick={() => resume.mutate(undefined)}>
+          <Button
+            size="small"
+            look="primary"
+            icon={Play}
+            busy={resume.isPending}
+            disabledReason={refusal}
+            onClick={() => resume.mutate(undefined)}
+          >
             Resume
           </Button>
         )}
         {canAbort && (
-          <Button size="small" icon={Undo2} busy={abort.isPending} disabledReason={refusal} onClick={() => abort.mutate(undefined)}>
+          <Button
+            size="small"
+            icon={Undo2}
+            busy={abort.isPending}
+            disabledReason={refusal}
+            onClick={() => abort.mutate(undefined)}
+          >
             Roll back
           </Button>
         )}

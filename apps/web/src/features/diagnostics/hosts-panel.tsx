@@ -31,7 +31,8 @@ export const HostsPanel = () => {
   );
   const bundle = useMutation({
     mutationFn: () => diagnostics.bundle.query(),
-    onSuccess: (all) => saveFile(bundleFileName(all), new Blob([JSON.stringify(all, null, 1)], { type: 'application/json' })),
+    onSuccess: (all) =>
+      saveFile(bundleFileName(all), new Blob([JSON.stringify(all, null, 1)], { type: 'application/json' })),
     gcTime: 0,
   });
   // It changes nothing, so it is to be had also when nothing can be changed.
@@ -41,7 +42,13 @@ export const HostsPanel = () => {
     <Panel
       title="Replica hosts"
       actions={
-        <Button size="small" icon={Download} disabledReason={refusal} busy={bundle.isPending} onClick={() => bundle.mutate()}>
+        <Button
+          size="small"
+          icon={Download}
+          disabledReason={refusal}
+          busy={bundle.isPending}
+          onClick={() => bundle.mutate()}
+        >
           Download debug bundle
         </Button>
       }
@@ -74,7 +81,10 @@ const HostRow = ({ host: { replica, vitals, problem } }: { readonly host: HostsO
   <tr>
     <RowHead>
       <span className="font-semibold" title={vitals?.system}>
-        <Two first={replica} second={vitals === null ? '' : `${vitals.hostName}, up ${formatSpan(vitals.uptimeSeconds * 1_000)}`} />
+        <Two
+          first={replica}
+          second={vitals === null ? '' : `${vitals.hostName}, up ${formatSpan(vitals.uptimeSeconds * 1_000)}`}
+        />
       </span>
     </RowHead>
     {vitals === null ? (
@@ -89,11 +99,19 @@ const HostRow = ({ host: { replica, vitals, problem } }: { readonly host: HostsO
 
 const ProcessCell = ({ used }: { readonly used: Vitals['etcd'] }) => (
   <Cell>
-    {used === null ? <span className="text-faint">No data</span> : <Two first={`${used.cpuPercent}% CPU`} second={formatBytes(used.residentBytes)} />}
+    {used === null ? (
+      <span className="text-faint">No data</span>
+    ) : (
+      <Two first={`${used.cpuPercent}% CPU`} second={formatBytes(used.residentBytes)} />
+    )}
   </Cell>
 );
 
-const VitalCells = ({ vitals: { cpu, memory, disks, daemon, etcd, clockOffsetMs, roundTrips } }: { readonly vitals: Vitals }) => (
+const VitalCells = ({
+  vitals: { cpu, memory, disks, daemon, etcd, clockOffsetMs, roundTrips },
+}: {
+  readonly vitals: Vitals;
+}) => (
   <>
     <Cell>
       <Two first={`${cpu.busyPercent}% of ${formatPlural(cpu.count, 'CPU')}`} second={`load ${cpu.load.toFixed(2)}`} />

@@ -26,7 +26,12 @@ const LEVELS = [
   { value: 'warn', label: 'Warnings and errors' },
   { value: 'error', label: 'Errors' },
 ] as const;
-const levelLooks = { debug: 'text-faint', info: 'text-faint', warn: 'font-semibold text-warning', error: 'font-semibold text-critical' } as const;
+const levelLooks = {
+  debug: 'text-faint',
+  info: 'text-faint',
+  warn: 'font-semibold text-warning',
+  error: 'font-semibold text-critical',
+} as const;
 
 type Asked = Pick<LogQuery, 'level' | 'source' | 'text'> & { readonly replica: string };
 
@@ -40,7 +45,10 @@ const useLog = (asked: Asked, { isPaused, isAllowed }: { readonly isPaused: bool
     queryKey,
     queryFn: async ({ signal }): Promise<ReadLogOutput> => {
       const before = queryClient.getQueryData(queryKey);
-      const next = await diagnostics.log.query({ ...asked, limit: SHOWN, ...(before && { after: before.cursor }) }, { signal });
+      const next = await diagnostics.log.query(
+        { ...asked, limit: SHOWN, ...(before && { after: before.cursor }) },
+        { signal },
+      );
       const gap: LogLine = {
         id: `gap-${next.cursor}`,
         at: '',
@@ -66,7 +74,8 @@ export const LogPanel = () => {
   const replicas = status.members.flatMap(({ name }) => (name === '' ? [] : [{ value: name, label: name }]));
   // The one that served at first: the page may go on at another, and that is no reason to show another log.
   const [first] = useState(status.servedBy.name);
-  const replica = replicas.find(({ value }) => value === (address.get('replica') ?? first))?.value ?? status.servedBy.name;
+  const replica =
+    replicas.find(({ value }) => value === (address.get('replica') ?? first))?.value ?? status.servedBy.name;
   const source = SOURCES.find(({ value }) => value === address.get('source'))?.value ?? 'daemon';
   const level = LEVELS.find(({ value }) => value === address.get('level'))?.value ?? 'debug';
   const text = address.get('text') ?? '';
@@ -91,10 +100,30 @@ export const LogPanel = () => {
       flush
     >
       <div className="flex flex-wrap items-end gap-3 border-b border-line px-4 py-3">
-        <SelectField label="Replica" options={replicas} value={replica} onValue={(value) => changeAddress({ replica: value })} />
-        <SelectField label="Source" options={SOURCES} value={source} onValue={(value) => changeAddress({ source: value })} />
-        <SelectField label="Level" options={LEVELS} value={level} onValue={(value) => changeAddress({ level: value })} />
-        <FilterField label="Contains" maxLength={128} value={text} onValue={(value) => changeAddress({ text: value })} />
+        <SelectField
+          label="Replica"
+          options={replicas}
+          value={replica}
+          onValue={(value) => changeAddress({ replica: value })}
+        />
+        <SelectField
+          label="Source"
+          options={SOURCES}
+          value={source}
+          onValue={(value) => changeAddress({ source: value })}
+        />
+        <SelectField
+          label="Level"
+          options={LEVELS}
+          value={level}
+          onValue={(value) => changeAddress({ level: value })}
+        />
+        <FilterField
+          label="Contains"
+          maxLength={128}
+          value={text}
+          onValue={(value) => changeAddress({ text: value })}
+        />
       </div>
       <ListState
         query={query}
@@ -103,8 +132,8 @@ export const LogPanel = () => {
         empty={
           <Empty icon={ScrollText} title="No matching log lines">
             <p className="max-w-prose">
-              Each replica keeps only its most recent log lines since it started. To read the full log, run this command on the host:{' '}
-              <code className="font-mono text-xs">journalctl -u quorated</code>.
+              Each replica keeps only its most recent log lines since it started. To read the full log, run this command
+              on the host: <code className="font-mono text-xs">journalctl -u quorated</code>.
             </p>
           </Empty>
         }

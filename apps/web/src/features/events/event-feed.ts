@@ -15,7 +15,10 @@ export const withMessage = (known: readonly QuorateEvent[], message: EventsMessa
 };
 
 /** Events of the stream and of the pages as one list, each once, newest first. */
-export const mergeEvents = (streamed: readonly QuorateEvent[], listed: readonly QuorateEvent[]): readonly QuorateEvent[] => {
+export const mergeEvents = (
+  streamed: readonly QuorateEvent[],
+  listed: readonly QuorateEvent[],
+): readonly QuorateEvent[] => {
   const ids = new Set(listed.map(({ id }) => id));
   const oldest = listed.at(-1)?.id;
   // What is older than all pages comes with its page; without pages there is nothing to fit it to.
@@ -24,8 +27,13 @@ export const mergeEvents = (streamed: readonly QuorateEvent[], listed: readonly 
 };
 
 /** Those up to the held one, and how many have come since; `heldId` null: nothing is held back. */
-export const holdBack = (events: readonly QuorateEvent[], heldId: string | null): { readonly shown: readonly QuorateEvent[]; readonly waiting: number } => {
+export const holdBack = (
+  events: readonly QuorateEvent[],
+  heldId: string | null,
+): { readonly shown: readonly QuorateEvent[]; readonly waiting: number } => {
   if (heldId === null) return { shown: events, waiting: 0 };
   const waiting = events.findIndex(({ id }) => id <= heldId);
-  return waiting === -1 ? { shown: [], waiting: events.length } : { shown: waiting === 0 ? events : events.slice(waiting), waiting };
+  return waiting === -1
+    ? { shown: [], waiting: events.length }
+    : { shown: waiting === 0 ? events : events.slice(waiting), waiting };
 };

@@ -19,7 +19,11 @@ const nouns = [
   { value: 'user', label: 'Users' },
   { value: 'cluster', label: 'Cluster' },
 ];
-const typeOptions = [{ value: '', label: 'All types' }, ...nouns, ...EVENT_TYPES.map((type) => ({ value: type as string, label: type as string }))];
+const typeOptions = [
+  { value: '', label: 'All types' },
+  ...nouns,
+  ...EVENT_TYPES.map((type) => ({ value: type as string, label: type as string })),
+];
 
 /** From the query string; what the server would refuse is left out. */
 export const readEventFilter = (query: Pick<URLSearchParams, 'get'>): EventFilter => {
@@ -45,13 +49,28 @@ type EventFiltersProps = {
 
 /** What narrows the log. It stands in the address. */
 export const EventFilters = ({ filter, replicas, isEmpty, onChange }: EventFiltersProps) => {
-  const known = filter.replica === undefined || replicas.includes(filter.replica) ? replicas : [...replicas, filter.replica];
+  const known =
+    filter.replica === undefined || replicas.includes(filter.replica) ? replicas : [...replicas, filter.replica];
   return (
-    <search aria-label="Filter events" className="grid grid-cols-2 items-end gap-3 border-b border-line px-4 py-3 lg:grid-cols-[2fr_1fr_1fr_1fr_auto]">
+    <search
+      aria-label="Filter events"
+      className="grid grid-cols-2 items-end gap-3 border-b border-line px-4 py-3 lg:grid-cols-[2fr_1fr_1fr_1fr_auto]"
+    >
       <div className="col-span-2 lg:col-span-1">
-        <FilterField label="Contains" placeholder="Name, reason, address…" maxLength={128} value={filter.text ?? ''} onValue={(q) => onChange({ q })} />
+        <FilterField
+          label="Contains"
+          placeholder="Name, reason, address…"
+          maxLength={128}
+          value={filter.text ?? ''}
+          onValue={(q) => onChange({ q })}
+        />
       </div>
-      <SelectField label="Type" options={typeOptions} value={filter.type ?? ''} onValue={(type) => onChange({ type })} />
+      <SelectField
+        label="Type"
+        options={typeOptions}
+        value={filter.type ?? ''}
+        onValue={(type) => onChange({ type })}
+      />
       <FilterField
         label="Subject"
         placeholder="Replica, VM, token…"
@@ -65,7 +84,11 @@ export const EventFilters = ({ filter, replicas, isEmpty, onChange }: EventFilte
         value={filter.replica ?? ''}
         onValue={(replica) => onChange({ replica })}
       />
-      <Button icon={FilterX} disabledReason={isEmpty ? 'No filters are set.' : null} onClick={() => onChange(NO_FILTER)}>
+      <Button
+        icon={FilterX}
+        disabledReason={isEmpty ? 'No filters are set.' : null}
+        onClick={() => onChange(NO_FILTER)}
+      >
         Clear
       </Button>
     </search>

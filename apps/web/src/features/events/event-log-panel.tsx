@@ -56,7 +56,9 @@ export const EventLogPanel = () => {
 
 const StreamMark = ({ log: { isPaused, stream, waiting } }: { readonly log: EventLog }) => (
   <span role="status" aria-label="Event stream" className="flex flex-wrap items-center gap-x-3">
-    <ToneMark tone={isPaused ? 'neutral' : stream.isLive ? 'ok' : 'warning'}>{isPaused ? 'Paused' : stream.isLive ? 'Live' : 'Reconnecting'}</ToneMark>
+    <ToneMark tone={isPaused ? 'neutral' : stream.isLive ? 'ok' : 'warning'}>
+      {isPaused ? 'Paused' : stream.isLive ? 'Live' : 'Reconnecting'}
+    </ToneMark>
     {waiting > 0 && <span>{formatPlural(waiting, 'new event')} not shown yet</span>}
   </span>
 );
@@ -71,10 +73,15 @@ const LogFailure = ({ log: { query, stream } }: { readonly log: EventLog }) => (
 
 const LogList = ({ log }: { readonly log: EventLog }) => {
   const { query, shown, changeFilter } = log;
-  const readOn = useReadOn(query, { sizes: query.data?.pages.map(({ events }) => events.length) ?? [], listKey: JSON.stringify(log.filter) });
+  const readOn = useReadOn(query, {
+    sizes: query.data?.pages.map(({ events }) => events.length) ?? [],
+    listKey: JSON.stringify(log.filter),
+  });
   if (query.isPending) return <Skeleton className="m-4 h-40" />;
   if (shown.length === 0 && !query.hasNextPage)
-    return query.isError ? null : <NothingThere isFiltered={!isEmptyFilter(log.filter)} onShowAll={() => changeFilter(NO_FILTER)} />;
+    return query.isError ? null : (
+      <NothingThere isFiltered={!isEmptyFilter(log.filter)} onShowAll={() => changeFilter(NO_FILTER)} />
+    );
   return (
     <VirtualList
       key={log.listKey}

@@ -21,13 +21,21 @@ export const EventsPanel = () => {
     <Panel
       title="Recent events"
       actions={
-        <PageLink href="/events" className="text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink">
+        <PageLink
+          href="/events"
+          className="text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink"
+        >
           All events
         </PageLink>
       }
       flush
     >
-      <ListState query={query} what="The events" isEmpty={events.length === 0} empty={<Empty icon={History} title="No events yet" />}>
+      <ListState
+        query={query}
+        what="The events"
+        isEmpty={events.length === 0}
+        empty={<Empty icon={History} title="No events yet" />}
+      >
         <ol aria-label="Recent events" className="divide-y divide-line">
           {events.map((event) => (
             <EventItem key={event.id} event={event} />

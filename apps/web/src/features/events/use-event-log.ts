@@ -2,7 +2,12 @@
 
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { type EventFilter, eventMatcher } from '@quorate/core/events/event-filter';
-import { type InfiniteData, type UseInfiniteQueryResult, useInfiniteQuery, useQueryClient } from '@tanstack/react-query';
+import {
+  type InfiniteData,
+  type UseInfiniteQueryResult,
+  useInfiniteQuery,
+  useQueryClient,
+} from '@tanstack/react-query';
 import { useCallback, useMemo, useRef, useState } from 'react';
 import { type QueryError, useTRPC } from '../../lib/api-context';
 import { type QueryChanges, useAddressQuery } from '../../lib/use-address-query';

@@ -36,24 +36,27 @@ export const useEventStream = (onGap: () => void): EventStream => {
       setIsLive(false);
       timer = setTimeout(openAgain, REOPEN_AFTER_MS);
     };
-    const subscription = api.events.watch.subscribe(lastId.current === null ? undefined : { lastEventId: lastId.current }, {
-      onData: ({ id, data }) => {
-        if (data.kind === 'reset' && lastId.current !== null) gap.current();
-        lastId.current = id;
-        setEvents((known) => withMessage(known, data));
-        setError(null);
-        setIsLive(true);
+    const subscription = api.events.watch.subscribe(
+      lastId.current === null ? undefined : { lastEventId: lastId.current },
+      {
+        onData: ({ id, data }) => {
+          if (data.kind === 'reset' && lastId.current !== null) gap.current();
+          lastId.current = id;
+          setEvents((known) => withMessage(known, data));
+          setError(null);
+          setIsLive(true);
+        },
+        onConnectionStateChange: ({ state, error: cause }) => {
+          if (state === 'connecting' && cause) setIsLive(false);
+          if (state === 'pending') setIsLive(true);
+        },
+        onError: (thrown) => {
+          setError(thrown);
+          end();
+        },
+        onComplete: end,
       },
-      onConnectionStateChange: ({ state, error: cause }) => {
-        if (state === 'connecting' && cause) setIsLive(false);
-        if (state === 'pending') setIsLive(true);
-      },
-      onError: (thrown) => {
-        setError(thrown);
-        end();
-      },
-      onComplete: end,
-    });
+    );
     return () => {
       clearTimeout(timer);
       subscription.unsubscribe();

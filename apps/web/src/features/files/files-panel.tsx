@@ -26,10 +26,13 @@ import { ToneMark } from '../../ui/tone-mark';
 import { UploadDialog } from './upload-dialog';
 
 const POLL_MS = 3_000;
-const TONES = { stored: 'ok', 'too few copies': 'warning', 'no copy': 'critical', 'being copied': 'info', 'upload not finished': 'neutral' } satisfies Record<
-  FileState,
-  Tone
->;
+const TONES = {
+  stored: 'ok',
+  'too few copies': 'warning',
+  'no copy': 'critical',
+  'being copied': 'info',
+  'upload not finished': 'neutral',
+} satisfies Record<FileState, Tone>;
 
 /** The files, and who has each. */
 export const FilesPanel = () => {
@@ -47,11 +50,15 @@ export const FilesPanel = () => {
     onSuccess: ({ file, content }) => saveAddress(file.name, serving.url + content),
   });
   const { data } = query;
-  const files = data?.files.filter(({ name, sha256 }) => `${name} ${sha256}`.toLowerCase().includes(search.toLowerCase())) ?? [];
+  const files =
+    data?.files.filter(({ name, sha256 }) => `${name} ${sha256}`.toLowerCase().includes(search.toLowerCase())) ?? [];
   return (
     <Panel
       title="Replicated files"
-      note={data && `${formatPlural(data.files.length, 'file')}, ${formatBytes(data.usedBytes)} of ${formatBytes(data.quotaBytes)} used`}
+      note={
+        data &&
+        `${formatPlural(data.files.length, 'file')}, ${formatBytes(data.usedBytes)} of ${formatBytes(data.quotaBytes)} used`
+      }
       actions={
         <Button size="small" look="primary" icon={Upload} disabledReason={refusal} onClick={() => setDoing('upload')}>
           Upload file
@@ -60,7 +67,12 @@ export const FilesPanel = () => {
       flush
     >
       <div className="flex flex-col gap-3 border-b border-line px-4 py-3">
-        <FilterField label="Name or SHA-256" placeholder="debian" value={search} onValue={(value) => changeAddress({ search: value })} />
+        <FilterField
+          label="Name or SHA-256"
+          placeholder="debian"
+          value={search}
+          onValue={(value) => changeAddress({ search: value })}
+        />
         {download.failure && <FailureNotice failure={download.failure} what="Failed to download the file" />}
       </div>
       <ListState
@@ -70,7 +82,8 @@ export const FilesPanel = () => {
         empty={
           <Empty icon={File} title={search === '' ? 'No files' : `No files match “${search}”`}>
             <p className="max-w-prose">
-              Upload a file here or with <code className="font-mono text-xs">quorate file put</code>. Every replica stores a copy and serves it for download.
+              Upload a file here or with <code className="font-mono text-xs">quorate file put</code>. Every replica
+              stores a copy and serves it for download.
             </p>
           </Empty>
         }
@@ -89,7 +102,13 @@ export const FilesPanel = () => {
           }
         >
           {files.map((file) => (
-            <FileRow key={file.name} file={file} refusal={refusal} onDownload={() => download.mutate(file.name)} onDelete={() => setDoing(file)} />
+            <FileRow
+              key={file.name}
+              file={file}
+              refusal={refusal}
+              onDownload={() => download.mutate(file.name)}
+              onDelete={() => setDoing(file)}
+            />
           ))}
         </Table>
       </ListState>
@@ -98,7 +117,12 @@ export const FilesPanel = () => {
   );
 };
 
-type RowProps = { readonly file: StoredFile; readonly refusal: string | null; readonly onDownload: () => void; readonly onDelete: () => void };
+type RowProps = {
+  readonly file: StoredFile;
+  readonly refusal: string | null;
+  readonly onDownload: () => void;
+  readonly onDelete: () => void;
+};
 
 const FileRow = ({ file, refusal, onDownload, onDelete }: RowProps) => {
   const { name, sha256, copies } = file;
@@ -137,7 +161,10 @@ const FileRow = ({ file, refusal, onDownload, onDelete }: RowProps) => {
         >
           Download
         </Button>
-        <ActionMenu name={name} actions={[{ label: 'Delete…', disabledReason: refusal, isDanger: true, onSelect: onDelete }]} />
+        <ActionMenu
+          name={name}
+          actions={[{ label: 'Delete…', disabledReason: refusal, isDanger: true, onSelect: onDelete }]}
+        />
       </ActionsCell>
     </tr>
   );
@@ -147,7 +174,11 @@ type DeleteProps = { readonly file: StoredFile; readonly onClose: () => void; re
 
 const DeleteFileDialog = ({ file: { name, sha256 }, onClose, onChange }: DeleteProps) => {
   const api = useApi();
-  const remove = useChange({ run: (_input: undefined, once) => api.files.delete.mutate({ name, sha256 }, once), onSuccess: onClose, onSettled: onChange });
+  const remove = useChange({
+    run: (_input: undefined, once) => api.files.delete.mutate({ name, sha256 }, once),
+    onSuccess: onClose,
+    onSettled: onChange,
+  });
   return (
     <ConfirmDialog
       title={`Delete ${name}?`}
@@ -161,7 +192,10 @@ const DeleteFileDialog = ({ file: { name, sha256 }, onClose, onChange }: DeleteP
       onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >
-      <p>The file will be permanently deleted from every replica. Cluster backups do not include file contents, so a restore cannot recover it.</p>
+      <p>
+        The file will be permanently deleted from every replica. Cluster backups do not include file contents, so a
+        restore cannot recover it.
+      </p>
     </ConfirmDialog>
   );
 };

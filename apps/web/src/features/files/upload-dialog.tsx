@@ -15,7 +15,13 @@ import { Dialog } from '../../ui/dialog';
 import { FileField } from '../../ui/file-field';
 
 /** Brings a file from the reader's disk to the cluster; it closes when a majority of the voters has it. */
-export const UploadDialog = ({ onClose, onChange }: { readonly onClose: () => void; readonly onChange: () => unknown }) => {
+export const UploadDialog = ({
+  onClose,
+  onChange,
+}: {
+  readonly onClose: () => void;
+  readonly onChange: () => unknown;
+}) => {
   const formId = useId();
   const [file, setFile] = useState<File | null>(null);
   const { form, control } = useApiForm({
@@ -35,18 +41,32 @@ export const UploadDialog = ({ onClose, onChange }: { readonly onClose: () => vo
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
-          <Button look="primary" type="submit" form={formId} icon={Upload} disabledReason={refusal} busy={change.isPending}>
+          <Button
+            look="primary"
+            type="submit"
+            form={formId}
+            icon={Upload}
+            disabledReason={refusal}
+            busy={change.isPending}
+          >
             Upload
           </Button>
         </>
       }
     >
-      <Form form={form} id={formId} isBlocked={refusal !== null || change.isPending} onSubmit={({ name }) => change.mutate(name, { onSuccess: onClose })}>
+      <Form
+        form={form}
+        id={formId}
+        isBlocked={refusal !== null || change.isPending}
+        onSubmit={({ name }) => change.mutate(name, { onSuccess: onClose })}
+      >
         <fieldset disabled={change.isPending} className="flex min-w-0 flex-col gap-3">
           <FileField
             label="File"
             accept=""
-            hint={file ? formatBytes(file.size) : 'Do not upload secrets. Any user with the viewer role can download files.'}
+            hint={
+              file ? formatBytes(file.size) : 'Do not upload secrets. Any user with the viewer role can download files.'
+            }
             onFile={(chosen) => {
               setFile(chosen);
               form.setValue(
@@ -59,7 +79,15 @@ export const UploadDialog = ({ onClose, onChange }: { readonly onClose: () => vo
               change.reset();
             }}
           />
-          <FormText control={control} name="name" label="Name" mono required autoComplete="off" hint="Allowed characters: letters, digits and _ . + @ -" />
+          <FormText
+            control={control}
+            name="name"
+            label="Name"
+            mono
+            required
+            autoComplete="off"
+            hint="Allowed characters: letters, digits and _ . + @ -"
+          />
         </fieldset>
       </Form>
       {change.isPending && <UploadProgress {...progress} />}

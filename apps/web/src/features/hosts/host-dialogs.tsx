@@ -22,7 +22,10 @@ import { Notice } from '../../ui/notice';
 /** Makes a token, shows the command that takes it, and tells when the host has come. */
 export const AddHostDialog = ({ onClose }: { readonly onClose: () => void }) => {
   const api = useApi();
-  const create = useComputeChange({ run: (_input: undefined, once) => api.joinTokens.create.mutate({ kind: 'node' }, once), gcTime: 0 });
+  const create = useComputeChange({
+    run: (_input: undefined, once) => api.joinTokens.create.mutate({ kind: 'node' }, once),
+    gcTime: 0,
+  });
   // The dialog has no fields, so there is nothing to validate.
   const form = useForm();
   if (create.data) return <HostCommand issued={create.data} onClose={onClose} />;
@@ -39,8 +42,8 @@ export const AddHostDialog = ({ onClose }: { readonly onClose: () => void }) => 
       onClose={onClose}
     >
       <p>
-        Run one command on a Linux host to add it as a node. A node runs VMs, but does not store cluster data or vote. The node must be able to reach port 8443
-        on the replicas.
+        Run one command on a Linux host to add it as a node. A node runs VMs, but does not store cluster data or vote.
+        The node must be able to reach port 8443 on the replicas.
       </p>
       <p className="text-soft">
         To run VMs on a replica, run <Code>{ENABLE_NODE}</Code> on its host instead.
@@ -57,11 +60,16 @@ const HostCommand = ({ issued, onClose }: { readonly issued: CreateJoinTokenOutp
     <Dialog open sticky title="Add node" onClose={onClose} footer={<Button onClick={onClose}>Done</Button>}>
       <CopyBlock label="Join command" hint="if Quorate is already installed" text={issued.joinCommand} />
       {issued.installCommand !== null && (
-        <CopyBlock label="Or install Quorate and join" hint="downloads Quorate from this replica" text={issued.installCommand} />
+        <CopyBlock
+          label="Or install Quorate and join"
+          hint="downloads Quorate from this replica"
+          text={issued.installCommand}
+        />
       )}
       <CopyBlock label="Then install QEMU" hint="on the new host, if QEMU is missing" text={ENABLE_NODE} />
       <p className="text-xs text-soft">
-        The join token is shown only once and is valid for one node. It expires <RelativeTime at={issued.token.expiresAt} />.
+        The join token is shown only once and is valid for one node. It expires{' '}
+        <RelativeTime at={issued.token.expiresAt} />.
       </p>
       <Notice
         tone={come.length > 0 ? 'ok' : 'neutral'}
@@ -76,7 +84,10 @@ type Props = { readonly node: Node; readonly onClose: () => void };
 
 export const DrainHostDialog = ({ node: { name, used }, onClose }: Props) => {
   const api = useApi();
-  const drain = useComputeChange({ run: (_input: undefined, once) => api.nodes.drain.mutate({ name }, once), onSuccess: onClose });
+  const drain = useComputeChange({
+    run: (_input: undefined, once) => api.nodes.drain.mutate({ name }, once),
+    onSuccess: onClose,
+  });
   return (
     <ConfirmDialog
       title={`Drain ${name}?`}
@@ -93,7 +104,8 @@ export const DrainHostDialog = ({ node: { name, used }, onClose }: Props) => {
     >
       <p>
         No new VMs are placed on the node until you uncordon it.
-        {used.vms > 0 && ` The node has ${formatPlural(used.vms, 'VM')}. Each VM will be migrated to another node, or shut down if it cannot be migrated.`}
+        {used.vms > 0 &&
+          ` The node has ${formatPlural(used.vms, 'VM')}. Each VM will be migrated to another node, or shut down if it cannot be migrated.`}
       </p>
     </ConfirmDialog>
   );
@@ -106,7 +118,10 @@ export const RemoveHostDialog = ({ node: { name, used, isReplica }, onClose }: P
   const shared = (pools.data?.pools ?? []).flatMap((pool) => (pool.isShared ? [pool.name] : []));
   const backups = kept.data ? backupsOnlyOn(name, kept.data, shared) : [];
   const force = used.vms > 0 || backups.length > 0;
-  const remove = useComputeChange({ run: (_input: undefined, once) => api.nodes.remove.mutate({ name, force, confirm: name }, once), onSuccess: onClose });
+  const remove = useComputeChange({
+    run: (_input: undefined, once) => api.nodes.remove.mutate({ name, force, confirm: name }, once),
+    onSuccess: onClose,
+  });
   return (
     <ConfirmDialog
       title={`Delete node ${name}?`}
@@ -128,13 +143,17 @@ export const RemoveHostDialog = ({ node: { name, used, isReplica }, onClose }: P
       </p>
       {used.vms > 0 && (
         <Notice tone="warning" title={`The node still has ${formatPlural(used.vms, 'VM')}`}>
-          <p>The VMs on this node will be unregistered from the cluster, but will not be stopped. To keep them in the cluster, drain the node first.</p>
+          <p>
+            The VMs on this node will be unregistered from the cluster, but will not be stopped. To keep them in the
+            cluster, drain the node first.
+          </p>
         </Notice>
       )}
       {backups.length > 0 && (
         <Notice tone="warning" title={`The node stores the only copy of ${formatPlural(backups.length, 'VM backup')}`}>
           <p>
-            Affected VMs: {formatList([...new Set(backups.map(({ vm }) => vm))])}. Backups on this node cannot be restored unless the node rejoins the cluster.
+            Affected VMs: {formatList([...new Set(backups.map(({ vm }) => vm))])}. Backups on this node cannot be
+            restored unless the node rejoins the cluster.
           </p>
         </Notice>
       )}

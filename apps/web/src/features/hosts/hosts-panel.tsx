@@ -61,8 +61,21 @@ export const HostsPanel = () => {
         actions={add}
         flush
       >
-        <ListState query={query} what="The nodes" isEmpty={nodes.length === 0} empty={<Empty icon={Server} title="No nodes" />}>
-          <Table label="Nodes" head={<Heads names={['Name', 'State', 'vCPUs allocated', 'Memory allocated', 'Disk', 'Virtualization']} actions />}>
+        <ListState
+          query={query}
+          what="The nodes"
+          isEmpty={nodes.length === 0}
+          empty={<Empty icon={Server} title="No nodes" />}
+        >
+          <Table
+            label="Nodes"
+            head={
+              <Heads
+                names={['Name', 'State', 'vCPUs allocated', 'Memory allocated', 'Disk', 'Virtualization']}
+                actions
+              />
+            }
+          >
             {nodes.map((node) => (
               <HostRow key={node.name} node={node} onDeed={(deed) => act(node, deed)} />
             ))}
@@ -97,7 +110,10 @@ const HostRow = ({ node, onDeed }: { readonly node: Node; readonly onDeed: (deed
             last seen <RelativeTime at={node.since} />
           </span>
         )}
-        <PageLink href={`/vms?node=${encodeURIComponent(name)}`} className={`block w-fit py-1 text-xs whitespace-nowrap ${LINK}`}>
+        <PageLink
+          href={`/vms?node=${encodeURIComponent(name)}`}
+          className={`block w-fit py-1 text-xs whitespace-nowrap ${LINK}`}
+        >
           {formatPlural(used.vms, 'VM')}
         </PageLink>
       </Cell>
@@ -110,10 +126,14 @@ const HostRow = ({ node, onDeed }: { readonly node: Node; readonly onDeed: (deed
         <Meter label={`Memory allocated on ${name}`} used={used.memoryBytes} all={memoryBytes}>
           {formatBytes(used.memoryBytes)} of {formatBytes(memoryBytes)}
         </Meter>
-        {freeMemoryBytes !== null && <span className="block pt-1 text-xs text-soft">{formatBytes(freeMemoryBytes)} currently free</span>}
+        {freeMemoryBytes !== null && (
+          <span className="block pt-1 text-xs text-soft">{formatBytes(freeMemoryBytes)} currently free</span>
+        )}
       </Cell>
       <Cell>
-        <span className="whitespace-nowrap">{freeDiskBytes === null ? <span className="text-faint">unknown</span> : `${formatBytes(freeDiskBytes)} free`}</span>
+        <span className="whitespace-nowrap">
+          {freeDiskBytes === null ? <span className="text-faint">unknown</span> : `${formatBytes(freeDiskBytes)} free`}
+        </span>
       </Cell>
       <Cell>
         <Engine {...node} />
@@ -140,7 +160,11 @@ const Engine = ({ accel, qemuVersion }: Pick<Node, 'accel' | 'qemuVersion'>) => 
       {accel === 'kvm' ? 'KVM' : accel === 'tcg' ? 'emulation' : 'QEMU not installed'}
     </ToneMark>
     <span className="block min-w-32 text-xs text-soft">
-      {qemuVersion === null ? <Code>{ENABLE_NODE}</Code> : `QEMU ${qemuVersion}${accel === 'tcg' ? ', slow without KVM' : ''}`}
+      {qemuVersion === null ? (
+        <Code>{ENABLE_NODE}</Code>
+      ) : (
+        `QEMU ${qemuVersion}${accel === 'tcg' ? ', slow without KVM' : ''}`
+      )}
     </span>
   </>
 );

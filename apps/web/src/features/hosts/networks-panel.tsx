@@ -50,12 +50,24 @@ export const NetworksPanel = () => {
       {query.data?.networks.map((network) => (
         <NetworkPanel key={network.name} network={network} refusal={refusal} onDelete={() => setDoing(network)} />
       ))}
-      {doing === 'add' ? <AddNetworkDialog onClose={onClose} /> : doing && <DeleteNetworkDialog name={doing.name} onClose={onClose} />}
+      {doing === 'add' ? (
+        <AddNetworkDialog onClose={onClose} />
+      ) : (
+        doing && <DeleteNetworkDialog name={doing.name} onClose={onClose} />
+      )}
     </>
   );
 };
 
-const NetworkPanel = ({ network, refusal, onDelete }: { readonly network: Network; readonly refusal: string | null; readonly onDelete: () => void }) => {
+const NetworkPanel = ({
+  network,
+  refusal,
+  onDelete,
+}: {
+  readonly network: Network;
+  readonly refusal: string | null;
+  readonly onDelete: () => void;
+}) => {
   const { name, type, bridge, cidr, gateway, range, vms } = network;
   const lacking = network.nodes?.filter(({ hasBridge }) => !hasBridge).map(({ node }) => node) ?? [];
   const facts = [
@@ -65,14 +77,20 @@ const NetworkPanel = ({ network, refusal, onDelete }: { readonly network: Networ
     range && `address range ${range.first} to ${range.last}`,
   ];
   const [isEditingRules, setEditingRules] = useState(false);
-  const obstacle = network.isBuiltIn ? 'Built-in networks cannot be deleted.' : vms.length > 0 ? 'VMs are attached to this network.' : null;
+  const obstacle = network.isBuiltIn
+    ? 'Built-in networks cannot be deleted.'
+    : vms.length > 0
+      ? 'VMs are attached to this network.'
+      : null;
   return (
     <Panel
       title={name}
       note={facts.filter(Boolean).join(', ')}
       actions={
         <>
-          {type === 'nat' && <RowButton verb="Edit rules…" name={name} refusal={refusal} onClick={() => setEditingRules(true)} />}
+          {type === 'nat' && (
+            <RowButton verb="Edit rules…" name={name} refusal={refusal} onClick={() => setEditingRules(true)} />
+          )}
           <RowButton verb="Delete…" name={name} refusal={refusal ?? obstacle} isDanger onClick={onDelete} />
         </>
       }
@@ -84,11 +102,17 @@ const NetworkPanel = ({ network, refusal, onDelete }: { readonly network: Networ
         </p>
         <p className="text-soft">{describeRules(network)}</p>
         {lacking.length > 0 && (
-          <Notice tone="warning" title={`Bridge ${bridge} does not exist on ${formatList(lacking)}. VMs on this network cannot run there.`} />
+          <Notice
+            tone="warning"
+            title={`Bridge ${bridge} does not exist on ${formatList(lacking)}. VMs on this network cannot run there.`}
+          />
         )}
       </div>
       {vms.length > 0 && (
-        <Table label={`VMs on network ${name}`} head={<Heads names={['VM', 'Node', 'IP address', 'MAC', 'Port forwarding']} />}>
+        <Table
+          label={`VMs on network ${name}`}
+          head={<Heads names={['VM', 'Node', 'IP address', 'MAC', 'Port forwarding']} />}
+        >
           {vms.map(({ name: machine, node, address, mac, forwards }) => (
             <tr key={mac} className="whitespace-nowrap">
               <RowHead>
@@ -118,14 +142,23 @@ const describeRules = ({ type, rules: { allow, deny } }: Network): string => {
   ].join(' ');
 };
 
-const RulesDialog = ({ network: { name, rules }, onClose }: { readonly network: Network; readonly onClose: () => void }) => {
+const RulesDialog = ({
+  network: { name, rules },
+  onClose,
+}: {
+  readonly network: Network;
+  readonly onClose: () => void;
+}) => {
   const api = useApi();
   const { form, control } = useApiForm({
     schema: SetNetworkRulesInputSchema,
     defaultValues: { allow: rules.allow.join('\n'), deny: rules.deny.join('\n') },
     toInput: ({ allow, deny }) => ({ name, allow: toList(allow), deny: toList(deny) }),
   });
-  const save = useComputeChange({ run: (edited: Network['rules'], once) => api.networks.setRules.mutate({ name, ...edited }, once), onSuccess: onClose });
+  const save = useComputeChange({
+    run: (edited: Network['rules'], once) => api.networks.setRules.mutate({ name, ...edited }, once),
+    onSuccess: onClose,
+  });
   return (
     <FormDialog
       form={form}
@@ -139,13 +172,32 @@ const RulesDialog = ({ network: { name, rules }, onClose }: { readonly network: 
       onSubmit={(input) => save.mutate(input)}
       onClose={onClose}
     >
-      <FormTextArea control={control} name="allow" label="Allow" hint='Enter "api" for the Quorate API, or "object-store" for the backup object store.' />
-      <FormTextArea control={control} name="deny" label="Deny" hint="Enter 0.0.0.0/0 to deny everything that is not allowed above." />
+      <FormTextArea
+        control={control}
+        name="allow"
+        label="Allow"
+        hint='Enter "api" for the Quorate API, or "object-store" for the backup object store.'
+      />
+      <FormTextArea
+        control={control}
+        name="deny"
+        label="Deny"
+        hint="Enter 0.0.0.0/0 to deny everything that is not allowed above."
+      />
     </FormDialog>
   );
 };
 
-const NEW_NETWORK = { name: '', type: 'nat' as Network['type'], bridge: 'br0', cidr: '', gateway: '', dns: '', first: '', last: '' };
+const NEW_NETWORK = {
+  name: '',
+  type: 'nat' as Network['type'],
+  bridge: 'br0',
+  cidr: '',
+  gateway: '',
+  dns: '',
+  first: '',
+  last: '',
+};
 
 /** Whether Quorate assigns the addresses on a bridge, in place of an external DHCP server. */
 const isManagedBridge = ({ type, cidr }: typeof NEW_NETWORK): boolean => type === 'bridge' && cidr.trim() !== '';
@@ -170,7 +222,10 @@ const AddNetworkDialog = ({ onClose }: { readonly onClose: () => void }) => {
     fields: { 'range.first': 'first', 'range.last': 'last' },
   });
   const { type } = values;
-  const add = useComputeChange({ run: (asked: ReturnType<typeof toNetworkInput>, once) => api.networks.create.mutate(asked, once), onSuccess: onClose });
+  const add = useComputeChange({
+    run: (asked: ReturnType<typeof toNetworkInput>, once) => api.networks.create.mutate(asked, once),
+    onSuccess: onClose,
+  });
   return (
     <FormDialog
       form={form}
@@ -186,13 +241,26 @@ const AddNetworkDialog = ({ onClose }: { readonly onClose: () => void }) => {
       <NameField control={control} name="name" />
       <FormSelect control={control} name="type" label="Type" options={TYPES} />
       <p className="text-xs text-soft">{MEANINGS[type]}</p>
-      {type === 'bridge' && <FormText control={control} name="bridge" label="Bridge" required hint="The name of the Linux bridge on each node." mono />}
+      {type === 'bridge' && (
+        <FormText
+          control={control}
+          name="bridge"
+          label="Bridge"
+          required
+          hint="The name of the Linux bridge on each node."
+          mono
+        />
+      )}
       <FormText
         control={control}
         name="cidr"
         label="Subnet (CIDR)"
         placeholder="10.93.0.0/24"
-        hint={type === 'nat' ? 'Leave empty to choose an unused subnet automatically.' : "Leave empty to use the network's own DHCP server."}
+        hint={
+          type === 'nat'
+            ? 'Leave empty to choose an unused subnet automatically.'
+            : "Leave empty to use the network's own DHCP server."
+        }
         mono
       />
       {isManagedBridge(values) && (
@@ -209,7 +277,10 @@ const AddNetworkDialog = ({ onClose }: { readonly onClose: () => void }) => {
 
 const DeleteNetworkDialog = ({ name, onClose }: { readonly name: string; readonly onClose: () => void }) => {
   const api = useApi();
-  const remove = useComputeChange({ run: (_input: undefined, once) => api.networks.delete.mutate({ name }, once), onSuccess: onClose });
+  const remove = useComputeChange({
+    run: (_input: undefined, once) => api.networks.delete.mutate({ name }, once),
+    onSuccess: onClose,
+  });
   return (
     <ConfirmDialog
       title={`Delete network ${name}?`}

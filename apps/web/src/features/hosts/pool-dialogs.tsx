@@ -19,14 +19,28 @@ export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; read
   const { form, control, values } = useApiForm({
     schema: pool ? EditPoolInputSchema : CreatePoolInputSchema,
     // For a new pool, `nodes` is null until the user changes the selection, because the nodes may still be loading.
-    defaultValues: { name: pool?.name ?? '', path: '', shared: false, nodes: pool?.nodes.map(({ node }) => node) ?? null },
-    toInput: (draft) => ({ ...draft, path: draft.path.trim().replace(/(?<=.)\/+$/, ''), nodes: draft.nodes ?? aliveNodes }),
+    defaultValues: {
+      name: pool?.name ?? '',
+      path: '',
+      shared: false,
+      nodes: pool?.nodes.map(({ node }) => node) ?? null,
+    },
+    toInput: (draft) => ({
+      ...draft,
+      path: draft.path.trim().replace(/(?<=.)\/+$/, ''),
+      nodes: draft.nodes ?? aliveNodes,
+    }),
   });
   const nodes = values.nodes ?? aliveNodes;
-  const nodeOptions = [...new Set([...hosts.map(({ name }) => name), ...nodes])].map((name) => ({ value: name, label: name }));
+  const nodeOptions = [...new Set([...hosts.map(({ name }) => name), ...nodes])].map((name) => ({
+    value: name,
+    label: name,
+  }));
   const save = useComputeChange({
     run: async (input: typeof values & { nodes: string[] }, once): Promise<unknown> =>
-      pool ? api.pools.edit.mutate({ name: pool.name, nodes: input.nodes }, once) : api.pools.create.mutate(input, once),
+      pool
+        ? api.pools.edit.mutate({ name: pool.name, nodes: input.nodes }, once)
+        : api.pools.create.mutate(input, once),
     onSuccess: onClose,
   });
   return (
@@ -57,7 +71,9 @@ export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; read
           />
           <FormCheckbox control={control} name="shared">
             Shared storage, such as NFS or CephFS
-            <span className="block text-xs text-soft">VMs on shared storage can migrate without copying their disks, and can use high availability (HA).</span>
+            <span className="block text-xs text-soft">
+              VMs on shared storage can migrate without copying their disks, and can use high availability (HA).
+            </span>
           </FormCheckbox>
         </>
       )}
@@ -71,7 +87,10 @@ export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; read
 
 export const DeletePoolDialog = ({ name, onClose }: { readonly name: string; readonly onClose: () => void }) => {
   const api = useApi();
-  const remove = useComputeChange({ run: (_input: undefined, once) => api.pools.delete.mutate({ name, confirm: name }, once), onSuccess: onClose });
+  const remove = useComputeChange({
+    run: (_input: undefined, once) => api.pools.delete.mutate({ name, confirm: name }, once),
+    onSuccess: onClose,
+  });
   return (
     <ConfirmDialog
       title={`Delete storage pool ${name}?`}

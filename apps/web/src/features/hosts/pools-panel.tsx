@@ -4,7 +4,15 @@ import type { Pool, PoolScanResult, PoolTask, PoolVolume } from '@quorate/core/a
 import { useQuery } from '@tanstack/react-query';
 import { HardDrive, Plus } from 'lucide-react';
 import { useState } from 'react';
-import { ComputeFailure, Heads, JobNotice, LINK, MachineLink, MachineLinks, Meter } from '../../components/compute-parts';
+import {
+  ComputeFailure,
+  Heads,
+  JobNotice,
+  LINK,
+  MachineLink,
+  MachineLinks,
+  Meter,
+} from '../../components/compute-parts';
 import { useFrame } from '../../components/frame';
 import { ListState } from '../../components/list-state';
 import { RelativeTime } from '../../components/time-text';
@@ -34,7 +42,10 @@ export const PoolsPanel = () => {
   const [address, changeAddress] = useAddressQuery();
   const [doing, setDoing] = useDoing<Doing>({ deed: 'edit', pool: null });
   const [scanned, setScanned] = useState<PoolTask | null>(null);
-  const scan = useComputeChange({ run: (name: string, once) => api.pools.scan.mutate({ name }, once), onSuccess: (task) => setScanned(task) });
+  const scan = useComputeChange({
+    run: (name: string, once) => api.pools.scan.mutate({ name }, once),
+    onSuccess: (task) => setScanned(task),
+  });
   const pools = query.data?.pools ?? [];
   const shown = address.get('pool');
   const onClose = (): void => setDoing(null);
@@ -44,7 +55,13 @@ export const PoolsPanel = () => {
     else setDoing({ deed, pool });
   };
   const add = (
-    <Button size="small" look="primary" icon={Plus} disabledReason={refusal} onClick={() => setDoing({ deed: 'edit', pool: null })}>
+    <Button
+      size="small"
+      look="primary"
+      icon={Plus}
+      disabledReason={refusal}
+      onClick={() => setDoing({ deed: 'edit', pool: null })}
+    >
       Create pool
     </Button>
   );
@@ -61,7 +78,10 @@ export const PoolsPanel = () => {
       <ComputeFailure failure={scan.failure} what={`Failed to scan storage pool ${scan.variables}`} />
       <Panel title="Storage pools" actions={add} flush>
         <ListState query={query} what="The storage pools" isEmpty={pools.length === 0}>
-          <Table label="Storage pools" head={<Heads names={['Name', 'Shared', 'Capacity', 'VMs', 'Last scan']} actions />}>
+          <Table
+            label="Storage pools"
+            head={<Heads names={['Name', 'Shared', 'Capacity', 'VMs', 'Last scan']} actions />}
+          >
             {pools.map((pool) => (
               <PoolRow key={pool.name} pool={pool} onDeed={(deed) => act(pool, deed)} />
             ))}
@@ -88,7 +108,8 @@ const Scanned = ({ pool, volumes, appeared, missing, unanswered }: PoolScanResul
 const PoolRow = ({ pool, onDeed }: { readonly pool: Pool; readonly onDeed: (deed: Deed) => void }) => {
   const { refusalFor } = useFrame();
   const { name, path, vms, lastScan } = pool;
-  const fixed = refusalFor('admin') ?? (path === null ? 'The built-in pool exists on every node and cannot be changed.' : null);
+  const fixed =
+    refusalFor('admin') ?? (path === null ? 'The built-in pool exists on every node and cannot be changed.' : null);
   const inUse = vms.length > 0 ? 'The pool contains VM disks.' : null;
   return (
     <tr>
@@ -96,7 +117,9 @@ const PoolRow = ({ pool, onDeed }: { readonly pool: Pool; readonly onDeed: (deed
         <button type="button" onClick={() => onDeed('show')} className={`whitespace-nowrap ${LINK}`}>
           {name}
         </button>
-        <span className={`block min-w-32 text-xs wrap-anywhere text-soft ${path ? 'font-mono' : ''}`}>{path ?? "in each node's data directory"}</span>
+        <span className={`block min-w-32 text-xs wrap-anywhere text-soft ${path ? 'font-mono' : ''}`}>
+          {path ?? "in each node's data directory"}
+        </span>
       </RowHead>
       <Cell>
         <Sharing {...pool} />
@@ -140,7 +163,11 @@ const Sharing = ({ isShared, supportsLocks }: Pool) => {
   return (
     <>
       <ToneMark tone={supportsLocks ? 'ok' : supportsLocks === null ? 'neutral' : 'warning'}>
-        {supportsLocks ? 'Yes, locking works' : supportsLocks === null ? 'Yes, locking not tested' : 'Yes, but locking does not work'}
+        {supportsLocks
+          ? 'Yes, locking works'
+          : supportsLocks === null
+            ? 'Yes, locking not tested'
+            : 'Yes, but locking does not work'}
       </ToneMark>
       <span className="block max-w-56 text-xs text-soft">{why}</span>
     </>
@@ -155,10 +182,16 @@ const Room = ({ name, isShared, nodes }: Pool) => {
       {nodes.length === 0 && <span className="text-faint">not available on any node</span>}
       {(isShared ? ready.slice(0, 1) : ready).map(({ node, freeBytes, totalBytes }) => (
         <div key={node} className="flex items-start gap-x-3 max-sm:flex-col">
-          <Meter label={`Space used in pool ${name} on ${node}`} used={(totalBytes ?? 0) - (freeBytes ?? 0)} all={totalBytes ?? 0}>
+          <Meter
+            label={`Space used in pool ${name} on ${node}`}
+            used={(totalBytes ?? 0) - (freeBytes ?? 0)}
+            all={totalBytes ?? 0}
+          >
             {formatBytes(freeBytes ?? 0)} free
           </Meter>
-          <span className="min-w-20 text-xs leading-5 text-soft">on {isShared ? formatList(ready.map((one) => one.node)) : node}</span>
+          <span className="min-w-20 text-xs leading-5 text-soft">
+            on {isShared ? formatList(ready.map((one) => one.node)) : node}
+          </span>
         </div>
       ))}
       {nodes
@@ -192,7 +225,10 @@ const VolumesDrawer = ({ name, onClose }: { readonly name: string; readonly onCl
       onClose={onClose}
     >
       {query.data?.isComplete === false && (
-        <Notice tone="warning" title="This list may be incomplete, because a node did not respond or has too many volumes to list." />
+        <Notice
+          tone="warning"
+          title="This list may be incomplete, because a node did not respond or has too many volumes to list."
+        />
       )}
       <div>
         <ListState
@@ -220,17 +256,26 @@ const VolumeRow = ({ name, node, state, owner, sizeBytes, virtualBytes, base }: 
       {base && <span className="block text-xs wrap-anywhere text-soft">backing file: {base}</span>}
     </RowHead>
     <Cell>
-      <ToneMark tone={state === 'missing' ? 'critical' : state === 'appeared' ? 'info' : 'ok'}>{state === 'appeared' ? 'new' : state}</ToneMark>
+      <ToneMark tone={state === 'missing' ? 'critical' : state === 'appeared' ? 'info' : 'ok'}>
+        {state === 'appeared' ? 'new' : state}
+      </ToneMark>
     </Cell>
     <Cell>
-      {owner === null ? <span className="text-faint">unknown</span> : owner.kind === 'vm' ? <MachineLink name={owner.name} /> : `${owner.kind} ${owner.name}`}
+      {owner === null ? (
+        <span className="text-faint">unknown</span>
+      ) : owner.kind === 'vm' ? (
+        <MachineLink name={owner.name} />
+      ) : (
+        `${owner.kind} ${owner.name}`
+      )}
     </Cell>
     <Cell>
       <span className="whitespace-nowrap">{node ?? 'shared'}</span>
     </Cell>
     <Cell>
       <span className="whitespace-nowrap">
-        {sizeBytes !== null && formatBytes(sizeBytes)} {virtualBytes !== null && <span className="text-xs text-soft">of {formatBytes(virtualBytes)}</span>}
+        {sizeBytes !== null && formatBytes(sizeBytes)}{' '}
+        {virtualBytes !== null && <span className="text-xs text-soft">of {formatBytes(virtualBytes)}</span>}
       </span>
     </Cell>
   </tr>

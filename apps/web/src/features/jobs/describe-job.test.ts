@@ -46,16 +46,32 @@ describe('describeNext', () => {
   });
 
   it('says when the next attempt is due, and where the present one runs', () => {
-    expect(describeNext({ ...job, phase: 'retrying', attempts: 2, runAt: LATER }, open)).toBe(`Attempt 2 of 25 failed. The job will be retried at ${LATER}.`);
-    const history = [{ number: 3, replica: 'r1', worker: 'r1-x', startedAt: AT, endedAt: null, outcome: 'running' as const, error: null }];
+    expect(describeNext({ ...job, phase: 'retrying', attempts: 2, runAt: LATER }, open)).toBe(
+      `Attempt 2 of 25 failed. The job will be retried at ${LATER}.`,
+    );
+    const history = [
+      {
+        number: 3,
+        replica: 'r1',
+        worker: 'r1-x',
+        startedAt: AT,
+        endedAt: null,
+        outcome: 'running' as const,
+        error: null,
+      },
+    ];
     expect(describeNext({ ...job, phase: 'running', attempts: 25, history }, open)).toBe(
       'Attempt 25 of 25 is running on r1. If it fails, the job will not be retried.',
     );
   });
 
   it('tells waiting for a time from waiting for other jobs', () => {
-    expect(describeNext({ ...job, phase: 'scheduled', runAt: LATER }, open)).toBe(`The job is scheduled to run at ${LATER}.`);
-    expect(describeNext({ ...job, phase: 'scheduled', after: ['x', 'y'] }, open)).toContain('waiting for 2 other jobs to succeed.');
+    expect(describeNext({ ...job, phase: 'scheduled', runAt: LATER }, open)).toBe(
+      `The job is scheduled to run at ${LATER}.`,
+    );
+    expect(describeNext({ ...job, phase: 'scheduled', after: ['x', 'y'] }, open)).toContain(
+      'waiting for 2 other jobs to succeed.',
+    );
   });
 });
 

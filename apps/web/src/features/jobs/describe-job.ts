@@ -6,10 +6,14 @@ export type JobAttempt = Job['history'][number];
 
 /** The phase and what comes next, in a sentence or two. */
 export const describeNext = (job: Job, { isQueuePaused }: { readonly isQueuePaused: boolean }): string => {
-  const pause = isQueuePaused ? ` The queue ${job.queue} is paused, so the job will not start until the queue is resumed.` : '';
+  const pause = isQueuePaused
+    ? ` The queue ${job.queue} is paused, so the job will not start until the queue is resumed.`
+    : '';
   const where = job.replica === null ? 'a worker' : `a worker on ${job.replica}`;
   const ready =
-    job.waitsFor === null ? `The job is queued and will start as soon as ${where} is available.` : `The job is queued and is waiting for ${job.waitsFor}.`;
+    job.waitsFor === null
+      ? `The job is queued and will start as soon as ${where} is available.`
+      : `The job is queued and is waiting for ${job.waitsFor}.`;
   switch (job.phase) {
     case 'queued':
       return isQueuePaused ? `The job is queued.${pause}` : ready;
@@ -39,7 +43,8 @@ const runsOn = (job: Job): string => {
 /** The time that tells most about a job in a list. */
 export const timeOf = (job: Job): { readonly word: string; readonly at: string } => {
   if (job.phase === 'running') return { word: 'started', at: job.startedAt ?? job.createdAt };
-  if ((job.phase === 'scheduled' || job.phase === 'retrying') && job.runAt !== null) return { word: 'due', at: job.runAt };
+  if ((job.phase === 'scheduled' || job.phase === 'retrying') && job.runAt !== null)
+    return { word: 'due', at: job.runAt };
   if (job.endedAt !== null) return { word: 'finished', at: job.endedAt };
   return { word: 'created', at: job.createdAt };
 };

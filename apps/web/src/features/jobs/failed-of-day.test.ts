@@ -7,7 +7,10 @@ const ended = (hoursAgo: number) => ({ endedAt: new Date(NOW - hoursAgo * 3_600_
 
 describe('failedOfDay', () => {
   it('counts those of the last 24 hours', () => {
-    expect(failedOfDay([ended(0), ended(23.9), ended(24), ended(80), { endedAt: null }], NOW)).toEqual({ count: 2, isMore: false });
+    expect(failedOfDay([ended(0), ended(23.9), ended(24), ended(80), { endedAt: null }], NOW)).toEqual({
+      count: 2,
+      isMore: false,
+    });
     expect(failedOfDay([], NOW)).toEqual({ count: 0, isMore: false });
   });
 

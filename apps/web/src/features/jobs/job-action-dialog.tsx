@@ -9,7 +9,10 @@ import { useChange } from '../../lib/use-change';
 import { type JobAction, planAction } from './job-actions';
 import { patchJob } from './job-queries';
 
-export const actionIcons = { retry: RotateCw, cancel: Ban, delete: Trash2 } as const satisfies Record<JobAction, unknown>;
+export const actionIcons = { retry: RotateCw, cancel: Ban, delete: Trash2 } as const satisfies Record<
+  JobAction,
+  unknown
+>;
 
 type JobActionDialogProps = {
   /** As it was when the dialog opened. */
@@ -27,7 +30,10 @@ export const JobActionDialog = ({ job, action, refusal, onClose, onDone }: JobAc
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const plan = planAction(job, action);
-  const calls = { retry: jobs.retry, cancel: jobs.cancel, delete: jobs.remove } as const satisfies Record<JobAction, unknown>;
+  const calls = { retry: jobs.retry, cancel: jobs.cancel, delete: jobs.remove } as const satisfies Record<
+    JobAction,
+    unknown
+  >;
   const change = useChange({
     run: (input: { readonly id: string }, once) => calls[action].mutate(input, once),
     // Here and not where it is called: a look at the job may find it gone before this answer is there, and take the dialog away.
@@ -53,7 +59,8 @@ export const JobActionDialog = ({ job, action, refusal, onClose, onDone }: JobAc
       onClose={onClose}
     >
       <p>
-        <span className="font-medium">{job.kind}</span> <span className="font-mono text-xs wrap-anywhere text-soft">{job.id}</span>
+        <span className="font-medium">{job.kind}</span>{' '}
+        <span className="font-mono text-xs wrap-anywhere text-soft">{job.id}</span>
       </p>
       <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5 text-soft">
         {plan.consequences.map((text) => (

@@ -12,7 +12,9 @@ describe('the actions on a job', () => {
 
   it('does not offer or promise a retry of a destructive job', () => {
     expect(actionsOf({ kind: 'vm.delete', phase: 'cancelled' })).toEqual(['delete']);
-    expect(planAction({ ...job, kind: 'vm.delete', phase: 'queued' }, 'cancel').consequences[0]).toContain('cannot be retried');
+    expect(planAction({ ...job, kind: 'vm.delete', phase: 'queued' }, 'cancel').consequences[0]).toContain(
+      'cannot be retried',
+    );
   });
 
   it('wants a word for what cannot be taken back, and for what may kill a process', () => {
@@ -24,7 +26,9 @@ describe('the actions on a job', () => {
 
   it('says of a running job that it stops only when it hears of it', () => {
     expect(planAction({ ...job, phase: 'running' }, 'cancel').consequences[0]).toContain('will be stopped');
-    expect(planAction({ ...job, phase: 'queued' }, 'cancel').consequences[0]).toBe('The job will not run. You can retry it later.');
+    expect(planAction({ ...job, phase: 'queued' }, 'cancel').consequences[0]).toBe(
+      'The job will not run. You can retry it later.',
+    );
   });
 
   it.each(JOB_PHASES.flatMap((phase) => actionsOf({ ...job, phase }).map((action) => [action, phase] as const)))(

@@ -9,7 +9,9 @@ export type JobAction = (typeof JOB_ACTIONS)[number];
 
 /** The actions that the API accepts for a job of this phase and kind. */
 export const actionsOf = ({ phase, kind }: Pick<Job, 'phase' | 'kind'>): readonly JobAction[] =>
-  JOB_ACTIONS.filter((action) => jobCan[action].some((allowed) => allowed === phase) && (action !== 'retry' || canRetryKind(kind)));
+  JOB_ACTIONS.filter(
+    (action) => jobCan[action].some((allowed) => allowed === phase) && (action !== 'retry' || canRetryKind(kind)),
+  );
 
 export type ActionPlan = {
   readonly title: string;
@@ -25,12 +27,18 @@ export type ActionPlan = {
 };
 
 /** What a dialog says before the action is done. */
-export const planAction = (job: Pick<Job, 'phase' | 'kind' | 'attempts' | 'maxAttempts' | 'history'>, action: JobAction): ActionPlan => {
+export const planAction = (
+  job: Pick<Job, 'phase' | 'kind' | 'attempts' | 'maxAttempts' | 'history'>,
+  action: JobAction,
+): ActionPlan => {
   if (action === 'delete')
     return {
       title: 'Delete this job?',
       verb: 'Delete',
-      consequences: ['The job, its log and its result will be permanently deleted.', 'Changes that the job has already made are not rolled back.'],
+      consequences: [
+        'The job, its log and its result will be permanently deleted.',
+        'Changes that the job has already made are not rolled back.',
+      ],
       word: 'delete',
       isDanger: true,
       failed: 'Failed to delete the job',
@@ -51,7 +59,11 @@ export const planAction = (job: Pick<Job, 'phase' | 'kind' | 'attempts' | 'maxAt
     title: isQuarantined ? 'Retry this quarantined job?' : 'Retry this job?',
     verb: isQuarantined ? 'Retry anyway' : 'Retry now',
     consequences: [
-      ...(isQuarantined ? ['The job was quarantined because it may have crashed its worker process. It could cause another crash on any replica.'] : []),
+      ...(isQuarantined
+        ? [
+            'The job was quarantined because it may have crashed its worker process. It could cause another crash on any replica.',
+          ]
+        : []),
       job.phase === 'retrying'
         ? 'The job will be queued immediately, without waiting for the retry delay.'
         : 'The job will be queued again with the same payload and will run on the next available worker.',

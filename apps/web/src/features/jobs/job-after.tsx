@@ -16,7 +16,11 @@ export const JobAfter = ({ ids }: { readonly ids: readonly string[] }) => {
     <ul aria-label="Depends on" className="flex flex-wrap gap-x-4 gap-y-1">
       {ids.map((id, index) => (
         <li key={id} className="inline-flex items-center gap-2">
-          <PageLink href={`/jobs?id=${id}`} title={id} className="font-mono text-xs underline decoration-field underline-offset-4 hover:decoration-current">
+          <PageLink
+            href={`/jobs?id=${id}`}
+            title={id}
+            className="font-mono text-xs underline decoration-field underline-offset-4 hover:decoration-current"
+          >
             {formatShortId(id)}
           </PageLink>
           <PhaseOf query={found[index]} />
@@ -26,10 +30,18 @@ export const JobAfter = ({ ids }: { readonly ids: readonly string[] }) => {
   );
 };
 
-type Found = { readonly data?: { readonly phase: Parameters<typeof JobPhaseMark>[0]['phase'] } | undefined; readonly error: unknown };
+type Found = {
+  readonly data?: { readonly phase: Parameters<typeof JobPhaseMark>[0]['phase'] } | undefined;
+  readonly error: unknown;
+};
 
 const PhaseOf = ({ query }: { readonly query: Found | undefined }) => {
   if (query?.data) return <JobPhaseMark phase={query.data.phase} />;
-  if (query?.error) return <span className="text-xs text-soft">{readFailure(query.error).code === 'NOT_FOUND' ? 'Deleted or expired' : 'Unknown'}</span>;
+  if (query?.error)
+    return (
+      <span className="text-xs text-soft">
+        {readFailure(query.error).code === 'NOT_FOUND' ? 'Deleted or expired' : 'Unknown'}
+      </span>
+    );
   return null;
 };

@@ -39,7 +39,8 @@ const bulkActions = ({ jobs }: ApiClient): readonly BulkAction<Job>[] => [
     done: 'canceled',
     icon: Ban,
     word: null,
-    consequence: 'Waiting jobs will not run unless you retry them, and running jobs will be stopped. Jobs that depend on them will also be canceled.',
+    consequence:
+      'Waiting jobs will not run unless you retry them, and running jobs will be stopped. Jobs that depend on them will also be canceled.',
     appliesTo: (job) => actionsOf(job).includes('cancel'),
     run: ({ id }, once) => jobs.cancel.mutate({ id }, once),
   },
@@ -49,7 +50,8 @@ const bulkActions = ({ jobs }: ApiClient): readonly BulkAction<Job>[] => [
     icon: RotateCw,
     word: null,
     isHarmless: true,
-    consequence: 'The jobs will be queued again with the same payload. Changes made by earlier attempts are not rolled back.',
+    consequence:
+      'The jobs will be queued again with the same payload. Changes made by earlier attempts are not rolled back.',
     // What may have killed its process is let out one by one.
     appliesTo: (job) => job.phase !== 'quarantined' && actionsOf(job).includes('retry'),
     run: ({ id }, once) => jobs.retry.mutate({ id }, once),
@@ -59,7 +61,8 @@ const bulkActions = ({ jobs }: ApiClient): readonly BulkAction<Job>[] => [
     done: 'deleted',
     icon: Trash2,
     word: 'delete',
-    consequence: 'The jobs, their logs and their results will be permanently deleted. Changes that the jobs made are not rolled back.',
+    consequence:
+      'The jobs, their logs and their results will be permanently deleted. Changes that the jobs made are not rolled back.',
     appliesTo: (job) => actionsOf(job).includes('delete'),
     run: ({ id }, once) => jobs.remove.mutate({ id }, once),
   },

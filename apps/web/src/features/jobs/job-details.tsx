@@ -54,7 +54,10 @@ export const JobDetails = ({ job, isQueuePaused, refusal, onNews, onGone }: JobD
         </p>
       </div>
       {job.error && job.phase !== 'succeeded' && job.history.at(-1)?.error?.message !== job.error.message && (
-        <Notice tone={job.phase === 'failed' || job.phase === 'quarantined' ? 'critical' : 'warning'} title="Last error">
+        <Notice
+          tone={job.phase === 'failed' || job.phase === 'quarantined' ? 'critical' : 'warning'}
+          title="Last error"
+        >
           <p className="wrap-anywhere whitespace-pre-wrap">{job.error.message}</p>
           <p className="font-mono text-xs text-soft">{job.error.code}</p>
         </Notice>
@@ -78,7 +81,11 @@ export const JobDetails = ({ job, isQueuePaused, refusal, onNews, onGone }: JobD
       <JobFacts job={job} />
       {job.phase === 'succeeded' && (
         <Part title="Result">
-          {job.result === null ? <p className="text-soft">The job returned no result.</p> : <JsonBlock label="Result" value={job.result} />}
+          {job.result === null ? (
+            <p className="text-soft">The job returned no result.</p>
+          ) : (
+            <JsonBlock label="Result" value={job.result} />
+          )}
         </Part>
       )}
       <Part title="Payload">
@@ -104,7 +111,11 @@ export const JobDetails = ({ job, isQueuePaused, refusal, onNews, onGone }: JobD
 
 const verbs = { retry: 'Retry', cancel: 'Cancel', delete: 'Delete' } as const satisfies Record<JobAction, string>;
 
-type JobButtonsProps = { readonly job: Job; readonly refusal: string | null; readonly onAct: (action: JobAction) => void };
+type JobButtonsProps = {
+  readonly job: Job;
+  readonly refusal: string | null;
+  readonly onAct: (action: JobAction) => void;
+};
 
 const JobButtons = ({ job, refusal, onAct }: JobButtonsProps) => (
   <div role="group" aria-label="Actions" className="flex flex-wrap gap-2">
@@ -134,7 +145,11 @@ const JobAttempts = ({ job }: { readonly job: Job }) => {
           <AttemptItem key={`${attempt.number} ${attempt.startedAt}`} attempt={attempt} />
         ))}
       </ol>
-      {earlier > 0 && <p className="text-xs text-faint">{earlier === 1 ? '1 earlier attempt is' : `${earlier} earlier attempts are`} no longer stored.</p>}
+      {earlier > 0 && (
+        <p className="text-xs text-faint">
+          {earlier === 1 ? '1 earlier attempt is' : `${earlier} earlier attempts are`} no longer stored.
+        </p>
+      )}
     </>
   );
 };
@@ -157,7 +172,8 @@ const AttemptItem = ({ attempt }: { readonly attempt: JobAttempt }) => {
           </p>
         </div>
         <p className="text-xs text-soft tabular-nums">
-          on {attempt.replica}, {attempt.endedAt === null ? 'running for' : 'took'} {formatJobDuration(tookMs(attempt, nowMs))}
+          on {attempt.replica}, {attempt.endedAt === null ? 'running for' : 'took'}{' '}
+          {formatJobDuration(tookMs(attempt, nowMs))}
         </p>
         {attempt.error && (
           <div className={`rounded-md border px-2.5 py-1.5 ${toneLooks[look.tone].fill} ${toneLooks[look.tone].edge}`}>

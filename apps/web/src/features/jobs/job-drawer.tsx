@@ -55,7 +55,13 @@ export const JobDrawer = ({ id, pausedQueues, refusal, onNews, onClose }: JobDra
         <ReadFailure error={query.error} what="The job" isShown={job !== undefined} />
       )}
       {job && failure?.code !== 'NOT_FOUND' && (
-        <JobDetails job={job} isQueuePaused={pausedQueues.includes(job.queue)} refusal={refusal} onNews={onNews} onGone={onClose} />
+        <JobDetails
+          job={job}
+          isQueuePaused={pausedQueues.includes(job.queue)}
+          refusal={refusal}
+          onNews={onNews}
+          onGone={onClose}
+        />
       )}
     </Drawer>
   );

@@ -8,7 +8,10 @@ import { JobAfter } from './job-after';
 export const JobFacts = ({ job }: { readonly job: Job }) => (
   <dl className="grid grid-cols-2 gap-x-6 gap-y-3">
     <Fact name="Queue">
-      <PageLink href={`/jobs?queue=${encodeURIComponent(job.queue)}`} className="underline decoration-field underline-offset-4 hover:decoration-current">
+      <PageLink
+        href={`/jobs?queue=${encodeURIComponent(job.queue)}`}
+        className="underline decoration-field underline-offset-4 hover:decoration-current"
+      >
         {job.queue}
       </PageLink>
     </Fact>

@@ -2,7 +2,13 @@ import type { JobPhase } from '@quorate/core/jobs/phase';
 import { JOB_PHASE_ORDER } from '../../components/jobs/job-phase';
 import type { QueryChanges } from '../../lib/use-address-query';
 
-export type JobFilter = { readonly phase?: JobPhase; readonly queue?: string; readonly kind?: string; readonly search?: string; readonly stranded?: true };
+export type JobFilter = {
+  readonly phase?: JobPhase;
+  readonly queue?: string;
+  readonly kind?: string;
+  readonly search?: string;
+  readonly stranded?: true;
+};
 
 export const NO_FILTER: QueryChanges = { phase: null, queue: null, kind: null, search: null, stranded: null };
 

@@ -51,7 +51,9 @@ export const JobListBody = ({
       onTopChange={list.onTopChange}
       footer={
         list.readOn.isHalted ? (
-          <SearchHalted onGoOn={list.readOn.goOn}>{`Jobs found so far: ${formatCount(jobs.length)}. Not all jobs have been searched.`}</SearchHalted>
+          <SearchHalted
+            onGoOn={list.readOn.goOn}
+          >{`Jobs found so far: ${formatCount(jobs.length)}. Not all jobs have been searched.`}</SearchHalted>
         ) : query.hasNextPage ? (
           `Jobs loaded so far: ${formatCount(jobs.length)}. Loading more…`
         ) : (
@@ -65,7 +67,13 @@ export const JobListBody = ({
 const footerOf = (count: number): string =>
   `${count === 1 ? '1 job' : `${formatCount(count)} jobs`}. Successful jobs are kept for 7 days and failed jobs for 30 days.`;
 
-const NothingFits = ({ isFiltered: isNarrowed, onShowAll }: { readonly isFiltered: boolean; readonly onShowAll: () => void }) => (
+const NothingFits = ({
+  isFiltered: isNarrowed,
+  onShowAll,
+}: {
+  readonly isFiltered: boolean;
+  readonly onShowAll: () => void;
+}) => (
   <div className="p-4">
     <Empty icon={Inbox} title={isNarrowed ? 'No matching jobs' : 'No jobs'}>
       {isNarrowed && (
@@ -82,13 +90,18 @@ const FirstJob = ({ origin }: { /** Of the replica that serves the page. */ read
   <div className="flex flex-col gap-4 p-4">
     <Empty icon={Inbox} title="No jobs yet">
       <p className="max-w-prose">
-        A job is a background task, such as a webhook call, a command or a task for an external worker. Each job is replicated to a majority of the voters
-        before it is accepted. It runs on any available replica and fails over if that replica goes down.
+        A job is a background task, such as a webhook call, a command or a task for an external worker. Each job is
+        replicated to a majority of the voters before it is accepted. It runs on any available replica and fails over if
+        that replica goes down.
       </p>
     </Empty>
     <div className="grid grid-cols-1 gap-4 xl:grid-cols-2">
       <CopyBlock label="CLI example" hint="run on a replica; no token required" text={cliCommand} />
-      <CopyBlock label="REST API example" hint="requires an API token with the operator role" text={curlCommand(origin)} />
+      <CopyBlock
+        label="REST API example"
+        hint="requires an API token with the operator role"
+        text={curlCommand(origin)}
+      />
     </div>
   </div>
 );

@@ -18,7 +18,11 @@ import { JobListBody } from './job-list-body';
 import { describeCount } from './queue-sums';
 import type { JobList } from './use-job-list';
 
-type JobListPanelProps = { readonly list: JobList; readonly queues: readonly Queue[]; readonly onOpen: (id: string) => void };
+type JobListPanelProps = {
+  readonly list: JobList;
+  readonly queues: readonly Queue[];
+  readonly onOpen: (id: string) => void;
+};
 
 /** The jobs, live at the top and still further down. */
 export const JobListPanel = ({ list, queues, onOpen }: JobListPanelProps) => {
@@ -29,7 +33,9 @@ export const JobListPanel = ({ list, queues, onOpen }: JobListPanelProps) => {
       flush
       note={
         <span className="flex flex-wrap items-center gap-x-3">
-          {list.query.isPending ? null : describeCount({ ...list, read: list.jobs.length, hasMore: list.query.hasNextPage })}
+          {list.query.isPending
+            ? null
+            : describeCount({ ...list, read: list.jobs.length, hasMore: list.query.hasNextPage })}
           <HoldMark list={list} />
         </span>
       }
@@ -48,7 +54,11 @@ export const JobListPanel = ({ list, queues, onOpen }: JobListPanelProps) => {
     >
       <JobFilters filter={list.filter} queues={queues.map(({ name }) => name)} onChange={list.changeFilter} />
       <JobBulkBar list={list} selection={selection} />
-      <ListFailure error={list.query.error} what={list.jobs.length > 0 ? 'More jobs' : 'The jobs'} onRetry={list.readAgain} />
+      <ListFailure
+        error={list.query.error}
+        what={list.jobs.length > 0 ? 'More jobs' : 'The jobs'}
+        onRetry={list.readAgain}
+      />
       <JobListBody list={list} selection={selection} onOpen={onOpen} />
     </Panel>
   );
@@ -56,12 +66,18 @@ export const JobListPanel = ({ list, queues, onOpen }: JobListPanelProps) => {
 
 const HoldMark = ({ list: { isPaused, isHeld, isBehind } }: { readonly list: JobList }) => (
   <span role="status" aria-label="Job list status" className="flex flex-wrap items-center gap-x-3">
-    <ToneMark tone={isHeld ? 'neutral' : 'ok'}>{isPaused ? 'Paused' : isHeld ? 'Paused while you browse' : 'Live'}</ToneMark>
+    <ToneMark tone={isHeld ? 'neutral' : 'ok'}>
+      {isPaused ? 'Paused' : isHeld ? 'Paused while you browse' : 'Live'}
+    </ToneMark>
     {isBehind && <span>updates available</span>}
   </span>
 );
 
-type JobFiltersProps = { readonly filter: JobFilter /** Names. */; readonly queues: readonly string[]; readonly onChange: (changes: QueryChanges) => void };
+type JobFiltersProps = {
+  readonly filter: JobFilter /** Names. */;
+  readonly queues: readonly string[];
+  readonly onChange: (changes: QueryChanges) => void;
+};
 
 const STRANDED = 'stranded';
 const phaseOptions = [
@@ -74,7 +90,10 @@ const phaseOptions = [
 const JobFilters = ({ filter, queues, onChange }: JobFiltersProps) => {
   const known = filter.queue === undefined || queues.includes(filter.queue) ? queues : [...queues, filter.queue];
   return (
-    <search aria-label="Filter jobs" className="grid grid-cols-2 items-end gap-3 border-b border-line px-4 py-3 lg:grid-cols-[1fr_1fr_1fr_2fr_auto]">
+    <search
+      aria-label="Filter jobs"
+      className="grid grid-cols-2 items-end gap-3 border-b border-line px-4 py-3 lg:grid-cols-[1fr_1fr_1fr_2fr_auto]"
+    >
       <SelectField
         label="Status"
         options={phaseOptions}
@@ -87,9 +106,19 @@ const JobFilters = ({ filter, queues, onChange }: JobFiltersProps) => {
         value={filter.queue ?? ''}
         onValue={(queue) => onChange({ queue })}
       />
-      <FilterField label="Kind" placeholder="http.request" maxLength={63} value={filter.kind ?? ''} onValue={(kind) => onChange({ kind })} />
+      <FilterField
+        label="Kind"
+        placeholder="http.request"
+        maxLength={63}
+        value={filter.kind ?? ''}
+        onValue={(kind) => onChange({ kind })}
+      />
       <SearchField placeholder="ID, payload or error" />
-      <Button icon={FilterX} disabledReason={isFiltered(filter) ? null : 'No filters are set.'} onClick={() => onChange(NO_FILTER)}>
+      <Button
+        icon={FilterX}
+        disabledReason={isFiltered(filter) ? null : 'No filters are set.'}
+        onClick={() => onChange(NO_FILTER)}
+      >
         Clear
       </Button>
     </search>

@@ -15,7 +15,12 @@ import { ToneMark } from '../../ui/tone-mark';
 import { logText } from './log-lines';
 import { useJobLog } from './use-job-log';
 
-type JobLogProps = { readonly id: string; readonly epoch: string; readonly isOver: boolean; readonly onOver: () => void };
+type JobLogProps = {
+  readonly id: string;
+  readonly epoch: string;
+  readonly isOver: boolean;
+  readonly onOver: () => void;
+};
 
 /** What a job says, as it says it. Following scrolls along; pausing holds new lines back. */
 export const JobLog = ({ id, epoch, isOver, onOver }: JobLogProps) => {
@@ -29,19 +34,27 @@ export const JobLog = ({ id, epoch, isOver, onOver }: JobLogProps) => {
     <div className="flex flex-col gap-2">
       <div className="flex flex-wrap items-center gap-x-3 gap-y-1">
         <span role="status" aria-label="Log status" className="text-xs">
-          <ToneMark tone={isOver || heldSeq !== null ? 'neutral' : 'ok'}>{isOver ? 'Complete' : heldSeq === null ? 'Live' : 'Paused'}</ToneMark>
+          <ToneMark tone={isOver || heldSeq !== null ? 'neutral' : 'ok'}>
+            {isOver ? 'Complete' : heldSeq === null ? 'Live' : 'Paused'}
+          </ToneMark>
           {waiting > 0 && <span className="pl-2 text-soft">{formatPlural(waiting, 'new line')} available</span>}
         </span>
         <div className="ml-auto flex items-center gap-1">
           {(!isOver || heldSeq !== null) && (
-            <Button size="small" icon={heldSeq === null ? Pause : ArrowDownToLine} onClick={() => setHeldSeq(heldSeq === null ? newest : null)}>
+            <Button
+              size="small"
+              icon={heldSeq === null ? Pause : ArrowDownToLine}
+              onClick={() => setHeldSeq(heldSeq === null ? newest : null)}
+            >
               {heldSeq === null ? 'Pause' : 'Follow'}
             </Button>
           )}
           {view.lines.length > 0 && <CopyButton text={logText(view.lines)} what="log" />}
         </div>
       </div>
-      {failure && <FailureNotice tone="warning" hint={readObstacle} failure={failure} what="Failed to load the job log" />}
+      {failure && (
+        <FailureNotice tone="warning" hint={readObstacle} failure={failure} what="Failed to load the job log" />
+      )}
       {!isRead && failure === null && <Skeleton className="h-24" />}
       {isRead && <LogBox lines={shown} dropped={view.dropped} isOver={isOver} />}
     </div>
@@ -59,7 +72,8 @@ const LogBox = ({ lines, dropped, isOver }: LogBoxProps) => {
   useEffect(() => {
     if (isAtEnd.current && box.current) box.current.scrollTop = box.current.scrollHeight;
   }, [lines]);
-  if (lines.length === 0) return <p className="text-soft">{isOver ? 'The job produced no log output.' : 'No log output yet.'}</p>;
+  if (lines.length === 0)
+    return <p className="text-soft">{isOver ? 'The job produced no log output.' : 'No log output yet.'}</p>;
   return (
     <section
       ref={box}
@@ -71,11 +85,15 @@ const LogBox = ({ lines, dropped, isOver }: LogBoxProps) => {
       }}
       className="max-h-80 overflow-y-auto rounded-md border border-line bg-raised py-2 font-mono text-xs leading-5"
     >
-      {dropped > 0 && <p className="px-3 pb-1 text-faint italic">{formatCount(dropped)} earlier lines were truncated</p>}
+      {dropped > 0 && (
+        <p className="px-3 pb-1 text-faint italic">{formatCount(dropped)} earlier lines were truncated</p>
+      )}
       <ol>
         {lines.map((line, index) => (
           <li key={line.seq}>
-            {line.attempt !== lines[index - 1]?.attempt && <p className="px-3 pt-1 font-sans font-medium text-faint first:pt-0">Attempt {line.attempt}</p>}
+            {line.attempt !== lines[index - 1]?.attempt && (
+              <p className="px-3 pt-1 font-sans font-medium text-faint first:pt-0">Attempt {line.attempt}</p>
+            )}
             <LogLine line={line} clock={formatClock(Date.parse(line.at), zone)} />
           </li>
         ))}

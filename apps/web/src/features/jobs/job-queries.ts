@@ -38,7 +38,8 @@ export const jobQuery = (trpc: Trpc, id: string) =>
   trpc.jobs.show.queryOptions(
     { id },
     {
-      refetchInterval: ({ state }) => (state.status === 'error' ? POLL_OVER_MS : state.data && isJobOver(state.data.phase) ? POLL_OVER_MS : POLL_MS),
+      refetchInterval: ({ state }) =>
+        state.status === 'error' ? POLL_OVER_MS : state.data && isJobOver(state.data.phase) ? POLL_OVER_MS : POLL_MS,
       refetchIntervalInBackground: false,
     },
   );
@@ -57,10 +58,15 @@ export const newestFailedQuery = (trpc: Trpc, { enabled }: { readonly enabled: b
 type Pages = InfiniteData<{ readonly jobs: readonly Job[]; readonly nextCursor: string | null }>;
 
 /** Shows a job as it is now wherever it is listed, in its place; null: it is gone. */
-export const patchJob = (queryClient: QueryClient, trpc: Trpc, { id, job }: { readonly id: string; readonly job: Job | null }): void => {
+export const patchJob = (
+  queryClient: QueryClient,
+  trpc: Trpc,
+  { id, job }: { readonly id: string; readonly job: Job | null },
+): void => {
   queryClient.setQueriesData<Pages>(trpc.jobs.list.infiniteQueryFilter(), (data) => {
     if (!data?.pages.some(({ jobs }) => jobs.some((one) => one.id === id))) return data;
-    const patched = (jobs: readonly Job[]) => (job === null ? jobs.filter((one) => one.id !== id) : jobs.map((one) => (one.id === id ? job : one)));
+    const patched = (jobs: readonly Job[]) =>
+      job === null ? jobs.filter((one) => one.id !== id) : jobs.map((one) => (one.id === id ? job : one));
     return { ...data, pages: data.pages.map((page) => ({ ...page, jobs: patched(page.jobs) })) };
   });
   const jobKey = trpc.jobs.show.queryKey({ id });

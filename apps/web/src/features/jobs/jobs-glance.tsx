@@ -19,13 +19,20 @@ export const JobsGlance = () => {
   const queues = useQuery(queuesQuery(trpc));
   const counts = queues.data ? sumCounts(queues.data.queues) : null;
   const failed = useQuery(newestFailedQuery(trpc, { enabled: (counts?.failed ?? 0) > 0 }));
-  const ofDay = counts?.failed === 0 ? { count: 0, isMore: false } : failed.data ? failedOfDay(failed.data.jobs, nowMs) : null;
+  const ofDay =
+    counts?.failed === 0 ? { count: 0, isMore: false } : failed.data ? failedOfDay(failed.data.jobs, nowMs) : null;
   const waiting = counts === null ? null : counts.queued + counts.retrying + counts.scheduled;
   return (
-    <section aria-label="Job summary" className="flex flex-col rounded-xl border border-line bg-surface shadow-panel sm:flex-row sm:items-stretch">
+    <section
+      aria-label="Job summary"
+      className="flex flex-col rounded-xl border border-line bg-surface shadow-panel sm:flex-row sm:items-stretch"
+    >
       <div className="flex items-center justify-between gap-4 px-4 py-3 sm:w-28 sm:shrink-0 sm:flex-col sm:items-start sm:justify-center sm:gap-0.5">
         <h2 className="text-sm font-semibold">Jobs</h2>
-        <PageLink href="/jobs" className="text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink">
+        <PageLink
+          href="/jobs"
+          className="text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink"
+        >
           View all
         </PageLink>
       </div>
@@ -62,7 +69,9 @@ const Figure = ({ phase, name, count, children }: FigureProps) => {
           <Icon aria-hidden className={`size-3.5 shrink-0 ${colour}`} />
           {name}
         </span>
-        <span className={`text-lg leading-snug font-semibold tabular-nums ${count && look.tone === 'critical' ? colour : ''}`}>
+        <span
+          className={`text-lg leading-snug font-semibold tabular-nums ${count && look.tone === 'critical' ? colour : ''}`}
+        >
           {count === null ? '–' : formatCount(count)}
           {children}
         </span>

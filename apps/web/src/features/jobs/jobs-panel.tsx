@@ -43,7 +43,11 @@ export const JobsPanel = ({ charts }: { /** How many were done over time. */ rea
           }
         />
       )}
-      <PhaseTiles counts={list.counts} phase={list.filter.phase} onPhase={(phase) => changeAddress({ phase, stranded: null })} />
+      <PhaseTiles
+        counts={list.counts}
+        phase={list.filter.phase}
+        onPhase={(phase) => changeAddress({ phase, stranded: null })}
+      />
       {/* The charts come when there is something to draw: never above the list, which would jump. */}
       <div className="grid grid-cols-1 items-start gap-4 wide:has-[>section:nth-child(2)]:grid-cols-[minmax(0,1fr)_30rem]">
         <JobListPanel list={list} queues={queues} onOpen={(id) => changeAddress({ id })} />
@@ -87,18 +91,32 @@ const PhaseTiles = ({ counts, phase, onPhase }: PhaseTilesProps) => (
     <ul className="grid grid-cols-2 gap-px overflow-hidden rounded-xl border border-line bg-line shadow-panel sm:grid-cols-4 xl:grid-cols-8">
       {JOB_PHASE_ORDER.map((own) => (
         <li key={own} className="min-w-0 bg-surface">
-          <PhaseTile phase={own} count={counts?.[own] ?? null} isChosen={own === phase} onPress={() => onPhase(own === phase ? null : own)} />
+          <PhaseTile
+            phase={own}
+            count={counts?.[own] ?? null}
+            isChosen={own === phase}
+            onPress={() => onPhase(own === phase ? null : own)}
+          />
         </li>
       ))}
     </ul>
   </section>
 );
 
-type PhaseTileProps = { readonly phase: JobPhase; readonly count: number | null; readonly isChosen: boolean; readonly onPress: () => void };
+type PhaseTileProps = {
+  readonly phase: JobPhase;
+  readonly count: number | null;
+  readonly isChosen: boolean;
+  readonly onPress: () => void;
+};
 
 const PhaseTile = ({ phase, count, isChosen, onPress }: PhaseTileProps) => {
-  const look: { readonly tone: Tone; readonly words: string; readonly meaning: string; readonly icon?: (typeof toneLooks)[Tone]['icon'] } =
-    jobPhaseLooks[phase];
+  const look: {
+    readonly tone: Tone;
+    readonly words: string;
+    readonly meaning: string;
+    readonly icon?: (typeof toneLooks)[Tone]['icon'];
+  } = jobPhaseLooks[phase];
   const Icon = look.icon ?? toneLooks[look.tone].icon;
   // Where there is nothing, nothing asks to be looked at.
   const colour = count ? toneLooks[look.tone].text : 'text-faint';

@@ -1,7 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { emptyLog, LINES_KEPT, logText, withLines } from './log-lines';
 
-const line = (seq: number) => ({ seq, at: '2026-11-21T12:00:00.000Z', attempt: 1, stream: 'out' as const, text: `line ${seq}` });
+const line = (seq: number) => ({
+  seq,
+  at: '2026-11-21T12:00:00.000Z',
+  attempt: 1,
+  stream: 'out' as const,
+  text: `line ${seq}`,
+});
 const message = (from: number, to: number, isOver = false) => ({
   lines: Array.from({ length: to - from + 1 }, (_, index) => line(from + index)),
   dropped: 0,

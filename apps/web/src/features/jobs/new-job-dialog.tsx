@@ -34,7 +34,11 @@ export const NewJobDialog = ({ refusal, onClose, onMade }: NewJobDialogProps) =>
     onSuccess: ({ job }) => queryClient.setQueryData(trpc.jobs.show.queryKey({ id: job.id }), job),
     onSettled: () => void queryClient.invalidateQueries(trpc.jobs.queues.pathFilter()),
   });
-  const { form } = useApiForm({ ...JOB_FORM, defaultValues: { job: newJobDraft }, onChange: () => creation.isError && creation.reset() });
+  const { form } = useApiForm({
+    ...JOB_FORM,
+    defaultValues: { job: newJobDraft },
+    onChange: () => creation.isError && creation.reset(),
+  });
   return (
     <Dialog
       open
@@ -45,7 +49,14 @@ export const NewJobDialog = ({ refusal, onClose, onMade }: NewJobDialogProps) =>
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
-          <Button type="submit" form={formId} look="primary" icon={Send} disabledReason={refusal} busy={creation.isPending}>
+          <Button
+            type="submit"
+            form={formId}
+            look="primary"
+            icon={Send}
+            disabledReason={refusal}
+            busy={creation.isPending}
+          >
             Create
           </Button>
         </>

@@ -39,7 +39,13 @@ const plans = {
   drain: { icon: Waves, verb: 'Drain', done: 'was drained' },
 } as const;
 
-const HoldDialog = ({ action, queue, refusal, onClose, onDone }: QueueDialogProps & { readonly action: Exclude<QueueAction, 'limits'> }) => {
+const HoldDialog = ({
+  action,
+  queue,
+  refusal,
+  onClose,
+  onDone,
+}: QueueDialogProps & { readonly action: Exclude<QueueAction, 'limits'> }) => {
   const { queues } = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
@@ -101,7 +107,12 @@ const consequencesOf = (action: Exclude<QueueAction, 'limits'>, { counts }: Queu
         : `${formatCount(queued)} waiting ${queued === 1 ? 'job' : 'jobs'} will be available to workers immediately.`,
     ];
   const taken = 'New jobs are still accepted and wait in the queue.';
-  if (action === 'pause') return ['Workers will not start jobs from this queue until it is resumed.', `${runs} Running jobs are allowed to finish.`, taken];
+  if (action === 'pause')
+    return [
+      'Workers will not start jobs from this queue until it is resumed.',
+      `${runs} Running jobs are allowed to finish.`,
+      taken,
+    ];
   return [
     'Workers will not start jobs from this queue. Quorate waits up to 10 seconds for running jobs to finish, then reports how many are still running.',
     runs,
@@ -121,13 +132,17 @@ const LimitsDialog = ({ queue, refusal, onClose, onDone }: QueueDialogProps) => 
   const formId = useId();
   const { form, control } = useApiForm({
     schema: ChangeQueueInputSchema,
-    defaultValues: { cluster: queue.concurrency.cluster?.toString() ?? '', replica: queue.concurrency.replica?.toString() ?? '' },
+    defaultValues: {
+      cluster: queue.concurrency.cluster?.toString() ?? '',
+      replica: queue.concurrency.replica?.toString() ?? '',
+    },
     toInput: ({ cluster, replica }) => ({ name: queue.name, cluster: toLimit(cluster), replica: toLimit(replica) }),
     messages: { cluster: LIMIT_MESSAGE, replica: LIMIT_MESSAGE },
     mode: 'onChange',
   });
   const change = useChange({
-    run: (input: { readonly name: string; readonly cluster: number | null; readonly replica: number | null }, once) => queues.change.mutate(input, once),
+    run: (input: { readonly name: string; readonly cluster: number | null; readonly replica: number | null }, once) =>
+      queues.change.mutate(input, once),
     onSettled: () => void queryClient.invalidateQueries(trpc.jobs.queues.pathFilter()),
   });
   const field = { mono: true, inputMode: 'numeric', autoComplete: 'off', placeholder: 'Unlimited' } as const;
@@ -140,7 +155,14 @@ const LimitsDialog = ({ queue, refusal, onClose, onDone }: QueueDialogProps) => 
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
-          <Button type="submit" form={formId} look="primary" icon={Save} disabledReason={refusal} busy={change.isPending}>
+          <Button
+            type="submit"
+            form={formId}
+            look="primary"
+            icon={Save}
+            disabledReason={refusal}
+            busy={change.isPending}
+          >
             Save
           </Button>
         </>
@@ -151,10 +173,26 @@ const LimitsDialog = ({ queue, refusal, onClose, onDone }: QueueDialogProps) => 
         id={formId}
         className="grid grid-cols-1 items-start gap-4 sm:grid-cols-2"
         isBlocked={refusal !== null || change.isPending}
-        onSubmit={(input) => change.mutate(input, { onSuccess: () => onDone(`The concurrency limits of queue ${queue.name} were updated.`) })}
+        onSubmit={(input) =>
+          change.mutate(input, {
+            onSuccess: () => onDone(`The concurrency limits of queue ${queue.name} were updated.`),
+          })
+        }
       >
-        <FormText control={control} name="cluster" {...field} label="Cluster-wide limit" hint="Leave empty for no limit." />
-        <FormText control={control} name="replica" {...field} label="Per-replica limit" hint="Leave empty for no limit." />
+        <FormText
+          control={control}
+          name="cluster"
+          {...field}
+          label="Cluster-wide limit"
+          hint="Leave empty for no limit."
+        />
+        <FormText
+          control={control}
+          name="replica"
+          {...field}
+          label="Per-replica limit"
+          hint="Leave empty for no limit."
+        />
       </Form>
       {change.failure && <FailureNotice failure={change.failure} what="Failed to update the concurrency limits" />}
     </Dialog>

@@ -1,7 +1,16 @@
 import { describe, expect, it } from 'vitest';
 import { aliveOf, countsSignature, shareBar, sumCounts, totalOf } from './queue-sums';
 
-const none = { running: 0, queued: 0, retrying: 0, scheduled: 0, quarantined: 0, failed: 0, succeeded: 0, cancelled: 0 };
+const none = {
+  running: 0,
+  queued: 0,
+  retrying: 0,
+  scheduled: 0,
+  quarantined: 0,
+  failed: 0,
+  succeeded: 0,
+  cancelled: 0,
+};
 const queues = [
   { name: 'default', counts: { ...none, running: 1, succeeded: 6 } },
   { name: 'mail', counts: { ...none, queued: 2, succeeded: 1 } },

@@ -59,9 +59,9 @@ export const QueuesPanel = () => {
             ) : (
               <Empty icon={Layers} title="No queues yet">
                 <p className="max-w-prose">
-                  A queue is created automatically when the first job is added to it. Jobs that do not specify a queue go to{' '}
-                  <code className="font-mono text-xs">default</code>. To keep one workload from delaying others, give it a separate queue with a concurrency
-                  limit.
+                  A queue is created automatically when the first job is added to it. Jobs that do not specify a queue
+                  go to <code className="font-mono text-xs">default</code>. To keep one workload from delaying others,
+                  give it a separate queue with a concurrency limit.
                 </p>
               </Empty>
             )

@@ -14,7 +14,12 @@ import { aliveOf, countsSignature, type PhaseCounts, sumCounts } from './queue-s
 export type JobList = {
   readonly filter: JobFilter;
   readonly changeFilter: (changes: QueryChanges) => void;
-  readonly query: { readonly isPending: boolean; readonly isError: boolean; readonly error: QueryError | null; readonly hasNextPage: boolean };
+  readonly query: {
+    readonly isPending: boolean;
+    readonly isError: boolean;
+    readonly error: QueryError | null;
+    readonly hasNextPage: boolean;
+  };
   readonly jobs: readonly Job[];
   /** Of all queues, or of the one that is chosen; null before the first answer. */
   readonly counts: PhaseCounts | null;
@@ -50,7 +55,10 @@ export const useJobList = (): JobList => {
   const filter = useMemo(() => readJobFilter(address), [search]);
   const query = useInfiniteQuery(jobListQuery(trpc, filter));
   const queues = useQuery(queuesQuery(trpc));
-  const counts = useMemo(() => (queues.data ? sumCounts(queues.data.queues, filter.queue) : null), [queues.data, filter.queue]);
+  const counts = useMemo(
+    () => (queues.data ? sumCounts(queues.data.queues, filter.queue) : null),
+    [queues.data, filter.queue],
+  );
   const signature = counts === null ? '' : countsSignature(counts);
 
   const [isPaused, setIsPaused] = useState(false);

@@ -19,7 +19,10 @@ export type JobLog = {
  * The log of a job as it is written. Moves to another replica by itself and goes on behind the last line; ends when the job is over, and begins again
  * when `epoch` changes: somebody has retried it.
  */
-export const useJobLog = (id: string, { epoch, onOver }: { readonly epoch: string; readonly onOver: () => void }): JobLog => {
+export const useJobLog = (
+  id: string,
+  { epoch, onOver }: { readonly epoch: string; readonly onOver: () => void },
+): JobLog => {
   const { jobs } = useApi();
   const [view, setView] = useState(emptyLog);
   const [isRead, setIsRead] = useState(false);

@@ -6,11 +6,16 @@ const through = (place: Parameters<typeof placeToQuery>[0]) => placeFrom(new URL
 
 describe('the address of the wizard', () => {
   it('brings back the way, the host and what is followed, and no secret', () => {
-    expect(through({ way: 'pull', tokenId: 'abc234', draft })).toEqual({ way: 'pull', tokenId: 'abc234', draft: { ...draft, credential: '' } });
+    expect(through({ way: 'pull', tokenId: 'abc234', draft })).toEqual({
+      way: 'pull',
+      tokenId: 'abc234',
+      draft: { ...draft, credential: '' },
+    });
     expect(placeToQuery({ way: 'pull', tokenId: null, draft })).not.toContain('secret');
     expect(placeToQuery({ way: 'invite', tokenId: 'abc234', draft })).toBe('token=abc234');
     expect(placeToQuery({ way: 'invite', tokenId: null, draft })).toBe('');
   });
 
-  it('takes nothing for a token that cannot be one', () => expect(placeFrom(new URLSearchParams('token=%3Cb%3E')).tokenId).toBeNull());
+  it('takes nothing for a token that cannot be one', () =>
+    expect(placeFrom(new URLSearchParams('token=%3Cb%3E')).tokenId).toBeNull());
 });

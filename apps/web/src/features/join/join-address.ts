@@ -17,4 +17,7 @@ export const placeFrom = (query: URLSearchParams): JoinPlace => {
 };
 
 export const placeToQuery = ({ way, tokenId, draft }: JoinPlace): string =>
-  new URLSearchParams({ ...(way === 'pull' ? { way, ...queryOf(draft) } : {}), ...(tokenId === null ? {} : { token: tokenId }) }).toString();
+  new URLSearchParams({
+    ...(way === 'pull' ? { way, ...queryOf(draft) } : {}),
+    ...(tokenId === null ? {} : { token: tokenId }),
+  }).toString();

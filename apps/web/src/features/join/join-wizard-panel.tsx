@@ -5,10 +5,19 @@ import type { ReactNode } from 'react';
 import { Panel } from '../../ui/panel';
 import type { JoinWay } from './join-address';
 
-type JoinWizardPanelProps = { readonly way: JoinWay; readonly onWay: (way: JoinWay) => void; readonly children: ReactNode };
+type JoinWizardPanelProps = {
+  readonly way: JoinWay;
+  readonly onWay: (way: JoinWay) => void;
+  readonly children: ReactNode;
+};
 
 const ways = [
-  { value: 'invite', icon: Mail, title: 'Invite a host', text: 'Create an invitation and use it on the new host with a command, cloud-init or a QR code.' },
+  {
+    value: 'invite',
+    icon: Mail,
+    title: 'Invite a host',
+    text: 'Create an invitation and use it on the new host with a command, cloud-init or a QR code.',
+  },
   {
     value: 'pull',
     icon: ArrowDownToLine,

@@ -3,7 +3,13 @@ import { describe, expect, it } from 'vitest';
 import { readForm } from '../../components/form/form-rules';
 import { draftFrom, fieldOf, inputOf, PULL_IN_FORM, type PullInDraft, queryOf } from './pull-in-draft';
 
-const draft: PullInDraft = { url: 'https://10.0.0.12:8080', fingerprint: `sha256:${'ab'.repeat(32)}`, credential: 'qrt_api_secret', name: 'r2', force: false };
+const draft: PullInDraft = {
+  url: 'https://10.0.0.12:8080',
+  fingerprint: `sha256:${'ab'.repeat(32)}`,
+  credential: 'qrt_api_secret',
+  name: 'r2',
+  force: false,
+};
 const draftProblems = (values: PullInDraft) => {
   const result = readForm(PULL_IN_FORM, values);
   return result.ok ? {} : result.errors;
@@ -13,8 +19,14 @@ const wrong = (part: Partial<PullInDraft>) => Object.keys(draftProblems({ ...dra
 describe('the draft of a pull', () => {
   it('is what the daemon takes when nothing is wrong with it', () => {
     expect(draftProblems(draft)).toEqual({});
-    expect(PullInInputSchema.strict().parse(inputOf(draft, true))).toMatchObject({ url: draft.url, checkOnly: true, name: 'r2' });
-    expect(PullInInputSchema.strict().parse(inputOf({ ...draft, name: ' ', url: ' http://127.0.0.1:8080 ' }, false))).toEqual({
+    expect(PullInInputSchema.strict().parse(inputOf(draft, true))).toMatchObject({
+      url: draft.url,
+      checkOnly: true,
+      name: 'r2',
+    });
+    expect(
+      PullInInputSchema.strict().parse(inputOf({ ...draft, name: ' ', url: ' http://127.0.0.1:8080 ' }, false)),
+    ).toEqual({
       url: 'http://127.0.0.1:8080',
       credential: 'qrt_api_secret',
       force: false,
@@ -42,11 +54,9 @@ describe('the draft of a pull', () => {
 
 describe('an error', () => {
   it('is said at the field that it is about', () =>
-    expect(['HOST_UNREACHABLE', 'HOST_FINGERPRINT_MISMATCH', 'HOST_CREDENTIAL_REFUSED', 'JOIN_NAME_TAKEN', 'NO_QUORUM'].map(fieldOf)).toEqual([
-      'url',
-      'fingerprint',
-      'credential',
-      'name',
-      null,
-    ]));
+    expect(
+      ['HOST_UNREACHABLE', 'HOST_FINGERPRINT_MISMATCH', 'HOST_CREDENTIAL_REFUSED', 'JOIN_NAME_TAKEN', 'NO_QUORUM'].map(
+        fieldOf,
+      ),
+    ).toEqual(['url', 'fingerprint', 'credential', 'name', null]));
 });

@@ -21,7 +21,9 @@ export type DraftProblems = Readonly<Partial<Record<DraftField, string>>>;
 export const inputOf = (draft: PullInDraft, checkOnly: boolean): PullInInput => ({
   url: draft.url.trim(),
   credential: draft.credential.trim(),
-  ...(draft.fingerprint.trim() === '' || /^http:/.test(draft.url.trim()) ? {} : { hostCaFingerprint: draft.fingerprint.trim() }),
+  ...(draft.fingerprint.trim() === '' || /^http:/.test(draft.url.trim())
+    ? {}
+    : { hostCaFingerprint: draft.fingerprint.trim() }),
   ...(draft.name.trim() === '' ? {} : { name: draft.name.trim() }),
   force: draft.force,
   checkOnly,
@@ -38,7 +40,10 @@ export const PULL_IN_FORM = {
     name: 'Use up to 63 letters, digits, ".", "_" or "-", and start with a letter or digit.',
   },
   check: ({ url, fingerprint, credential }) => ({
-    fingerprint: /^http:/.test(url.trim()) || isFingerprint(fingerprint.trim()) ? null : 'Enter "sha256:" followed by 64 lowercase hexadecimal digits.',
+    fingerprint:
+      /^http:/.test(url.trim()) || isFingerprint(fingerprint.trim())
+        ? null
+        : 'Enter "sha256:" followed by 64 lowercase hexadecimal digits.',
     credential: credential.trim() === '' ? 'Enter an administrator API token for the host.' : null,
   }),
 } satisfies FormRules<PullInDraft, PullInInput>;
@@ -54,7 +59,9 @@ export const draftFrom = (query: URLSearchParams): PullInDraft => ({
 
 /** The part of the address that brings the draft back, without its secret. */
 export const queryOf = ({ url, fingerprint, name, force }: PullInDraft): Record<string, string> =>
-  Object.fromEntries(Object.entries({ url, fingerprint, name, force: force ? 'yes' : '' }).filter(([, value]) => value !== ''));
+  Object.fromEntries(
+    Object.entries({ url, fingerprint, name, force: force ? 'yes' : '' }).filter(([, value]) => value !== ''),
+  );
 
 /** The field that an error is about, so that it can be said there. */
 export const fieldOf = (code: string): DraftField | null => {

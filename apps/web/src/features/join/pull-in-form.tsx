@@ -22,7 +22,14 @@ type PullInFormProps = {
 export const PullInForm = ({ id, form, refusals, onSettled, onSubmit }: PullInFormProps) => {
   const { control } = form;
   return (
-    <Form form={form} id={id} autoComplete="off" onBlur={onSettled} className="grid grid-cols-1 items-start gap-4 lg:grid-cols-2" onSubmit={onSubmit}>
+    <Form
+      form={form}
+      id={id}
+      autoComplete="off"
+      onBlur={onSettled}
+      className="grid grid-cols-1 items-start gap-4 lg:grid-cols-2"
+      onSubmit={onSubmit}
+    >
       <FormText
         control={control}
         name="url"
@@ -81,21 +88,27 @@ export const PullInForm = ({ id, form, refusals, onSettled, onSubmit }: PullInFo
         />
       </div>
       <details className="group lg:col-span-full">
-        <summary className="cursor-pointer text-sm font-medium text-soft select-none hover:text-ink">How to get the fingerprint and the token</summary>
+        <summary className="cursor-pointer text-sm font-medium text-soft select-none hover:text-ink">
+          How to get the fingerprint and the token
+        </summary>
         <div className="flex flex-col gap-3 pt-3">
           <p className="max-w-prose text-soft">
-            Run these commands as root on the host, over a trusted connection. If a provisioning tool set up the host, the tool may already have both values.
-            The fingerprint also appears in the host's startup log.
+            Run these commands as root on the host, over a trusted connection. If a provisioning tool set up the host,
+            the tool may already have both values. The fingerprint also appears in the host's startup log.
           </p>
           <CopyBlock label="Command to print the fingerprint" text="quorated ca fingerprint" />
-          <CopyBlock label="Command to create an API token in the file host-secret" text="quorated init --user admin --api-token host-secret" />
+          <CopyBlock
+            label="Command to create an API token in the file host-secret"
+            text="quorated init --user admin --api-token host-secret"
+          />
         </div>
       </details>
       <div className="lg:col-span-full">
         <FormCheckbox control={control} name="force">
           <span className="font-medium">Adopt the host even if it belongs to another multi-replica cluster</span>
           <span className="block text-soft">
-            The host's data is moved to the set-aside directory, and its old cluster loses a replica. Leave this option off for a new host.
+            The host's data is moved to the set-aside directory, and its old cluster loses a replica. Leave this option
+            off for a new host.
           </span>
         </FormCheckbox>
       </div>

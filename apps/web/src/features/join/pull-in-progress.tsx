@@ -33,7 +33,11 @@ export const PullInProgress = ({ tokenId, joins, onRetry, onNext }: PullInProgre
     if (!query.isError) return <Skeleton className="h-28 w-full" />;
     return (
       <>
-        <FailureNotice failure={readFailure(query.error)} what="Failed to load the join status of this host" tone="warning" />
+        <FailureNotice
+          failure={readFailure(query.error)}
+          what="Failed to load the join status of this host"
+          tone="warning"
+        />
         <div>
           <Button icon={RotateCcw} onClick={onRetry}>
             Edit host details
@@ -50,7 +54,9 @@ export const PullInProgress = ({ tokenId, joins, onRetry, onNext }: PullInProgre
       </p>
       <StateView state={state} join={join} />
       {state.checks.length > 0 && <CheckDetails name={nameOf(state)} checks={state.checks} isOpen={false} />}
-      {query.isError && <FailureNotice failure={readFailure(query.error)} what="Failed to refresh the join status" tone="warning" />}
+      {query.isError && (
+        <FailureNotice failure={readFailure(query.error)} what="Failed to refresh the join status" tone="warning" />
+      )}
       {(state.phase === 'failed' || state.phase === 'checked') && (
         <div>
           <Button look="primary" icon={RotateCcw} onClick={onRetry}>
@@ -75,12 +81,17 @@ const StateView = ({ state, join }: { readonly state: PullInState; readonly join
           <JoinOver name={nameOf(state)} saga={{ phase: 'reserved' }} />
           <p className="flex items-center gap-2 text-soft">
             <LoaderCircle aria-hidden className="size-4 shrink-0 text-accent motion-safe:animate-spin" />
-            The host accepted the request. It is moving its data to the set-aside directory and restarting to join the cluster.
+            The host accepted the request. It is moving its data to the set-aside directory and restarting to join the
+            cluster.
           </p>
         </>
       );
     case 'joining':
-      return join ? <JoinUnderWay join={join} hideChecks /> : <JoinOver name={nameOf(state)} saga={{ phase: 'checked' }} />;
+      return join ? (
+        <JoinUnderWay join={join} hideChecks />
+      ) : (
+        <JoinOver name={nameOf(state)} saga={{ phase: 'checked' }} />
+      );
     case 'promoted':
       return (
         <>
@@ -108,7 +119,9 @@ const StateView = ({ state, join }: { readonly state: PullInState; readonly join
             </p>
             {state.error && <p className="text-soft">{state.error.hint}</p>}
             {state.error && <p className="font-mono text-xs text-soft">{state.error.code}</p>}
-            <p className="text-soft">The host keeps running with its original data. The temporary join token is no longer valid.</p>
+            <p className="text-soft">
+              The host keeps running with its original data. The temporary join token is no longer valid.
+            </p>
           </Notice>
         </>
       );

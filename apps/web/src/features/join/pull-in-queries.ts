@@ -19,7 +19,8 @@ export const pullInStateQuery = (trpc: Trpc, tokenId: string) =>
   );
 
 /** True when nothing follows by itself. */
-export const isOver = ({ phase }: Pick<PullInState, 'phase'>): boolean => phase === 'promoted' || phase === 'failed' || phase === 'checked';
+export const isOver = ({ phase }: Pick<PullInState, 'phase'>): boolean =>
+  phase === 'promoted' || phase === 'failed' || phase === 'checked';
 
 /** Asks the host, or only checks it. The input holds a secret: nothing of it is kept but in the form. */
 export const usePullIn = (): Change<PullInInput, PullInState> => {

@@ -35,17 +35,31 @@ export const PullInWizard = ({ status, refusal, firstDraft, tokenId, onProgress 
     <ol aria-label="Adopt a running host" className="flex flex-col gap-6">
       <WizardStep number={1} title="Enter the host details" state={isNaming ? 'active' : 'done'}>
         {isAsked ? (
-          <p className="text-soft wrap-anywhere">{draft.url === '' ? 'The host details were submitted earlier and are no longer shown.' : draft.url}</p>
+          <p className="text-soft wrap-anywhere">
+            {draft.url === '' ? 'The host details were submitted earlier and are no longer shown.' : draft.url}
+          </p>
         ) : (
           <NameHost steps={steps} refusal={refusal} />
         )}
       </WizardStep>
-      <WizardStep number={2} title="Review the preflight checks" state={isNaming ? 'waiting' : isAsked || isReady ? 'done' : 'active'}>
+      <WizardStep
+        number={2}
+        title="Review the preflight checks"
+        state={isNaming ? 'waiting' : isAsked || isReady ? 'done' : 'active'}
+      >
         {checked !== null && !isAsked && <Findings checked={checked} isReady={isReady} />}
       </WizardStep>
       <WizardStep number={3} title="Adopt the host" state={isAsked || isReady ? 'active' : 'waiting'}>
         {isReady && !isAsked && <PullIn steps={steps} refusal={refusal} />}
-        {isAsked && <PullInProgress key={tokenId} tokenId={tokenId} joins={status.joins} onRetry={steps.retry} onNext={steps.beginAnew} />}
+        {isAsked && (
+          <PullInProgress
+            key={tokenId}
+            tokenId={tokenId}
+            joins={status.joins}
+            onRetry={steps.retry}
+            onNext={steps.beginAnew}
+          />
+        )}
       </WizardStep>
     </ol>
   );
@@ -59,10 +73,16 @@ const NameHost = ({ steps, refusal }: StepProps) => {
   return (
     <>
       <p className="max-w-prose text-soft">
-        Use this method for a host that already runs Quorate as a standalone cluster. The host runs preflight checks, moves its data to the set-aside directory,
-        and restarts as a replica of this cluster.
+        Use this method for a host that already runs Quorate as a standalone cluster. The host runs preflight checks,
+        moves its data to the set-aside directory, and restarts as a replica of this cluster.
       </p>
-      <PullInForm id={formId} form={steps.form} refusals={refused?.fields ?? {}} onSettled={steps.settle} onSubmit={() => refusal === null && steps.check()} />
+      <PullInForm
+        id={formId}
+        form={steps.form}
+        refusals={refused?.fields ?? {}}
+        onSettled={steps.settle}
+        onSubmit={() => refusal === null && steps.check()}
+      />
       {refused && <FailureNotice failure={refused.failure} what={refused.what} />}
       {refused && refused.failed.length > 0 && <CheckList label="Failed checks" checks={refused.failed} />}
       <div>
@@ -81,9 +101,19 @@ const NameHost = ({ steps, refusal }: StepProps) => {
   );
 };
 
-const Findings = ({ checked, isReady }: { readonly checked: NonNullable<PullInSteps['checked']>; readonly isReady: boolean }) => (
+const Findings = ({
+  checked,
+  isReady,
+}: {
+  readonly checked: NonNullable<PullInSteps['checked']>;
+  readonly isReady: boolean;
+}) => (
   <>
-    <Notice tone={isReady ? 'ok' : 'critical'} role="status" title={isReady ? `${checked.name ?? 'The host'} can join` : 'The host cannot join yet'}>
+    <Notice
+      tone={isReady ? 'ok' : 'critical'}
+      role="status"
+      title={isReady ? `${checked.name ?? 'The host'} can join` : 'The host cannot join yet'}
+    >
       <p>
         {countChecks(checked.checks)}. The host and the cluster are unchanged.
         {!isReady && ' Fix the problems below and check again.'}
@@ -98,11 +128,17 @@ const PullIn = ({ steps, refusal }: StepProps) => {
   return (
     <>
       <p className="max-w-prose text-soft">
-        <span className="font-semibold wrap-anywhere text-ink">{name}</span> will become a replica of this cluster. Its current users and data are moved to a
-        backup directory on the host, and all of its users are signed out.
+        <span className="font-semibold wrap-anywhere text-ink">{name}</span> will become a replica of this cluster. Its
+        current users and data are moved to a backup directory on the host, and all of its users are signed out.
       </p>
       <div>
-        <Button look="primary" icon={ArrowDownToLine} disabledReason={refusal} busy={steps.isStarting} onClick={steps.start}>
+        <Button
+          look="primary"
+          icon={ArrowDownToLine}
+          disabledReason={refusal}
+          busy={steps.isStarting}
+          onClick={steps.start}
+        >
           Adopt {name}
         </Button>
       </div>

@@ -9,7 +9,12 @@ import { type DraftProblems, fieldOf, inputOf, PULL_IN_FORM, type PullInDraft } 
 import { usePullIn } from './pull-in-queries';
 import { type RefusalFacts, refusalFacts } from './refusal-facts';
 
-type Refused = { readonly failure: ApiFailure; readonly what: string; readonly failed: RefusalFacts['failed']; readonly fields: DraftProblems };
+type Refused = {
+  readonly failure: ApiFailure;
+  readonly what: string;
+  readonly failed: RefusalFacts['failed'];
+  readonly fields: DraftProblems;
+};
 
 export type PullInSteps = {
   readonly draft: PullInDraft;
@@ -33,7 +38,10 @@ export type PullInSteps = {
 const emptyDraft: PullInDraft = { url: '', fingerprint: '', credential: '', name: '', force: false };
 
 /** What the steps of the wizard share. `onProgress` gets the draft and the host that is followed. */
-export const usePullInSteps = (firstDraft: PullInDraft, onProgress: (draft: PullInDraft, tokenId: string | null) => void): PullInSteps => {
+export const usePullInSteps = (
+  firstDraft: PullInDraft,
+  onProgress: (draft: PullInDraft, tokenId: string | null) => void,
+): PullInSteps => {
   const [checked, setChecked] = useState<PullInState | null>(null);
   const checking = usePullIn();
   const starting = usePullIn();
@@ -58,10 +66,16 @@ export const usePullInSteps = (firstDraft: PullInDraft, onProgress: (draft: Pull
       onProgress(draft, null);
       // What was changed meanwhile has not been checked.
       const submitted = JSON.stringify(draft);
-      checking.mutate(inputOf(draft, true), { onSuccess: (state) => JSON.stringify(form.getValues()) === submitted && setChecked(state) });
+      checking.mutate(inputOf(draft, true), {
+        onSuccess: (state) => JSON.stringify(form.getValues()) === submitted && setChecked(state),
+      });
     },
     isChecking: checking.isPending,
-    start: () => starting.mutate(inputOf(draft, false), { onSuccess: (state) => onProgress(draft, state.tokenId), onError: () => setChecked(null) }),
+    start: () =>
+      starting.mutate(inputOf(draft, false), {
+        onSuccess: (state) => onProgress(draft, state.tokenId),
+        onError: () => setChecked(null),
+      }),
     isStarting: starting.isPending,
     retry: () => {
       forget();
@@ -75,7 +89,10 @@ export const usePullInSteps = (firstDraft: PullInDraft, onProgress: (draft: Pull
   };
 };
 
-const refusedOf = ({ error, failure }: Pick<ReturnType<typeof usePullIn>, 'error' | 'failure'>, what: string): Refused | null => {
+const refusedOf = (
+  { error, failure }: Pick<ReturnType<typeof usePullIn>, 'error' | 'failure'>,
+  what: string,
+): Refused | null => {
   if (failure === null) return null;
   const { code, failed } = refusalFacts(error);
   const field = fieldOf(code);

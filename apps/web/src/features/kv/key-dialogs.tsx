@@ -27,7 +27,11 @@ export const KeyDialog = ({ edited, onClose }: Closing & { readonly edited: KvEn
     defaultValues: { key: edited?.key ?? '', value: edited?.value ?? '' },
     toInput: ({ key, value }) => ({ key: key.trim(), value, ifVersion: edited?.version ?? 0 }),
   });
-  const put = useChange({ run: (input: PutKvInput, once) => api.kv.put.mutate(input, once), onSuccess: onClose, onSettled: useReadKeysAgain() });
+  const put = useChange({
+    run: (input: PutKvInput, once) => api.kv.put.mutate(input, once),
+    onSuccess: onClose,
+    onSettled: useReadKeysAgain(),
+  });
   const refusal = useFrame().refusalFor('operator');
   return (
     <Dialog
@@ -35,7 +39,9 @@ export const KeyDialog = ({ edited, onClose }: Closing & { readonly edited: KvEn
       onClose={onClose}
       title={edited?.key ?? 'Create key'}
       description={
-        edited === null ? 'Clients that watch this key are notified immediately.' : `Version ${edited.version}, last modified by ${edited.updatedBy}.`
+        edited === null
+          ? 'Clients that watch this key are notified immediately.'
+          : `Version ${edited.version}, last modified by ${edited.updatedBy}.`
       }
       footer={
         <>
@@ -46,11 +52,31 @@ export const KeyDialog = ({ edited, onClose }: Closing & { readonly edited: KvEn
         </>
       }
     >
-      <Form form={form} id={formId} className="flex flex-col gap-3" isBlocked={refusal !== null || put.isPending} onSubmit={(input) => put.mutate(input)}>
+      <Form
+        form={form}
+        id={formId}
+        className="flex flex-col gap-3"
+        isBlocked={refusal !== null || put.isPending}
+        onSubmit={(input) => put.mutate(input)}
+      >
         {edited === null && (
-          <FormText control={control} name="key" label="Key" mono required autoComplete="off" hint="A slash-separated path, for example db/main/primary." />
+          <FormText
+            control={control}
+            name="key"
+            label="Key"
+            mono
+            required
+            autoComplete="off"
+            hint="A slash-separated path, for example db/main/primary."
+          />
         )}
-        <FormTextArea control={control} name="value" label="Value" rows={8} hint="Do not store secrets here. Any user with the viewer role can read values." />
+        <FormTextArea
+          control={control}
+          name="value"
+          label="Value"
+          rows={8}
+          hint="Do not store secrets here. Any user with the viewer role can read values."
+        />
       </Form>
       {put.failure && <FailureNotice failure={put.failure} what="Failed to save the key" />}
     </Dialog>

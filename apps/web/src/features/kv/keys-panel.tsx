@@ -20,7 +20,9 @@ import { ActionsCell, ActionsHead, Cell, Head, RowHead, Table } from '../../ui/t
 import { DeleteKeyDialog, KeyDialog } from './key-dialogs';
 import { keyPagesQuery } from './kv-queries';
 
-type Doing = { readonly action: 'set'; readonly entry: KvEntry | null } | { readonly action: 'delete'; readonly entry: KvEntry };
+type Doing =
+  | { readonly action: 'set'; readonly entry: KvEntry | null }
+  | { readonly action: 'delete'; readonly entry: KvEntry };
 
 /** The keys, narrowed by their beginning. Without a quorum as the serving replica has them, and it says so. */
 export const KeysPanel = () => {
@@ -37,9 +39,18 @@ export const KeysPanel = () => {
   return (
     <Panel
       title="Keys"
-      note={first && `${formatPlural(first.count, 'key')}, ${formatBytes(first.usedBytes)} of ${formatBytes(first.quotaBytes)} used`}
+      note={
+        first &&
+        `${formatPlural(first.count, 'key')}, ${formatBytes(first.usedBytes)} of ${formatBytes(first.quotaBytes)} used`
+      }
       actions={
-        <Button size="small" look="primary" icon={Plus} disabledReason={refusal} onClick={() => setDoing({ action: 'set', entry: null })}>
+        <Button
+          size="small"
+          look="primary"
+          icon={Plus}
+          disabledReason={refusal}
+          onClick={() => setDoing({ action: 'set', entry: null })}
+        >
           Create key
         </Button>
       }
@@ -54,7 +65,12 @@ export const KeysPanel = () => {
           </Notice>
         )}
         <search aria-label="Search keys" className="grid grid-cols-2 gap-3">
-          <FilterField label="Key prefix" placeholder="db/" value={prefix} onValue={(value) => changeAddress({ prefix: value })} />
+          <FilterField
+            label="Key prefix"
+            placeholder="db/"
+            value={prefix}
+            onValue={(value) => changeAddress({ prefix: value })}
+          />
           <SearchField placeholder="Key or value" />
         </search>
       </div>
@@ -69,8 +85,8 @@ export const KeysPanel = () => {
           ) : (
             <Empty icon={Braces} title={prefix === '' ? 'No keys' : `No keys start with ${prefix}`}>
               <p className="max-w-prose">
-                Create a key here or with <code className="font-mono text-xs">quorate kv put</code>. Clients can read keys from any replica and watch them for
-                changes.
+                Create a key here or with <code className="font-mono text-xs">quorate kv put</code>. Clients can read
+                keys from any replica and watch them for changes.
               </p>
             </Empty>
           )
@@ -99,7 +115,11 @@ export const KeysPanel = () => {
   );
 };
 
-type RowProps = { readonly entry: KvEntry; readonly refusal: string | null; readonly onAct: (action: Doing['action']) => void };
+type RowProps = {
+  readonly entry: KvEntry;
+  readonly refusal: string | null;
+  readonly onAct: (action: Doing['action']) => void;
+};
 
 const KeyRow = ({ entry: { key, value, version, updatedAt, updatedBy }, refusal, onAct }: RowProps) => (
   <tr>
@@ -121,7 +141,10 @@ const KeyRow = ({ entry: { key, value, version, updatedAt, updatedBy }, refusal,
       <Button size="small" look="quiet" aria-label={`Edit ${key}…`} onClick={() => onAct('set')}>
         Edit…
       </Button>
-      <ActionMenu name={key} actions={[{ label: 'Delete…', disabledReason: refusal, isDanger: true, onSelect: () => onAct('delete') }]} />
+      <ActionMenu
+        name={key}
+        actions={[{ label: 'Delete…', disabledReason: refusal, isDanger: true, onSelect: () => onAct('delete') }]}
+      />
     </ActionsCell>
   </tr>
 );

@@ -6,7 +6,10 @@ import { PAGINATED } from '../../lib/query-options';
 const POLL_MS = 3_000;
 
 /** Keys that begin so, page after page. `isLocal`: as the serving replica has them. */
-export const keyPagesQuery = (trpc: Trpc, { prefix, search, isLocal }: { readonly prefix: string; readonly search: string; readonly isLocal: boolean }) =>
+export const keyPagesQuery = (
+  trpc: Trpc,
+  { prefix, search, isLocal }: { readonly prefix: string; readonly search: string; readonly isLocal: boolean },
+) =>
   trpc.kv.list.infiniteQueryOptions(
     { prefix, ...searchInput(search), consistency: isLocal ? 'local' : 'confirmed' },
     {

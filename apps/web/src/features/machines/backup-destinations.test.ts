@@ -1,7 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { listBackupDestinations } from './backup-destinations';
 
-const poolOn = (name: string, ...nodes: string[]) => ({ name, isShared: name !== 'local', nodes: nodes.map((node) => ({ node, state: 'ready' as const })) });
+const poolOn = (name: string, ...nodes: string[]) => ({
+  name,
+  isShared: name !== 'local',
+  nodes: nodes.map((node) => ({ node, state: 'ready' as const })),
+});
 
 describe('listBackupDestinations', () => {
   it('prefers the object store', () => {
@@ -15,7 +19,10 @@ describe('listBackupDestinations', () => {
   });
 
   it('names a pool explicitly when the cluster has one node and no object store', () => {
-    const destinations = listBackupDestinations('n1', { hasObjectStore: false, pools: [poolOn('local', 'n1'), poolOn('nfs', 'n1')] });
+    const destinations = listBackupDestinations('n1', {
+      hasObjectStore: false,
+      pools: [poolOn('local', 'n1'), poolOn('nfs', 'n1')],
+    });
     expect(destinations).toMatchObject([
       { input: { to: 'node', node: 'n1', pool: 'nfs' }, isOnSameNode: false },
       { input: { to: 'node', node: 'n1', pool: 'local' }, isOnSameNode: true },

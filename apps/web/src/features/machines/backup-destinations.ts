@@ -13,7 +13,9 @@ export type BackupDestination = {
 
 type Storage = {
   readonly hasObjectStore: boolean;
-  readonly pools: readonly (Pick<Pool, 'name' | 'isShared'> & { readonly nodes: readonly Pick<Pool['nodes'][number], 'node' | 'state'>[] })[];
+  readonly pools: readonly (Pick<Pool, 'name' | 'isShared'> & {
+    readonly nodes: readonly Pick<Pool['nodes'][number], 'node' | 'state'>[];
+  })[];
 };
 
 /**
@@ -21,7 +23,10 @@ type Storage = {
  *
  * "Automatic" leaves the choice to the daemon. It is offered only without an object store, and only if another node has its local pool ready.
  */
-export const listBackupDestinations = (vmNode: string, { hasObjectStore, pools }: Storage): readonly BackupDestination[] => {
+export const listBackupDestinations = (
+  vmNode: string,
+  { hasObjectStore, pools }: Storage,
+): readonly BackupDestination[] => {
   const inPools = pools.flatMap(({ name: pool, isShared, nodes }) =>
     nodes
       .filter(({ state }) => state === 'ready')
@@ -34,9 +39,21 @@ export const listBackupDestinations = (vmNode: string, { hasObjectStore, pools }
         }),
       ),
   );
-  const hasOtherNode = pools.some(({ name, nodes }) => name === 'local' && nodes.some(({ node, state }) => node !== vmNode && state === 'ready'));
-  const objectStore: BackupDestination = { value: 'object-store', label: 'Object store (S3)', input: { to: 'object-store' }, isOnSameNode: false };
-  const automatic: BackupDestination = { value: 'automatic', label: 'Automatic (another node with the most free space)', input: {}, isOnSameNode: false };
+  const hasOtherNode = pools.some(
+    ({ name, nodes }) => name === 'local' && nodes.some(({ node, state }) => node !== vmNode && state === 'ready'),
+  );
+  const objectStore: BackupDestination = {
+    value: 'object-store',
+    label: 'Object store (S3)',
+    input: { to: 'object-store' },
+    isOnSameNode: false,
+  };
+  const automatic: BackupDestination = {
+    value: 'automatic',
+    label: 'Automatic (another node with the most free space)',
+    input: {},
+    isOnSameNode: false,
+  };
   const preferred = hasObjectStore ? [objectStore] : hasOtherNode ? [automatic] : [];
   return [...preferred, ...inPools.toSorted((one, other) => Number(one.isOnSameNode) - Number(other.isOnSameNode))];
 };

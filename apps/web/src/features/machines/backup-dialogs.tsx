@@ -31,7 +31,11 @@ const DAYS = [
 type VmProps = { readonly vm: Vm; readonly onClose: () => void };
 
 /** Backs up a VM now, to a destination that the user chooses. */
-export const CreateBackupDialog = ({ vm, onBegun, onClose }: VmProps & { readonly onBegun: (task: VmBackupTask) => void }) => {
+export const CreateBackupDialog = ({
+  vm,
+  onBegun,
+  onClose,
+}: VmProps & { readonly onBegun: (task: VmBackupTask) => void }) => {
   const api = useApi();
   const destination = useBackupDestination(vm);
   const { form } = useApiForm({
@@ -73,7 +77,12 @@ export const ScheduleBackupsDialog = ({ vm, onClose }: VmProps) => {
     toInput: (values) => {
       const [hour, minute] = values.time.split(':').map(Number);
       const job = { kind: BACKUP_KIND, payload: { vm: name, ...destination.inputOf(values.destination) } };
-      return { name: schedule, timing: { cron: `${minute} ${hour} * * ${values.days}`, zone }, job, overlap: 'skip' as const };
+      return {
+        name: schedule,
+        timing: { cron: `${minute} ${hour} * * ${values.days}`, zone },
+        job,
+        overlap: 'skip' as const,
+      };
     },
     check: ({ time }) => ({ time: time === '' ? 'Enter a time.' : null }),
   });
@@ -142,16 +151,24 @@ export const RestoreBackupDialog = ({ backup: { id, vm, isAuthenticated }, onClo
       </FormCheckbox>
       {!isAuthenticated && (
         <FormCheckbox control={control} name="allowUnauthenticated">
-          Restore this backup even though it has no valid signature. Anyone with write access to the backup storage could have created it.
+          Restore this backup even though it has no valid signature. Anyone with write access to the backup storage
+          could have created it.
         </FormCheckbox>
       )}
     </FormDialog>
   );
 };
 
-export const DeleteBackupDialog = ({ backup: { id, vm, takenAt }, onBegun, onClose }: Props & { readonly onBegun: (task: VmBackupTask) => void }) => {
+export const DeleteBackupDialog = ({
+  backup: { id, vm, takenAt },
+  onBegun,
+  onClose,
+}: Props & { readonly onBegun: (task: VmBackupTask) => void }) => {
   const api = useApi();
-  const remove = useComputeChange({ run: (_input: undefined, once) => api.vmBackups.delete.mutate({ id, confirm: vm }, once), onSuccess: onBegun });
+  const remove = useComputeChange({
+    run: (_input: undefined, once) => api.vmBackups.delete.mutate({ id, confirm: vm }, once),
+    onSuccess: onBegun,
+  });
   return (
     <ConfirmDialog
       title={`Delete a backup of ${vm}?`}

@@ -20,10 +20,18 @@ import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 import { ToneMark } from '../../ui/tone-mark';
-import { BACKUP_KIND, CreateBackupDialog, DeleteBackupDialog, RestoreBackupDialog, ScheduleBackupsDialog } from './backup-dialogs';
+import {
+  BACKUP_KIND,
+  CreateBackupDialog,
+  DeleteBackupDialog,
+  RestoreBackupDialog,
+  ScheduleBackupsDialog,
+} from './backup-dialogs';
 import { obstacleOf } from './describe-machine';
 
-type Doing = { readonly deed: 'restore' | 'delete'; readonly backup: VmBackup } | { readonly deed: 'create' | 'schedule' };
+type Doing =
+  | { readonly deed: 'restore' | 'delete'; readonly backup: VmBackup }
+  | { readonly deed: 'create' | 'schedule' };
 type Followed = { readonly jobId: string; readonly doing: string };
 
 /** The backups of one machine; null: of all, also of those that are gone. */
@@ -33,12 +41,19 @@ export const BackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
   const query = useVmBackups(vm?.name);
   const [doing, setDoing] = useState<Doing | null>(null);
   const [followed, setFollowed] = useState<Followed | null>(null);
-  const follow = (words: string) => (task: { readonly jobId: string }) => setFollowed({ jobId: task.jobId, doing: words });
-  const prove = useComputeChange({ run: (id: string, once) => api.vmBackups.verify.mutate({ id }, once), onSuccess: follow('Verifying the backup') });
+  const follow = (words: string) => (task: { readonly jobId: string }) =>
+    setFollowed({ jobId: task.jobId, doing: words });
+  const prove = useComputeChange({
+    run: (id: string, once) => api.vmBackups.verify.mutate({ id }, once),
+    onSuccess: follow('Verifying the backup'),
+  });
   const backups = query.data?.backups ?? [];
   const unauthenticated = query.data?.unauthenticated ?? [];
   const onClose = (): void => setDoing(null);
-  const scan = useComputeChange({ run: (_input: undefined, once) => api.vmBackups.scan.mutate(undefined, once), onSuccess: follow('Scanning for backups') });
+  const scan = useComputeChange({
+    run: (_input: undefined, once) => api.vmBackups.scan.mutate(undefined, once),
+    onSuccess: follow('Scanning for backups'),
+  });
   const actions =
     vm === null ? (
       <Button size="small" disabledReason={refusal} busy={scan.isPending} onClick={() => scan.mutate(undefined)}>
@@ -46,16 +61,32 @@ export const BackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
       </Button>
     ) : (
       <>
-        <Button size="small" icon={CalendarClock} disabledReason={refusal} onClick={() => setDoing({ deed: 'schedule' })}>
+        <Button
+          size="small"
+          icon={CalendarClock}
+          disabledReason={refusal}
+          onClick={() => setDoing({ deed: 'schedule' })}
+        >
           Schedule…
         </Button>
-        <Button size="small" look="primary" icon={Archive} disabledReason={refusal ?? obstacleOf(vm, 'snapshot')} onClick={() => setDoing({ deed: 'create' })}>
+        <Button
+          size="small"
+          look="primary"
+          icon={Archive}
+          disabledReason={refusal ?? obstacleOf(vm, 'snapshot')}
+          onClick={() => setDoing({ deed: 'create' })}
+        >
           Back up now…
         </Button>
       </>
     );
   const tableOf = (label: string, rows: readonly VmBackup[]) => (
-    <Table label={label} head={<Heads names={['Created', ...(vm ? [] : ['VM']), 'Size', 'Location', 'Verification (boot test)']} actions />}>
+    <Table
+      label={label}
+      head={
+        <Heads names={['Created', ...(vm ? [] : ['VM']), 'Size', 'Location', 'Verification (boot test)']} actions />
+      }
+    >
       {rows.map((backup) => (
         <BackupRow
           key={backup.id}
@@ -69,8 +100,9 @@ export const BackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
   const empty = (
     <Empty icon={Archive} title="No VM backups yet">
       <p className="max-w-prose">
-        A VM backup is a copy of all of a VM's disks, stored on a node or in an object store (S3). You can back up a running VM. Restoring a backup creates a
-        new VM. {vm === null && 'To create a backup, open a VM and select its Backups tab.'}
+        A VM backup is a copy of all of a VM's disks, stored on a node or in an object store (S3). You can back up a
+        running VM. Restoring a backup creates a new VM.{' '}
+        {vm === null && 'To create a backup, open a VM and select its Backups tab.'}
       </p>
     </Empty>
   );
@@ -79,20 +111,33 @@ export const BackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
       {followed && followed.jobId !== vm?.task?.jobId && <JobNotice key={followed.jobId} {...followed} />}
       <ComputeFailure failure={scan.failure} what="Failed to scan for backups" />
       <ComputeFailure failure={prove.failure} what="Failed to verify the backup" />
-      <Panel title={vm ? 'Backups' : 'All VM backups'} note={vm ? <Schedules name={vm.name} /> : undefined} actions={actions} flush>
+      <Panel
+        title={vm ? 'Backups' : 'All VM backups'}
+        note={vm ? <Schedules name={vm.name} /> : undefined}
+        actions={actions}
+        flush
+      >
         <ListState query={query} what="The VM backups" isEmpty={backups.length === 0} empty={empty}>
           {tableOf('Backups', backups)}
         </ListState>
       </Panel>
       {unauthenticated.length > 0 && (
-        <Panel title="Unauthenticated backups" note="These backups have no valid signature and could be forged. The retention policy ignores them." flush>
+        <Panel
+          title="Unauthenticated backups"
+          note="These backups have no valid signature and could be forged. The retention policy ignores them."
+          flush
+        >
           {tableOf('Unauthenticated backups', unauthenticated)}
         </Panel>
       )}
-      {doing?.deed === 'create' && vm && <CreateBackupDialog vm={vm} onBegun={follow('Creating the backup')} onClose={onClose} />}
+      {doing?.deed === 'create' && vm && (
+        <CreateBackupDialog vm={vm} onBegun={follow('Creating the backup')} onClose={onClose} />
+      )}
       {doing?.deed === 'schedule' && vm && <ScheduleBackupsDialog vm={vm} onClose={onClose} />}
       {doing?.deed === 'restore' && <RestoreBackupDialog backup={doing.backup} onClose={onClose} />}
-      {doing?.deed === 'delete' && <DeleteBackupDialog backup={doing.backup} onBegun={follow('Deleting the backup')} onClose={onClose} />}
+      {doing?.deed === 'delete' && (
+        <DeleteBackupDialog backup={doing.backup} onBegun={follow('Deleting the backup')} onClose={onClose} />
+      )}
     </>
   );
 };
@@ -122,7 +167,11 @@ const Schedules = ({ name }: { readonly name: string }) => {
   ));
 };
 
-type RowProps = { readonly backup: VmBackup; readonly isNamed: boolean; readonly onDeed: (deed: 'restore' | 'prove' | 'delete') => void };
+type RowProps = {
+  readonly backup: VmBackup;
+  readonly isNamed: boolean;
+  readonly onDeed: (deed: 'restore' | 'prove' | 'delete') => void;
+};
 
 const BackupRow = ({ backup, isNamed, onDeed }: RowProps) => {
   const refusal = useFrame().refusalFor('operator');
@@ -133,7 +182,9 @@ const BackupRow = ({ backup, isNamed, onDeed }: RowProps) => {
     <tr>
       <RowHead>
         <TimeText at={takenAt} />
-        <span className="block text-xs whitespace-nowrap text-soft">{backup.wasRunning ? 'VM was running' : 'VM was stopped'}</span>
+        <span className="block text-xs whitespace-nowrap text-soft">
+          {backup.wasRunning ? 'VM was running' : 'VM was stopped'}
+        </span>
       </RowHead>
       {isNamed && (
         <Cell>
@@ -147,12 +198,16 @@ const BackupRow = ({ backup, isNamed, onDeed }: RowProps) => {
       </Cell>
       <Cell>
         <span className="block min-w-32">
-          {place.kind === 'node' ? `Pool ${place.pool} on ${place.node}` : `Object store (S3)${place.isEncrypted ? ', encrypted' : ''}`}
+          {place.kind === 'node'
+            ? `Pool ${place.pool} on ${place.node}`
+            : `Object store (S3)${place.isEncrypted ? ', encrypted' : ''}`}
         </span>
       </Cell>
       <Cell>
         <VerificationMark backup={backup} />
-        {verification && <span className="block min-w-48 text-xs text-soft">{beginSentence(verification.message)}</span>}
+        {verification && (
+          <span className="block min-w-48 text-xs text-soft">{beginSentence(verification.message)}</span>
+        )}
         {verification?.consoleText && (
           <details className="text-xs">
             <summary className="w-fit rounded-sm py-1 text-soft select-none">Console output</summary>
@@ -177,5 +232,9 @@ const BackupRow = ({ backup, isNamed, onDeed }: RowProps) => {
 /** Shows the result of a backup's boot test. */
 export const VerificationMark = ({ backup: { verification } }: { readonly backup: VmBackup }) => {
   if (verification === null) return <ToneMark tone="neutral">not verified</ToneMark>;
-  return verification.passed ? <ToneMark tone="ok">verified</ToneMark> : <ToneMark tone="critical">verification failed</ToneMark>;
+  return verification.passed ? (
+    <ToneMark tone="ok">verified</ToneMark>
+  ) : (
+    <ToneMark tone="critical">verification failed</ToneMark>
+  );
 };

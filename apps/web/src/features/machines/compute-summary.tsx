@@ -17,7 +17,10 @@ const listAllVms = async (api: ApiClient, signal: AbortSignal): Promise<readonly
   const vms: Vm[] = [];
   let cursor: string | null = null;
   do {
-    const page: { vms: Vm[]; nextCursor: string | null } = await api.vms.list.query({ limit: PAGE_SIZE, ...(cursor === null ? {} : { cursor }) }, { signal });
+    const page: { vms: Vm[]; nextCursor: string | null } = await api.vms.list.query(
+      { limit: PAGE_SIZE, ...(cursor === null ? {} : { cursor }) },
+      { signal },
+    );
     vms.push(...page.vms);
     cursor = page.nextCursor;
   } while (cursor !== null);
@@ -90,7 +93,10 @@ type TileProps = {
 
 const Tile = ({ icon: Icon, name, href, value, note, problem }: TileProps) => (
   <li className="min-w-0 bg-surface">
-    <PageLink href={href} className="flex size-full flex-col gap-0.5 px-4 py-3 hover:bg-raised focus-visible:-outline-offset-2">
+    <PageLink
+      href={href}
+      className="flex size-full flex-col gap-0.5 px-4 py-3 hover:bg-raised focus-visible:-outline-offset-2"
+    >
       <span className="flex items-center gap-1.5 text-xs text-faint">
         <Icon aria-hidden className="size-3.5 shrink-0" />
         {name}

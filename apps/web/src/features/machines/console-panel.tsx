@@ -22,8 +22,12 @@ import type { Screen, ScreenConsole } from './screen-console';
 import type { SerialConsole } from './serial-console';
 import type { ConsoleLine } from './use-console';
 
-const serial = createLazyPart<ComponentProps<typeof SerialConsole>>(() => import('./serial-console').then((file) => file.SerialConsole));
-const screen = createLazyPart<ComponentProps<typeof ScreenConsole>>(() => import('./screen-console').then((file) => file.ScreenConsole));
+const serial = createLazyPart<ComponentProps<typeof SerialConsole>>(() =>
+  import('./serial-console').then((file) => file.SerialConsole),
+);
+const screen = createLazyPart<ComponentProps<typeof ScreenConsole>>(() =>
+  import('./screen-console').then((file) => file.ScreenConsole),
+);
 /** So many attempts may fail before anybody is bothered with why. */
 const QUIET_FAILURES = 2;
 
@@ -41,7 +45,9 @@ const whyNot = (vm: Vm, kind: Kind): string | null => {
 
 const troubleOf = ({ failures, failure }: ConsoleLine): string | null => {
   if (failures <= QUIET_FAILURES) return null;
-  return failure ? `${failure.message} Retrying…` : 'Failed to connect to the console. Retrying… If you use a reverse proxy, it must support WebSockets.';
+  return failure
+    ? `${failure.message} Retrying…`
+    : 'Failed to connect to the console. Retrying… If you use a reverse proxy, it must support WebSockets.';
 };
 
 const silenceOf = (vm: Vm): string => {
@@ -51,7 +57,15 @@ const silenceOf = (vm: Vm): string => {
 };
 
 /** Console or screen of a machine: whether it is there, and why not. */
-export const ConsolePanel = ({ vm, kind, signIn }: { readonly vm: Vm; readonly kind: Kind; readonly signIn: Made['signIn'] }) => {
+export const ConsolePanel = ({
+  vm,
+  kind,
+  signIn,
+}: {
+  readonly vm: Vm;
+  readonly kind: Kind;
+  readonly signIn: Made['signIn'];
+}) => {
   const { refusal, refusalFor, reader } = useFrame();
   usePreloadDialogs(serial, screen);
   const [line, setLine] = useState<ConsoleLine>({ isOpen: false, failures: 0, failure: null });
@@ -71,7 +85,11 @@ export const ConsolePanel = ({ vm, kind, signIn }: { readonly vm: Vm; readonly k
     );
   const obstacle = whyNot(vm, kind) ?? refusal;
   const shared = { vm, mayDial: obstacle === null, onLine: setLine };
-  const words = line.isOpen ? (kind === 'serial' && !hasSpoken ? silenceOf(vm) : null) : (obstacle ?? troubleOf(line) ?? 'Connecting…');
+  const words = line.isOpen
+    ? kind === 'serial' && !hasSpoken
+      ? silenceOf(vm)
+      : null
+    : (obstacle ?? troubleOf(line) ?? 'Connecting…');
   const leave = (event: KeyboardEvent): void => {
     if (!event.ctrlKey || event.altKey || (event.key !== ']' && event.code !== 'BracketRight')) return;
     event.preventDefault();
@@ -80,7 +98,8 @@ export const ConsolePanel = ({ vm, kind, signIn }: { readonly vm: Vm; readonly k
   };
   const onSpeech = (): void => {
     // Not from somebody who is busy elsewhere.
-    if (!hasSpoken && document.activeElement?.matches('body, main')) box.current?.querySelector('textarea')?.focus({ preventScroll: true });
+    if (!hasSpoken && document.activeElement?.matches('body, main'))
+      box.current?.querySelector('textarea')?.focus({ preventScroll: true });
     setHasSpoken(true);
   };
   const actions = (
@@ -92,11 +111,19 @@ export const ConsolePanel = ({ vm, kind, signIn }: { readonly vm: Vm; readonly k
           </Checkbox>
         </span>
       ) : (
-        <Button size="small" disabledReason={line.isOpen ? null : 'The console is not connected.'} onClick={() => viewer.current?.sendCtrlAltDel()}>
+        <Button
+          size="small"
+          disabledReason={line.isOpen ? null : 'The console is not connected.'}
+          onClick={() => viewer.current?.sendCtrlAltDel()}
+        >
           Send Ctrl-Alt-Del
         </Button>
       )}
-      <IconButton icon={Maximize} label="Full screen" onClick={() => void box.current?.requestFullscreen?.().catch(() => undefined)} />
+      <IconButton
+        icon={Maximize}
+        label="Full screen"
+        onClick={() => void box.current?.requestFullscreen?.().catch(() => undefined)}
+      />
     </>
   );
   return (
@@ -108,14 +135,30 @@ export const ConsolePanel = ({ vm, kind, signIn }: { readonly vm: Vm; readonly k
         className="relative h-[max(22rem,100dvh-23rem)] overflow-hidden bg-[#000] p-2 -outline-offset-2 outline-accent focus-within:outline-2"
       >
         <Suspense>
-          {kind === 'serial' ? <serial.Part {...shared} isReadAloud={isReadAloud} onSpeech={onSpeech} /> : <screen.Part {...shared} ref={viewer} />}
+          {kind === 'serial' ? (
+            <serial.Part {...shared} isReadAloud={isReadAloud} onSpeech={onSpeech} />
+          ) : (
+            <screen.Part {...shared} ref={viewer} />
+          )}
         </Suspense>
-        <div role="status" className="pointer-events-none absolute inset-0 z-10 grid items-start justify-items-center px-6 pt-16">
-          {words && <p className="max-w-md rounded-lg border border-line bg-surface px-4 py-3 text-center shadow-float">{words}</p>}
+        <div
+          role="status"
+          className="pointer-events-none absolute inset-0 z-10 grid items-start justify-items-center px-6 pt-16"
+        >
+          {words && (
+            <p className="max-w-md rounded-lg border border-line bg-surface px-4 py-3 text-center shadow-float">
+              {words}
+            </p>
+          )}
         </div>
       </div>
-      <p ref={wayOut} tabIndex={-1} className="rounded-b-xl px-4 py-2 text-xs text-faint focus-visible:-outline-offset-2">
-        Click the console to type. All keys are then sent to the guest. Press <Code>Ctrl ]</Code> to release the keyboard.
+      <p
+        ref={wayOut}
+        tabIndex={-1}
+        className="rounded-b-xl px-4 py-2 text-xs text-faint focus-visible:-outline-offset-2"
+      >
+        Click the console to type. All keys are then sent to the guest. Press <Code>Ctrl ]</Code> to release the
+        keyboard.
       </p>
     </Panel>
   );
@@ -131,8 +174,11 @@ const LineMark = ({ isOpen }: { readonly isOpen: boolean }) => (
 export const SignIn = ({ user, password }: NonNullable<Made['signIn']>) =>
   password !== undefined && (
     <p className="flex flex-wrap items-center gap-x-1.5 border-b border-line px-4 py-2">
-      <KeyRound aria-hidden className="size-4 text-faint" /> Sign in as <Code>{user}</Code> with the password <Code>{password}</Code>
+      <KeyRound aria-hidden className="size-4 text-faint" /> Sign in as <Code>{user}</Code> with the password{' '}
+      <Code>{password}</Code>
       <CopyButton text={password} what="the password" />
-      <span className="text-xs text-soft">Save this password now. It cannot be shown again after you leave the VMs page.</span>
+      <span className="text-xs text-soft">
+        Save this password now. It cannot be shown again after you leave the VMs page.
+      </span>
     </p>
   );

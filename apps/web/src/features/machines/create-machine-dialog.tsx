@@ -12,11 +12,26 @@ import { useApiForm } from '../../components/form/use-api-form';
 import { PageLink } from '../../components/page-link';
 import { useApi } from '../../lib/api-context';
 import { useComputeChange, useNodes, usePools } from '../../lib/compute-queries';
-import { DISK_MESSAGE, firstDraft, type MachineDraft, MEMORY_MESSAGE, nicsLack, overcommitWords, sizesFor, takesUser, toCreateInput } from './machine-draft';
+import {
+  DISK_MESSAGE,
+  firstDraft,
+  type MachineDraft,
+  MEMORY_MESSAGE,
+  nicsLack,
+  overcommitWords,
+  sizesFor,
+  takesUser,
+  toCreateInput,
+} from './machine-draft';
 import { HaField, NicFields, PlaceFields, SizeFields } from './machine-fields';
 
 /** What was just made, with what its user signs in with: nobody can tell that again. */
-export type Made = { readonly name: string; readonly jobId: string; readonly hasIso: boolean; readonly signIn: CloudInit | undefined };
+export type Made = {
+  readonly name: string;
+  readonly jobId: string;
+  readonly hasIso: boolean;
+  readonly signIn: CloudInit | undefined;
+};
 
 type CreateProps = {
   readonly images: readonly Image[];
@@ -44,7 +59,13 @@ export const CreateMachineDialog = ({ images, taken, onMade, onClose }: CreatePr
     schema: CreateVmInputSchema,
     defaultValues: firstDraft(ready, taken),
     toInput: (values) => toCreateInput(values, findImage(values.image)),
-    fields: { memoryBytes: 'memoryMib', diskBytes: 'diskGib', 'cloudInit.user': 'user', 'cloudInit.password': 'password', 'cloudInit.sshKeys': 'sshKeys' },
+    fields: {
+      memoryBytes: 'memoryMib',
+      diskBytes: 'diskGib',
+      'cloudInit.user': 'user',
+      'cloudInit.password': 'password',
+      'cloudInit.sshKeys': 'sshKeys',
+    },
     messages: { memoryMib: MEMORY_MESSAGE, diskGib: DISK_MESSAGE },
   });
   const image = findImage(draft.image);
@@ -58,7 +79,8 @@ export const CreateMachineDialog = ({ images, taken, onMade, onClose }: CreatePr
   const pool = pools.find(({ name, isShared }) => (draft.pool === '' ? isShared : name === draft.pool));
   const create = useComputeChange({
     run: (input: ReturnType<typeof toCreateInput>, once) => api.vms.create.mutate(input, once),
-    onSuccess: ({ name, jobId }, { cloudInit, iso }) => onMade({ name, jobId, hasIso: iso !== undefined, signIn: cloudInit }),
+    onSuccess: ({ name, jobId }, { cloudInit, iso }) =>
+      onMade({ name, jobId, hasIso: iso !== undefined, signIn: cloudInit }),
     gcTime: 0,
   });
   return (
@@ -79,7 +101,10 @@ export const CreateMachineDialog = ({ images, taken, onMade, onClose }: CreatePr
           control={control}
           name="image"
           label="Image"
-          options={[...ready.map((one) => ({ value: one.name, label: labelOf(one) })), { value: '', label: 'None (empty disk)' }]}
+          options={[
+            ...ready.map((one) => ({ value: one.name, label: labelOf(one) })),
+            { value: '', label: 'None (empty disk)' },
+          ]}
           onValue={applyImageSizes}
         />
         <p className="text-xs text-faint">
@@ -92,18 +117,38 @@ export const CreateMachineDialog = ({ images, taken, onMade, onClose }: CreatePr
       </div>
       <div className="grid grid-cols-2 items-start gap-3 sm:grid-cols-3">
         <SizeFields />
-        <FormText control={control} name="diskGib" label="Disk (GiB)" type="number" min={0.001} step="any" placeholder="Image size" />
+        <FormText
+          control={control}
+          name="diskGib"
+          label="Disk (GiB)"
+          type="number"
+          min={0.001}
+          step="any"
+          placeholder="Image size"
+        />
       </div>
       <p role="status" className="text-xs text-warning empty:hidden">
         {overcommitWords(draft, { nodes, pools }).join(' ')}
       </p>
       {takesUser(image) && <UserFields />}
       <details>
-        <summary className="w-fit rounded-sm font-medium text-accent select-none">Node, storage, network, SSH keys and HA</summary>
+        <summary className="w-fit rounded-sm font-medium text-accent select-none">
+          Node, storage, network, SSH keys and HA
+        </summary>
         <div className="mt-3 flex flex-col gap-3">
-          <PlaceFields anyPool={draft.ha ? 'Automatic (shared pool with the most free space)' : "Default (the node's local pool)"} />
+          <PlaceFields
+            anyPool={draft.ha ? 'Automatic (shared pool with the most free space)' : "Default (the node's local pool)"}
+          />
           <NicFields />
-          {takesUser(image) && <FormTextArea control={control} name="sshKeys" label="SSH keys" rows={2} hint="Enter one public key per line." />}
+          {takesUser(image) && (
+            <FormTextArea
+              control={control}
+              name="sshKeys"
+              label="SSH keys"
+              rows={2}
+              hint="Enter one public key per line."
+            />
+          )}
           <HaField pool={pool} />
           <FormCheckbox control={control} name="start">
             Start the VM after creating it

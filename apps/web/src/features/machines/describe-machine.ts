@@ -5,7 +5,11 @@ import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import type { VmState } from '@quorate/core/compute/vm';
 import type { Tone } from '../../ui/tone';
 
-type StateWords = { readonly word: string; readonly tone: Tone /** Where somebody has to act: what it means, and what to do. */; readonly meaning?: string };
+type StateWords = {
+  readonly word: string;
+  readonly tone: Tone /** Where somebody has to act: what it means, and what to do. */;
+  readonly meaning?: string;
+};
 
 export const STATES: Readonly<Record<VmState, StateWords>> = {
   running: { word: 'running', tone: 'ok' },
@@ -17,20 +21,35 @@ export const STATES: Readonly<Record<VmState, StateWords>> = {
   crashed: {
     word: 'crashed',
     tone: 'critical',
-    meaning: "The VM's QEMU process exited unexpectedly. Start the VM again. Its disks are in the same state as after a power failure.",
+    meaning:
+      "The VM's QEMU process exited unexpectedly. Start the VM again. Its disks are in the same state as after a power failure.",
   },
-  panicked: { word: 'panicked', tone: 'critical', meaning: 'The guest kernel panicked. Check the console for the cause, then reset the VM.' },
+  panicked: {
+    word: 'panicked',
+    tone: 'critical',
+    meaning: 'The guest kernel panicked. Check the console for the cause, then reset the VM.',
+  },
   'out-of-space': {
     word: 'out of space',
     tone: 'critical',
-    meaning: 'The VM is paused because its storage pool is full. No data is lost. Free up space and resume the VM, or migrate the VM to another pool.',
+    meaning:
+      'The VM is paused because its storage pool is full. No data is lost. Free up space and resume the VM, or migrate the VM to another pool.',
   },
-  'io-error': { word: 'disk error', tone: 'critical', meaning: 'The VM is paused because of a disk I/O error. Fix the storage, then resume the VM.' },
-  unresponsive: { word: 'unresponsive', tone: 'warning', meaning: "The VM's QEMU process is running but not responding. If this continues, power off the VM." },
+  'io-error': {
+    word: 'disk error',
+    tone: 'critical',
+    meaning: 'The VM is paused because of a disk I/O error. Fix the storage, then resume the VM.',
+  },
+  unresponsive: {
+    word: 'unresponsive',
+    tone: 'warning',
+    meaning: "The VM's QEMU process is running but not responding. If this continues, power off the VM.",
+  },
   unknown: {
     word: 'unknown',
     tone: 'warning',
-    meaning: 'The VM may still be running. VMs keep running when the Quorate daemon on their node is stopped or unreachable.',
+    meaning:
+      'The VM may still be running. VMs keep running when the Quorate daemon on their node is stopped or unreachable.',
   },
 };
 
@@ -62,9 +81,23 @@ export const doingOf = (kind: string): string => labelsOf(kind)[0];
 /** "vm.start" is "Failed to start the VM". */
 export const describeFailedJob = (kind: string): string => `Failed to ${labelsOf(kind)[1]}`;
 
-export const isOff = ({ state }: Pick<Vm, 'state'>): boolean => state === 'stopped' || state === 'powered-off' || state === 'crashed';
+export const isOff = ({ state }: Pick<Vm, 'state'>): boolean =>
+  state === 'stopped' || state === 'powered-off' || state === 'crashed';
 
-export type Deed = 'start' | 'shutdown' | 'reboot' | 'stop' | 'reset' | 'pause' | 'resume' | 'edit' | 'grow' | 'snapshot' | 'clone' | 'move' | 'delete';
+export type Deed =
+  | 'start'
+  | 'shutdown'
+  | 'reboot'
+  | 'stop'
+  | 'reset'
+  | 'pause'
+  | 'resume'
+  | 'edit'
+  | 'grow'
+  | 'snapshot'
+  | 'clone'
+  | 'move'
+  | 'delete';
 
 const among =
   (states: readonly VmState[], why: string) =>
@@ -85,14 +118,19 @@ const BY_STATE: Partial<Record<Deed, (vm: Pick<Vm, 'state'>) => string | null>> 
 /** Why that cannot be done with it now; null: it can. */
 export const obstacleOf = (vm: Pick<Vm, 'ha' | 'node' | 'state' | 'task'>, deed: Deed): string | null => {
   // Its plug can be pulled whatever else is under way.
-  if (vm.task !== null && deed !== 'stop') return `The VM is busy (${doingOf(vm.task.kind).toLowerCase()}). Wait for the job to finish, or cancel it.`;
-  if (vm.state === 'unknown') return deed === 'delete' || (deed === 'stop' && vm.ha) ? null : `Node ${vm.node} is not reporting the state of this VM.`;
+  if (vm.task !== null && deed !== 'stop')
+    return `The VM is busy (${doingOf(vm.task.kind).toLowerCase()}). Wait for the job to finish, or cancel it.`;
+  if (vm.state === 'unknown')
+    return deed === 'delete' || (deed === 'stop' && vm.ha)
+      ? null
+      : `Node ${vm.node} is not reporting the state of this VM.`;
   return BY_STATE[deed]?.(vm) ?? null;
 };
 
 /** What keeps a machine with `ha` from running twice in this pool, and what does not. */
 export const describeFencing = (pool: Pick<Pool, 'name' | 'isShared' | 'supportsLocks'> | undefined): string => {
-  if (!pool?.isShared) return "High availability requires a shared storage pool, so that another node can access the VM's disks.";
+  if (!pool?.isShared)
+    return "High availability requires a shared storage pool, so that another node can access the VM's disks.";
   const locks =
     pool.supportsLocks === true
       ? `File locking works between nodes on pool ${pool.name}, which adds a second layer of protection.`

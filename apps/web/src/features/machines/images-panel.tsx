@@ -43,7 +43,9 @@ export const ImagesPanel = () => {
   // One that is refused leaves the list: only its job tells why.
   const [added, setAdded] = useState<ImageTask | null>(null);
   const images = query.data?.images ?? [];
-  const underWay = images.flatMap(({ name, jobId, phase }) => (jobId !== null && phase !== 'ready' && jobId !== added?.jobId ? [{ name, jobId, phase }] : []));
+  const underWay = images.flatMap(({ name, jobId, phase }) =>
+    jobId !== null && phase !== 'ready' && jobId !== added?.jobId ? [{ name, jobId, phase }] : [],
+  );
   const onClose = (): void => setDoing(null);
   const add = (
     <Button size="small" look="primary" icon={Plus} disabledReason={refusal} onClick={() => setDoing('add')}>
@@ -58,23 +60,42 @@ export const ImagesPanel = () => {
       ))}
       <Panel title="All images" actions={add} flush>
         <ListState query={query} what="The images" isEmpty={images.length === 0}>
-          <Table label="Images" head={<Heads names={['Name', 'State', 'Format', 'Size', 'Used by', 'Added']} actions />}>
+          <Table
+            label="Images"
+            head={<Heads names={['Name', 'State', 'Format', 'Size', 'Used by', 'Added']} actions />}
+          >
             {images.map((image) => (
               <ImageRow key={image.name} image={image} refusal={refusal} onDelete={() => setDoing(image)} />
             ))}
           </Table>
         </ListState>
       </Panel>
-      {doing === 'add' ? <AddImageDialog onBegun={setAdded} onClose={onClose} /> : doing && <DeleteImageDialog name={doing.name} onClose={onClose} />}
+      {doing === 'add' ? (
+        <AddImageDialog onBegun={setAdded} onClose={onClose} />
+      ) : (
+        doing && <DeleteImageDialog name={doing.name} onClose={onClose} />
+      )}
     </>
   );
 };
 
-const ImageRow = ({ image, refusal, onDelete }: { readonly image: Image; readonly refusal: string | null; readonly onDelete: () => void }) => {
+const ImageRow = ({
+  image,
+  refusal,
+  onDelete,
+}: {
+  readonly image: Image;
+  readonly refusal: string | null;
+  readonly onDelete: () => void;
+}) => {
   const { name, format, sizeBytes, virtualBytes, vms, createdAt } = image;
   const [word, tone] = PHASES[image.phase];
   const isBuiltIn = image.file === null && createdAt === null;
-  const obstacle = isBuiltIn ? 'Built-in images cannot be deleted.' : vms.length > 0 ? `The image is used by ${formatPlural(vms.length, 'VM')}.` : null;
+  const obstacle = isBuiltIn
+    ? 'Built-in images cannot be deleted.'
+    : vms.length > 0
+      ? `The image is used by ${formatPlural(vms.length, 'VM')}.`
+      : null;
   return (
     <tr>
       <RowHead>
@@ -89,7 +110,9 @@ const ImageRow = ({ image, refusal, onDelete }: { readonly image: Image; readonl
       </Cell>
       <Cell>
         <span className="whitespace-nowrap">{sizeBytes !== null && formatBytes(sizeBytes)}</span>
-        {virtualBytes !== null && <span className="block text-xs whitespace-nowrap text-soft">{formatBytes(virtualBytes)} virtual size</span>}
+        {virtualBytes !== null && (
+          <span className="block text-xs whitespace-nowrap text-soft">{formatBytes(virtualBytes)} virtual size</span>
+        )}
       </Cell>
       <Cell>
         <MachineLinks names={vms} />
@@ -113,7 +136,13 @@ const nameFrom = (text: string): string =>
     .replace(/^[^a-z0-9]+/, '')
     .slice(0, 64);
 
-const AddImageDialog = ({ onBegun, onClose }: { readonly onBegun: (task: ImageTask) => void; readonly onClose: () => void }) => {
+const AddImageDialog = ({
+  onBegun,
+  onClose,
+}: {
+  readonly onBegun: (task: ImageTask) => void;
+  readonly onClose: () => void;
+}) => {
   const api = useApi();
   const taken = useImages().data?.images.filter(({ phase }) => phase !== 'failed') ?? [];
   const [file, setFile] = useState<File | null>(null);
@@ -122,7 +151,9 @@ const AddImageDialog = ({ onBegun, onClose }: { readonly onBegun: (task: ImageTa
     defaultValues: { source: 'file' as 'file' | 'url', url: '', sha256: '', name: '' },
     // An uploaded file that is named after the image is deleted together with the image.
     toInput: ({ source, name, url, sha256 }) =>
-      source === 'file' ? { name, file: `${name}.image` } : { name, url: url.trim(), sha256: sha256.trim().toLowerCase() },
+      source === 'file'
+        ? { name, file: `${name}.image` }
+        : { name, url: url.trim(), sha256: sha256.trim().toLowerCase() },
     fields: { file: 'name' },
     messages: { url: 'Enter a URL that starts with https:// or http://.' },
   });
@@ -143,7 +174,11 @@ const AddImageDialog = ({ onBegun, onClose }: { readonly onBegun: (task: ImageTa
     onSuccess: onBegun,
   });
   const lack =
-    source === 'file' && file === null ? 'Choose a file first.' : taken.some((one) => one.name === name) ? `An image named ${name} already exists.` : null;
+    source === 'file' && file === null
+      ? 'Choose a file first.'
+      : taken.some((one) => one.name === name)
+        ? `An image named ${name} already exists.`
+        : null;
   return (
     <FormDialog
       form={form}
@@ -171,8 +206,23 @@ const AddImageDialog = ({ onBegun, onClose }: { readonly onBegun: (task: ImageTa
         </div>
         {source === 'url' && (
           <>
-            <FormText control={control} name="url" label="URL" type="url" mono required hint="The cluster downloads the image directly from this URL." />
-            <FormText control={control} name="sha256" label="SHA-256" mono required hint="The checksum published with the image (64 hexadecimal digits)." />
+            <FormText
+              control={control}
+              name="url"
+              label="URL"
+              type="url"
+              mono
+              required
+              hint="The cluster downloads the image directly from this URL."
+            />
+            <FormText
+              control={control}
+              name="sha256"
+              label="SHA-256"
+              mono
+              required
+              hint="The checksum published with the image (64 hexadecimal digits)."
+            />
           </>
         )}
         <FormText
@@ -195,7 +245,10 @@ const AddImageDialog = ({ onBegun, onClose }: { readonly onBegun: (task: ImageTa
 
 const DeleteImageDialog = ({ name, onClose }: { readonly name: string; readonly onClose: () => void }) => {
   const api = useApi();
-  const remove = useComputeChange({ run: (_input: undefined, once) => api.images.delete.mutate({ name, confirm: name }, once), onSuccess: onClose });
+  const remove = useComputeChange({
+    run: (_input: undefined, once) => api.images.delete.mutate({ name, confirm: name }, once),
+    onSuccess: onClose,
+  });
   return (
     <ConfirmDialog
       title={`Delete image ${name}?`}

@@ -74,7 +74,13 @@ const NicsPanel = ({ vm: { nics, node } }: { readonly vm: Vm }) => (
                 {network}
               </PageLink>
             </RowHead>
-            <Cell>{address ? <span className="font-mono text-xs">{address}</span> : <span className="text-soft">assigned by external DHCP</span>}</Cell>
+            <Cell>
+              {address ? (
+                <span className="font-mono text-xs">{address}</span>
+              ) : (
+                <span className="text-soft">assigned by external DHCP</span>
+              )}
+            </Cell>
             <Cell>
               <span className="font-mono text-xs">{mac}</span>
             </Cell>
@@ -130,8 +136,17 @@ export const SnapshotsPanel = ({ vm }: { readonly vm: Vm }) => {
                 <ActionMenu
                   name={snapshot.name}
                   actions={[
-                    { label: 'Revert…', disabledReason: refusal, onSelect: () => setDoing({ deed: 'revert', snapshot }) },
-                    { label: 'Delete…', disabledReason: refusal, isDanger: true, onSelect: () => setDoing({ deed: 'deleteSnapshot', snapshot }) },
+                    {
+                      label: 'Revert…',
+                      disabledReason: refusal,
+                      onSelect: () => setDoing({ deed: 'revert', snapshot }),
+                    },
+                    {
+                      label: 'Delete…',
+                      disabledReason: refusal,
+                      isDanger: true,
+                      onSelect: () => setDoing({ deed: 'deleteSnapshot', snapshot }),
+                    },
                   ]}
                 />
               </ActionsCell>
@@ -139,14 +154,26 @@ export const SnapshotsPanel = ({ vm }: { readonly vm: Vm }) => {
           ))}
         </Table>
       )}
-      {doing === 'take' ? <SnapshotDialog vm={vm} onClose={onClose} /> : doing && <SnapshotDeedDialog name={vm.name} {...doing} onClose={onClose} />}
+      {doing === 'take' ? (
+        <SnapshotDialog vm={vm} onClose={onClose} />
+      ) : (
+        doing && <SnapshotDeedDialog name={vm.name} {...doing} onClose={onClose} />
+      )}
     </Panel>
   );
 };
 
-const SnapshotDeedDialog = ({ name, deed, snapshot, onClose }: SnapshotDeed & { readonly name: string; readonly onClose: () => void }) => {
+const SnapshotDeedDialog = ({
+  name,
+  deed,
+  snapshot,
+  onClose,
+}: SnapshotDeed & { readonly name: string; readonly onClose: () => void }) => {
   const api = useApi();
-  const change = useComputeChange({ run: (_input: undefined, once) => api.vms[deed].mutate({ name, snapshot: snapshot.name }, once), onSuccess: onClose });
+  const change = useComputeChange({
+    run: (_input: undefined, once) => api.vms[deed].mutate({ name, snapshot: snapshot.name }, once),
+    onSuccess: onClose,
+  });
   const isBack = deed === 'revert';
   return (
     <ConfirmDialog
@@ -172,7 +199,12 @@ const SnapshotDeedDialog = ({ name, deed, snapshot, onClose }: SnapshotDeed & { 
 
 export const MachineEvents = ({ name }: { readonly name: string }) => {
   const trpc = useTRPC();
-  const query = useInfiniteQuery(trpc.events.list.infiniteQueryOptions({ subject: name, type: 'vm' }, { ...PAGINATED, refetchInterval: 2 * POLL_MS }));
+  const query = useInfiniteQuery(
+    trpc.events.list.infiniteQueryOptions(
+      { subject: name, type: 'vm' },
+      { ...PAGINATED, refetchInterval: 2 * POLL_MS },
+    ),
+  );
   const events = query.data?.pages.flatMap((page) => page.events) ?? [];
   const jobs = (
     <PageLink href={`/jobs?queue=machines&search=${name}`} className={`text-xs ${LINK}`}>

@@ -2,9 +2,27 @@
 
 import type { Vm } from '@quorate/core/api/vms';
 /** What is asked before something is done to one machine. */
-import { CloneVmInputSchema, EditVmInputSchema, GrowVmInputSchema, MoveVmInputSchema, RebootVmInputSchema, StopVmInputSchema } from '@quorate/core/api/vms';
+import {
+  CloneVmInputSchema,
+  EditVmInputSchema,
+  GrowVmInputSchema,
+  MoveVmInputSchema,
+  RebootVmInputSchema,
+  StopVmInputSchema,
+} from '@quorate/core/api/vms';
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
-import { ArrowRightLeft, Camera, Copy, HardDrive, Power, PowerOff, RotateCcw, RotateCw, Save, Trash2 } from 'lucide-react';
+import {
+  ArrowRightLeft,
+  Camera,
+  Copy,
+  HardDrive,
+  Power,
+  PowerOff,
+  RotateCcw,
+  RotateCw,
+  Save,
+  Trash2,
+} from 'lucide-react';
 import { z } from 'zod';
 import { machineAddress } from '../../components/compute-parts';
 import { ConfirmDialog } from '../../components/confirm-dialog';
@@ -18,7 +36,17 @@ import { useComputeChange, useImages, useNodes, usePools } from '../../lib/compu
 import { formatBytes, formatPlural } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
 import { isOff } from './describe-machine';
-import { bytesOfGib, DISK_MESSAGE, freeName, GIB, MEMORY_MESSAGE, MIB, nicDrafts, nicsLack, nicWishes } from './machine-draft';
+import {
+  bytesOfGib,
+  DISK_MESSAGE,
+  freeName,
+  GIB,
+  MEMORY_MESSAGE,
+  MIB,
+  nicDrafts,
+  nicsLack,
+  nicWishes,
+} from './machine-draft';
 import { canRunMachines, HaField, NicFields, PlaceFields, SizeFields } from './machine-fields';
 
 type Props = { readonly vm: Vm; readonly onClose: () => void };
@@ -39,7 +67,10 @@ export const ShutdownDialog = ({ vm: { name }, onClose }: Props) => {
     defaultValues: { wait: '2m' as Timeout, force: false },
     toInput: (options) => ({ name, ...options }),
   });
-  const stop = useComputeChange({ run: (input: { wait: Timeout; force: boolean }, once) => api.vms.stop.mutate({ name, ...input }, once), onSuccess: onClose });
+  const stop = useComputeChange({
+    run: (input: { wait: Timeout; force: boolean }, once) => api.vms.stop.mutate({ name, ...input }, once),
+    onSuccess: onClose,
+  });
   return (
     <FormDialog
       form={form}
@@ -65,8 +96,15 @@ export const ShutdownDialog = ({ vm: { name }, onClose }: Props) => {
 /** Shuts the guest down gracefully and starts the VM again, which applies pending changes. */
 export const RebootDialog = ({ vm: { name }, onClose }: Props) => {
   const api = useApi();
-  const { form, control } = useApiForm({ schema: RebootVmInputSchema, defaultValues: { wait: '2m' as Timeout }, toInput: ({ wait }) => ({ name, wait }) });
-  const reboot = useComputeChange({ run: (timeout: Timeout, once) => api.vms.reboot.mutate({ name, wait: timeout }, once), onSuccess: onClose });
+  const { form, control } = useApiForm({
+    schema: RebootVmInputSchema,
+    defaultValues: { wait: '2m' as Timeout },
+    toInput: ({ wait }) => ({ name, wait }),
+  });
+  const reboot = useComputeChange({
+    run: (timeout: Timeout, once) => api.vms.reboot.mutate({ name, wait: timeout }, once),
+    onSuccess: onClose,
+  });
   return (
     <FormDialog
       form={form}
@@ -87,7 +125,10 @@ export const RebootDialog = ({ vm: { name }, onClose }: Props) => {
 /** Stops the VM immediately, without involving the guest. */
 export const PowerOffDialog = ({ vm: { name }, onClose }: Props) => {
   const api = useApi();
-  const stop = useComputeChange({ run: (_input: undefined, once) => api.vms.stop.mutate({ name, force: true }, once), onSuccess: onClose });
+  const stop = useComputeChange({
+    run: (_input: undefined, once) => api.vms.stop.mutate({ name, force: true }, once),
+    onSuccess: onClose,
+  });
   return (
     <ConfirmDialog
       title={`Power off ${name}?`}
@@ -101,14 +142,19 @@ export const PowerOffDialog = ({ vm: { name }, onClose }: Props) => {
       onConfirm={() => stop.mutate(undefined)}
       onClose={onClose}
     >
-      <p>The VM stops immediately, without shutting down the guest. Data that the guest has not written to disk is lost.</p>
+      <p>
+        The VM stops immediately, without shutting down the guest. Data that the guest has not written to disk is lost.
+      </p>
     </ConfirmDialog>
   );
 };
 
 export const ResetDialog = ({ vm: { name }, onClose }: Props) => {
   const api = useApi();
-  const reset = useComputeChange({ run: (_input: undefined, once) => api.vms.reset.mutate({ name }, once), onSuccess: onClose });
+  const reset = useComputeChange({
+    run: (_input: undefined, once) => api.vms.reset.mutate({ name }, once),
+    onSuccess: onClose,
+  });
   return (
     <ConfirmDialog
       title={`Reset ${name}?`}
@@ -122,7 +168,10 @@ export const ResetDialog = ({ vm: { name }, onClose }: Props) => {
       onConfirm={() => reset.mutate(undefined)}
       onClose={onClose}
     >
-      <p>A hard reset restarts the VM immediately, without shutting down the guest. Data that the guest has not written to disk is lost.</p>
+      <p>
+        A hard reset restarts the VM immediately, without shutting down the guest. Data that the guest has not written
+        to disk is lost.
+      </p>
     </ConfirmDialog>
   );
 };
@@ -160,8 +209,14 @@ export const EditDialog = ({ vm, onClose }: Props) => {
   const pool = usePools().data?.pools.find(({ name }) => name === vm.disks[0]?.pool);
   // Only the changed settings are sent, because another user may have changed the others in the meantime.
   const changes = pickDirty(toSettings(values), form.formState.dirtyFields, EDIT_FIELDS);
-  const edit = useComputeChange({ run: (asked: typeof changes, once) => api.vms.edit.mutate({ name: vm.name, ...asked }, once), onSuccess: onClose });
-  const lack = 'ha' in changes && !isOff(vm) ? 'Shut down the VM before changing its high availability setting.' : nicsLack(values.nics);
+  const edit = useComputeChange({
+    run: (asked: typeof changes, once) => api.vms.edit.mutate({ name: vm.name, ...asked }, once),
+    onSuccess: onClose,
+  });
+  const lack =
+    'ha' in changes && !isOff(vm)
+      ? 'Shut down the VM before changing its high availability setting.'
+      : nicsLack(values.nics);
   return (
     <FormDialog
       form={form}
@@ -239,7 +294,9 @@ export const MoveDialog = ({ vm, onClose }: Props) => {
     toInput: ({ node, pool }) => ({ name: vm.name, node: toOptional(node), pool: toOptional(pool) }),
   });
   const own = vm.disks[0]?.pool ?? '';
-  const staysPut = usePools().data?.pools.some(({ name, isShared }) => name === own && isShared) === true && [own, ''].includes(values.pool);
+  const staysPut =
+    usePools().data?.pools.some(({ name, isShared }) => name === own && isShared) === true &&
+    [own, ''].includes(values.pool);
   const isAlone = useNodes().data?.nodes.every((node) => node.name === vm.node || !canRunMachines(node)) === true;
   const move = useComputeChange({
     run: (input: z.input<typeof MoveVmInputSchema>, once) => api.vms.migrate.mutate(input, once),
@@ -260,7 +317,9 @@ export const MoveDialog = ({ vm, onClose }: Props) => {
       <PlaceFields from={vm.node} anyPool={`Current pool (${own})`} />
       <p className="text-soft">
         {isAlone && 'No other node is ready to run VMs. '}
-        {staysPut ? "The VM's disks are on shared storage and do not need to be copied." : "The VM's disks will be copied to the target node."}
+        {staysPut
+          ? "The VM's disks are on shared storage and do not need to be copied."
+          : "The VM's disks will be copied to the target node."}
       </p>
       {!isOff(vm) && (
         <p className="text-soft">
@@ -315,7 +374,10 @@ export const GrowDialog = ({ vm, disk = 0, onClose }: Props & { readonly disk?: 
     fields: { sizeBytes: 'gib' },
     messages: { gib: DISK_MESSAGE },
   });
-  const grow = useComputeChange({ run: (sizeBytes: number, once) => api.vms.resize.mutate({ name: vm.name, disk, sizeBytes }, once), onSuccess: onClose });
+  const grow = useComputeChange({
+    run: (sizeBytes: number, once) => api.vms.resize.mutate({ name: vm.name, disk, sizeBytes }, once),
+    onSuccess: onClose,
+  });
   return (
     <FormDialog
       form={form}
@@ -329,7 +391,15 @@ export const GrowDialog = ({ vm, disk = 0, onClose }: Props & { readonly disk?: 
       onSubmit={({ sizeBytes }) => grow.mutate(sizeBytes)}
       onClose={onClose}
     >
-      <FormText control={control} name="gib" label="New size (GiB)" type="number" required step="any" hint={`The current size is ${formatBytes(nowBytes)}.`} />
+      <FormText
+        control={control}
+        name="gib"
+        label="New size (GiB)"
+        type="number"
+        required
+        step="any"
+        hint={`The current size is ${formatBytes(nowBytes)}.`}
+      />
     </FormDialog>
   );
 };
@@ -342,13 +412,18 @@ export const SnapshotDialog = ({ vm, onClose }: Props) => {
     defaultValues: { snapshot: freeName('snapshot', taken) },
     toInput: (values) => values,
   });
-  const take = useComputeChange({ run: (snapshot: string, once) => api.vms.snapshot.mutate({ name: vm.name, snapshot }, once), onSuccess: onClose });
+  const take = useComputeChange({
+    run: (snapshot: string, once) => api.vms.snapshot.mutate({ name: vm.name, snapshot }, once),
+    onSuccess: onClose,
+  });
   return (
     <FormDialog
       form={form}
       title={`Create a snapshot of ${vm.name}`}
       description={
-        isOff(vm) ? "The snapshot contains the VM's disks." : "The snapshot contains the VM's disks and memory. The VM is paused while the snapshot is written."
+        isOff(vm)
+          ? "The snapshot contains the VM's disks."
+          : "The snapshot contains the VM's disks and memory. The VM is paused while the snapshot is written."
       }
       verb="Create"
       icon={Camera}

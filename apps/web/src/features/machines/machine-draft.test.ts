@@ -43,7 +43,10 @@ describe('sizes beyond what there is', () => {
   const room = { nodes: [{ cpus: 2 }, { cpus: 4 }], pools: [{ nodes: [{ freeBytes: 2 ** 30 }, { freeBytes: null }] }] };
 
   it('are told, each with what comes of it', () => {
-    expect(overcommitWords({ cpus: '5', diskGib: '2' }, room)).toEqual([expect.stringContaining('4 CPUs'), expect.stringContaining('GiB free')]);
+    expect(overcommitWords({ cpus: '5', diskGib: '2' }, room)).toEqual([
+      expect.stringContaining('4 CPUs'),
+      expect.stringContaining('GiB free'),
+    ]);
   });
 
   it('are not told of what fits, or while nothing is known of the hosts', () => {

@@ -42,11 +42,16 @@ export const sizesFor = (image: Source | undefined): Pick<MachineDraft, 'image' 
 });
 
 /** Whether cloud-init may be there to make a user. */
-export const takesUser = (image: Source | undefined): boolean => image !== undefined && image.format !== 'iso' && image.name !== TINY;
+export const takesUser = (image: Source | undefined): boolean =>
+  image !== undefined && image.format !== 'iso' && image.name !== TINY;
 
 /** Everything filled in, so that one press makes a machine that runs. */
 export const firstDraft = (images: readonly Source[], taken: readonly string[]): MachineDraft => ({
-  ...sizesFor(images.find(({ name }) => name === TINY_LINUX) ?? images.find(takesUser) ?? images.find(({ name }) => name === TINY)),
+  ...sizesFor(
+    images.find(({ name }) => name === TINY_LINUX) ??
+      images.find(takesUser) ??
+      images.find(({ name }) => name === TINY),
+  ),
   name: freeName('vm', taken),
   cpus: '1',
   user: 'admin',
@@ -65,7 +70,8 @@ export const freeName = (stem: string, taken: readonly string[]): string => {
 };
 
 /** 60 bits, of keys that no two look alike and that most keyboards have in the same place. */
-const makePassword = (): string => [...crypto.getRandomValues(new Uint8Array(15))].map((byte) => 'bcdefghjknprstux'[byte % 16]).join('');
+const makePassword = (): string =>
+  [...crypto.getRandomValues(new Uint8Array(15))].map((byte) => 'bcdefghjknprstux'[byte % 16]).join('');
 
 /** Null: that is no list of them. */
 export const parseForwards = (text: string): Forward[] | null => {
@@ -76,7 +82,9 @@ export const parseForwards = (text: string): Forward[] | null => {
       const [, host, guest, protocol] = /^(\d{1,5}):(\d{1,5})(?:\/(tcp|udp))?$/.exec(word) ?? [];
       return { protocol: protocol === 'udp' ? 'udp' : 'tcp', hostPort: Number(host), guestPort: Number(guest) };
     });
-  return forwards.every(({ hostPort, guestPort }) => [hostPort, guestPort].every((port) => port >= 1 && port <= 65_535)) ? forwards : null;
+  return forwards.every(({ hostPort, guestPort }) => [hostPort, guestPort].every((port) => port >= 1 && port <= 65_535))
+    ? forwards
+    : null;
 };
 
 export const nicsLack = (nics: readonly NicDraft[]): string | null =>
@@ -89,12 +97,16 @@ export const DISK_MESSAGE = 'Enter a size from 0.001 to 65536 GiB.';
 export const nicDrafts = ({ nics }: Pick<Vm, 'nics'>): NicDraft[] =>
   nics.map(({ network, forwards }) => ({ network, forwards: forwards.map(formatForward).join(', ') }));
 
-export const nicWishes = (nics: readonly NicDraft[]): NicWish[] => nics.map(({ network, forwards }) => ({ network, forwards: parseForwards(forwards) ?? [] }));
+export const nicWishes = (nics: readonly NicDraft[]): NicWish[] =>
+  nics.map(({ network, forwards }) => ({ network, forwards: parseForwards(forwards) ?? [] }));
 
 /** In whole MiB. */
 export const bytesOfGib = (text: string): number => Math.ceil((Number(text) * GIB) / MIB) * MIB;
 
-export const toCreateInput = (draft: MachineDraft, image: Source | undefined): Omit<CreateVmInput, 'spread' | 'startOrder'> => {
+export const toCreateInput = (
+  draft: MachineDraft,
+  image: Source | undefined,
+): Omit<CreateVmInput, 'spread' | 'startOrder'> => {
   const { name, user, password, node, pool, ha, start } = draft;
   const sshKeys = draft.sshKeys.split('\n').flatMap((line) => line.trim() || []);
   return {
@@ -106,7 +118,9 @@ export const toCreateInput = (draft: MachineDraft, image: Source | undefined): O
     start,
     ...(image === undefined ? {} : image.format === 'iso' ? { iso: image.name } : { image: image.name }),
     ...(draft.diskGib === '' ? {} : { diskBytes: bytesOfGib(draft.diskGib) }),
-    ...(takesUser(image) && user !== '' ? { cloudInit: { user, sshKeys, ...(password === '' ? {} : { password }) } } : {}),
+    ...(takesUser(image) && user !== ''
+      ? { cloudInit: { user, sshKeys, ...(password === '' ? {} : { password }) } }
+      : {}),
     ...(node === '' ? {} : { node }),
     ...(pool === '' ? {} : { pool }),
   };
@@ -118,7 +132,10 @@ type Room = {
 };
 
 /** Processors and thin disks may be promised beyond what there is; what comes of that, in a sentence each. */
-export const overcommitWords = ({ cpus, diskGib }: Pick<MachineDraft, 'cpus' | 'diskGib'>, { nodes, pools }: Room): string[] => {
+export const overcommitWords = (
+  { cpus, diskGib }: Pick<MachineDraft, 'cpus' | 'diskGib'>,
+  { nodes, pools }: Room,
+): string[] => {
   const mostCpus = Math.max(0, ...nodes.map((node) => node.cpus));
   const mostBytes = Math.max(0, ...pools.flatMap((pool) => pool.nodes.map(({ freeBytes }) => freeBytes ?? 0)));
   return [

@@ -19,7 +19,8 @@ const MOST_NICS = 8;
 /** Gives access to the enclosing form, which must have these fields of a `MachineDraft`. */
 const useVmForm = <Keys extends keyof MachineDraft>() => useFormContext<Pick<MachineDraft, Keys>>();
 
-export const canRunMachines = ({ state, qemuVersion }: Pick<Node, 'state' | 'qemuVersion'>): boolean => state === 'ready' && qemuVersion !== null;
+export const canRunMachines = ({ state, qemuVersion }: Pick<Node, 'state' | 'qemuVersion'>): boolean =>
+  state === 'ready' && qemuVersion !== null;
 
 export const SizeFields = () => {
   const { control } = useVmForm<'cpus' | 'memoryMib'>();
@@ -43,12 +44,20 @@ export const PlaceFields = ({ from, anyPool }: PlaceProps) => {
   }));
   return (
     <div className="grid gap-3 sm:grid-cols-2">
-      <FormSelect control={control} name="node" label="Node" options={[{ value: '', label: 'Automatic (most free capacity)' }, ...hosts]} />
+      <FormSelect
+        control={control}
+        name="node"
+        label="Node"
+        options={[{ value: '', label: 'Automatic (most free capacity)' }, ...hosts]}
+      />
       <FormSelect
         control={control}
         name="pool"
         label="Storage pool"
-        options={[{ value: '', label: anyPool }, ...pools.map(({ name, isShared }) => ({ value: name, label: isShared ? `${name} (shared)` : name }))]}
+        options={[
+          { value: '', label: anyPool },
+          ...pools.map(({ name, isShared }) => ({ value: name, label: isShared ? `${name} (shared)` : name })),
+        ]}
       />
     </div>
   );
@@ -84,7 +93,10 @@ export const NicFields = () => {
             control={control}
             name={`nics.${at}.network`}
             label={at === 0 ? 'Network' : `Network ${at + 1}`}
-            options={[...new Set([...networks.map(({ name }) => name), nic.network])].map((name) => ({ value: name, label: name }))}
+            options={[...new Set([...networks.map(({ name }) => name), nic.network])].map((name) => ({
+              value: name,
+              label: name,
+            }))}
             onValue={(network) => !isNat(network) && setValue(`nics.${at}.forwards`, '', { shouldDirty: true })}
           />
           <FormText
@@ -99,7 +111,11 @@ export const NicFields = () => {
                 ? '2222:22 forwards port 2222 on the node to port 22 on the VM.'
                 : 'A VM on a bridge is reachable directly at its own IP address.'
             }
-            externalError={parseForwards(nic.forwards) === null ? 'Enter NODE_PORT:VM_PORT pairs separated by commas, such as 2222:22, 5353:53/udp.' : null}
+            externalError={
+              parseForwards(nic.forwards) === null
+                ? 'Enter NODE_PORT:VM_PORT pairs separated by commas, such as 2222:22, 5353:53/udp.'
+                : null
+            }
           />
           <span className="pt-6.5">
             <IconButton icon={X} label={`Remove NIC ${at + 1}`} onClick={() => remove(at)} />

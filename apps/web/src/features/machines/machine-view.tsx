@@ -40,7 +40,11 @@ const TABS = [
 /** How many actions are buttons. The remaining actions are in the menu. */
 const VISIBLE_ACTIONS = 4;
 
-type MachineViewProps = { readonly name: string /** Where it was made a moment ago. */; readonly made: Made | null; readonly charts: (vm: Vm) => ReactNode };
+type MachineViewProps = {
+  readonly name: string /** Where it was made a moment ago. */;
+  readonly made: Made | null;
+  readonly charts: (vm: Vm) => ReactNode;
+};
 
 /** One machine: what it does, what can be done with it, and its parts as tabs. */
 export const MachineView = ({ name, made, charts }: MachineViewProps) => {
@@ -65,17 +69,29 @@ export const MachineView = ({ name, made, charts }: MachineViewProps) => {
         <Heading name={name} vm={vm} />
         {vm && <ActionBar vm={vm} actions={actions} />}
       </div>
-      {isGone ? <Empty icon={Monitor} title={`VM ${name} does not exist`} /> : <ReadFailure error={query.error} what="The VM" isShown={vm !== undefined} />}
+      {isGone ? (
+        <Empty icon={Monitor} title={`VM ${name} does not exist`} />
+      ) : (
+        <ReadFailure error={query.error} what="The VM" isShown={vm !== undefined} />
+      )}
       {isGone && lastTask && <JobNotice jobId={lastTask.jobId} doing={`${doingOf(lastTask.kind)} VM ${name}`} />}
       {query.isPending && <Skeleton className="h-96" />}
       {actions.failure}
       {vm && (
         <>
           <Notices vm={vm} actions={actions} />
-          <PageTabs label="VM sections" tabs={TABS.map(([one, label]) => ({ href: machineAddress(name, one), label, isCurrent: one === tab }))} />
+          <PageTabs
+            label="VM sections"
+            tabs={TABS.map(([one, label]) => ({ href: machineAddress(name, one), label, isCurrent: one === tab }))}
+          />
           {tab === 'summary' && <VmSummary vm={vm} signIn={made?.signIn} />}
           {(tab === 'console' || tab === 'screen') && (
-            <ConsolePanel key={`${vm.id} ${tab}`} vm={vm} kind={tab === 'screen' ? 'vnc' : 'serial'} signIn={made?.signIn} />
+            <ConsolePanel
+              key={`${vm.id} ${tab}`}
+              vm={vm}
+              kind={tab === 'screen' ? 'vnc' : 'serial'}
+              signIn={made?.signIn}
+            />
           )}
           {tab === 'metrics' && charts(vm)}
           {tab === 'hardware' && <DetailsPanels vm={vm} />}
@@ -97,7 +113,10 @@ const nullIfNone = (error: unknown): null => {
 
 const Heading = ({ name, vm }: { readonly name: string; readonly vm: Vm | undefined }) => (
   <div className="flex min-w-0 grow flex-col items-start gap-0.5">
-    <PageLink href="/vms" className="inline-flex min-h-6 items-center gap-1 rounded-sm text-xs text-soft hover:text-ink">
+    <PageLink
+      href="/vms"
+      className="inline-flex min-h-6 items-center gap-1 rounded-sm text-xs text-soft hover:text-ink"
+    >
       <ArrowLeft aria-hidden className="size-3.5" /> All VMs
     </PageLink>
     <div className="flex flex-wrap items-center gap-x-3">
@@ -125,7 +144,13 @@ const ActionBar = ({ vm, actions }: ActionProps) => {
   );
 };
 
-const ActionButton = ({ action, size = 'normal' }: { readonly action: ReturnType<VmActions['actionOf']>; readonly size?: 'small' | 'normal' }) => (
+const ActionButton = ({
+  action,
+  size = 'normal',
+}: {
+  readonly action: ReturnType<VmActions['actionOf']>;
+  readonly size?: 'small' | 'normal';
+}) => (
   <Button
     size={size}
     look={action.icon === Play ? 'primary' : 'secondary'}
@@ -154,10 +179,17 @@ const Notices = ({ vm, actions }: ActionProps) => {
       )}
       {failure && (
         <JobFailure title={describeFailedJob(failure.kind)} jobId={failure.jobId} error={failure}>
-          {failure.code === 'VM_SHUTDOWN_TIMEOUT' && <ActionButton size="small" action={actions.actionOf(vm, 'stop')} />}
+          {failure.code === 'VM_SHUTDOWN_TIMEOUT' && (
+            <ActionButton size="small" action={actions.actionOf(vm, 'stop')} />
+          )}
         </JobFailure>
       )}
-      {vm.isRestartNeeded && <Notice tone="info" title="This VM has pending changes. Reboot the VM to apply them. A reset does not apply them." />}
+      {vm.isRestartNeeded && (
+        <Notice
+          tone="info"
+          title="This VM has pending changes. Reboot the VM to apply them. A reset does not apply them."
+        />
+      )}
     </>
   );
 };

@@ -38,7 +38,8 @@ const useMachines = (search: string, node: string) => {
       {
         ...PAGINATED,
         placeholderData: keepPreviousData,
-        refetchInterval: ({ state }) => (state.data?.pages.some(({ vms }) => vms.some(({ task }) => task !== null)) ? 2 * POLL_BUSY_MS : POLL_MS),
+        refetchInterval: ({ state }) =>
+          state.data?.pages.some(({ vms }) => vms.some(({ task }) => task !== null)) ? 2 * POLL_BUSY_MS : POLL_MS,
       },
     ),
   );
@@ -59,7 +60,8 @@ const bulkActions = (api: ApiClient): readonly BulkAction<Vm>[] => [
     verb: 'Shut down',
     done: 'shutting down',
     icon: Power,
-    consequence: 'Each selected VM receives an ACPI shutdown request. A VM that does not shut down within two minutes keeps running and reports an error.',
+    consequence:
+      'Each selected VM receives an ACPI shutdown request. A VM that does not shut down within two minutes keeps running and reports an error.',
     word: null,
     appliesTo: ({ state, task }) => state === 'running' && task === null,
     run: ({ name }, once) => api.vms.stop.mutate({ name }, once),
@@ -94,7 +96,9 @@ export const MachinesPanel = ({ onMade }: { readonly onMade: (made: Made) => voi
     queryClient.removeQueries({ queryKey: vmKey(trpc, one.name) });
     onMade(one);
   };
-  const hosts = [...new Set([...(nodes ?? []).map(({ name }) => name), host, ''])].sort().map((name) => ({ value: name, label: name || 'All' }));
+  const hosts = [...new Set([...(nodes ?? []).map(({ name }) => name), host, ''])]
+    .sort()
+    .map((name) => ({ value: name, label: name || 'All' }));
   const isNarrowed = search !== '' || host !== '';
   const refresh = useRefresh();
   return (
@@ -102,7 +106,11 @@ export const MachinesPanel = ({ onMade }: { readonly onMade: (made: Made) => voi
       {nodes && <HostsLack nodes={nodes} />}
       <Panel
         title="Virtual machines"
-        note={first && first.used.vms > 0 && `${countWords(query.data, { read: vms.length, search: search + host })}. ${usedWords(first)}`}
+        note={
+          first &&
+          first.used.vms > 0 &&
+          `${countWords(query.data, { read: vms.length, search: search + host })}. ${usedWords(first)}`
+        }
         actions={create('Create VM', 'small')}
         flush
       >
@@ -129,7 +137,13 @@ export const MachinesPanel = ({ onMade }: { readonly onMade: (made: Made) => voi
           what="The VMs"
           isEmpty={vms.length === 0}
           more="Show more VMs"
-          empty={isNarrowed ? <NothingFound search={search || host} /> : <NoMachine>{create('Create your first VM', 'normal')}</NoMachine>}
+          empty={
+            isNarrowed ? (
+              <NothingFound search={search || host} />
+            ) : (
+              <NoMachine>{create('Create your first VM', 'normal')}</NoMachine>
+            )
+          }
         >
           <Table label="VMs" head={<Heads names={['Name', 'State', 'Node', 'Resources', 'IP address']} actions />}>
             {vms.map((vm) => (
@@ -139,7 +153,12 @@ export const MachinesPanel = ({ onMade }: { readonly onMade: (made: Made) => voi
         </ListState>
       </Panel>
       {isNew && images.data && images.isFetchedAfterMount && query.isFetchedAfterMount && (
-        <CreateMachineDialog images={images.data.images} taken={vms.map(({ name }) => name)} onMade={made} onClose={() => setIsNew(false)} />
+        <CreateMachineDialog
+          images={images.data.images}
+          taken={vms.map(({ name }) => name)}
+          onMade={made}
+          onClose={() => setIsNew(false)}
+        />
       )}
       {actions.dialog}
     </>
@@ -147,7 +166,8 @@ export const MachinesPanel = ({ onMade }: { readonly onMade: (made: Made) => voi
 };
 
 const usedWords = ({ used, quota }: ListVmsOutput): string => {
-  const of = (limit: number, format: (value: number) => string): string => (limit === 0 ? '' : ` (quota ${format(limit)})`);
+  const of = (limit: number, format: (value: number) => string): string =>
+    limit === 0 ? '' : ` (quota ${format(limit)})`;
   const room = quota.vms > 0 && used.vms >= 0.9 * quota.vms ? `The quota is ${formatPlural(quota.vms, 'VM')}. ` : '';
   const all = `${room}Allocated: ${formatPlural(used.cpus, 'vCPU')}${of(quota.cpus, String)}`;
   return `${all}, ${formatBytes(used.memoryBytes)} memory${of(quota.memoryBytes, formatBytes)}, ${formatBytes(used.diskBytes)} disk${of(quota.diskBytes, formatBytes)}`;
@@ -189,7 +209,9 @@ const MachineRow = ({ vm, selection, actions }: MachineRowProps) => {
         <span className="whitespace-nowrap">
           {formatPlural(vm.cpus, 'vCPU')}, {formatBytes(vm.memoryBytes)}
         </span>
-        <span className="block text-xs text-soft">{vm.disks.map(({ sizeBytes, pool }) => `${formatBytes(sizeBytes)} disk on ${pool}`).join(', ')}</span>
+        <span className="block text-xs text-soft">
+          {vm.disks.map(({ sizeBytes, pool }) => `${formatBytes(sizeBytes)} disk on ${pool}`).join(', ')}
+        </span>
       </Cell>
       <Cell>
         {vm.nics.map(({ mac, address, network }) => (

@@ -15,7 +15,10 @@ const LEAST_COLUMNS = 20;
 const TYPE = { fontSize: 14, lineHeight: 1.15 };
 const THEME = { background: '#000000', foreground: '#e4e7eb', cursor: '#e4e7eb' };
 
-type SerialProps = ConsoleProps & { readonly isReadAloud: boolean /** The guest has said something. */; readonly onSpeech: () => void };
+type SerialProps = ConsoleProps & {
+  readonly isReadAloud: boolean /** The guest has said something. */;
+  readonly onSpeech: () => void;
+};
 
 /** The serial port of a machine, as a terminal. */
 export const SerialConsole = ({ isReadAloud, onSpeech, ...props }: SerialProps) => {
@@ -25,7 +28,14 @@ export const SerialConsole = ({ isReadAloud, onSpeech, ...props }: SerialProps) 
     if (!host.current) return;
     const { withinPolicy, during, forget } = styledByScript();
     const fontFamily = getComputedStyle(host.current).fontFamily;
-    const made = new Terminal({ documentOverride: withinPolicy, fontFamily, ...TYPE, scrollback: 5_000, reflowCursorLine: true, theme: THEME });
+    const made = new Terminal({
+      documentOverride: withinPolicy,
+      fontFamily,
+      ...TYPE,
+      scrollback: 5_000,
+      reflowCursorLine: true,
+      theme: THEME,
+    });
     const fit = new FitAddon();
     made.loadAddon(fit);
     const parent = host.current;
@@ -44,7 +54,9 @@ export const SerialConsole = ({ isReadAloud, onSpeech, ...props }: SerialProps) 
   useEffect(() => {
     if (terminal.current) terminal.current.options.screenReaderMode = isReadAloud;
   }, [isReadAloud]);
-  useConsole(props, 'serial', (socket) => (terminal.current ? connect(terminal.current, socket, onSpeech) : () => undefined));
+  useConsole(props, 'serial', (socket) =>
+    terminal.current ? connect(terminal.current, socket, onSpeech) : () => undefined,
+  );
   return <div ref={host} className="size-full font-mono" />;
 };
 
@@ -68,7 +80,9 @@ const connect = (terminal: Terminal, socket: WebSocket, onSpeech: () => void): (
     if (socket.readyState === WebSocket.OPEN) for (const message of inMessages(bytes)) socket.send(message);
   };
   const listeners = [
-    terminal.onData((keys) => send(new TextEncoder().encode(performance.now() - firstMs < REPLAY_MS ? withoutAnswers(keys) : keys))),
+    terminal.onData((keys) =>
+      send(new TextEncoder().encode(performance.now() - firstMs < REPLAY_MS ? withoutAnswers(keys) : keys)),
+    ),
     terminal.onBinary((keys) => send(Uint8Array.from(keys, (letter) => letter.charCodeAt(0)))),
   ];
   return () => {

@@ -27,7 +27,13 @@ export const useBackupDestination = (vm: Pick<Vm, 'node'>) => {
   const find = (value: string) => destinations.find((destination) => destination.value === value) ?? destinations[0];
   const inputOf = (value: string): BackupDestination['input'] => find(value)?.input ?? {};
   const unavailable = destinations.length === 0 ? 'No storage pool or object store is available.' : null;
-  return { destinations, isLoading, find, inputOf, lack: isLoading ? 'The destinations are still loading.' : unavailable };
+  return {
+    destinations,
+    isLoading,
+    find,
+    inputOf,
+    lack: isLoading ? 'The destinations are still loading.' : unavailable,
+  };
 };
 
 /** The `destination` field of the enclosing form. */
@@ -37,10 +43,19 @@ export const DestinationField = ({ destinations, isLoading, find }: ReturnType<t
   if (isLoading) return <Skeleton className="h-15" />;
   return (
     <>
-      <SelectField label="Destination" size="normal" options={destinations} value={chosen?.value ?? ''} onValue={field.onChange} />
+      <SelectField
+        label="Destination"
+        size="normal"
+        options={destinations}
+        value={chosen?.value ?? ''}
+        onValue={field.onChange}
+      />
       {chosen?.isOnSameNode && (
         <Notice tone="warning" title="This destination is on the same node as the VM">
-          <p>If the node's disk fails, you will lose both the VM and the backup. If possible, choose another node, shared storage or an object store (S3).</p>
+          <p>
+            If the node's disk fails, you will lose both the VM and the backup. If possible, choose another node, shared
+            storage or an object store (S3).
+          </p>
         </Notice>
       )}
     </>

@@ -1,9 +1,9 @@
 'use client';
 
-import type { VmConsoleInput } from '@quorate/core/api/vm-console';
-import type { Vm } from '@quorate/core/api/vms';
 import { readClose } from '@quorate/client/console-socket';
 import { platformPorts } from '@quorate/client/ports';
+import type { VmConsoleInput } from '@quorate/core/api/vm-console';
+import type { Vm } from '@quorate/core/api/vms';
 import { useEffect, useEffectEvent, useState } from 'react';
 import { useApi, useServing } from '../../lib/api-context';
 import { type ApiFailure, readFailure } from '../../lib/api-failure';
@@ -28,7 +28,11 @@ export type ConsoleProps = {
 type Attach = (socket: WebSocket) => () => void;
 
 /** Keeps a console open: anew when it ends, at the replica that serves the page, to the host that has the machine. */
-export const useConsole = ({ vm: { name, node }, mayDial, onLine }: ConsoleProps, kind: VmConsoleInput['kind'], attach: Attach): void => {
+export const useConsole = (
+  { vm: { name, node }, mayDial, onLine }: ConsoleProps,
+  kind: VmConsoleInput['kind'],
+  attach: Attach,
+): void => {
   const api = useApi();
   const { url } = useServing();
   const [held, setHeld] = useState(false);

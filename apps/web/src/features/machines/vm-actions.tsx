@@ -2,7 +2,20 @@
 
 /** The actions on a VM, shared by the list of VMs and the page of one VM. */
 import type { Vm } from '@quorate/core/api/vms';
-import { ArrowRightLeft, Copy, HardDrive, type LucideIcon, Pause, Pencil, Play, Power, PowerOff, RotateCcw, RotateCw, Trash2 } from 'lucide-react';
+import {
+  ArrowRightLeft,
+  Copy,
+  HardDrive,
+  type LucideIcon,
+  Pause,
+  Pencil,
+  Play,
+  Power,
+  PowerOff,
+  RotateCcw,
+  RotateCw,
+  Trash2,
+} from 'lucide-react';
 import { useState } from 'react';
 import { ComputeFailure } from '../../components/compute-parts';
 import { useFrame } from '../../components/frame';
@@ -10,7 +23,17 @@ import { useApi } from '../../lib/api-context';
 import { useComputeChange } from '../../lib/compute-queries';
 import type { MenuAction } from '../../ui/action-menu';
 import { isOff, obstacleOf } from './describe-machine';
-import { CloneDialog, DeleteDialog, EditDialog, GrowDialog, MoveDialog, PowerOffDialog, RebootDialog, ResetDialog, ShutdownDialog } from './machine-dialogs';
+import {
+  CloneDialog,
+  DeleteDialog,
+  EditDialog,
+  GrowDialog,
+  MoveDialog,
+  PowerOffDialog,
+  RebootDialog,
+  ResetDialog,
+  ShutdownDialog,
+} from './machine-dialogs';
 
 const DIALOGS = {
   shutdown: ShutdownDialog,
@@ -49,7 +72,18 @@ const needsDialog = (action: VmAction): action is ConfirmedAction => action in D
 const offeredActions = (vm: Vm): readonly VmAction[] => {
   const isPaused = obstacleOf({ ...vm, task: null }, 'resume') === null;
   const power = isOff(vm) ? 'start' : isPaused ? 'resume' : 'shutdown';
-  return [power, 'reboot', 'move', 'edit', 'grow', 'clone', ...(isPaused ? [] : (['pause'] as const)), 'reset', 'stop', 'delete'];
+  return [
+    power,
+    'reboot',
+    'move',
+    'edit',
+    'grow',
+    'clone',
+    ...(isPaused ? [] : (['pause'] as const)),
+    'reset',
+    'stop',
+    'delete',
+  ];
 };
 
 /**
@@ -62,7 +96,9 @@ export const useVmActions = (vms: readonly Vm[]) => {
   const api = useApi();
   const refusal = useFrame().refusalFor('operator');
   const [open, setOpen] = useState<{ readonly action: ConfirmedAction; readonly vm: Vm } | null>(null);
-  const change = useComputeChange({ run: ({ action, name }: { action: ImmediateAction; name: string }, once) => api.vms[action].mutate({ name }, once) });
+  const change = useComputeChange({
+    run: ({ action, name }: { action: ImmediateAction; name: string }, once) => api.vms[action].mutate({ name }, once),
+  });
   const actionOf = (vm: Vm, action: VmAction): MenuAction & { readonly isBusy: boolean } => ({
     ...LOOKS[action],
     disabledReason: refusal ?? obstacleOf(vm, action),
@@ -75,7 +111,12 @@ export const useVmActions = (vms: readonly Vm[]) => {
     actionOf,
     actionsOf: (vm: Vm) => offeredActions(vm).map((action) => actionOf(vm, action)),
     dialog: Dialog && <Dialog vm={vms.find(({ id }) => id === open.vm.id) ?? open.vm} onClose={() => setOpen(null)} />,
-    failure: <ComputeFailure failure={change.failure} what={`Failed to ${change.variables?.action} VM ${change.variables?.name}`} />,
+    failure: (
+      <ComputeFailure
+        failure={change.failure}
+        what={`Failed to ${change.variables?.action} VM ${change.variables?.name}`}
+      />
+    ),
   };
 };
 

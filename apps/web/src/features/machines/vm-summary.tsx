@@ -55,7 +55,9 @@ const StatusFacts = ({ vm }: { readonly vm: Vm }) => {
         {vm.state === 'running' && vm.since !== null ? formatSpan(nowMs - Date.parse(vm.since)) : '–'}
         <span className="block text-xs text-soft">since the last start, resume or migration</span>
       </Fact>
-      <Fact name="Pending changes">{vm.isRestartNeeded ? <ToneMark tone="info">Reboot required</ToneMark> : 'None'}</Fact>
+      <Fact name="Pending changes">
+        {vm.isRestartNeeded ? <ToneMark tone="info">Reboot required</ToneMark> : 'None'}
+      </Fact>
       <Fact name="Last backup">
         <LastBackup name={vm.name} />
       </Fact>

@@ -5,8 +5,8 @@ import { Notice } from '../../ui/notice';
 export const AloneNotice = () => (
   <Notice tone="info" title="The cluster has only one replica, so a disk failure would destroy the cluster state">
     <p className="max-w-prose text-soft">
-      With three replicas, the cluster tolerates the failure of any one replica. Each new replica joins with one command, receives the data as a learner, and is
-      promoted to voter automatically.{' '}
+      With three replicas, the cluster tolerates the failure of any one replica. Each new replica joins with one
+      command, receives the data as a learner, and is promoted to voter automatically.{' '}
       <PageLink href="/join" className="font-medium text-accent underline underline-offset-4">
         Add a replica
       </PageLink>{' '}

@@ -3,7 +3,11 @@ import { memberOf } from '../../lib/testing/cluster';
 import { countMembers, danglingReason } from './count-members';
 
 const learner = (phase: 'catching-up' | 'stalled' | 'unstarted' | 'unreachable', isJoining = true) =>
-  memberOf('r4', { role: 'learner', phase, join: isJoining ? ({ percent: 1 } as NonNullable<ReturnType<typeof memberOf>['join']>) : null });
+  memberOf('r4', {
+    role: 'learner',
+    phase,
+    join: isJoining ? ({ percent: 1 } as NonNullable<ReturnType<typeof memberOf>['join']>) : null,
+  });
 
 describe('countMembers', () => {
   it('names learners only where there are some', () => {
@@ -14,7 +18,11 @@ describe('countMembers', () => {
 
 describe('danglingReason', () => {
   it('is none for voters and for learners on their way', () => {
-    expect([danglingReason(memberOf('a')), danglingReason(learner('catching-up')), danglingReason(learner('unstarted'))]).toEqual([null, null, null]);
+    expect([
+      danglingReason(memberOf('a')),
+      danglingReason(learner('catching-up')),
+      danglingReason(learner('unstarted')),
+    ]).toEqual([null, null, null]);
   });
   it('tells stalled, lost and orphaned learners apart', () => {
     expect(danglingReason(learner('stalled'))).toMatch(/not making progress/);

@@ -14,7 +14,11 @@ const rejoin = (part: Partial<Rejoin> = {}): Rejoin => ({
 
 describe('a replica that asks to come back', () => {
   it('is told with why it is away and what comes next', () => {
-    expect(describeRejoin(rejoin())).toMatchObject({ tone: 'warning', mark: 'pending', sentence: expect.stringMatching(/was removed.*If you approve/) });
+    expect(describeRejoin(rejoin())).toMatchObject({
+      tone: 'warning',
+      mark: 'pending',
+      sentence: expect.stringMatching(/was removed.*If you approve/),
+    });
     expect(describeRejoin(rejoin({ reason: 'fenced' })).sentence).toContain('generation 1');
     expect(describeRejoin(rejoin({ state: 'approved', by: 'ada' }))).toMatchObject({
       mark: 'approved',

@@ -34,17 +34,20 @@ const roles = {
   never: { label: 'Witness', is: 'votes, but transfers leadership within a second if it is elected' },
 } as const satisfies Record<Leadership, { readonly label: string; readonly is: string }>;
 
-export const RoleDialog = (props: MemberDialogProps) => (props.member.role === 'standby' ? <ReplacingDialog {...props} /> : <LeadingDialog {...props} />);
+export const RoleDialog = (props: MemberDialogProps) =>
+  props.member.role === 'standby' ? <ReplacingDialog {...props} /> : <LeadingDialog {...props} />;
 
 const LeadingDialog = ({ member: { id, name, leadership: before }, refusal, onClose, onDone }: MemberDialogProps) => {
   const api = useApi();
   const { members } = useFrame().status;
   const [leadership, setLeadership] = useState(before);
   const change = useChange({
-    run: (input: { readonly id: string; readonly leadership: Leadership }, once) => api.cluster.setMember.mutate(input, once),
+    run: (input: { readonly id: string; readonly leadership: Leadership }, once) =>
+      api.cluster.setMember.mutate(input, once),
     onSuccess: ({ member }) => onDone(`${name} ${roles[member.leadership].is}.`),
   });
-  const former = leadership === 'preferred' ? members.find((one) => one.leadership === 'preferred' && one.id !== id) : undefined;
+  const former =
+    leadership === 'preferred' ? members.find((one) => one.leadership === 'preferred' && one.id !== id) : undefined;
   const why = leadership === 'never' ? whyNoWitness(members, name) : null;
   return (
     <Dialog
@@ -74,7 +77,14 @@ const LeadingDialog = ({ member: { id, name, leadership: before }, refusal, onCl
         onValue={setLeadership}
       />
       <Consequences
-        lines={why === null ? [`The replica ${roles[leadership].is}.`, ...(former ? [`${former.name} will no longer be the preferred leader.`] : [])] : [why]}
+        lines={
+          why === null
+            ? [
+                `The replica ${roles[leadership].is}.`,
+                ...(former ? [`${former.name} will no longer be the preferred leader.`] : []),
+              ]
+            : [why]
+        }
       />
       {change.failure && <FailureNotice failure={change.failure} what="Failed to change the role" />}
     </Dialog>
@@ -99,7 +109,8 @@ export const DrainDialog = ({ member, refusal, onClose, onDone }: MemberDialogPr
     toInput: ({ span, reason }) => ({ id, for: span, reason: toOptional(reason) }),
   });
   const begin = useChange({
-    run: (input: { readonly id: string; readonly for: string; readonly reason?: string }, once) => api.cluster.beginMaintenance.mutate(input, once),
+    run: (input: { readonly id: string; readonly for: string; readonly reason?: string }, once) =>
+      api.cluster.beginMaintenance.mutate(input, once),
     onSuccess: () => onDone(`${name} is in maintenance mode.`),
   });
   const end = useChange({
@@ -121,7 +132,13 @@ export const DrainDialog = ({ member, refusal, onClose, onDone }: MemberDialogPr
               Uncordon
             </Button>
           )}
-          <Button look="primary" icon={Wrench} disabledReason={refusal} busy={begin.isPending} onClick={form.handleSubmit((input) => begin.mutate(input))}>
+          <Button
+            look="primary"
+            icon={Wrench}
+            disabledReason={refusal}
+            busy={begin.isPending}
+            onClick={form.handleSubmit((input) => begin.mutate(input))}
+          >
             {maintenance ? 'Update maintenance' : `Drain ${name}`}
           </Button>
         </>
@@ -133,7 +150,13 @@ export const DrainDialog = ({ member, refusal, onClose, onDone }: MemberDialogPr
         </p>
       )}
       <FormSelect control={control} name="span" label="Duration (from now)" options={SPANS} />
-      <FormText control={control} name="reason" label="Reason" hint="The reason is shown to other operators." maxLength={80} />
+      <FormText
+        control={control}
+        name="reason"
+        label="Reason"
+        hint="The reason is shown to other operators."
+        maxLength={80}
+      />
       <Consequences lines={describeMaintenance(members, member)} />
       {failure && <FailureNotice failure={failure} what="Failed to change maintenance mode" />}
     </Dialog>
@@ -146,11 +169,16 @@ export const RestartDialog = ({ member: { id, name, isLeader }, refusal, onClose
   const { data: safety, error } = useQuery(safetyQuery(trpc, id));
   const [isForced, setIsForced] = useState(false);
   const restart = useChange({
-    run: (input: { readonly id: string; readonly force: boolean }, once) => api.cluster.restartMember.mutate(input, once),
+    run: (input: { readonly id: string; readonly force: boolean }, once) =>
+      api.cluster.restartMember.mutate(input, once),
     onSuccess: () => onDone(`${name} is restarting.`),
   });
   const obstacle =
-    safety === undefined ? 'The safety check has not finished yet.' : safety.isSafe || isForced ? null : 'Restarting this replica is currently unsafe.';
+    safety === undefined
+      ? 'The safety check has not finished yet.'
+      : safety.isSafe || isForced
+        ? null
+        : 'Restarting this replica is currently unsafe.';
   return (
     <ConfirmDialog
       title={`Restart ${name}?`}
@@ -166,7 +194,11 @@ export const RestartDialog = ({ member: { id, name, isLeader }, refusal, onClose
       onClose={onClose}
     >
       {error && <FailureNotice failure={readFailure(error)} what="Failed to check whether the restart is safe" />}
-      {safety ? <QuorumChange before={safety.before} after={safety.after} /> : !error && <Skeleton className="h-32 w-full" />}
+      {safety ? (
+        <QuorumChange before={safety.before} after={safety.after} />
+      ) : (
+        !error && <Skeleton className="h-32 w-full" />
+      )}
       <Consequences
         lines={[
           ...(isLeader ? ['The replica transfers leadership before it restarts.'] : []),

@@ -1,7 +1,17 @@
 /** What can be done with a member, as its buttons tell it. Pure: the rules are core's, the words are the page's. */
 import type { Member } from '@quorate/core/cluster/member';
 import { type MemberAction, memberActions } from '@quorate/core/cluster/member-actions';
-import { ArrowDownFromLine, ArrowUpFromLine, Crown, type LucideIcon, RotateCw, Scale, Trash2, UserX, Wrench } from 'lucide-react';
+import {
+  ArrowDownFromLine,
+  ArrowUpFromLine,
+  Crown,
+  type LucideIcon,
+  RotateCw,
+  Scale,
+  Trash2,
+  UserX,
+  Wrench,
+} from 'lucide-react';
 
 type ActionLook = { readonly verb: string; readonly icon: LucideIcon; readonly isDestructive: boolean };
 
@@ -40,7 +50,13 @@ export const offersOf = (members: readonly Member[], member: Member, refusal: st
   const table = memberActions(members, member);
   return OFFERED[member.role].map((action) => {
     const permission = table[action];
-    if (!permission.allowed) return { action, disabledReason: permission.reason, instead: permission.instead, warning: null };
-    return { action, disabledReason: refusal, instead: null, warning: permission.needsForce ? permission.reason : null };
+    if (!permission.allowed)
+      return { action, disabledReason: permission.reason, instead: permission.instead, warning: null };
+    return {
+      action,
+      disabledReason: refusal,
+      instead: null,
+      warning: permission.needsForce ? permission.reason : null,
+    };
   });
 };

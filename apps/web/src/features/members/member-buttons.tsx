@@ -5,7 +5,12 @@ import { Button } from '../../ui/button';
 import { danglingReason } from './count-members';
 import { type ActOnMember, actionLooks, type MemberOffer, offersOf } from './member-action';
 
-type MemberButtonsProps = { readonly members: readonly Member[]; readonly member: Member; readonly refusal: string | null; readonly onAct: ActOnMember };
+type MemberButtonsProps = {
+  readonly members: readonly Member[];
+  readonly member: Member;
+  readonly refusal: string | null;
+  readonly onAct: ActOnMember;
+};
 
 /** The actions of a replica's row. Evicting a learner has its own button, so that it is two clicks away from the overview. */
 export const MemberButtons = ({ members, member, refusal, onAct }: MemberButtonsProps) => {
@@ -15,7 +20,13 @@ export const MemberButtons = ({ members, member, refusal, onAct }: MemberButtons
     .filter((offer) => offer !== eviction)
     .map(({ action, disabledReason }) => {
       const { verb, icon, isDestructive } = actionLooks[action];
-      return { label: `${verb}…`, icon, disabledReason, isDanger: isDestructive, onSelect: () => onAct(action, member) };
+      return {
+        label: `${verb}…`,
+        icon,
+        disabledReason,
+        isDanger: isDestructive,
+        onSelect: () => onAct(action, member),
+      };
     });
   return (
     <>
@@ -35,7 +46,11 @@ export const MemberButtons = ({ members, member, refusal, onAct }: MemberButtons
   );
 };
 
-type OfferListProps = { readonly offers: readonly MemberOffer[]; readonly label: string; readonly onAct: (action: MemberOffer['action']) => void };
+type OfferListProps = {
+  readonly offers: readonly MemberOffer[];
+  readonly label: string;
+  readonly onAct: (action: MemberOffer['action']) => void;
+};
 
 /** The same with every reason in plain sight, for the details. */
 export const OfferList = ({ offers, label, onAct }: OfferListProps) => (
@@ -51,7 +66,13 @@ export const OfferList = ({ offers, label, onAct }: OfferListProps) => (
               {note ?? actionMeaning[action]} {instead}
             </p>
           </div>
-          <Button size="small" icon={look.icon} aria-label={`${look.verb} ${label}: details`} disabledReason={disabledReason} onClick={() => onAct(action)}>
+          <Button
+            size="small"
+            icon={look.icon}
+            aria-label={`${look.verb} ${label}: details`}
+            disabledReason={disabledReason}
+            onClick={() => onAct(action)}
+          >
             {look.verb}…
           </Button>
         </li>
@@ -63,7 +84,8 @@ export const OfferList = ({ offers, label, onAct }: OfferListProps) => (
 const actionMeaning = {
   transfer: 'Transfers leadership to this replica. Writes pause for a few milliseconds but do not fail.',
   set: 'Makes a voter the preferred leader or a witness (a voter that never leads). For a standby, sets whether it replaces a failed voter.',
-  drain: 'Starts or ends maintenance mode. A replica in maintenance mode gives up leadership, runs no jobs and triggers no warnings.',
+  drain:
+    'Starts or ends maintenance mode. A replica in maintenance mode gives up leadership, runs no jobs and triggers no warnings.',
   restart: "Restarts the replica's etcd member and listeners, if the cluster keeps quorum without the replica.",
   promote: 'Promotes the replica to voter, if it has caught up with the leader.',
   evict: 'Removes the learner from the cluster and rolls back its join.',

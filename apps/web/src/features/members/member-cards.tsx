@@ -27,7 +27,13 @@ export const MemberCards = ({ members, ...rest }: MemberListProps) => (
   </ul>
 );
 
-const MemberCard = ({ member, all, refusal, onOpen, onAct }: Omit<MemberListProps, 'members'> & { readonly member: Member }) => (
+const MemberCard = ({
+  member,
+  all,
+  refusal,
+  onOpen,
+  onAct,
+}: Omit<MemberListProps, 'members'> & { readonly member: Member }) => (
   <li
     aria-label={memberLabel(member)}
     className={`flex min-w-0 flex-col gap-3 px-4 py-3.5 md:odd:last:col-span-full ${danglingReason(member) === null ? 'bg-surface' : 'bg-warning-soft'}`}

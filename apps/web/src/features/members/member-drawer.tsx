@@ -62,7 +62,11 @@ export const MemberDrawer = ({ status, member, refusal, history, onAct, onClose 
       </Part>
       {!member.isLeader && <Part title="Replication lag (last 30 minutes)">{history}</Part>}
       <Part title="Actions">
-        <OfferList offers={offersOf(status.members, member, refusal)} label={label} onAct={(action) => onAct(action, member)} />
+        <OfferList
+          offers={offersOf(status.members, member, refusal)}
+          label={label}
+          onAct={(action) => onAct(action, member)}
+        />
       </Part>
       {member.name !== '' && (
         <Part title="Events">
@@ -101,7 +105,9 @@ const LinksOf = ({ status, member }: { readonly status: ClusterStatus; readonly 
             <span className="truncate">{other ? memberLabel(other) : otherId}</span>
             <ToneMark tone={look.tone}>
               {look.words}
-              {link.rttMs !== null && link.state === 'up' && <span className="font-normal text-soft tabular-nums">{formatRoundTrip(link.rttMs)}</span>}
+              {link.rttMs !== null && link.state === 'up' && (
+                <span className="font-normal text-soft tabular-nums">{formatRoundTrip(link.rttMs)}</span>
+              )}
             </ToneMark>
           </li>
         );
@@ -118,7 +124,9 @@ const MemberEvents = ({ name }: { readonly name: string }) => {
   return (
     <div className="flex flex-col gap-2">
       <ReadFailure error={query.error} what="The events of this replica" />
-      {query.data && events.length === 0 && <p className="text-soft">There are no events for {name}. Events are kept for 30 days.</p>}
+      {query.data && events.length === 0 && (
+        <p className="text-soft">There are no events for {name}. Events are kept for 30 days.</p>
+      )}
       {events.length > 0 && (
         <ol aria-label={`Events of ${name}`} className="flex flex-col gap-2 border-l border-line pl-4">
           {events.map((event) => (

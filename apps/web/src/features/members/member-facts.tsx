@@ -28,7 +28,9 @@ export const MemberBadges = ({ member }: FactProps) => (
       </span>
     )}
     <ActiveBadge member={member} />
-    {member.maintenance && <span className="rounded-full bg-raised px-1.5 py-px text-xs font-medium text-soft">Maintenance</span>}
+    {member.maintenance && (
+      <span className="rounded-full bg-raised px-1.5 py-px text-xs font-medium text-soft">Maintenance</span>
+    )}
     {member.isSelf && <span className="text-xs font-normal whitespace-nowrap text-faint">serving this dashboard</span>}
   </>
 );
@@ -37,7 +39,9 @@ const ActiveBadge = ({ member }: FactProps) => {
   const { virtualIp } = useFrame().status;
   return (
     virtualIp?.active === member.name && (
-      <span className="rounded-full bg-raised px-1.5 py-px text-xs font-medium text-soft">Virtual IP {virtualIp.addresses[0]}</span>
+      <span className="rounded-full bg-raised px-1.5 py-px text-xs font-medium text-soft">
+        Virtual IP {virtualIp.addresses[0]}
+      </span>
     )
   );
 };
@@ -80,11 +84,14 @@ export const MemberRoleText = ({ member }: FactProps) => (
 );
 
 /** Entries behind the leader. */
-export const MemberLag = ({ member }: FactProps): ReactNode => (member.lagEntries === null ? <Unknown /> : formatCount(member.lagEntries));
+export const MemberLag = ({ member }: FactProps): ReactNode =>
+  member.lagEntries === null ? <Unknown /> : formatCount(member.lagEntries);
 
-export const MemberAppliedIndex = ({ member }: FactProps): ReactNode => (member.raftAppliedIndex === null ? <Unknown /> : formatCount(member.raftAppliedIndex));
+export const MemberAppliedIndex = ({ member }: FactProps): ReactNode =>
+  member.raftAppliedIndex === null ? <Unknown /> : formatCount(member.raftAppliedIndex);
 
-export const MemberDatabase = ({ member }: FactProps): ReactNode => (member.dbSizeBytes === null ? <Unknown /> : formatBytes(member.dbSizeBytes));
+export const MemberDatabase = ({ member }: FactProps): ReactNode =>
+  member.dbSizeBytes === null ? <Unknown /> : formatBytes(member.dbSizeBytes);
 
 export const MemberVersions = ({ member }: FactProps) => (
   <span className="flex flex-col whitespace-nowrap">
@@ -119,7 +126,10 @@ export const MemberAddress = ({ member }: FactProps) => (
 );
 
 /** When the serving replica last heard of it, and how long that took. */
-export const MemberContact = ({ member, bare = false }: FactProps & { /** Without the time it took. */ readonly bare?: boolean }) => (
+export const MemberContact = ({
+  member,
+  bare = false,
+}: FactProps & { /** Without the time it took. */ readonly bare?: boolean }) => (
   <span className="flex flex-col items-start">
     {member.isSelf ? (
       <span className="whitespace-nowrap text-soft">this replica</span>

@@ -12,7 +12,8 @@ export const leadershipPreviewQuery = (trpc: Trpc, memberId: string) =>
   trpc.cluster.previewLeadership.queryOptions({ to: memberId }, { ...ABORT_ON_UNMOUNT, gcTime: 0 });
 
 /** The newest events about this member. */
-export const memberEventsQuery = (trpc: Trpc, name: string) => trpc.events.list.queryOptions({ limit: EVENTS_SHOWN, subject: name });
+export const memberEventsQuery = (trpc: Trpc, name: string) =>
+  trpc.events.list.queryOptions({ limit: EVENTS_SHOWN, subject: name });
 
 /** Whether the cluster can do without this member now. */
 export const safetyQuery = (trpc: Trpc, memberId: string) =>

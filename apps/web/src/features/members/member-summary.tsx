@@ -14,7 +14,10 @@ type MemberSummaryProps = { readonly status: ClusterStatus; readonly actions: Re
 /** Every member in a line or two, with the way to its page. Each draws its own border: a last row that is not full leaves the panel as it is. */
 export const MemberSummary = ({ status, actions }: MemberSummaryProps) => (
   <Panel title="Replicas" actions={actions} flush>
-    <ul aria-label="Replicas" className="grid grid-cols-1 gap-px overflow-hidden rounded-b-xl md:grid-cols-2 wide:grid-cols-3">
+    <ul
+      aria-label="Replicas"
+      className="grid grid-cols-1 gap-px overflow-hidden rounded-b-xl md:grid-cols-2 wide:grid-cols-3"
+    >
       {sortMembers(status.members).map((member) => (
         <SummaryItem key={member.id} member={member} />
       ))}
@@ -29,7 +32,10 @@ const SummaryItem = ({ member }: { readonly member: Member }) => (
   >
     <div className="flex items-start justify-between gap-3">
       <div className="flex min-w-0 flex-wrap items-center gap-x-2">
-        <PageLink href={`/replicas?id=${member.id}`} className="group inline-flex min-w-0 items-center gap-1 font-semibold underline-offset-4 hover:underline">
+        <PageLink
+          href={`/replicas?id=${member.id}`}
+          className="group inline-flex min-w-0 items-center gap-1 font-semibold underline-offset-4 hover:underline"
+        >
           <span className="truncate">{memberLabel(member)}</span>
           <ArrowRight aria-hidden className="size-3.5 shrink-0 text-faint group-hover:text-ink" />
         </PageLink>

@@ -51,13 +51,24 @@ export const MemberTable = ({ members, ...rest }: MemberListProps) => (
   </Table>
 );
 
-const MemberRow = ({ member, all, refusal, onOpen, onAct }: Omit<MemberListProps, 'members'> & { readonly member: Member }) => (
-  <tr aria-label={memberLabel(member)} className={danglingReason(member) === null ? 'hover:bg-raised/50' : 'bg-warning-soft'}>
+const MemberRow = ({
+  member,
+  all,
+  refusal,
+  onOpen,
+  onAct,
+}: Omit<MemberListProps, 'members'> & { readonly member: Member }) => (
+  <tr
+    aria-label={memberLabel(member)}
+    className={danglingReason(member) === null ? 'hover:bg-raised/50' : 'bg-warning-soft'}
+  >
     <RowHead>
       <MemberIdentity member={member} onOpen={onOpen} />
     </RowHead>
     <Cell>
-      <div className={`flex flex-col gap-1 ${member.join || danglingReason(member) !== null ? 'max-w-52 min-w-40' : ''}`}>
+      <div
+        className={`flex flex-col gap-1 ${member.join || danglingReason(member) !== null ? 'max-w-52 min-w-40' : ''}`}
+      >
         <span className="flex flex-wrap items-center gap-x-2">
           <MemberRoleText member={member} /> <PhaseMark member={member} />
         </span>

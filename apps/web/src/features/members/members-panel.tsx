@@ -74,9 +74,22 @@ export const MembersPanel = ({ status, refusal, historyOf }: MembersPanelProps) 
         </Notice>
       )}
       <Panel id={MEMBERS_ANCHOR} title="Replicas" note={countMembers(members)} flush>
-        <List members={members} all={status.members} refusal={refusal} onOpen={(id) => replaceQuery(`id=${id}`)} onAct={act} />
+        <List
+          members={members}
+          all={status.members}
+          refusal={refusal}
+          onOpen={(id) => replaceQuery(`id=${id}`)}
+          onAct={act}
+        />
       </Panel>
-      <MemberDrawer status={status} member={open} refusal={refusal} history={open && historyOf(open)} onAct={act} onClose={() => replaceQuery('')} />
+      <MemberDrawer
+        status={status}
+        member={open}
+        refusal={refusal}
+        history={open && historyOf(open)}
+        onAct={act}
+        onClose={() => replaceQuery('')}
+      />
       {doing && Dialog && (
         <Dialog
           key={`${doing.action} ${doing.member.id}`}

@@ -31,7 +31,11 @@ export const PromoteDialog = ({ member, refusal, onClose, onDone }: MemberDialog
   });
   const reason =
     refusal ??
-    (present === undefined ? 'The replica is no longer a member of the cluster.' : present.role === 'voter' ? 'The replica is already a voter.' : null);
+    (present === undefined
+      ? 'The replica is no longer a member of the cluster.'
+      : present.role === 'voter'
+        ? 'The replica is already a voter.'
+        : null);
   return (
     <Dialog
       open
@@ -53,7 +57,10 @@ export const PromoteDialog = ({ member, refusal, onClose, onDone }: MemberDialog
             onClick={() =>
               promotion.mutate(
                 { id: member.id },
-                { onSuccess: ({ wasVoter }) => onDone(wasVoter ? `${label} was already a voter.` : `${label} is now a voter.`) },
+                {
+                  onSuccess: ({ wasVoter }) =>
+                    onDone(wasVoter ? `${label} was already a voter.` : `${label} is now a voter.`),
+                },
               )
             }
           >
@@ -68,10 +75,14 @@ export const PromoteDialog = ({ member, refusal, onClose, onDone }: MemberDialog
         <li>
           After the promotion, quorum requires {after.needed} of {after.voters} voters.
         </li>
-        <li>The promotion is rejected if the {member.role} is too far behind the leader, because a lagging voter would delay writes.</li>
+        <li>
+          The promotion is rejected if the {member.role} is too far behind the leader, because a lagging voter would
+          delay writes.
+        </li>
         {after.voters % 2 === 0 && (
           <li>
-            {after.voters} voters tolerate no more failures than {after.voters - 1}. Add another replica to get an odd number of voters.
+            {after.voters} voters tolerate no more failures than {after.voters - 1}. Add another replica to get an odd
+            number of voters.
           </li>
         )}
       </ul>

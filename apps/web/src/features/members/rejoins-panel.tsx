@@ -41,8 +41,14 @@ const RejoinLine = ({ rejoin, refusal }: { readonly rejoin: Rejoin; readonly ref
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const onSettled = () => queryClient.invalidateQueries(trpc.cluster.rejoins.queryFilter());
-  const approve = useChange({ run: (input: { readonly name: string }, once) => api.cluster.approveRejoin.mutate(input, once), onSettled });
-  const refuse = useChange({ run: (input: { readonly name: string }, once) => api.cluster.denyRejoin.mutate(input, once), onSettled });
+  const approve = useChange({
+    run: (input: { readonly name: string }, once) => api.cluster.approveRejoin.mutate(input, once),
+    onSettled,
+  });
+  const refuse = useChange({
+    run: (input: { readonly name: string }, once) => api.cluster.denyRejoin.mutate(input, once),
+    onSettled,
+  });
   const { name, state, askedAt } = rejoin;
   const words = describeRejoin(rejoin);
   const failure = approve.failure ?? refuse.failure;
@@ -63,7 +69,14 @@ const RejoinLine = ({ rejoin, refusal }: { readonly rejoin: Rejoin; readonly ref
         </div>
         <div className="flex flex-wrap gap-2">
           {state !== 'refused' && (
-            <Button size="small" look="quiet-danger" icon={Ban} busy={refuse.isPending} disabledReason={refusal} onClick={() => refuse.mutate({ name })}>
+            <Button
+              size="small"
+              look="quiet-danger"
+              icon={Ban}
+              busy={refuse.isPending}
+              disabledReason={refusal}
+              onClick={() => refuse.mutate({ name })}
+            >
               Deny
             </Button>
           )}

@@ -12,6 +12,7 @@ type Readiness = {
 export const removalDisabledReason = ({ preview, label, typed, isForced }: Readiness): string | null => {
   if (!preview) return 'The safety check has not finished yet.';
   if (preview.verdict === 'refused') return preview.consequences[0] ?? 'This replica cannot be removed safely.';
-  if (preview.verdict === 'unsafe' && !isForced) return 'This removal is unsafe. Select the checkbox to accept the reduced failure tolerance.';
+  if (preview.verdict === 'unsafe' && !isForced)
+    return 'This removal is unsafe. Select the checkbox to accept the reduced failure tolerance.';
   return typed.trim() === label ? null : `Type ${label} to confirm.`;
 };

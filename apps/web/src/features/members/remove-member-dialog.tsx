@@ -29,7 +29,8 @@ export const RemoveMemberDialog = ({ member, refusal, onClose, onDone }: MemberD
   const preview = useQuery(removalPreviewQuery(trpc, member.id));
   const queryClient = useQueryClient();
   const removal = useChange({
-    run: (input: { readonly id: string; readonly force: boolean }, once) => api.cluster.removeMember.mutate(input, once),
+    run: (input: { readonly id: string; readonly force: boolean }, once) =>
+      api.cluster.removeMember.mutate(input, once),
     onSettled: () => queryClient.invalidateQueries(trpc.cluster.status.queryFilter()),
   });
   const isLearner = member.role === 'learner';
@@ -44,7 +45,8 @@ export const RemoveMemberDialog = ({ member, refusal, onClose, onDone }: MemberD
     isRemoved.current = true;
     onDone(`${label} was ${isLearner ? 'evicted' : 'removed'}.`);
   };
-  const remove = (): void => removal.mutate({ id: member.id, force: verdict === 'unsafe' && isForced }, { onSuccess: finish });
+  const remove = (): void =>
+    removal.mutate({ id: member.id, force: verdict === 'unsafe' && isForced }, { onSuccess: finish });
 
   return (
     <Dialog
@@ -68,7 +70,9 @@ export const RemoveMemberDialog = ({ member, refusal, onClose, onDone }: MemberD
       }
     >
       {preview.isPending && <Skeleton className="h-32 w-full" />}
-      {preview.isError && <FailureNotice failure={readFailure(preview.error)} what="Failed to check whether the removal is safe" />}
+      {preview.isError && (
+        <FailureNotice failure={readFailure(preview.error)} what="Failed to check whether the removal is safe" />
+      )}
       {preview.data && <RemovalPreviewView preview={preview.data} />}
       {verdict === 'unsafe' && (
         <FormCheckbox control={control} name="isForced">
@@ -90,7 +94,9 @@ export const RemoveMemberDialog = ({ member, refusal, onClose, onDone }: MemberD
           spellCheck={false}
         />
       )}
-      {removal.failure && <FailureNotice failure={removal.failure} what={`Failed to ${isLearner ? 'evict' : 'remove'} ${label}`} />}
+      {removal.failure && (
+        <FailureNotice failure={removal.failure} what={`Failed to ${isLearner ? 'evict' : 'remove'} ${label}`} />
+      )}
     </Dialog>
   );
 };

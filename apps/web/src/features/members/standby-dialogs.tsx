@@ -23,11 +23,15 @@ export const DemoteDialog = ({ member, refusal, onClose, onDone }: MemberDialogP
   const { id, name } = member;
   const [isForced, setIsForced] = useState(false);
   const demotion = useChange({
-    run: (input: { readonly id: string; readonly force: boolean }, once) => api.cluster.demoteMember.mutate(input, once),
+    run: (input: { readonly id: string; readonly force: boolean }, once) =>
+      api.cluster.demoteMember.mutate(input, once),
     onSuccess: () => onDone(`${name} was demoted and will rejoin as a standby.`),
   });
   const present = members.find((one) => one.id === id);
-  const { before, after, verdict, reasons, consequences } = previewDemotion(present ? members : [...members, member], present ?? member);
+  const { before, after, verdict, reasons, consequences } = previewDemotion(
+    present ? members : [...members, member],
+    present ?? member,
+  );
   const obstacle = verdict === 'safe' || (verdict === 'unsafe' && isForced) ? null : (reasons[0] ?? null);
   return (
     <ConfirmDialog
@@ -56,12 +60,18 @@ export const DemoteDialog = ({ member, refusal, onClose, onDone }: MemberDialogP
 
 const WAITS_MS = [60_000, 600_000, 3_600_000, 86_400_000];
 
-export const ReplacingDialog = ({ member: { id, name, replacesAfterMs: before = 0 }, refusal, onClose, onDone }: MemberDialogProps) => {
+export const ReplacingDialog = ({
+  member: { id, name, replacesAfterMs: before = 0 },
+  refusal,
+  onClose,
+  onDone,
+}: MemberDialogProps) => {
   const api = useApi();
   const [afterMs, setAfterMs] = useState(before);
   const words = describeReplacing(afterMs || null);
   const change = useChange({
-    run: (input: { readonly id: string; readonly replacesAfter: string | null }, once) => api.cluster.setMember.mutate(input, once),
+    run: (input: { readonly id: string; readonly replacesAfter: string | null }, once) =>
+      api.cluster.setMember.mutate(input, once),
     onSuccess: () => onDone(`${name} ${words}.`),
   });
   const options = [...new Set([0, before, ...WAITS_MS])]
@@ -87,13 +97,21 @@ export const ReplacingDialog = ({ member: { id, name, replacesAfterMs: before = 
         </>
       }
     >
-      <SelectField label="Replace a failed voter" size="normal" options={options} value={String(afterMs)} onValue={(value) => setAfterMs(Number(value))} />
+      <SelectField
+        label="Replace a failed voter"
+        size="normal"
+        options={options}
+        value={String(afterMs)}
+        onValue={(value) => setAfterMs(Number(value))}
+      />
       <Consequences
         lines={[
           `The standby ${words}.`,
           ...(afterMs === 0
             ? []
-            : ['Replacing a failed voter requires quorum. A voter in maintenance mode is not replaced. A replaced voter that recovers rejoins as a standby.']),
+            : [
+                'Replacing a failed voter requires quorum. A voter in maintenance mode is not replaced. A replaced voter that recovers rejoins as a standby.',
+              ]),
         ]}
       />
       {change.failure && <FailureNotice failure={change.failure} what="Failed to change the role" />}

@@ -45,7 +45,10 @@ export const TransferDialog = ({ member, refusal, onClose, onDone }: MemberDialo
             onClick={() =>
               transfer.mutate(
                 { to: member.id },
-                { onSuccess: (moved) => onDone(`${moved.name} is now the leader. The transfer took ${formatRoundTrip(moved.tookMs)}.`) },
+                {
+                  onSuccess: (moved) =>
+                    onDone(`${moved.name} is now the leader. The transfer took ${formatRoundTrip(moved.tookMs)}.`),
+                },
               )
             }
           >
@@ -55,10 +58,19 @@ export const TransferDialog = ({ member, refusal, onClose, onDone }: MemberDialo
       }
     >
       {preview.isPending && <Skeleton className="h-32 w-full" />}
-      {preview.isError && <FailureNotice failure={readFailure(preview.error)} what="Failed to check whether the leadership transfer is possible" />}
+      {preview.isError && (
+        <FailureNotice
+          failure={readFailure(preview.error)}
+          what="Failed to check whether the leadership transfer is possible"
+        />
+      )}
       {preview.data && <QuorumChange before={preview.data.quorum} after={preview.data.quorum} />}
-      {preview.data && <Consequences lines={preview.data.reason === null ? preview.data.consequences : [preview.data.reason]} />}
-      {transfer.failure && <FailureNotice failure={transfer.failure} what={`Failed to transfer leadership to ${label}`} />}
+      {preview.data && (
+        <Consequences lines={preview.data.reason === null ? preview.data.consequences : [preview.data.reason]} />
+      )}
+      {transfer.failure && (
+        <FailureNotice failure={transfer.failure} what={`Failed to transfer leadership to ${label}`} />
+      )}
     </Dialog>
   );
 };

@@ -13,7 +13,8 @@ export const useAskedAction = (members: readonly Member[], act: ActOnMember): vo
   const id = address.get('of');
   const open = useEffectEvent((action: string, of: string) => {
     const member = members.find((one) => one.id === of);
-    const offer = member && offersOf(members, member, null).find((one) => one.action === action && one.disabledReason === null);
+    const offer =
+      member && offersOf(members, member, null).find((one) => one.action === action && one.disabledReason === null);
     replaceQuery(offer ? '' : `id=${encodeURIComponent(of)}`);
     if (offer) act(offer.action, member);
   });

@@ -26,7 +26,9 @@ export const ChartFigure = ({ chart, range, onZoom, children }: ChartFigureProps
   const [index, setIndex] = useState<number | null>(null);
   const headingId = useId();
   const when = (seconds: number): string =>
-    onZoom ? `${formatDate(seconds * 1000, zone)} ${formatClock(seconds * 1000, zone).slice(0, 5)}` : formatClock(seconds * 1000, zone);
+    onZoom
+      ? `${formatDate(seconds * 1000, zone)} ${formatClock(seconds * 1000, zone).slice(0, 5)}`
+      : formatClock(seconds * 1000, zone);
   const at = index === null ? undefined : chart.times[index];
   return (
     <figure aria-labelledby={headingId} className="flex min-w-0 flex-col gap-2 bg-surface p-4">
@@ -65,7 +67,15 @@ const LineSample = ({ place }: { readonly place: number }) => {
   const look = lineLook(place);
   return (
     <svg aria-hidden="true" width="22" height="8" className={look.className}>
-      <line x1="1" y1="4" x2="21" y2="4" stroke="currentColor" strokeWidth="2" strokeDasharray={look.dash.length === 0 ? undefined : look.dash.join(' ')} />
+      <line
+        x1="1"
+        y1="4"
+        x2="21"
+        y2="4"
+        stroke="currentColor"
+        strokeWidth="2"
+        strokeDasharray={look.dash.length === 0 ? undefined : look.dash.join(' ')}
+      />
     </svg>
   );
 };
@@ -77,7 +87,9 @@ const ChartTable = ({ chart, when, zoneName }: ChartTableProps) => {
   const [isOpen, setIsOpen] = useState(false);
   return (
     <details onToggle={(event) => setIsOpen(event.currentTarget.open)}>
-      <summary className="w-fit rounded-sm text-xs text-soft underline-offset-4 select-none hover:underline">{chart.title} as a table</summary>
+      <summary className="w-fit rounded-sm text-xs text-soft underline-offset-4 select-none hover:underline">
+        {chart.title} as a table
+      </summary>
       {isOpen && (
         <div className="mt-2 max-h-64 overflow-y-auto rounded-lg border border-line">
           <Table
@@ -98,14 +110,19 @@ const ChartTable = ({ chart, when, zoneName }: ChartTableProps) => {
                 <RowHead>{when(row.fromSeconds)}</RowHead>
                 {chart.lines.map((line, place) => (
                   <Cell key={line.key} align="right">
-                    {row.values[place] == null ? <span className="text-faint">No data</span> : chart.format(row.values[place])}
+                    {row.values[place] == null ? (
+                      <span className="text-faint">No data</span>
+                    ) : (
+                      chart.format(row.values[place])
+                    )}
                   </Cell>
                 ))}
               </tr>
             ))}
           </Table>
           <p className="px-4 py-2 text-xs text-faint">
-            Rows are sorted newest first. A row that covers several intervals shows the {chart.isLowWorse ? 'lowest' : 'highest'} value.
+            Rows are sorted newest first. A row that covers several intervals shows the{' '}
+            {chart.isLowWorse ? 'lowest' : 'highest'} value.
           </p>
         </div>
       )}

@@ -14,7 +14,12 @@ const point = (second: number, part: Partial<MetricsPoint> = {}): MetricsPoint =
   jobs: null,
   ...part,
 });
-const history = (points: MetricsPoint[]): MetricsOutput => ({ replica: 'r1', stepSeconds: 5, quotaBytes: 1024, points });
+const history = (points: MetricsPoint[]): MetricsOutput => ({
+  replica: 'r1',
+  stepSeconds: 5,
+  quotaBytes: 1024,
+  points,
+});
 const when = (seconds: number) => `${seconds} s`;
 
 describe('buildCharts', () => {
@@ -46,7 +51,14 @@ describe('buildCharts', () => {
 
 describe('summarise', () => {
   it('tells what is, what was worst and how much is missing', () => {
-    const { read } = buildCharts(history([point(0, { confirmedReadMs: 40 }), point(5, { confirmedReadMs: null }), point(10, { confirmedReadMs: 2 })]), []);
+    const { read } = buildCharts(
+      history([
+        point(0, { confirmedReadMs: 40 }),
+        point(5, { confirmedReadMs: null }),
+        point(10, { confirmedReadMs: 2 }),
+      ]),
+      [],
+    );
     expect(summarise(read, when)).toBe('Read latency: current 2.0 ms, maximum 40 ms at 0 s. The data has 1 gap.');
   });
   it('says when there is nothing yet, or nothing last', () => {

@@ -30,7 +30,10 @@ export type Chart = {
 };
 
 /** The four charts of a history. `members` are the lines of the lag, in their order; the leader's own lag is always 0 and says nothing. */
-export const buildCharts = (history: MetricsOutput, members: readonly { readonly id: string; readonly label: string }[]): Record<ChartId, Chart> => {
+export const buildCharts = (
+  history: MetricsOutput,
+  members: readonly { readonly id: string; readonly label: string }[],
+): Record<ChartId, Chart> => {
   const rows = withGaps(history);
   const times = rows.map(({ time }) => time);
   const line = (key: string, label: string, pick: (point: MetricsPoint) => number | null | undefined): ChartLine => ({
@@ -42,13 +45,18 @@ export const buildCharts = (history: MetricsOutput, members: readonly { readonly
     write: [line('p50', 'p50', (point) => point.writes?.p50Ms), line('p99', 'p99', (point) => point.writes?.p99Ms)],
     read: [line('read', 'Read latency', (point) => point.confirmedReadMs)],
     lag: members.map(({ id, label }) => line(id, label, (point) => point.lag[id])),
-    database: [line('size', 'On disk', (point) => point.dbSizeBytes), line('use', 'In use', (point) => point.dbInUseBytes)],
+    database: [
+      line('size', 'On disk', (point) => point.dbSizeBytes),
+      line('use', 'In use', (point) => point.dbInUseBytes),
+    ],
   };
   const chart = (id: ChartId): Chart => ({ id, ...looks[id], times, lines: lines[id] });
   return { write: chart('write'), read: chart('read'), lag: chart('lag'), database: chart('database') };
 };
 
-export const WHOLE_STEPS = Array.from({ length: 10 }, (_, power) => [1, 2, 5].map((digit) => digit * 10 ** power)).flat();
+export const WHOLE_STEPS = Array.from({ length: 10 }, (_, power) =>
+  [1, 2, 5].map((digit) => digit * 10 ** power),
+).flat();
 export const BINARY_STEPS = Array.from({ length: 45 }, (_, power) => 2 ** power);
 
 const looks = {
@@ -93,7 +101,10 @@ export const summarise = (chart: Chart, when: (seconds: number) => string): stri
   const parts = measured.map((line) => {
     const peak = peakOf(line, chart.isLowWorse ? -1 : 1);
     const now = lastOf(line);
-    const most = peak === null ? '' : `, ${chart.isLowWorse ? 'minimum' : 'maximum'} ${chart.format(peak.value)} at ${when(chart.times[peak.index] ?? 0)}`;
+    const most =
+      peak === null
+        ? ''
+        : `, ${chart.isLowWorse ? 'minimum' : 'maximum'} ${chart.format(peak.value)} at ${when(chart.times[peak.index] ?? 0)}`;
     return `${line.label}: ${now === null ? 'no recent data' : `${chart.isPast ? 'last' : 'current'} ${chart.format(now)}`}${most}`;
   });
   const gaps = gapsOf(chart);
@@ -119,11 +130,14 @@ export const tabulate = (chart: Chart, rows: number): TableRow[] => {
 
 /** Indexes of values that stand alone between gaps: a line would not show them. */
 export const lonelyIndexes = (values: readonly (number | null | undefined)[]): number[] =>
-  values.flatMap((value, index) => (value != null && values[index - 1] == null && values[index + 1] == null ? [index] : []));
+  values.flatMap((value, index) =>
+    value != null && values[index - 1] == null && values[index + 1] == null ? [index] : [],
+  );
 
 const peakOf = (line: ChartLine, sign: 1 | -1): { readonly value: number; readonly index: number } | null =>
   line.values.reduce<{ value: number; index: number } | null>(
-    (peak, value, index) => (value !== null && (peak === null || sign * value > sign * peak.value) ? { value, index } : peak),
+    (peak, value, index) =>
+      value !== null && (peak === null || sign * value > sign * peak.value) ? { value, index } : peak,
     null,
   );
 

@@ -22,7 +22,12 @@ describe('buildJobCharts', () => {
   });
 
   it('tells jobs a second, and leaves gaps where nothing was measured', () => {
-    const points = [point(0, idle), point(5, { ...idle, enqueued: 10, succeeded: 5, pickupP50Ms: 1.5, pickupP99Ms: 4 }), point(10, null), point(30, idle)];
+    const points = [
+      point(0, idle),
+      point(5, { ...idle, enqueued: 10, succeeded: 5, pickupP50Ms: 1.5, pickupP99Ms: 4 }),
+      point(10, null),
+      point(30, idle),
+    ];
     const [throughput, pickup] = buildJobCharts({ stepSeconds: 5, points }) ?? [];
     expect(throughput?.times).toEqual([0, 5, 10, 15, 30]);
     expect(throughput?.lines.map(({ label, values }) => [label, values])).toEqual([

@@ -5,10 +5,19 @@ import { type Chart, type ChartLine, withGaps } from './chart-series';
 
 /** Null: there was no job in the whole span, so there is nothing to draw. */
 export const buildJobCharts = (history: Pick<MetricsOutput, 'points' | 'stepSeconds'>): readonly Chart[] | null => {
-  if (!history.points.some(({ jobs }) => jobs && (jobs.enqueued > 0 || jobs.succeeded > 0 || jobs.failed > 0 || jobs.running > 0))) return null;
+  if (
+    !history.points.some(
+      ({ jobs }) => jobs && (jobs.enqueued > 0 || jobs.succeeded > 0 || jobs.failed > 0 || jobs.running > 0),
+    )
+  )
+    return null;
   const rows = withGaps(history);
   const times = rows.map(({ time }) => time);
-  const line = (key: string, label: string, pick: (jobs: NonNullable<MetricsPoint['jobs']>) => number | null): ChartLine => ({
+  const line = (
+    key: string,
+    label: string,
+    pick: (jobs: NonNullable<MetricsPoint['jobs']>) => number | null,
+  ): ChartLine => ({
     key,
     label,
     values: rows.map(({ point }) => (point?.jobs ? pick(point.jobs) : null)),
@@ -33,7 +42,10 @@ export const buildJobCharts = (history: Pick<MetricsOutput, 'points' | 'stepSeco
       title: 'Queue wait time',
       meaning: 'Time from when a job is ready to run until a worker on this replica starts it.',
       times,
-      lines: [line('p50', 'p50', ({ pickupP50Ms }) => pickupP50Ms), line('p99', 'p99', ({ pickupP99Ms }) => pickupP99Ms)],
+      lines: [
+        line('p50', 'p50', ({ pickupP50Ms }) => pickupP50Ms),
+        line('p99', 'p99', ({ pickupP99Ms }) => pickupP99Ms),
+      ],
       format: formatRoundTrip,
       leastTop: 1,
     },
@@ -41,4 +53,5 @@ export const buildJobCharts = (history: Pick<MetricsOutput, 'points' | 'stepSeco
 };
 
 /** 0 → "0/s", 0.24 → "0.24/s", 12.3 → "12/s". */
-export const formatRate = (rate: number): string => `${rate >= 10 ? Math.round(rate) : Number(rate.toFixed(rate < 1 ? 2 : 1))}/s`;
+export const formatRate = (rate: number): string =>
+  `${rate >= 10 ? Math.round(rate) : Number(rate.toFixed(rate < 1 ? 2 : 1))}/s`;

@@ -19,7 +19,10 @@ export const LagSparkline = ({ memberId }: { readonly memberId: string }) => {
   if (!query.data) return <p className="text-xs text-soft">Failed to load the commit lag history.</p>;
   const values = query.data.points.map((point: MetricsPoint) => point.lag[memberId] ?? null);
   const known = values.filter((value) => value !== null);
-  if (known.length === 0) return <p className="text-xs text-soft">{query.data.replica} has no data for this member from the last 30 minutes.</p>;
+  if (known.length === 0)
+    return (
+      <p className="text-xs text-soft">{query.data.replica} has no data for this member from the last 30 minutes.</p>
+    );
   const most = Math.max(...known);
   const words = `latest ${formatCount(known.at(-1) ?? 0)}, maximum ${formatCount(most)}`;
   return (
@@ -31,7 +34,13 @@ export const LagSparkline = ({ memberId }: { readonly memberId: string }) => {
         preserveAspectRatio="none"
         className="h-14 w-full rounded-md bg-raised"
       >
-        <path d={sparklinePath(values, SIZE)} fill="none" strokeWidth="1.75" vectorEffect="non-scaling-stroke" className="stroke-accent" />
+        <path
+          d={sparklinePath(values, SIZE)}
+          fill="none"
+          strokeWidth="1.75"
+          vectorEffect="non-scaling-stroke"
+          className="stroke-accent"
+        />
       </svg>
       <figcaption className="text-xs text-soft tabular-nums">
         Log entries behind the leader: {words}. Measured by {query.data.replica}.

@@ -72,7 +72,11 @@ type OptionsInput = {
 };
 
 const optionsOf = ({ chart, zone, width, host, latest }: OptionsInput): uPlot.Options => {
-  const axis = { stroke: colourOf(host, 'text-faint'), font: '11px system-ui, sans-serif', ticks: { show: false } } as const;
+  const axis = {
+    stroke: colourOf(host, 'text-faint'),
+    font: '11px system-ui, sans-serif',
+    ticks: { show: false },
+  } as const;
   const grid = { stroke: colourOf(host, 'text-line'), width: 1 };
   return {
     width,
@@ -85,13 +89,20 @@ const optionsOf = ({ chart, zone, width, host, latest }: OptionsInput): uPlot.Op
       sync: { key: SYNC_KEY, filters: { pub: (type) => type === 'mousemove' } },
       points: { size: 7 },
     },
-    tzDate: (seconds) => (zone === 'utc' ? uPlot.tzDate(new Date(seconds * 1000), 'Etc/UTC') : new Date(seconds * 1000)),
+    tzDate: (seconds) =>
+      zone === 'utc' ? uPlot.tzDate(new Date(seconds * 1000), 'Etc/UTC') : new Date(seconds * 1000),
     scales: {
       x: { time: true, range: () => [latest.current.range[0], latest.current.range[1]] },
       y: { range: (_, __, max) => [0, niceMax(max, chart.leastTop)] },
     },
     axes: [
-      { ...axis, grid: { show: false }, space: 80, size: 26, values: (_, times) => times.map((time) => tickOf(time * 1000, zone)) },
+      {
+        ...axis,
+        grid: { show: false },
+        space: 80,
+        size: 26,
+        values: (_, times) => times.map((time) => tickOf(time * 1000, zone)),
+      },
       {
         ...axis,
         grid,
@@ -112,11 +123,19 @@ const optionsOf = ({ chart, zone, width, host, latest }: OptionsInput): uPlot.Op
           width: 1.75,
           dash: [...look.dash],
           spanGaps: false,
-          points: { show: true, size: 4, fill: stroke, filter: (plot, place) => lonelyIndexes([...(plot.data[place] ?? [])]) },
+          points: {
+            show: true,
+            size: 4,
+            fill: stroke,
+            filter: (plot, place) => lonelyIndexes([...(plot.data[place] ?? [])]),
+          },
         };
       }),
     ],
-    hooks: { setCursor: [(plot) => latest.current.onPoint(plot.cursor.idx ?? null)], setSelect: [(plot) => zoom(plot, latest.current.onZoom)] },
+    hooks: {
+      setCursor: [(plot) => latest.current.onPoint(plot.cursor.idx ?? null)],
+      setSelect: [(plot) => zoom(plot, latest.current.onZoom)],
+    },
   };
 };
 

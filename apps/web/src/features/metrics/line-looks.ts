@@ -12,4 +12,5 @@ const LOOKS: readonly LineLook[] = [
 ];
 
 /** The look of line number `index`; more lines than looks begin again. */
-export const lineLook = (index: number): LineLook => LOOKS[index % LOOKS.length] ?? { className: 'text-accent', dash: [] };
+export const lineLook = (index: number): LineLook =>
+  LOOKS[index % LOOKS.length] ?? { className: 'text-accent', dash: [] };

@@ -32,7 +32,11 @@ export const MachineCharts = ({ vm: { id, name, node, cpus, pid } }: { readonly 
   const range = [Math.min(times[0] ?? end, end - LEAST_SECONDS), end] as const;
   const empty = (
     <Empty icon={Activity} title="No data yet">
-      <p>{pid === null ? 'Metrics are collected only while the VM is running.' : 'The first metrics appear within 30 seconds.'}</p>
+      <p>
+        {pid === null
+          ? 'Metrics are collected only while the VM is running.'
+          : 'The first metrics appear within 30 seconds.'}
+      </p>
     </Empty>
   );
   return (

@@ -35,8 +35,13 @@ export const MetricsPanel = ({ status }: { readonly status: ClusterStatus }) => 
   const query = useQuery(metricsHistoryQuery(useTRPC(), useApi(), { span, servedBy }));
   const history = query.data;
   // The same text for the same members, whatever else changes in the status.
-  const memberKey = JSON.stringify(sortMembers(status.members).map((member) => ({ id: member.id, label: memberLabel(member) })));
-  const charts = useMemo(() => history && buildCharts(history, JSON.parse(memberKey) as { id: string; label: string }[]), [history, memberKey]);
+  const memberKey = JSON.stringify(
+    sortMembers(status.members).map((member) => ({ id: member.id, label: memberLabel(member) })),
+  );
+  const charts = useMemo(
+    () => history && buildCharts(history, JSON.parse(memberKey) as { id: string; label: string }[]),
+    [history, memberKey],
+  );
   const nowSeconds = useNow() / 1000;
   const newest = charts?.write.times.at(-1) ?? nowSeconds;
   const end = Math.max(newest, nowSeconds - SPAN_MS[span] / 1000);
@@ -52,14 +57,21 @@ export const MetricsPanel = ({ status }: { readonly status: ClusterStatus }) => 
     >
       {query.isError && (
         <div className="p-4">
-          <FailureNotice tone="warning" failure={readFailure(query.error)} what={history ? 'Failed to refresh the metrics' : 'Failed to load the metrics'} />
+          <FailureNotice
+            tone="warning"
+            failure={readFailure(query.error)}
+            what={history ? 'Failed to refresh the metrics' : 'Failed to load the metrics'}
+          />
         </div>
       )}
       {query.isPending && <Skeleton className="m-4 h-64" />}
       {history && history.points.length === 0 && (
         <div className="p-4">
           <Empty icon={ChartNoAxesCombined} title="No data yet">
-            <p>{history.replica} keeps these metrics in memory, so they are reset by a restart. The first values appear within a few seconds.</p>
+            <p>
+              {history.replica} keeps these metrics in memory, so they are reset by a restart. The first values appear
+              within a few seconds.
+            </p>
           </Empty>
         </div>
       )}
@@ -68,7 +80,10 @@ export const MetricsPanel = ({ status }: { readonly status: ClusterStatus }) => 
           {CHART_IDS.map((id) => (
             <ChartFigure key={id} chart={charts[id]} range={range}>
               {id === 'database' && (
-                <QuotaBar usedBytes={history.points.findLast((point) => point.dbSizeBytes !== null)?.dbSizeBytes ?? null} quotaBytes={history.quotaBytes} />
+                <QuotaBar
+                  usedBytes={history.points.findLast((point) => point.dbSizeBytes !== null)?.dbSizeBytes ?? null}
+                  quotaBytes={history.quotaBytes}
+                />
               )}
             </ChartFigure>
           ))}
@@ -83,9 +98,14 @@ const QuotaBar = ({ usedBytes, quotaBytes }: { readonly usedBytes: number | null
   const share = usedBytes / quotaBytes;
   return (
     <div className="flex flex-col gap-1">
-      <ProgressBar label="Database quota usage" percent={Math.min(100, share * 100)} tone={share >= QUOTA_WARNING ? 'warning' : 'accent'} />
+      <ProgressBar
+        label="Database quota usage"
+        percent={Math.min(100, share * 100)}
+        tone={share >= QUOTA_WARNING ? 'warning' : 'accent'}
+      />
       <p className="text-xs text-soft tabular-nums">
-        {formatBytes(usedBytes)} of {formatBytes(quotaBytes)} quota ({share < 0.001 ? '< 0.1' : (share * 100).toFixed(1)}%)
+        {formatBytes(usedBytes)} of {formatBytes(quotaBytes)} quota (
+        {share < 0.001 ? '< 0.1' : (share * 100).toFixed(1)}%)
       </p>
     </div>
   );

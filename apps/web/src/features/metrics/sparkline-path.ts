@@ -1,5 +1,8 @@
 /** An SVG path through the values, from left to right, broken where one is missing; a value between gaps is a dot. 0 lies at the bottom. */
-export const sparklinePath = (values: readonly (number | null)[], { width, height }: { readonly width: number; readonly height: number }): string => {
+export const sparklinePath = (
+  values: readonly (number | null)[],
+  { width, height }: { readonly width: number; readonly height: number },
+): string => {
   const max = Math.max(1, ...values.map((value) => value ?? 0));
   const pad = 4;
   const x = (index: number): string => ((index / Math.max(1, values.length - 1)) * width).toFixed(1);

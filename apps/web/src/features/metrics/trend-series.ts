@@ -26,14 +26,21 @@ export const buildTrendCharts = ({ from, stepSeconds, count, replicas }: TrendsO
     ...{ id, title, times, isPast, ...UNITS[unit] },
     meaning: `${meaning}. Each point is the ${OF_MANY[ofMany]} of its interval.`,
     isLowWorse: ofMany === 'least',
-    lines: replicas.map(({ replica, metrics }) => ({ key: replica, label: replica, values: times.map((_, step) => metrics?.[id]?.[step] ?? null) })),
+    lines: replicas.map(({ replica, metrics }) => ({
+      key: replica,
+      label: replica,
+      values: times.map((_, step) => metrics?.[id]?.[step] ?? null),
+    })),
   }));
 };
 
 /** Whatever an address says, a span that can be asked for. */
 export const spanOf = (minutes: string | null, until: string | null): TrendSpan => {
   const untilMs = Date.parse(until ?? '');
-  return { minutes: bounded(Number(minutes) || USUAL_MINUTES), untilMs: untilMs > 0 && untilMs < Date.UTC(9999) ? untilMs : null };
+  return {
+    minutes: bounded(Number(minutes) || USUAL_MINUTES),
+    untilMs: untilMs > 0 && untilMs < Date.UTC(9999) ? untilMs : null,
+  };
 };
 
 /** The span between two times, in whole minutes. One that reaches the present goes on with it. */

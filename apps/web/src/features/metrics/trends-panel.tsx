@@ -34,8 +34,14 @@ export const TrendsPanel = () => {
   const [address, changeAddress] = useAddressQuery();
   const span = spanOf(address.get('minutes'), address.get('until'));
   const show = ({ minutes, untilMs }: TrendSpan) =>
-    changeAddress({ minutes: minutes === USUAL_MINUTES ? null : String(minutes), until: untilMs === null ? null : new Date(untilMs).toISOString() });
-  const input = { span: `${span.minutes}m`, ...(span.untilMs === null ? {} : { until: new Date(span.untilMs).toISOString() }) };
+    changeAddress({
+      minutes: minutes === USUAL_MINUTES ? null : String(minutes),
+      until: untilMs === null ? null : new Date(untilMs).toISOString(),
+    });
+  const input = {
+    span: `${span.minutes}m`,
+    ...(span.untilMs === null ? {} : { until: new Date(span.untilMs).toISOString() }),
+  };
   const query = useQuery(
     trpc.diagnostics.trends.queryOptions(input, {
       ...ABORT_ON_UNMOUNT,
@@ -72,7 +78,9 @@ export const TrendsPanel = () => {
             {away.map(({ replica, problem }) => (
               <p key={replica}>{problem}</p>
             ))}
-            <p className="text-soft">Each replica stores its own metrics, so they are available only while the replica is reachable.</p>
+            <p className="text-soft">
+              Each replica stores its own metrics, so they are available only while the replica is reachable.
+            </p>
           </Notice>
         </div>
       )}
@@ -88,7 +96,12 @@ export const TrendsPanel = () => {
       >
         <div className="grid grid-cols-1 gap-px overflow-hidden rounded-b-xl bg-line lg:grid-cols-2">
           {charts.map((chart) => (
-            <ChartFigure key={chart.id} chart={chart} range={range} onZoom={([from, until]) => show(spanBetween(from * 1000, until * 1000, Date.now()))} />
+            <ChartFigure
+              key={chart.id}
+              chart={chart}
+              range={range}
+              onZoom={([from, until]) => show(spanBetween(from * 1000, until * 1000, Date.now()))}
+            />
           ))}
         </div>
       </ListState>
@@ -100,7 +113,9 @@ export const TrendsPanel = () => {
 const SpanForm = ({ span, onSpan }: { readonly span: TrendSpan; readonly onSpan: (span: TrendSpan) => void }) => {
   const zone = usePreference(timeZonePreference);
   const shown = `${span.minutes} ${span.untilMs} ${zone}`;
-  const [typed, setTyped] = useState<{ readonly at: string; readonly from: string; readonly until: string } | null>(null);
+  const [typed, setTyped] = useState<{ readonly at: string; readonly from: string; readonly until: string } | null>(
+    null,
+  );
   const endMs = span.untilMs ?? Date.now();
   const spanMs = span.minutes * 60_000;
   const textOf = (atMs: number) => `${formatDate(atMs, zone)}T${formatClock(atMs, zone).slice(0, 5)}`;
@@ -108,7 +123,9 @@ const SpanForm = ({ span, onSpan }: { readonly span: TrendSpan; readonly onSpan:
   const draft = typed?.at === shown ? typed : { at: shown, from: textOf(endMs - spanMs), until: textOf(endMs) };
   const wantedMs = msOf(draft.until) - msOf(draft.from);
   const problem =
-    wantedMs > 0 && wantedMs <= MOST_MINUTES * 60_000 ? null : `The start time must be before the end time, and the range cannot exceed ${TREND_DAYS} days.`;
+    wantedMs > 0 && wantedMs <= MOST_MINUTES * 60_000
+      ? null
+      : `The start time must be before the end time, and the range cannot exceed ${TREND_DAYS} days.`;
   const submit = (event: FormEvent) => {
     event.preventDefault();
     if (problem !== null) return;
@@ -118,8 +135,18 @@ const SpanForm = ({ span, onSpan }: { readonly span: TrendSpan; readonly onSpan:
   const suffix = zone === 'utc' ? ' (UTC)' : '';
   return (
     <form onSubmit={submit} className="flex flex-wrap items-end gap-3 border-b border-line px-4 py-3">
-      <TextField type="datetime-local" label={`From${suffix}`} value={draft.from} onValue={(from) => setTyped({ ...draft, from })} />
-      <TextField type="datetime-local" label={`To${suffix}`} value={draft.until} onValue={(until) => setTyped({ ...draft, until })} />
+      <TextField
+        type="datetime-local"
+        label={`From${suffix}`}
+        value={draft.from}
+        onValue={(from) => setTyped({ ...draft, from })}
+      />
+      <TextField
+        type="datetime-local"
+        label={`To${suffix}`}
+        value={draft.until}
+        onValue={(until) => setTyped({ ...draft, until })}
+      />
       <Button type="submit" disabledReason={problem}>
         Apply
       </Button>

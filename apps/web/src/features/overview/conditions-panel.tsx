@@ -33,13 +33,19 @@ const MENDED_AT: Partial<Record<ConditionCode, { readonly label: string; readonl
 export const ConditionsPanel = ({ conditions }: { readonly conditions: readonly Condition[] }) => {
   const dismissed = useDismissed(conditions);
   if (conditions.length === 0) return <NoConditions />;
-  const sorted = conditions.filter((condition) => !dismissed.has(condition)).sort((a, b) => severityOrder[a.severity] - severityOrder[b.severity]);
+  const sorted = conditions
+    .filter((condition) => !dismissed.has(condition))
+    .sort((a, b) => severityOrder[a.severity] - severityOrder[b.severity]);
   const hidden = conditions.length - sorted.length;
   return (
     <Panel title="Health checks" note={sorted.length} flush>
       <ul aria-label="Health checks" className="divide-y divide-line">
         {sorted.map((condition) => (
-          <ConditionItem key={`${condition.code}-${condition.subject ?? ''}`} condition={condition} onDismiss={() => dismissed.add(condition)} />
+          <ConditionItem
+            key={`${condition.code}-${condition.subject ?? ''}`}
+            condition={condition}
+            onDismiss={() => dismissed.add(condition)}
+          />
         ))}
       </ul>
       {hidden > 0 && (
@@ -55,7 +61,10 @@ export const ConditionsPanel = ({ conditions }: { readonly conditions: readonly 
 };
 
 const NoConditions = () => (
-  <section aria-label="Health checks" className="flex flex-wrap items-center gap-x-4 gap-y-1 rounded-xl border border-line bg-surface px-4 py-3 shadow-panel">
+  <section
+    aria-label="Health checks"
+    className="flex flex-wrap items-center gap-x-4 gap-y-1 rounded-xl border border-line bg-surface px-4 py-3 shadow-panel"
+  >
     <h2 className="text-sm font-semibold">Health checks</h2>
     <ToneMark tone="ok">All checks passed</ToneMark>
     <p className="text-soft">No problems were found with replicas, joins, disks, certificates or versions.</p>
@@ -96,7 +105,13 @@ const ConditionItem = ({ condition, onDismiss }: { readonly condition: Condition
               {mended.label}
             </Button>
           )}
-          <Button size="small" look="quiet" aria-expanded={isOpen} aria-label={`Details: ${condition.title}`} onClick={() => setIsOpen(!isOpen)}>
+          <Button
+            size="small"
+            look="quiet"
+            aria-expanded={isOpen}
+            aria-label={`Details: ${condition.title}`}
+            onClick={() => setIsOpen(!isOpen)}
+          >
             Details
           </Button>
           <DocumentLink

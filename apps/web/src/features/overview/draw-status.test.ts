@@ -2,8 +2,15 @@ import { describe, expect, it } from 'vitest';
 import { clusterOf, memberOf } from '../../lib/testing/cluster';
 import { describeLinks, drawStatus } from './draw-status';
 
-const link = (fromId: string, toId: string, state: 'up' | 'one-way' | 'cut' | 'unknown', rttMs: number | null = null) => ({ fromId, toId, state, rttMs });
-const members = ['r1', 'r2', 'r10'].map((name) => memberOf(name, { id: name, isLeader: name === 'r1', isSelf: name === 'r2' }));
+const link = (
+  fromId: string,
+  toId: string,
+  state: 'up' | 'one-way' | 'cut' | 'unknown',
+  rttMs: number | null = null,
+) => ({ fromId, toId, state, rttMs });
+const members = ['r1', 'r2', 'r10'].map((name) =>
+  memberOf(name, { id: name, isLeader: name === 'r1', isSelf: name === 'r2' }),
+);
 
 describe('drawStatus', () => {
   it('draws replicas in the order in which people count, whoever leads', () => {
@@ -27,9 +34,19 @@ describe('drawStatus', () => {
   it('shows how far a learner is, and that it stalls', () => {
     const join = { percent: 41.7 } as NonNullable<(typeof members)[number]['join']>;
     const learner = memberOf('r3', { role: 'learner', phase: 'catching-up', join });
-    expect(drawStatus(clusterOf([learner])).nodes[0]).toMatchObject({ look: 'learner', percent: 41.7, caption: 'Learner, 41%' });
-    expect(drawStatus(clusterOf([{ ...learner, phase: 'stalled' }])).nodes[0]).toMatchObject({ look: 'stalled', caption: 'Stalled' });
-    expect(drawStatus(clusterOf([{ ...learner, phase: 'unreachable' }])).nodes[0]).toMatchObject({ look: 'down', caption: 'Unreachable' });
+    expect(drawStatus(clusterOf([learner])).nodes[0]).toMatchObject({
+      look: 'learner',
+      percent: 41.7,
+      caption: 'Learner, 41%',
+    });
+    expect(drawStatus(clusterOf([{ ...learner, phase: 'stalled' }])).nodes[0]).toMatchObject({
+      look: 'stalled',
+      caption: 'Stalled',
+    });
+    expect(drawStatus(clusterOf([{ ...learner, phase: 'unreachable' }])).nodes[0]).toMatchObject({
+      look: 'down',
+      caption: 'Unreachable',
+    });
   });
 });
 

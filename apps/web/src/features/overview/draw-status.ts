@@ -27,17 +27,24 @@ export const drawStatus = (status: ClusterStatus): { readonly nodes: DrawnNode[]
 /** Everything that the drawing shows, as one sentence for those who do not see it. */
 export const describeDrawing = (status: ClusterStatus): string => {
   const leader = status.members.find((member) => member.isLeader);
-  const members = sortMembers(status.members).map((member) => `${memberLabel(member)}: ${captionOf(member).toLowerCase()}`);
+  const members = sortMembers(status.members).map(
+    (member) => `${memberLabel(member)}: ${captionOf(member).toLowerCase()}`,
+  );
   const links = status.links.length === 0 ? '' : ` Links: ${describeLinks(status).words}.`;
   return `Topology of ${formatPlural(status.members.length, 'replica')}: ${formatList(members)}. ${leader ? `${memberLabel(leader)} is the leader.` : 'There is no leader.'}${links}`;
 };
 
 /** A learner that is not there has no links yet: what is wrong with it is told where it stands. */
 const isAwaited = ({ fromId, toId }: Link, members: readonly Member[]): boolean =>
-  members.some(({ id, role, phase }) => (id === fromId || id === toId) && role === 'learner' && ['stalled', 'unreachable', 'unstarted'].includes(phase));
+  members.some(
+    ({ id, role, phase }) =>
+      (id === fromId || id === toId) && role === 'learner' && ['stalled', 'unreachable', 'unstarted'].includes(phase),
+  );
 
 /** All links in a few words, what is wrong first. */
-export const describeLinks = (status: Pick<ClusterStatus, 'links' | 'members'>): { readonly tone: Tone; readonly words: string } => {
+export const describeLinks = (
+  status: Pick<ClusterStatus, 'links' | 'members'>,
+): { readonly tone: Tone; readonly words: string } => {
   const links = status.links.filter((link) => !isAwaited(link, status.members));
   const count = (state: Link['state']): number => links.filter((link) => link.state === state).length;
   const up = count('up');
@@ -49,7 +56,9 @@ export const describeLinks = (status: Pick<ClusterStatus, 'links' | 'members'>):
     const parts = [...(cut > 0 ? [`${cut} down`] : []), ...(oneWay > 0 ? [`${oneWay} one-way`] : [])];
     return { tone: cut > 0 ? 'critical' : 'warning', words: parts.join(', ') };
   }
-  return unknown > 0 ? { tone: 'neutral', words: `${up} of ${links.length} up, ${unknown} unknown` } : { tone: 'ok', words: `${up} of ${links.length} up` };
+  return unknown > 0
+    ? { tone: 'neutral', words: `${up} of ${links.length} up, ${unknown} unknown` }
+    : { tone: 'ok', words: `${up} of ${links.length} up` };
 };
 
 /** How the state of one link is told in a table. */

@@ -30,7 +30,9 @@ export const LinkTable = ({ status }: { readonly status: ClusterStatus }) => {
           <Cell>
             <ToneMark tone={linkWords[link.state].tone}>{linkWords[link.state].words}</ToneMark>
           </Cell>
-          <Cell align="right">{link.rttMs === null ? <span className="text-faint">not measured</span> : formatRoundTrip(link.rttMs)}</Cell>
+          <Cell align="right">
+            {link.rttMs === null ? <span className="text-faint">not measured</span> : formatRoundTrip(link.rttMs)}
+          </Cell>
         </tr>
       ))}
     </Table>

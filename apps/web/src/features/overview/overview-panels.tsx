@@ -4,7 +4,11 @@ import { ConditionsPanel } from './conditions-panel';
 import { TolerancePanel } from './tolerance-panel';
 import { TopologyPanel } from './topology-panel';
 
-type OverviewPanelsProps = { readonly status: ClusterStatus; readonly isStale: boolean /** The summary of VMs and nodes. */; readonly compute: ReactNode };
+type OverviewPanelsProps = {
+  readonly status: ClusterStatus;
+  readonly isStale: boolean /** The summary of VMs and nodes. */;
+  readonly compute: ReactNode;
+};
 
 /** What the cluster survives, how it is wired, and what is wrong with it. */
 export const OverviewPanels = ({ status, isStale, compute }: OverviewPanelsProps) => (

@@ -3,7 +3,13 @@ import { clusterOf, memberOf } from '../../lib/testing/cluster';
 import { describeCutTolerance, judgeTolerance } from './severity';
 
 const judge = (voters: number, down: number) =>
-  judgeTolerance(clusterOf(Array.from({ length: voters }, (_, index) => memberOf(`r${index}`, { phase: index < down ? 'unreachable' : 'ready' }))).quorum);
+  judgeTolerance(
+    clusterOf(
+      Array.from({ length: voters }, (_, index) =>
+        memberOf(`r${index}`, { phase: index < down ? 'unreachable' : 'ready' }),
+      ),
+    ).quorum,
+  );
 
 describe('judgeTolerance', () => {
   it.each([
@@ -15,7 +21,9 @@ describe('judgeTolerance', () => {
     [5, 1, 'warning', 'Degraded'],
     [5, 2, 'warning', 'At risk'],
     [5, 3, 'critical', 'No quorum'],
-  ])('of %i voters with %i down is %s: %s', (voters, down, tone, words) => expect(judge(voters, down)).toEqual({ tone, words }));
+  ])('of %i voters with %i down is %s: %s', (voters, down, tone, words) =>
+    expect(judge(voters, down)).toEqual({ tone, words }),
+  );
 });
 
 describe('describeCutTolerance', () => {
@@ -29,6 +37,8 @@ describe('describeCutTolerance', () => {
     const five = ['a', 'b', 'c', 'd', 'e'].map((id) =>
       memberOf(id, { id, role: id === 'e' ? 'learner' : 'voter', phase: id === 'e' ? 'catching-up' : 'ready' }),
     );
-    expect(describeCutTolerance(clusterOf(five, { links: [cut('e')], quorum: clusterOf(five.slice(0, 4)).quorum }))).toBeNull();
+    expect(
+      describeCutTolerance(clusterOf(five, { links: [cut('e')], quorum: clusterOf(five.slice(0, 4)).quorum })),
+    ).toBeNull();
   });
 });

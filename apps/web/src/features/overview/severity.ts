@@ -28,5 +28,7 @@ export const describeCutTolerance = (status: Pick<ClusterStatus, 'members' | 'li
   const cut = presentCuts(members, status.links);
   if (cut.length === 0) return null;
   const report = reportCuts({ members, down: [], cut });
-  return report.hasQuorum === status.quorum.hasQuorum && report.toleranceNow >= status.quorum.toleranceNow ? null : report.summary;
+  return report.hasQuorum === status.quorum.hasQuorum && report.toleranceNow >= status.quorum.toleranceNow
+    ? null
+    : report.summary;
 };

@@ -15,9 +15,15 @@ import { VoteBar } from './vote-bar';
 export const TolerancePanel = ({ status, isStale }: { readonly status: ClusterStatus; readonly isStale: boolean }) => {
   const { quorum } = status;
   const cutWords = useLasting(describeCutTolerance(status));
-  const verdict = cutWords === null || !quorum.hasQuorum ? judgeTolerance(quorum) : ({ tone: 'warning', words: 'Links down' } as const);
+  const verdict =
+    cutWords === null || !quorum.hasQuorum
+      ? judgeTolerance(quorum)
+      : ({ tone: 'warning', words: 'Links down' } as const);
   return (
-    <section aria-label="Failure tolerance" className="flex flex-col gap-5 rounded-xl border border-line bg-surface p-5 shadow-panel">
+    <section
+      aria-label="Failure tolerance"
+      className="flex flex-col gap-5 rounded-xl border border-line bg-surface p-5 shadow-panel"
+    >
       <div className="flex flex-col items-start gap-2.5">
         <ToneMark tone={isStale ? 'neutral' : verdict.tone} pill>
           {verdict.words}
@@ -27,7 +33,9 @@ export const TolerancePanel = ({ status, isStale }: { readonly status: ClusterSt
             </span>
           )}
         </ToneMark>
-        <h1 className="text-2xl leading-tight font-semibold tracking-tight text-balance sm:text-[1.75rem]">{capitalise(quorum.summary)}</h1>
+        <h1 className="text-2xl leading-tight font-semibold tracking-tight text-balance sm:text-[1.75rem]">
+          {capitalise(quorum.summary)}
+        </h1>
         <p className="max-w-prose text-soft">{explainTolerance(quorum)}</p>
         {cutWords !== null && (
           <p className="flex max-w-prose items-start gap-1.5 font-medium text-critical">
@@ -64,8 +72,10 @@ const explainTolerance = (quorum: QuorumReport): string => {
   const { voters, needed, reachable, toleranceNow, toleranceNominal } = quorum;
   if (!quorum.hasQuorum && (reachable >= needed || voters === 1))
     return 'Writes require a running etcd cluster with a leader. Reads may return stale data. No data is lost as long as the disks are intact.';
-  if (!quorum.hasQuorum) return 'Too few voters are reachable to accept writes. Reads may return stale data. No data is lost as long as the disks are intact.';
-  if (voters === 1) return 'There is only one copy of the cluster state. With three replicas, the cluster tolerates the failure of any one replica.';
+  if (!quorum.hasQuorum)
+    return 'Too few voters are reachable to accept writes. Reads may return stale data. No data is lost as long as the disks are intact.';
+  if (voters === 1)
+    return 'There is only one copy of the cluster state. With three replicas, the cluster tolerates the failure of any one replica.';
   const missing = voters - reachable;
   if (missing > 0)
     return `${formatPlural(missing, 'voter')} ${missing === 1 ? 'is' : 'are'} unreachable. With all voters up, the cluster tolerates ${formatPlural(toleranceNominal, 'failure')}.`;

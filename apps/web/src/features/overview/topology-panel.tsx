@@ -34,7 +34,11 @@ export const TopologyPanel = ({ status }: { readonly status: ClusterStatus }) =>
           The diagram is limited to {MOST_DRAWN} replicas. The Replicas page lists all {status.members.length}.
         </p>
       ) : (
-        <TopologyDrawing {...drawStatus(status)} label={describeDrawing(status)} onNode={(id) => navigate(`/replicas?id=${id}`)} />
+        <TopologyDrawing
+          {...drawStatus(status)}
+          label={describeDrawing(status)}
+          onNode={(id) => navigate(`/replicas?id=${id}`)}
+        />
       )}
       {status.links.length > 0 && <LinkDetails status={status} />}
     </Panel>
@@ -45,7 +49,9 @@ const LinkDetails = ({ status }: { readonly status: ClusterStatus }) => {
   const isShown = useTurn(linkTable);
   return (
     <details className="group mt-3 -mb-1">
-      <summary className="w-fit rounded-sm text-xs text-soft underline-offset-4 select-none hover:underline">Show links as a table</summary>
+      <summary className="w-fit rounded-sm text-xs text-soft underline-offset-4 select-none hover:underline">
+        Show links as a table
+      </summary>
       <div className="mt-2 rounded-lg border border-line">
         <Suspense>{isShown && <linkTable.Part status={status} />}</Suspense>
       </div>

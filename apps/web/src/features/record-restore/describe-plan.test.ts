@@ -3,7 +3,10 @@ import { describe, expect, it } from 'vitest';
 import { earlierWords, inputOf, planWords, recordWords, restoredWords, wishWords, writesOf } from './describe-plan';
 
 const SNAPSHOT = 'quorate-20260606T031500Z.db';
-const plan = (counts: Partial<RecordRestorePlan['counts']>, part: Partial<RecordRestorePlan> = {}): RecordRestorePlan => ({
+const plan = (
+  counts: Partial<RecordRestorePlan['counts']>,
+  part: Partial<RecordRestorePlan> = {},
+): RecordRestorePlan => ({
   snapshot: { name: SNAPSHOT, revision: '9' },
   live: { name: 'live', revision: '12' },
   counts: { create: 0, change: 0, equal: 0, refused: 0, ...counts },
@@ -26,7 +29,10 @@ const record = (part: Partial<PlannedRecord>): PlannedRecord => ({
 describe('a plan to put records back', () => {
   it('asks for paths or for a prefix', () => {
     expect(inputOf({ snapshot: SNAPSHOT, paths: ['schedules/a'] })).toEqual({ name: SNAPSHOT, paths: ['schedules/a'] });
-    expect(inputOf({ snapshot: SNAPSHOT, paths: { prefix: 'schedules/' } })).toEqual({ name: SNAPSHOT, prefix: 'schedules/' });
+    expect(inputOf({ snapshot: SNAPSHOT, paths: { prefix: 'schedules/' } })).toEqual({
+      name: SNAPSHOT,
+      prefix: 'schedules/',
+    });
     expect([['a'], ['a', 'b'], { prefix: 'a/' }].map((paths) => wishWords({ snapshot: SNAPSHOT, paths }))).toEqual([
       'a',
       '2 records',
@@ -35,22 +41,30 @@ describe('a plan to put records back', () => {
   });
 
   it('says what happens to what', () => {
-    expect(planWords(plan({ create: 1, change: 2, equal: 1 }))).toBe('1 record will be created, 2 records will be updated and 1 record is unchanged.');
+    expect(planWords(plan({ create: 1, change: 2, equal: 1 }))).toBe(
+      '1 record will be created, 2 records will be updated and 1 record is unchanged.',
+    );
     const kinds = { refusedKinds: [{ kind: 'access/sessions', records: 3, reason: 'x' }], onlyLive: 2 };
-    expect(planWords(plan({ refused: 1 }, kinds))).toBe('4 records cannot be restored and 2 newer records will be kept.');
+    expect(planWords(plan({ refused: 1 }, kinds))).toBe(
+      '4 records cannot be restored and 2 newer records will be kept.',
+    );
     expect(planWords(plan({}))).toBe('The backup contains no matching records.');
     expect(writesOf(plan({ create: 1, change: 2, equal: 5 }))).toBe(3);
   });
 
   it('tells of each record what changes, or why it stays', () => {
     expect(recordWords(record({}))).toBeNull();
-    expect(recordWords(record({ action: 'change', fields: ['timing.cron', 'isPaused'] }))).toBe('timing.cron and isPaused');
+    expect(recordWords(record({ action: 'change', fields: ['timing.cron', 'isPaused'] }))).toBe(
+      'timing.cron and isPaused',
+    );
     expect(recordWords(record({ action: 'refused', reason: 'is not in the snapshot' }))).toBe('is not in the snapshot');
   });
 
   it('tells how far it came', () => {
     expect(restoredWords({ written: 1, planned: 1 })).toBe('1 record restored');
     expect(restoredWords({ written: 3, planned: 9 })).toBe('3 of 9 records restored');
-    expect(earlierWords({ selection: 'schedules/*', by: 'ada', written: 2, planned: 2 })).toBe('schedules/*: 2 records restored by ada');
+    expect(earlierWords({ selection: 'schedules/*', by: 'ada', written: 2, planned: 2 })).toBe(
+      'schedules/*: 2 records restored by ada',
+    );
   });
 });

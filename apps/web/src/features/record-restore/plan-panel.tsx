@@ -24,7 +24,9 @@ export const PlanPanel = ({ plan }: { readonly plan: RecordRestorePlan }) => {
               <RecordRow key={record.path} record={record} />
             ))}
           </ul>
-          {more > 0 && <p className="border-t border-line px-3 py-2 text-xs text-faint">and {formatCount(more)} more</p>}
+          {more > 0 && (
+            <p className="border-t border-line px-3 py-2 text-xs text-faint">and {formatCount(more)} more</p>
+          )}
         </section>
       )}
       {plan.refusedKinds.length > 0 && (

@@ -25,7 +25,10 @@ const LOOKED_INTO = 3;
 /** What opens a snapshot is asked once. */
 const ONCE = { staleTime: Number.POSITIVE_INFINITY, gcTime: 0, retry: false } as const;
 
-type RemovedUsersDialogProps = { readonly onClose: () => void /** Told who is back. */; readonly onDone: (userName: string) => void };
+type RemovedUsersDialogProps = {
+  readonly onClose: () => void /** Told who is back. */;
+  readonly onDone: (userName: string) => void;
+};
 
 /** Users that a snapshot has and the cluster has not, each with the way back. */
 export const RemovedUsersDialog = ({ onClose, onDone }: RemovedUsersDialogProps) => {
@@ -44,10 +47,17 @@ export const RemovedUsersDialog = ({ onClose, onDone }: RemovedUsersDialogProps)
     enabled: snapshots.length > 0,
   });
   const error = list.error ?? found.error;
-  const timeOf = (snapshot: string): string => formatTimestamp(Date.parse(usable.find(({ name }) => name === snapshot)?.takenAt ?? ''), 'utc');
+  const timeOf = (snapshot: string): string =>
+    formatTimestamp(Date.parse(usable.find(({ name }) => name === snapshot)?.takenAt ?? ''), 'utc');
   if (userName !== null && found.data)
     return (
-      <ComebackDialog snapshot={found.data.snapshot} time={timeOf(found.data.snapshot)} userName={userName} onClose={() => setUserName(null)} onDone={onDone} />
+      <ComebackDialog
+        snapshot={found.data.snapshot}
+        time={timeOf(found.data.snapshot)}
+        userName={userName}
+        onClose={() => setUserName(null)}
+        onDone={onDone}
+      />
     );
   return (
     <Dialog
@@ -61,7 +71,10 @@ export const RemovedUsersDialog = ({ onClose, onDone }: RemovedUsersDialogProps)
         <FilterField label="Username prefix" maxLength={64} value={begins} onValue={setBegins} />
         <SelectField
           label="Backup"
-          options={[{ value: '', label: 'Latest backup with deleted users' }, ...usable.map(({ name }) => ({ value: name, label: timeOf(name) }))]}
+          options={[
+            { value: '', label: 'Latest backup with deleted users' },
+            ...usable.map(({ name }) => ({ value: name, label: timeOf(name) })),
+          ]}
           value={chosen}
           onValue={setChosen}
         />
@@ -71,7 +84,10 @@ export const RemovedUsersDialog = ({ onClose, onDone }: RemovedUsersDialogProps)
       {list.data && usable.length === 0 && <Empty icon={ArchiveRestore} title="No backups to restore users from" />}
       {found.data?.names.length === 0 && (
         <Empty icon={UserRoundCheck} title="No deleted users found">
-          <p>Searched backups back to {timeOf(found.data.snapshot)}. To find a user who was deleted before then, select an older backup.</p>
+          <p>
+            Searched backups back to {timeOf(found.data.snapshot)}. To find a user who was deleted before then, select
+            an older backup.
+          </p>
         </Empty>
       )}
       {found.data && found.data.names.length > 0 && (
@@ -99,7 +115,11 @@ export const RemovedUsersDialog = ({ onClose, onDone }: RemovedUsersDialogProps)
 const isUsable = ({ state, isOfThisCluster, isFromEarlierGeneration }: Snapshot): boolean =>
   state !== 'failed' && (isOfThisCluster || isFromEarlierGeneration === true);
 
-type ComebackDialogProps = RemovedUsersDialogProps & { readonly snapshot: string; readonly time: string; readonly userName: string };
+type ComebackDialogProps = RemovedUsersDialogProps & {
+  readonly snapshot: string;
+  readonly time: string;
+  readonly userName: string;
+};
 
 const ComebackDialog = ({ snapshot, time, userName, onClose, onDone }: ComebackDialogProps) => {
   const api = useApi();
@@ -124,7 +144,9 @@ const ComebackDialog = ({ snapshot, time, userName, onClose, onDone }: ComebackD
       verb="Restore"
       icon={ArchiveRestore}
       look="primary"
-      refusal={useFrame().refusalFor('admin') ?? (plan.data ? plan.data.refusal : 'The restore preview is still loading.')}
+      refusal={
+        useFrame().refusalFor('admin') ?? (plan.data ? plan.data.refusal : 'The restore preview is still loading.')
+      }
       busy={change.isPending}
       failure={plan.isError ? readFailure(plan.error) : change.failure}
       what={`Failed to restore user ${userName}`}

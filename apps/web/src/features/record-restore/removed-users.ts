@@ -16,7 +16,12 @@ export const findRemovedUsers = async (
   for (const snapshot of snapshots) {
     const names: string[] = [];
     for (let cursor: string | null | undefined; cursor !== null && names.length < MOST_LISTED; ) {
-      const wish = { name: snapshot, prefix: NAMES + begins, change: 'removed', limit: MOST_LISTED - names.length } as const;
+      const wish = {
+        name: snapshot,
+        prefix: NAMES + begins,
+        change: 'removed',
+        limit: MOST_LISTED - names.length,
+      } as const;
       const page = await browse.diff.query(cursor === undefined ? wish : { ...wish, cursor }, { signal });
       names.push(...page.differences.map(({ path }) => path.slice(NAMES.length)));
       cursor = page.nextCursor;
@@ -32,7 +37,8 @@ export const planComeback = async (
   { snapshot: name, userName }: { readonly snapshot: string; readonly userName: string },
   signal: AbortSignal,
 ) => {
-  const read = async (path: string) => (await browse.get.query({ name, path }, { signal })).record.value as Readonly<Record<string, unknown>> | null;
+  const read = async (path: string) =>
+    (await browse.get.query({ name, path }, { signal })).record.value as Readonly<Record<string, unknown>> | null;
   const path = `access/users/${String((await read(NAMES + userName))?.['id'])}`;
   const [user, plan] = await Promise.all([read(path), recordRestore.plan.mutate({ name, paths: [path] }, { signal })]);
   const reason = plan.records[0]?.reason ?? 'the user already exists';

@@ -1,7 +1,7 @@
 'use client';
 
-import type { RecordRestore } from '@quorate/core/api/record-restore';
 import { toClientError } from '@quorate/client/client-error';
+import type { RecordRestore } from '@quorate/core/api/record-restore';
 import { matchQuery, useQuery, useQueryClient } from '@tanstack/react-query';
 import { ArchiveRestore } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';
@@ -25,7 +25,8 @@ export const RestoreRecordsDialog = ({ onClose, ...wish }: RestoreWish & { reado
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   // Everything else on the page may show what was just written; here the words about it stay.
-  const readAgain = () => queryClient.invalidateQueries({ predicate: (query) => !matchQuery(trpc.recordRestore.pathFilter(), query) });
+  const readAgain = () =>
+    queryClient.invalidateQueries({ predicate: (query) => !matchQuery(trpc.recordRestore.pathFilter(), query) });
   const plan = useQuery({
     queryKey: derivedQueryKey(trpc.recordRestore.plan.mutationKey(), { snapshot: wish.snapshot, paths: wish.paths }),
     queryFn: ({ signal }) => recordRestore.plan.mutate(inputOf(wish), { signal }),
@@ -121,7 +122,9 @@ const SHOWN = 3;
 /** What was put back before and can still be undone, newest first. Whether there is any is not worth a failure. */
 const EarlierRestores = ({ onUndone }: { readonly onUndone: () => void }) => {
   const trpc = useTRPC();
-  const { data } = useQuery(trpc.recordRestore.list.queryOptions(undefined, { ...ABORT_ON_UNMOUNT, gcTime: 0, retry: false }));
+  const { data } = useQuery(
+    trpc.recordRestore.list.queryOptions(undefined, { ...ABORT_ON_UNMOUNT, gcTime: 0, retry: false }),
+  );
   const earlier = data?.restores.filter(({ undoUntil }) => undoUntil !== null).slice(0, SHOWN) ?? [];
   if (earlier.length === 0) return null;
   return (

@@ -24,7 +24,8 @@ export const UndoNotice = ({ restore, title, onUndone }: UndoNoticeProps) => {
   const { recordRestore } = useApi();
   const { refusalFor } = useFrame();
   const undo = useChange({
-    run: (input: { readonly id: string; readonly skipChanged: boolean }, once) => recordRestore.undo.mutate(input, once),
+    run: (input: { readonly id: string; readonly skipChanged: boolean }, once) =>
+      recordRestore.undo.mutate(input, once),
     onSuccess: onUndone,
   });
   const start = (skipChanged: boolean): void => undo.mutate({ id: restore.id, skipChanged });
@@ -34,7 +35,8 @@ export const UndoNotice = ({ restore, title, onUndone }: UndoNoticeProps) => {
       <Notice tone="ok" role="status" title={`Restore undone for ${formatPlural(undo.data.restore.undone, 'record')}`}>
         {skipped.length > 0 && (
           <p className="wrap-anywhere">
-            {formatList(skipped.slice(0, 10))} changed after the restore and {skipped.length === 1 ? 'was' : 'were'} skipped.
+            {formatList(skipped.slice(0, 10))} changed after the restore and {skipped.length === 1 ? 'was' : 'were'}{' '}
+            skipped.
           </p>
         )}
       </Notice>
@@ -47,7 +49,13 @@ export const UndoNotice = ({ restore, title, onUndone }: UndoNoticeProps) => {
         {...(title === undefined ? { role: 'status' } : {})}
         title={title ?? restoredWords(restore)}
         actions={
-          <Button size="small" icon={Undo2} busy={undo.isPending} disabledReason={refusalFor('admin')} onClick={() => start(false)}>
+          <Button
+            size="small"
+            icon={Undo2}
+            busy={undo.isPending}
+            disabledReason={refusalFor('admin')}
+            onClick={() => start(false)}
+          >
             Undo
           </Button>
         }
@@ -59,7 +67,13 @@ export const UndoNotice = ({ restore, title, onUndone }: UndoNoticeProps) => {
           </p>
         )}
       </Notice>
-      {undo.failure && <FailureNotice failure={undo.failure} what="Failed to undo the restore" hint={undo.failure.code === 'STALE_EDIT' ? '' : null} />}
+      {undo.failure && (
+        <FailureNotice
+          failure={undo.failure}
+          what="Failed to undo the restore"
+          hint={undo.failure.code === 'STALE_EDIT' ? '' : null}
+        />
+      )}
       {undo.failure?.code === 'STALE_EDIT' && (
         <div>
           <Button busy={undo.isPending} onClick={() => start(true)}>

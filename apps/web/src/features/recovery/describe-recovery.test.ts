@@ -79,11 +79,23 @@ describe('where the wizard is', () => {
     ['it has just restarted and does not serve yet', { generation: 2, recovery }, 'recovered'],
     ['the cluster has grown since', { lostForMs: null, generation: 2, recovery }, 'calm'],
     ['the quorum is lost again after it had grown', { generation: 2, recovery: { ...recovery, isPast: true } }, 'lost'],
-    ['the others were removed again since', { lostForMs: null, generation: 2, recovery: { ...recovery, isPast: true }, undoRefusal: null }, 'recovered'],
+    [
+      'the others were removed again since',
+      { lostForMs: null, generation: 2, recovery: { ...recovery, isPast: true }, undoRefusal: null },
+      'recovered',
+    ],
     ['the quorum of a later generation is lost', { generation: 3, recovery }, 'lost'],
     ['it was taken back', { recovery: { ...recovery, kind: 'undo', phase: 'undone' } }, 'taken-back'],
-    ['the quorum is lost again after the old voters were back', { recovery: { ...recovery, kind: 'undo', phase: 'undone', isPast: true } }, 'lost'],
-    ['the old voters are back after that', { lostForMs: null, recovery: { ...recovery, kind: 'undo', phase: 'undone' } }, 'calm'],
+    [
+      'the quorum is lost again after the old voters were back',
+      { recovery: { ...recovery, kind: 'undo', phase: 'undone', isPast: true } },
+      'lost',
+    ],
+    [
+      'the old voters are back after that',
+      { lostForMs: null, recovery: { ...recovery, kind: 'undo', phase: 'undone' } },
+      'calm',
+    ],
   ] as const)('%s', (_title, part, stage) => {
     expect(stageOf(status(part))).toBe(stage);
   });
@@ -100,9 +112,24 @@ describe('what is said of a member', () => {
     ['this replica', { isSelf: true, name: 'n1' }, 'This replica', null],
     ['this replica behind another one', { isSelf: true, name: 'n9' }, 'This replica', 'n1 has a more recent Raft log.'],
     ['one that is gone', {}, 'Unreachable', null],
-    ['one that runs', { report, answersAt: ['https://n2:8443'] }, 'Running', 'This replica will be stopped and must rejoin after the recovery.'],
-    ['one that sees a quorum', { report, answersAt: ['https://n2:8443'], refusal: 'there is a quorum' }, 'Reachable', 'there is a quorum'],
-    ['one of which only a port answers', { answersAt: ['https://n2:2380'] }, 'Reachable', 'Stop this replica before you start the recovery.'],
+    [
+      'one that runs',
+      { report, answersAt: ['https://n2:8443'] },
+      'Running',
+      'This replica will be stopped and must rejoin after the recovery.',
+    ],
+    [
+      'one that sees a quorum',
+      { report, answersAt: ['https://n2:8443'], refusal: 'there is a quorum' },
+      'Reachable',
+      'there is a quorum',
+    ],
+    [
+      'one of which only a port answers',
+      { answersAt: ['https://n2:2380'] },
+      'Reachable',
+      'Stop this replica before you start the recovery.',
+    ],
     [
       'one of a later generation',
       { generation: 2, answersAt: ['https://n2:8443'] },
@@ -110,7 +137,9 @@ describe('what is said of a member', () => {
       'The cluster has already been recovered without this replica.',
     ],
   ] as const)('%s', (_title, part, words, detail) => {
-    expect(describeSurvivor(survivor({ ...part, answersAt: [...('answersAt' in part ? part.answersAt : [])] }), plan)).toMatchObject({ words, detail });
+    expect(
+      describeSurvivor(survivor({ ...part, answersAt: [...('answersAt' in part ? part.answersAt : [])] }), plan),
+    ).toMatchObject({ words, detail });
   });
 });
 
@@ -120,7 +149,12 @@ describe('the button', () => {
     ['waits for the quorum', status({ lostForMs: 19_500 }), {}, /recovery in 1 s/],
     ['says what else is under way', status({ refusal: 'a restore is under way' }), {}, /cannot start: a restore/],
     ['names what is in the way', status(), { plan: { ...plan, blockers: [blocker] } }, /more recent Raft log/],
-    ['names what cannot be accepted', status(), { acceptLoss: true, plan: { ...plan, blockers: [{ ...blocker, canAccept: false }] } }, /more recent Raft log/],
+    [
+      'names what cannot be accepted',
+      status(),
+      { acceptLoss: true, plan: { ...plan, blockers: [{ ...blocker, canAccept: false }] } },
+      /more recent Raft log/,
+    ],
     ['wants the word', status(), { typed: 'n1' }, /Type n1-g2/],
   ] as const)('%s', (_title, now, part, reason) => {
     const wish = { plan, acceptLoss: false, typed: 'n1-g2', ...part };
@@ -129,6 +163,8 @@ describe('the button', () => {
 
   it('can be pressed once the word is typed and what may be lost is accepted', () => {
     expect(applyObstacle(status(), { plan, acceptLoss: false, typed: ' n1-g2 ' })).toBeNull();
-    expect(applyObstacle(status(), { plan: { ...plan, blockers: [blocker] }, acceptLoss: true, typed: 'n1-g2' })).toBeNull();
+    expect(
+      applyObstacle(status(), { plan: { ...plan, blockers: [blocker] }, acceptLoss: true, typed: 'n1-g2' }),
+    ).toBeNull();
   });
 });

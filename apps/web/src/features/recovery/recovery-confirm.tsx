@@ -12,7 +12,11 @@ import { Button } from '../../ui/button';
 import { applyObstacle } from './describe-recovery';
 import { useApplyRecovery } from './recovery-queries';
 
-type RecoveryConfirmProps = { readonly status: RecoveryStatus; readonly plan: RecoveryPlanOutput; readonly reader: Reader };
+type RecoveryConfirmProps = {
+  readonly status: RecoveryStatus;
+  readonly plan: RecoveryPlanOutput;
+  readonly reader: Reader;
+};
 
 /** What will happen, the word to type, and the button that says why it cannot be pressed. */
 export const RecoveryConfirm = ({ status, plan, reader }: RecoveryConfirmProps) => {
@@ -22,20 +26,30 @@ export const RecoveryConfirm = ({ status, plan, reader }: RecoveryConfirmProps) 
     toInput: ({ confirm, acceptLoss }) => ({ confirm: confirm.trim(), acceptLoss }),
   });
   const change = useApplyRecovery();
-  const roleObstacle = reader.role === 'admin' ? null : `This action requires the admin role. Your role is ${reader.role}.`;
-  const obstacle = roleObstacle ?? applyObstacle(status, { plan, acceptLoss: values.acceptLoss, typed: values.confirm });
+  const roleObstacle =
+    reader.role === 'admin' ? null : `This action requires the admin role. Your role is ${reader.role}.`;
+  const obstacle =
+    roleObstacle ?? applyObstacle(status, { plan, acceptLoss: values.acceptLoss, typed: values.confirm });
   const canAccept = plan.blockers.length > 0 && plan.blockers.every((blocker) => blocker.canAccept);
   return (
-    <Form form={form} className="flex flex-col gap-4" isBlocked={obstacle !== null || change.isPending} onSubmit={(input) => change.mutate(input)}>
+    <Form
+      form={form}
+      className="flex flex-col gap-4"
+      isBlocked={obstacle !== null || change.isPending}
+      onSubmit={(input) => change.mutate(input)}
+    >
       <ul aria-label="Consequences" className="flex max-w-prose list-disc flex-col gap-1 pl-5">
         <li>
-          {plan.memberName} keeps all of its data and becomes the only voter of a new cluster generation ({plan.toGeneration}). The cluster cannot tolerate a
-          failure until you add replicas.
+          {plan.memberName} keeps all of its data and becomes the only voter of a new cluster generation (
+          {plan.toGeneration}). The cluster cannot tolerate a failure until you add replicas.
         </li>
-        <li>If replicas of generation {plan.fromGeneration} come back online, they stop automatically and must rejoin the cluster.</li>
         <li>
-          The recovery runs on a copy of the data and verifies that the copy starts. The original data is kept, so you can undo the recovery until another
-          replica joins.
+          If replicas of generation {plan.fromGeneration} come back online, they stop automatically and must rejoin the
+          cluster.
+        </li>
+        <li>
+          The recovery runs on a copy of the data and verifies that the copy starts. The original data is kept, so you
+          can undo the recovery until another replica joins.
         </li>
         <li>The dashboard is unavailable while {plan.memberName} restarts. It then reconnects automatically.</li>
       </ul>
@@ -43,7 +57,8 @@ export const RecoveryConfirm = ({ status, plan, reader }: RecoveryConfirmProps) 
         <FormCheckbox control={control} name="acceptLoss">
           <span className="font-medium">Proceed and accept the data loss</span>
           <span className="block text-soft">
-            Another recovery method would lose less data. Select this option only if that method is permanently unavailable.
+            Another recovery method would lose less data. Select this option only if that method is permanently
+            unavailable.
           </span>
         </FormCheckbox>
       )}
@@ -53,7 +68,9 @@ export const RecoveryConfirm = ({ status, plan, reader }: RecoveryConfirmProps) 
           name="confirm"
           label={
             <>
-              Type <code className="rounded-sm bg-raised px-1 font-mono text-xs wrap-anywhere">{plan.confirmation}</code> to confirm
+              Type{' '}
+              <code className="rounded-sm bg-raised px-1 font-mono text-xs wrap-anywhere">{plan.confirmation}</code> to
+              confirm
             </>
           }
           mono
@@ -61,7 +78,9 @@ export const RecoveryConfirm = ({ status, plan, reader }: RecoveryConfirmProps) 
           spellCheck={false}
         />
       </div>
-      {change.failure && <FailureNotice failure={change.failure} what={`Failed to recover the cluster from ${plan.memberName}`} />}
+      {change.failure && (
+        <FailureNotice failure={change.failure} what={`Failed to recover the cluster from ${plan.memberName}`} />
+      )}
       <div>
         <Button type="submit" look="danger" icon={LifeBuoy} disabledReason={obstacle} busy={change.isPending}>
           Recover from {plan.memberName}

@@ -23,8 +23,8 @@ export const RecoveryLosses = ({ plan }: { readonly plan: RecoveryPlanOutput }) 
     {plan.replicasToStop.length > 0 && (
       <Notice tone="warning" title={`${formatList(plan.replicasToStop)} will be stopped`}>
         <p className="text-soft">
-          Each of these replicas confirms that there is no quorum before it stops. Its data will be moved to the set-aside directory. After the recovery, join
-          each replica to the cluster again.
+          Each of these replicas confirms that there is no quorum before it stops. Its data will be moved to the
+          set-aside directory. After the recovery, join each replica to the cluster again.
         </p>
       </Notice>
     )}

@@ -29,16 +29,23 @@ export const RecoveryNext = ({ status, reader }: RecoveryNextProps) => {
           <PageLink href="/join" className="font-medium text-accent underline underline-offset-4">
             Add two replicas
           </PageLink>{' '}
-          on new or wiped hosts. To rejoin an old replica, run <code className="font-mono text-xs">quorated join --invite qri_… --force</code>.
+          on new or wiped hosts. To rejoin an old replica, run{' '}
+          <code className="font-mono text-xs">quorated join --invite qri_… --force</code>.
         </p>
       </Notice>
       {recovery !== null && (
         <dl className="grid grid-cols-2 gap-x-4 gap-y-2.5 tabular-nums sm:grid-cols-4">
           <Fact name="Generation">{recovery.toGeneration}</Fact>
-          <Fact name="Keys">{recovery.verification === null ? 'Unknown' : formatCount(recovery.verification.keys)}</Fact>
-          <Fact name="Replayed to revision">{recovery.verification === null ? 'Unknown' : formatCount(recovery.verification.revision)}</Fact>
+          <Fact name="Keys">
+            {recovery.verification === null ? 'Unknown' : formatCount(recovery.verification.keys)}
+          </Fact>
+          <Fact name="Replayed to revision">
+            {recovery.verification === null ? 'Unknown' : formatCount(recovery.verification.revision)}
+          </Fact>
           <Fact name="Original data">
-            <span className="font-mono text-xs wrap-anywhere">{recovery.folder === null ? 'Not on this replica' : `set-aside/${recovery.folder}`}</span>
+            <span className="font-mono text-xs wrap-anywhere">
+              {recovery.folder === null ? 'Not on this replica' : `set-aside/${recovery.folder}`}
+            </span>
           </Fact>
         </dl>
       )}
@@ -51,7 +58,8 @@ const TakeBack = ({ status, reader }: RecoveryNextProps) => {
   const [isAsking, setIsAsking] = useState(false);
   const change = useUndoRecovery();
   const { name, undoConfirmation, undoRefusal } = status;
-  const refusal = reader.role === 'admin' ? undoRefusal : `This action requires the admin role. Your role is ${reader.role}.`;
+  const refusal =
+    reader.role === 'admin' ? undoRefusal : `This action requires the admin role. Your role is ${reader.role}.`;
   return (
     <div>
       <Button icon={Undo2} disabledReason={refusal} onClick={() => setIsAsking(true)}>
@@ -71,7 +79,10 @@ const TakeBack = ({ status, reader }: RecoveryNextProps) => {
           onClose={() => setIsAsking(false)}
         >
           <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5">
-            <li>{name} returns to its data from before the recovery. Data written since the recovery is moved to the set-aside directory.</li>
+            <li>
+              {name} returns to its data from before the recovery. Data written since the recovery is moved to the
+              set-aside directory.
+            </li>
             <li>The cluster will have no quorum until a majority of the original voters is running.</li>
           </ul>
         </ConfirmDialog>

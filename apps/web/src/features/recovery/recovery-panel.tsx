@@ -19,7 +19,9 @@ export const RecoveryPanel = ({ reader }: { readonly reader: Reader }) => {
   const status = query.data;
   if (!status) {
     if (!query.isError) return <Skeleton className="h-64 w-full" />;
-    return <FailureNotice failure={readFailure(query.error)} what="Failed to load the recovery status" tone="warning" />;
+    return (
+      <FailureNotice failure={readFailure(query.error)} what="Failed to load the recovery status" tone="warning" />
+    );
   }
   const stage = stageOf(status);
   if (stage === 'calm') return <Calm />;
@@ -32,7 +34,12 @@ export const RecoveryPanel = ({ reader }: { readonly reader: Reader }) => {
           <p className="text-soft">Nothing was changed. {status.name} is still using its existing data.</p>
         </Notice>
       )}
-      <RecoveryWizard status={status} stage={stage === 'taken-back' ? 'lost' : stage} isAway={query.isError} reader={reader} />
+      <RecoveryWizard
+        status={status}
+        stage={stage === 'taken-back' ? 'lost' : stage}
+        isAway={query.isError}
+        reader={reader}
+      />
     </>
   );
 };
@@ -42,7 +49,10 @@ const linkLook = 'font-medium text-accent underline underline-offset-4';
 const Calm = () => (
   <Panel title="The cluster has quorum">
     <div className="flex max-w-prose flex-col gap-2 text-soft">
-      <p>No recovery is needed. Use this page only if half or more of the voters are permanently lost, together with their disks.</p>
+      <p>
+        No recovery is needed. Use this page only if half or more of the voters are permanently lost, together with
+        their disks.
+      </p>
       <p>
         To prepare, you can{' '}
         <PageLink href="/simulator" className={linkLook}>
@@ -60,6 +70,9 @@ const Calm = () => (
 
 const TakenBack = ({ name }: { readonly name: string }) => (
   <Notice tone="info" role="status" title="The recovery was undone">
-    <p>{name} is using its original data again. Start the other replicas now. The cluster resumes normal operation when a majority of the voters is running.</p>
+    <p>
+      {name} is using its original data again. Start the other replicas now. The cluster resumes normal operation when a
+      majority of the voters is running.
+    </p>
   </Notice>
 );

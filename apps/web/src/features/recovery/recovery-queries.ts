@@ -14,7 +14,8 @@ const PLAN_MS = 5_000;
 /** Whether the replica that answers may go on alone, and how far it is with it. */
 export const recoveryStatusQuery = (trpc: Trpc) =>
   trpc.recovery.status.queryOptions(undefined, {
-    refetchInterval: ({ state }) => (state.data !== undefined && ['calm', 'taken-back'].includes(stageOf(state.data)) ? PLAN_MS : STATUS_MS),
+    refetchInterval: ({ state }) =>
+      state.data !== undefined && ['calm', 'taken-back'].includes(stageOf(state.data)) ? PLAN_MS : STATUS_MS,
     refetchIntervalInBackground: true,
   });
 
@@ -22,7 +23,13 @@ export const recoveryStatusQuery = (trpc: Trpc) =>
 export const recoveryPlanQuery = (
   trpc: Trpc,
   api: ApiClient,
-  { isWanted, since }: { readonly isWanted: boolean /** The newest recovery: what was planned before it holds no more. */; readonly since: string },
+  {
+    isWanted,
+    since,
+  }: {
+    readonly isWanted: boolean /** The newest recovery: what was planned before it holds no more. */;
+    readonly since: string;
+  },
 ) =>
   queryOptions({
     queryKey: derivedQueryKey(trpc.recovery.plan.pathKey(), { since }),
@@ -36,7 +43,8 @@ export const useApplyRecovery = () => {
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   return useChange({
-    run: (input: { readonly confirm: string; readonly acceptLoss: boolean }, once) => recovery.start.mutate(input, once),
+    run: (input: { readonly confirm: string; readonly acceptLoss: boolean }, once) =>
+      recovery.start.mutate(input, once),
     onSettled: () => queryClient.invalidateQueries(trpc.recovery.status.queryFilter()),
   });
 };

@@ -28,7 +28,9 @@ type RecoveryWizardProps = {
 /** Who is left, what may be lost, the word, what happens, and what comes next. */
 export const RecoveryWizard = ({ status, stage, isAway, reader }: RecoveryWizardProps) => {
   const isChoosing = stage === 'lost';
-  const query = useQuery(recoveryPlanQuery(useTRPC(), useApi(), { isWanted: isChoosing, since: status.recovery?.askedAt ?? '' }));
+  const query = useQuery(
+    recoveryPlanQuery(useTRPC(), useApi(), { isWanted: isChoosing, since: status.recovery?.askedAt ?? '' }),
+  );
   const plan = isChoosing ? query.data : undefined;
   const early = isChoosing ? 'active' : 'done';
   return (
@@ -45,12 +47,19 @@ export const RecoveryWizard = ({ status, stage, isAway, reader }: RecoveryWizard
           {plan && <RecoveryConfirm status={status} plan={plan} reader={reader} />}
           {!isChoosing && status.recovery && (
             <p className="text-soft">
-              Confirmed by {status.recovery.by}. The cluster generation changes from {status.recovery.fromGeneration} to {status.recovery.toGeneration}.
+              Confirmed by {status.recovery.by}. The cluster generation changes from {status.recovery.fromGeneration} to{' '}
+              {status.recovery.toGeneration}.
             </p>
           )}
         </WizardStep>
-        <WizardStep number={4} title="Monitor the recovery" state={isChoosing ? 'waiting' : stage === 'under-way' ? 'active' : 'done'}>
-          {!isChoosing && status.recovery && <RecoveryProgress recovery={status.recovery} name={status.name} isAway={isAway} />}
+        <WizardStep
+          number={4}
+          title="Monitor the recovery"
+          state={isChoosing ? 'waiting' : stage === 'under-way' ? 'active' : 'done'}
+        >
+          {!isChoosing && status.recovery && (
+            <RecoveryProgress recovery={status.recovery} name={status.name} isAway={isAway} />
+          )}
         </WizardStep>
         <WizardStep number={5} title="Add replicas" state={stage === 'recovered' ? 'active' : 'waiting'}>
           {stage === 'recovered' && <RecoveryNext status={status} reader={reader} />}
@@ -69,10 +78,13 @@ type WhoIsLeftProps = {
 const WhoIsLeft = ({ plan, failure }: WhoIsLeftProps) => (
   <>
     <p className="max-w-prose text-soft">
-      If a replica is only powered off or partitioned, start or reconnect it instead. Quorum then returns automatically, and no data is lost.
+      If a replica is only powered off or partitioned, start or reconnect it instead. Quorum then returns automatically,
+      and no data is lost.
     </p>
     {!plan && !failure && <Skeleton className="h-28 w-full" />}
-    {failure && <FailureNotice failure={failure} what="Failed to load the status of the surviving replicas" tone="warning" />}
+    {failure && (
+      <FailureNotice failure={failure} what="Failed to load the status of the surviving replicas" tone="warning" />
+    )}
     {plan && <SurvivorList plan={plan} />}
   </>
 );

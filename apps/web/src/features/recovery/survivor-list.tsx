@@ -8,7 +8,10 @@ import { describeSurvivor } from './describe-recovery';
 
 /** Every member: whether it answers, and how far its log goes. */
 export const SurvivorList = ({ plan }: { readonly plan: RecoveryPlanOutput }) => (
-  <ul aria-label="Replica status" className="grid grid-cols-1 gap-px overflow-hidden rounded-lg border border-line bg-line md:grid-cols-2 xl:grid-cols-3">
+  <ul
+    aria-label="Replica status"
+    className="grid grid-cols-1 gap-px overflow-hidden rounded-lg border border-line bg-line md:grid-cols-2 xl:grid-cols-3"
+  >
     {plan.members.map((survivor) => (
       <SurvivorItem key={survivor.id} survivor={survivor} plan={plan} />
     ))}
@@ -31,7 +34,9 @@ const SurvivorItem = ({ survivor, plan }: { readonly survivor: Survivor; readonl
         </ToneMark>
       </div>
       {look.detail !== null && <p className="text-soft wrap-anywhere">{look.detail}</p>}
-      {answersAt.length > 0 && look.tone === 'critical' && <p className="font-mono text-xs text-soft wrap-anywhere">{answersAt.join(' ')}</p>}
+      {answersAt.length > 0 && look.tone === 'critical' && (
+        <p className="font-mono text-xs text-soft wrap-anywhere">{answersAt.join(' ')}</p>
+      )}
       {report === null ? (
         <p className="text-soft">The state of this replica's data is unknown.</p>
       ) : (

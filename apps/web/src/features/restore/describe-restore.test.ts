@@ -1,5 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { changingKinds, describeCounted, describeReplica, isOver, nameCheck, sortFindings, stageOf, titleOf, tookOf } from './describe-restore';
+import {
+  changingKinds,
+  describeCounted,
+  describeReplica,
+  isOver,
+  nameCheck,
+  sortFindings,
+  stageOf,
+  titleOf,
+  tookOf,
+} from './describe-restore';
 import { planOf, restoreOf, SNAPSHOT } from './testing/restores';
 
 describe('stageOf', () => {
@@ -23,7 +33,10 @@ describe('stageOf', () => {
 describe('describeReplica', () => {
   it('takes silence for a restart only while all change over', () => {
     expect(describeReplica({ isReachable: false, phase: null }, 'change').words).toBe('Restarting');
-    expect(describeReplica({ isReachable: false, phase: null }, 'prepare')).toEqual({ tone: 'warning', words: 'Unreachable' });
+    expect(describeReplica({ isReachable: false, phase: null }, 'prepare')).toEqual({
+      tone: 'warning',
+      words: 'Unreachable',
+    });
     expect(describeReplica({ isReachable: false, phase: null }, 'given-up').words).toBe('Unreachable');
   });
   it('says how far it is', () => {
@@ -57,7 +70,9 @@ describe('what came of it', () => {
     expect(describeCounted({ counts: null })).toBeNull();
     expect(describeCounted({ counts })).toBe('Restored 3 records of 1 type. All record counts match the backup.');
     const odd = { ...counts, differences: [{ kind: 'jobs', inSnapshot: 4, restored: 3 }] };
-    expect(describeCounted({ counts: odd })).toBe('Restored 3 records of 1 type. The record count differs from the backup for 1 type.');
+    expect(describeCounted({ counts: odd })).toBe(
+      'Restored 3 records of 1 type. The record count differs from the backup for 1 type.',
+    );
   });
 });
 
@@ -66,11 +81,24 @@ describe('what a plan says', () => {
     const same = { kind: 'ca', inSnapshot: 1, now: 1, lost: 0, returning: 0 };
     const edited = { kind: 'access', inSnapshot: 4, now: 4, lost: 1, returning: 0 };
     const unknown = { kind: 'jobs', inSnapshot: 4, now: 4, lost: null, returning: null };
-    expect(changingKinds(planOf({ changes: [same, edited, unknown] })).map(({ kind }) => kind)).toEqual(['access', 'jobs']);
+    expect(changingKinds(planOf({ changes: [same, edited, unknown] })).map(({ kind }) => kind)).toEqual([
+      'access',
+      'jobs',
+    ]);
   });
   it('puts first what needs attention', () => {
-    const check = (outcome: 'passed' | 'warning' | 'failed') => ({ check: outcome, replica: null, outcome, detail: '', fix: null });
-    expect(sortFindings([check('passed'), check('warning'), check('failed')]).map(({ outcome }) => outcome)).toEqual(['failed', 'warning', 'passed']);
+    const check = (outcome: 'passed' | 'warning' | 'failed') => ({
+      check: outcome,
+      replica: null,
+      outcome,
+      detail: '',
+      fix: null,
+    });
+    expect(sortFindings([check('passed'), check('warning'), check('failed')]).map(({ outcome }) => outcome)).toEqual([
+      'failed',
+      'warning',
+      'passed',
+    ]);
   });
   it('names a replica, or what was looked at', () => {
     expect(nameCheck({ check: 'replica', replica: 'r2' })).toBe('r2');

@@ -8,7 +8,12 @@ type Replica = RestoreStatus['replicas'][number];
 /** `prepare`: nothing has changed; `change`: it is decided, replicas restart; the others are over. */
 export type RestoreStage = 'prepare' | 'change' | 'done' | 'given-up';
 
-const FORWARD: ReadonlySet<RestorePhase> = new Set(['committed', 'switched', 'failed', 'done'] satisfies RestorePhase[]);
+const FORWARD: ReadonlySet<RestorePhase> = new Set([
+  'committed',
+  'switched',
+  'failed',
+  'done',
+] satisfies RestorePhase[]);
 
 export const stageOf = ({ phase, replicas }: Pick<RestoreStatus, 'phase' | 'replicas'>): RestoreStage => {
   if (phase === 'aborted') return 'given-up';
@@ -18,7 +23,8 @@ export const stageOf = ({ phase, replicas }: Pick<RestoreStatus, 'phase' | 'repl
 };
 
 /** No further look is needed: it is done on every replica, or was given up. */
-export const isOver = (status: Pick<RestoreStatus, 'phase' | 'replicas'>): boolean => ['done', 'given-up'].includes(stageOf(status));
+export const isOver = (status: Pick<RestoreStatus, 'phase' | 'replicas'>): boolean =>
+  ['done', 'given-up'].includes(stageOf(status));
 
 const phases = {
   preparing: { tone: 'info', words: 'Preparing' },
@@ -32,19 +38,30 @@ const phases = {
 } as const satisfies Record<RestorePhase, { readonly tone: Tone; readonly words: string }>;
 
 /** How far one replica is. One that does not answer while all change over restarts; at any other time it is missing. */
-export const describeReplica = ({ isReachable, phase }: Pick<Replica, 'isReachable' | 'phase'>, stage: RestoreStage): { tone: Tone; words: string } => {
-  if (!isReachable) return stage === 'change' ? { tone: 'info', words: 'Restarting' } : { tone: 'warning', words: 'Unreachable' };
+export const describeReplica = (
+  { isReachable, phase }: Pick<Replica, 'isReachable' | 'phase'>,
+  stage: RestoreStage,
+): { tone: Tone; words: string } => {
+  if (!isReachable)
+    return stage === 'change' ? { tone: 'info', words: 'Restarting' } : { tone: 'warning', words: 'Unreachable' };
   return phase === null ? { tone: 'neutral', words: 'Pending' } : phases[phase];
 };
 
-export const titleOf = ({ kind, name, phase, replicas }: Pick<RestoreStatus, 'kind' | 'name' | 'phase' | 'replicas'>): string => {
+export const titleOf = ({
+  kind,
+  name,
+  phase,
+  replicas,
+}: Pick<RestoreStatus, 'kind' | 'name' | 'phase' | 'replicas'>): string => {
   const stage = stageOf({ phase, replicas });
   if (kind === 'undo') {
     if (stage === 'done') return 'The restore was undone';
     return stage === 'given-up' ? 'The undo was aborted, and no data was changed' : 'Undoing the restore';
   }
   if (stage === 'done') return `The cluster was restored from ${name ?? 'a backup'}`;
-  return stage === 'given-up' ? 'The restore was aborted, and no data was changed' : `Restoring the cluster from ${name ?? 'a backup'}`;
+  return stage === 'given-up'
+    ? 'The restore was aborted, and no data was changed'
+    : `Restoring the cluster from ${name ?? 'a backup'}`;
 };
 
 /** From the order to the last step that is known, such as "8 s". */
@@ -66,11 +83,22 @@ export const changingKinds = ({ changes }: Pick<RestorePlan, 'changes'>): Restor
   changes.filter(({ inSnapshot, now, lost, returning }) => inSnapshot !== now || lost !== 0 || returning !== 0);
 
 /** What needs attention first; otherwise as they were looked at. */
-export const sortFindings = (checks: RestorePlan['checks']): RestorePlan['checks'] => checks.toSorted((one, other) => RANK[one.outcome] - RANK[other.outcome]);
+export const sortFindings = (checks: RestorePlan['checks']): RestorePlan['checks'] =>
+  checks.toSorted((one, other) => RANK[one.outcome] - RANK[other.outcome]);
 
-const RANK = { failed: 0, warning: 1, passed: 2 } as const satisfies Record<RestorePlan['checks'][number]['outcome'], number>;
+const RANK = { failed: 0, warning: 1, passed: 2 } as const satisfies Record<
+  RestorePlan['checks'][number]['outcome'],
+  number
+>;
 
-const checkNames: Readonly<Record<string, string>> = { file: 'File', verified: 'Verification', ca: 'Cluster CA', quorum: 'Quorum', joins: 'Joins' };
+const checkNames: Readonly<Record<string, string>> = {
+  file: 'File',
+  verified: 'Verification',
+  ca: 'Cluster CA',
+  quorum: 'Quorum',
+  joins: 'Joins',
+};
 
 /** A replica by its name, anything else by what was looked at. */
-export const nameCheck = ({ check, replica }: Pick<RestorePlan['checks'][number], 'check' | 'replica'>): string => replica ?? checkNames[check] ?? check;
+export const nameCheck = ({ check, replica }: Pick<RestorePlan['checks'][number], 'check' | 'replica'>): string =>
+  replica ?? checkNames[check] ?? check;

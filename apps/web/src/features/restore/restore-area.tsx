@@ -61,7 +61,8 @@ export const RestoreArea = () => {
       {refused !== null && (
         <Notice tone="warning" title="The restore was rejected, and no data was changed">
           <p className="wrap-anywhere">
-            {refused.by} requested {refused.name === null ? 'an undo of the previous restore' : `a restore from ${refused.name}`} at{' '}
+            {refused.by} requested{' '}
+            {refused.name === null ? 'an undo of the previous restore' : `a restore from ${refused.name}`} at{' '}
             <TimeText at={refused.at} />. {capitalise(refused.reason)}.
           </p>
         </Notice>

@@ -70,7 +70,11 @@ export const RestoreDialog = ({ name, onClose, onAsked }: RestoreDialogProps) =>
       <ol aria-label="Steps" className="flex flex-col gap-6">
         <WizardStep number={1} title="Review the restore plan" state={plan?.isAllowed ? 'done' : 'active'}>
           {planned.error ? (
-            <FailureNotice tone="warning" failure={readFailure(planned.error)} what="Failed to create the restore plan" />
+            <FailureNotice
+              tone="warning"
+              failure={readFailure(planned.error)}
+              what="Failed to create the restore plan"
+            />
           ) : plan === null ? (
             <Planning />
           ) : (
@@ -88,7 +92,8 @@ export const RestoreDialog = ({ name, onClose, onAsked }: RestoreDialogProps) =>
               <TextField
                 label={
                   <>
-                    Type <code className="rounded-sm bg-raised px-1 font-mono text-xs wrap-anywhere">{name}</code> to confirm
+                    Type <code className="rounded-sm bg-raised px-1 font-mono text-xs wrap-anywhere">{name}</code> to
+                    confirm
                   </>
                 }
                 mono
@@ -99,7 +104,9 @@ export const RestoreDialog = ({ name, onClose, onAsked }: RestoreDialogProps) =>
               />
             </form>
           )}
-          {change.isPending && !change.failure && <p role="status">Starting the restore. This dialog closes automatically when the restore begins.</p>}
+          {change.isPending && !change.failure && (
+            <p role="status">Starting the restore. This dialog closes automatically when the restore begins.</p>
+          )}
           {change.failure && <FailureNotice failure={change.failure} what="Failed to start the restore" />}
         </WizardStep>
       </ol>

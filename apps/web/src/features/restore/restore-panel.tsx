@@ -39,7 +39,11 @@ export const RestorePanel = ({ restore, isSilent }: RestorePanelProps) => {
   const isOver = stage === 'done' || stage === 'given-up';
   const { tone, words } = marks[stage];
   return (
-    <Panel title="Cluster restore" note={<RelativeTime at={restore.startedAt} />} actions={<Actions restore={restore} stage={stage} />}>
+    <Panel
+      title="Cluster restore"
+      note={<RelativeTime at={restore.startedAt} />}
+      actions={<Actions restore={restore} stage={stage} />}
+    >
       <div className="flex flex-col gap-4">
         <div role="status" className="flex flex-col gap-1">
           <p className="flex flex-wrap items-center gap-x-3 gap-y-1">
@@ -57,7 +61,8 @@ export const RestorePanel = ({ restore, isSilent }: RestorePanelProps) => {
         {isSilent && !isOver && (
           <Notice tone="info" role="status" title="No replica is responding">
             <p>
-              All replicas are restarting. The dashboard will reconnect automatically. You may have to sign in again, because a restore revokes all sessions.
+              All replicas are restarting. The dashboard will reconnect automatically. You may have to sign in again,
+              because a restore revokes all sessions.
             </p>
           </Notice>
         )}
@@ -85,7 +90,10 @@ const Actions = ({ restore, stage }: AtStage) => {
         <Button
           size="small"
           icon={Undo2}
-          disabledReason={refusalFor('admin') ?? (restore.canUndo ? null : `${restore.reportedBy} no longer has the data from before the restore.`)}
+          disabledReason={
+            refusalFor('admin') ??
+            (restore.canUndo ? null : `${restore.reportedBy} no longer has the data from before the restore.`)
+          }
           onClick={() => setOpen('undo')}
         >
           Undo…
@@ -102,7 +110,9 @@ const Steps = ({ restore, stage }: AtStage) => (
     <WizardStep number={1} title="Prepare the data" state={stage === 'prepare' ? 'active' : 'done'}>
       {stage === 'prepare' && (
         <>
-          <p className="text-soft">The live data is not changed in this step. You can abort the restore until all replicas are prepared.</p>
+          <p className="text-soft">
+            The live data is not changed in this step. You can abort the restore until all replicas are prepared.
+          </p>
           <Replicas restore={restore} stage={stage} />
         </>
       )}
@@ -111,14 +121,18 @@ const Steps = ({ restore, stage }: AtStage) => (
       {stage === 'change' && (
         <>
           <p className="text-soft">
-            Every replica restarts with the prepared data. Writes are unavailable until a majority of the voters is running again. An offline replica switches
-            when it reconnects.
+            Every replica restarts with the prepared data. Writes are unavailable until a majority of the voters is
+            running again. An offline replica switches when it reconnects.
           </p>
           <Replicas restore={restore} stage={stage} />
         </>
       )}
     </WizardStep>
-    <WizardStep number={3} title={restore.kind === 'undo' ? 'Resume with the previous data' : 'Resume with the restored data'} state="waiting" />
+    <WizardStep
+      number={3}
+      title={restore.kind === 'undo' ? 'Resume with the previous data' : 'Resume with the restored data'}
+      state="waiting"
+    />
   </ol>
 );
 
@@ -127,7 +141,11 @@ const Replicas = ({ restore, stage }: AtStage): ReactNode => (
     {restore.replicas.map((replica) => {
       const { tone, words } = describeReplica(replica, stage);
       return (
-        <li key={replica.name} aria-label={replica.name} className="flex flex-wrap items-center justify-between gap-x-4 px-3 py-2">
+        <li
+          key={replica.name}
+          aria-label={replica.name}
+          className="flex flex-wrap items-center justify-between gap-x-4 px-3 py-2"
+        >
           <span className="font-medium wrap-anywhere">{replica.name}</span>
           <ToneMark tone={tone}>{words}</ToneMark>
         </li>
@@ -178,7 +196,9 @@ const AbortDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; re
       onConfirm={() => change.mutate({ id: restore.id }, { onSuccess: onClose })}
       onClose={onClose}
     >
-      <p>No data has been changed yet. Every replica discards the prepared data and keeps running with its current data.</p>
+      <p>
+        No data has been changed yet. Every replica discards the prepared data and keeps running with its current data.
+      </p>
     </ConfirmDialog>
   );
 };
@@ -210,8 +230,13 @@ const UndoDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; rea
       onClose={onClose}
     >
       <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5">
-        <li>Every replica returns to the data it had immediately before {restore.kind === 'undo' ? 'the undo' : 'the restore'} started.</li>
-        <li>Any newer data is moved to the set-aside directory. You can switch back to that data until the next restore.</li>
+        <li>
+          Every replica returns to the data it had immediately before{' '}
+          {restore.kind === 'undo' ? 'the undo' : 'the restore'} started.
+        </li>
+        <li>
+          Any newer data is moved to the set-aside directory. You can switch back to that data until the next restore.
+        </li>
         <li>All sessions are revoked. Users must sign in with the passwords stored in the previous data.</li>
         <li>Writes are unavailable for a few seconds while the replicas restart.</li>
       </ul>

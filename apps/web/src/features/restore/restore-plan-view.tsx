@@ -17,7 +17,8 @@ export const RestorePlanView = ({ plan }: { readonly plan: RestorePlan }) => (
     )}
     <p>
       The data on {formatList(plan.replicas)} will be replaced with the backup from <TimeText at={plan.takenAt} />
-      {plan.revision === null ? '' : `, revision ${plan.revision}`} ({formatBytes(plan.sizeBytes)} on {formatPlural(plan.replicas.length, 'replica')}).
+      {plan.revision === null ? '' : `, revision ${plan.revision}`} ({formatBytes(plan.sizeBytes)} on{' '}
+      {formatPlural(plan.replicas.length, 'replica')}).
     </p>
     <RestoreChecks checks={plan.checks} />
     <RestoreChanges plan={plan} />
@@ -71,8 +72,13 @@ const RestoreChanges = ({ plan }: { readonly plan: RestorePlan }) => {
   const changing = changingKinds(plan);
   const same = plan.changes.length - changing.length;
   if (plan.changes.length === 0)
-    return <p className="text-soft">The records in this backup have not been counted. Verify the backup to see which records would be lost.</p>;
-  if (changing.length === 0) return <p className="text-soft">The restore would not add, change or delete any records.</p>;
+    return (
+      <p className="text-soft">
+        The records in this backup have not been counted. Verify the backup to see which records would be lost.
+      </p>
+    );
+  if (changing.length === 0)
+    return <p className="text-soft">The restore would not add, change or delete any records.</p>;
   return (
     <div className="flex flex-col gap-1">
       <div className="rounded-xl border border-line">
@@ -100,7 +106,8 @@ const RestoreChanges = ({ plan }: { readonly plan: RestorePlan }) => {
         </Table>
       </div>
       <p className="text-xs text-faint">
-        Records that were created or modified after the backup count as lost. Records that were deleted after the backup count as recovered.
+        Records that were created or modified after the backup count as lost. Records that were deleted after the backup
+        count as recovered.
         {same > 0 && ` ${formatPlural(same, 'other record type')} ${same === 1 ? 'is' : 'are'} unchanged.`}
       </p>
     </div>

@@ -27,4 +27,5 @@ export const restorePlanQuery = (trpc: Trpc, name: string) =>
     },
   );
 
-export const readRestoreAgain = (queryClient: QueryClient, trpc: Trpc): void => void queryClient.invalidateQueries(trpc.restore.status.queryFilter());
+export const readRestoreAgain = (queryClient: QueryClient, trpc: Trpc): void =>
+  void queryClient.invalidateQueries(trpc.restore.status.queryFilter());

@@ -5,12 +5,20 @@ import { Cell, Head, RowHead, Table } from '../../ui/table';
 import { describeCounted, type RestoreStage } from './describe-restore';
 
 /** What came of it, and what is true now. */
-export const RestoreReport = ({ restore, stage }: { readonly restore: RestoreStatus; readonly stage: RestoreStage }) => {
+export const RestoreReport = ({
+  restore,
+  stage,
+}: {
+  readonly restore: RestoreStatus;
+  readonly stage: RestoreStage;
+}) => {
   if (stage === 'given-up')
     return (
       <Notice tone="warning" title="No data was changed">
         <p className="wrap-anywhere">{capitalise(restore.reason ?? 'the restore was aborted')}.</p>
-        <p className="text-soft">Fix the cause and start the restore again. The restore plan lists any remaining problems.</p>
+        <p className="text-soft">
+          Fix the cause and start the restore again. The restore plan lists any remaining problems.
+        </p>
       </Notice>
     );
   const counted = describeCounted(restore);
@@ -18,7 +26,11 @@ export const RestoreReport = ({ restore, stage }: { readonly restore: RestoreSta
   return (
     <div className="flex flex-col gap-3">
       <ul aria-label="Report" className="flex list-disc flex-col gap-1 pl-5">
-        {restore.kind === 'restore' && <li>{counted ?? 'The restored records were not checked, because the backup does not include record counts.'}</li>}
+        {restore.kind === 'restore' && (
+          <li>
+            {counted ?? 'The restored records were not checked, because the backup does not include record counts.'}
+          </li>
+        )}
         <li>
           All sessions were revoked. Users must sign in with the credentials that were valid{' '}
           {restore.kind === 'undo' ? 'before the restore' : 'when the backup was created'}.

@@ -33,7 +33,9 @@ export const describeCron = (cron: string): string | null => {
 
 const tellWeekdays = (field: string, at: string): string | null => {
   if (field === '1-5' || field.toLowerCase() === 'mon-fri') return `Monday to Friday ${at}`;
-  const days = field.split(',').map((one) => (isNumber(one) ? DAYS[Number(one)] : DAYS[DAY_NAMES.indexOf(one.toLowerCase())]));
+  const days = field
+    .split(',')
+    .map((one) => (isNumber(one) ? DAYS[Number(one)] : DAYS[DAY_NAMES.indexOf(one.toLowerCase())]));
   return days.every((day) => day !== undefined) ? `Every ${formatList(days as string[])} ${at}` : null;
 };
 

@@ -34,13 +34,18 @@ const plans = {
     icon: Play,
     verb: 'Resume',
     done: 'was resumed.',
-    consequences: ['The next job will be created at the next scheduled time. No jobs are created for times that passed while the schedule was paused.'],
+    consequences: [
+      'The next job will be created at the next scheduled time. No jobs are created for times that passed while the schedule was paused.',
+    ],
   },
   remove: {
     icon: Trash2,
     verb: 'Delete',
     done: 'was deleted.',
-    consequences: ['The schedule will create no more jobs. Existing jobs are not affected.', 'This action cannot be undone.'],
+    consequences: [
+      'The schedule will create no more jobs. Existing jobs are not affected.',
+      'This action cannot be undone.',
+    ],
   },
 } as const;
 
@@ -65,7 +70,11 @@ export const ScheduleActionDialog = ({ action, schedule, refusal, onClose, onDon
       refusal={refusal}
       busy={change.isPending}
       failure={change.failure}
-      what={action === 'run' ? 'Failed to run the schedule' : `Failed to ${action === 'remove' ? 'delete' : action} the schedule`}
+      what={
+        action === 'run'
+          ? 'Failed to run the schedule'
+          : `Failed to ${action === 'remove' ? 'delete' : action} the schedule`
+      }
       onConfirm={() => change.mutate({ name }, { onSuccess: () => onDone(`Schedule ${name} ${plan.done}`) })}
       onClose={onClose}
     >

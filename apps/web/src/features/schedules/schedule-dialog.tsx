@@ -67,13 +67,26 @@ export const ScheduleDialog = ({ edited, refusal, onClose, onDone }: ScheduleDia
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
-          <Button type="submit" form={formId} look="primary" icon={edited ? Save : CalendarPlus} disabledReason={refusal} busy={saving.isPending}>
+          <Button
+            type="submit"
+            form={formId}
+            look="primary"
+            icon={edited ? Save : CalendarPlus}
+            disabledReason={refusal}
+            busy={saving.isPending}
+          >
             {edited ? 'Save' : 'Create'}
           </Button>
         </>
       }
     >
-      <Form form={form} id={formId} className="flex flex-col gap-4" isBlocked={refusal !== null || saving.isPending} onSubmit={save}>
+      <Form
+        form={form}
+        id={formId}
+        className="flex flex-col gap-4"
+        isBlocked={refusal !== null || saving.isPending}
+        onSubmit={save}
+      >
         {!edited && (
           <FormText
             control={control}
@@ -96,7 +109,12 @@ export const ScheduleDialog = ({ edited, refusal, onClose, onDone }: ScheduleDia
         />
         <div className="grid grid-cols-1 gap-3 sm:grid-cols-2">
           <FormSelect control={control} name="missed" label="Missed runs" options={missedOptions} />
-          <FormSelect control={control} name="overlap" label="If the previous job is still running" options={overlapOptions} />
+          <FormSelect
+            control={control}
+            name="overlap"
+            label="If the previous job is still running"
+            options={overlapOptions}
+          />
         </div>
         <FormSwitch control={control} name="isPaused">
           Paused (creates no jobs until resumed)

@@ -5,7 +5,8 @@ import { draftOf, newScheduleDraft, previewTicks, type ScheduleDraft, scheduleFo
 
 const NOW = Date.parse('2026-11-21T12:00:00.000Z');
 const draft: ScheduleDraft = { ...newScheduleDraft('UTC'), name: 'nightly' };
-const read = (part: Partial<ScheduleDraft>, edited: Schedule | null = null) => readForm(scheduleFormRules(NOW, edited), { ...draft, ...part });
+const read = (part: Partial<ScheduleDraft>, edited: Schedule | null = null) =>
+  readForm(scheduleFormRules(NOW, edited), { ...draft, ...part });
 const stored: Schedule = {
   name: 'nightly',
   timing: { everyMs: 90_000 },
@@ -89,6 +90,8 @@ describe('previewTicks', () => {
 
   it('counts an interval from now, and says when nothing ever comes', () => {
     expect(previewTicks({ ...draft, way: 'every', every: '1h' }, NOW).at[0]).toBe(NOW + 3_600_000);
-    expect(previewTicks({ ...draft, cron: '0 0 30 2 *' }, NOW).problem).toBe('This cron expression does not match any date.');
+    expect(previewTicks({ ...draft, cron: '0 0 30 2 *' }, NOW).problem).toBe(
+      'This cron expression does not match any date.',
+    );
   });
 });

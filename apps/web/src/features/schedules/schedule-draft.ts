@@ -5,7 +5,16 @@ import { PutScheduleInputSchema } from '@quorate/core/api/schedules';
 import { formatDuration, parseDurationMs } from '@quorate/core/config/duration';
 import { nextTicks, type Timing, ticksOf } from '@quorate/core/schedules/ticks';
 import type { FormRules } from '../../components/form/form-rules';
-import { JOB_FORM, type JobDraft, type JobWish, KIND_EXAMPLES, newJobDraft, OTHER_KIND, pretty, toJobInput } from '../../components/jobs/job-draft';
+import {
+  JOB_FORM,
+  type JobDraft,
+  type JobWish,
+  KIND_EXAMPLES,
+  newJobDraft,
+  OTHER_KIND,
+  pretty,
+  toJobInput,
+} from '../../components/jobs/job-draft';
 
 export type ScheduleDraft = {
   readonly name: string;
@@ -23,7 +32,10 @@ export type ScheduleDraft = {
 export type ScheduleWish = {
   readonly name: string;
   readonly timing: { cron: string; zone: string } | { every: string };
-  readonly job: JobWish & { readonly timeout?: string; readonly retry?: { attempts: number; first: string; factor: number; cap: string } };
+  readonly job: JobWish & {
+    readonly timeout?: string;
+    readonly retry?: { attempts: number; first: string; factor: number; cap: string };
+  };
   readonly missed: Schedule['missed'];
   readonly overlap: Schedule['overlap'];
   readonly isPaused: boolean;
@@ -47,7 +59,9 @@ export const newScheduleDraft = (zone: string): ScheduleDraft => ({
 export const draftOf = ({ name, timing, job, missed, overlap, isPaused }: Schedule, zone: string): ScheduleDraft => ({
   ...newScheduleDraft(zone),
   name,
-  ...('cron' in timing ? { way: 'cron', cron: timing.cron, zone: timing.zone } : { way: 'every', every: formatDuration(timing.everyMs) }),
+  ...('cron' in timing
+    ? { way: 'cron', cron: timing.cron, zone: timing.zone }
+    : { way: 'every', every: formatDuration(timing.everyMs) }),
   missed,
   overlap,
   isPaused,
@@ -63,9 +77,13 @@ export const draftOf = ({ name, timing, job, missed, overlap, isPaused }: Schedu
 });
 
 /** The next times by the same arithmetic as the cluster's, or why there are none. */
-export const previewTicks = (draft: ScheduleDraft, nowMs: number): { readonly at: readonly number[]; readonly problem: string | null } => {
+export const previewTicks = (
+  draft: ScheduleDraft,
+  nowMs: number,
+): { readonly at: readonly number[]; readonly problem: string | null } => {
   const timing = readTiming(draft);
-  if (timing === null) return { at: [], problem: 'Enter a duration of at least one second, such as 30s, 15m, 6h or 7d.' };
+  if (timing === null)
+    return { at: [], problem: 'Enter a duration of at least one second, such as 30s, 15m, 6h or 7d.' };
   try {
     const at = nextTicks(ticksOf(timing, nowMs), nowMs, SHOWN);
     return { at, problem: at.length === 0 ? 'This cron expression does not match any date.' : null };
@@ -79,7 +97,10 @@ export const previewTicks = (draft: ScheduleDraft, nowMs: number): { readonly at
  *
  * @param edited - The schedule that is being changed, or null. Its settings that the form does not show are kept.
  */
-export const scheduleFormRules = (nowMs: number, edited: Schedule | null): FormRules<ScheduleDraft, ScheduleWish, typeof PutScheduleInputSchema> => ({
+export const scheduleFormRules = (
+  nowMs: number,
+  edited: Schedule | null,
+): FormRules<ScheduleDraft, ScheduleWish, typeof PutScheduleInputSchema> => ({
   schema: PutScheduleInputSchema,
   toInput: ({ name, way, cron, zone, every, job, missed, overlap, isPaused }) => ({
     name: name.trim(),
@@ -91,7 +112,10 @@ export const scheduleFormRules = (nowMs: number, edited: Schedule | null): FormR
     ...(edited ? { ifMatch: edited.etag } : {}),
   }),
   fields: { 'job.kind': 'job.otherKind', 'timing.cron': 'cron', 'timing.zone': 'zone', 'timing.every': 'every' },
-  messages: { ...JOB_FORM.messages, name: 'Use lowercase letters, digits, ".", "_" or "-", and start with a letter or digit.' },
+  messages: {
+    ...JOB_FORM.messages,
+    name: 'Use lowercase letters, digits, ".", "_" or "-", and start with a letter or digit.',
+  },
   check: (draft) => ({ ...JOB_FORM.check(draft), [draft.way]: previewTicks(draft, nowMs).problem }),
 });
 
@@ -110,6 +134,13 @@ const keptOf = (edited: Schedule | null): Pick<ScheduleWish['job'], 'timeout' | 
     ...(timeoutMs === null ? {} : { timeout: formatDuration(timeoutMs) }),
     ...(retry === null
       ? {}
-      : { retry: { attempts: retry.attempts, first: formatDuration(retry.first), factor: retry.factor, cap: formatDuration(retry.cap) } }),
+      : {
+          retry: {
+            attempts: retry.attempts,
+            first: formatDuration(retry.first),
+            factor: retry.factor,
+            cap: formatDuration(retry.cap),
+          },
+        }),
   };
 };

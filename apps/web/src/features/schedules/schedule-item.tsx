@@ -13,14 +13,21 @@ import { describeTiming } from './describe-timing';
 
 export type ScheduleAction = 'edit' | 'run' | 'pause' | 'resume' | 'remove';
 
-type ScheduleItemProps = { readonly schedule: Schedule; readonly refusal: string | null; readonly onAct: (action: ScheduleAction) => void };
+type ScheduleItemProps = {
+  readonly schedule: Schedule;
+  readonly refusal: string | null;
+  readonly onAct: (action: ScheduleAction) => void;
+};
 
 /** One schedule: when it runs and ran, what it makes, and what can be done with it. */
 export const ScheduleItem = ({ schedule, refusal, onAct }: ScheduleItemProps) => {
   const { name, isPaused, job, timing } = schedule;
   const about = describePayload(job.kind, job.payload);
   return (
-    <li aria-label={name} className="grid grid-cols-1 gap-x-6 gap-y-3 px-4 py-4 lg:grid-cols-[minmax(0,1fr)_minmax(0,1fr)_auto]">
+    <li
+      aria-label={name}
+      className="grid grid-cols-1 gap-x-6 gap-y-3 px-4 py-4 lg:grid-cols-[minmax(0,1fr)_minmax(0,1fr)_auto]"
+    >
       <div className="flex min-w-0 flex-col gap-1">
         <div className="flex flex-wrap items-baseline gap-x-3">
           <h3 className="min-w-0 font-semibold wrap-anywhere">{name}</h3>
@@ -51,7 +58,10 @@ export const ScheduleItem = ({ schedule, refusal, onAct }: ScheduleItemProps) =>
           ) : (
             <>
               Last run{' '}
-              <PageLink href={`/jobs?id=${schedule.last.jobId}`} className="underline decoration-field underline-offset-4 hover:decoration-current">
+              <PageLink
+                href={`/jobs?id=${schedule.last.jobId}`}
+                className="underline decoration-field underline-offset-4 hover:decoration-current"
+              >
                 <TimeText at={schedule.last.at} />
               </PageLink>
             </>
@@ -69,7 +79,11 @@ export const ScheduleItem = ({ schedule, refusal, onAct }: ScheduleItemProps) =>
 const NextRuns = ({ schedule: { isPaused, next } }: { readonly schedule: Schedule }) => {
   const [first, ...others] = next;
   if (first === undefined)
-    return <p className="text-soft">{isPaused ? 'No runs are scheduled while the schedule is paused.' : 'No future runs are scheduled.'}</p>;
+    return (
+      <p className="text-soft">
+        {isPaused ? 'No runs are scheduled while the schedule is paused.' : 'No future runs are scheduled.'}
+      </p>
+    );
   return (
     <>
       <div className="flex flex-wrap items-baseline gap-x-3">
@@ -82,7 +96,9 @@ const NextRuns = ({ schedule: { isPaused, next } }: { readonly schedule: Schedul
       </div>
       {others.length > 0 && (
         <details>
-          <summary className="w-fit rounded-sm text-xs text-soft underline-offset-4 select-none hover:underline">Show {others.length} more</summary>
+          <summary className="w-fit rounded-sm text-xs text-soft underline-offset-4 select-none hover:underline">
+            Show {others.length} more
+          </summary>
           <ol className="mt-1 flex flex-col gap-0.5 text-xs">
             {others.map((at) => (
               <li key={at}>
@@ -98,7 +114,13 @@ const NextRuns = ({ schedule: { isPaused, next } }: { readonly schedule: Schedul
 
 const ScheduleButtons = ({ schedule: { name, isPaused }, refusal, onAct }: ScheduleItemProps) => (
   <>
-    <Button size="small" icon={Send} aria-label={`Run ${name} now…`} disabledReason={refusal} onClick={() => onAct('run')}>
+    <Button
+      size="small"
+      icon={Send}
+      aria-label={`Run ${name} now…`}
+      disabledReason={refusal}
+      onClick={() => onAct('run')}
+    >
       Run now…
     </Button>
     <Button
@@ -110,10 +132,23 @@ const ScheduleButtons = ({ schedule: { name, isPaused }, refusal, onAct }: Sched
     >
       {isPaused ? 'Resume…' : 'Pause…'}
     </Button>
-    <Button size="small" icon={Pencil} aria-label={`Edit ${name}…`} disabledReason={refusal} onClick={() => onAct('edit')}>
+    <Button
+      size="small"
+      icon={Pencil}
+      aria-label={`Edit ${name}…`}
+      disabledReason={refusal}
+      onClick={() => onAct('edit')}
+    >
       Edit…
     </Button>
-    <Button size="small" look="quiet-danger" icon={Trash2} aria-label={`Delete ${name}…`} disabledReason={refusal} onClick={() => onAct('remove')}>
+    <Button
+      size="small"
+      look="quiet-danger"
+      icon={Trash2}
+      aria-label={`Delete ${name}…`}
+      disabledReason={refusal}
+      onClick={() => onAct('remove')}
+    >
       Delete…
     </Button>
   </>

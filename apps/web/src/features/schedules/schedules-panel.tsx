@@ -19,7 +19,9 @@ import { type ScheduleAction, ScheduleItem } from './schedule-item';
 import { schedulesQuery } from './schedule-queries';
 
 const scheduleDialog = createLazyDialog(() => import('./schedule-dialog').then((file) => file.ScheduleDialog));
-const actionDialog = createLazyDialog(() => import('./schedule-action-dialog').then((file) => file.ScheduleActionDialog));
+const actionDialog = createLazyDialog(() =>
+  import('./schedule-action-dialog').then((file) => file.ScheduleActionDialog),
+);
 
 type Doing = { readonly action: 'create' } | { readonly action: ScheduleAction; readonly schedule: Schedule };
 
@@ -64,7 +66,13 @@ export const SchedulesPanel = () => {
         title="Schedules"
         note={countWords(query.data, { read: schedules.length, search })}
         actions={
-          <Button size="small" look="primary" icon={CalendarPlus} disabledReason={refusal} onClick={() => open({ action: 'create' })}>
+          <Button
+            size="small"
+            look="primary"
+            icon={CalendarPlus}
+            disabledReason={refusal}
+            onClick={() => open({ action: 'create' })}
+          >
             Create schedule
           </Button>
         }
@@ -82,8 +90,8 @@ export const SchedulesPanel = () => {
             ) : (
               <Empty icon={CalendarClock} title="No schedules yet">
                 <p className="max-w-prose">
-                  A schedule creates recurring jobs from a cron expression or at a fixed interval. Exactly one job is created at each scheduled time, even if a
-                  replica is down.
+                  A schedule creates recurring jobs from a cron expression or at a fixed interval. Exactly one job is
+                  created at each scheduled time, even if a replica is down.
                 </p>
               </Empty>
             )
@@ -91,7 +99,12 @@ export const SchedulesPanel = () => {
         >
           <ul aria-label="Schedules" className="divide-y divide-line">
             {schedules.map((schedule) => (
-              <ScheduleItem key={schedule.name} schedule={schedule} refusal={refusal} onAct={(action) => open({ action, schedule })} />
+              <ScheduleItem
+                key={schedule.name}
+                schedule={schedule}
+                refusal={refusal}
+                onAct={(action) => open({ action, schedule })}
+              />
             ))}
           </ul>
         </ListState>
@@ -100,7 +113,13 @@ export const SchedulesPanel = () => {
         <scheduleDialog.Part edited={doing.action === 'edit' ? doing.schedule : null} refusal={refusal} {...ending} />
       )}
       {doing && doing.action !== 'create' && doing.action !== 'edit' && (
-        <actionDialog.Part key={`${doing.action} ${doing.schedule.name}`} action={doing.action} schedule={doing.schedule} refusal={refusal} {...ending} />
+        <actionDialog.Part
+          key={`${doing.action} ${doing.schedule.name}`}
+          action={doing.action}
+          schedule={doing.schedule}
+          refusal={refusal}
+          {...ending}
+        />
       )}
     </>
   );
@@ -109,8 +128,8 @@ export const SchedulesPanel = () => {
 const Unreadable = ({ unreadable }: { readonly unreadable: readonly string[] }) => (
   <Notice tone="warning" title={`${formatPlural(unreadable.length, 'schedule')} cannot be read`}>
     <p>
-      {formatList(unreadable)}: the stored record is corrupt or was written by an incompatible version, so no jobs are created. Create a new schedule with the
-      same name, or delete the schedule with the CLI.
+      {formatList(unreadable)}: the stored record is corrupt or was written by an incompatible version, so no jobs are
+      created. Create a new schedule with the same name, or delete the schedule with the CLI.
     </p>
   </Notice>
 );

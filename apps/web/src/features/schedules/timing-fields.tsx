@@ -35,10 +35,19 @@ export const TimingFields = () => {
               name="cron"
               {...field}
               label="Cron expression"
-              hint={describeCron(draft.cron) ?? 'Five fields (minute, hour, day, month, weekday), or six fields with seconds first.'}
+              hint={
+                describeCron(draft.cron) ??
+                'Five fields (minute, hour, day, month, weekday), or six fields with seconds first.'
+              }
               externalError={preview.problem}
             />
-            <FormText control={control} name="zone" {...field} label="Time zone" hint="For example, Europe/Berlin, America/New_York or UTC." />
+            <FormText
+              control={control}
+              name="zone"
+              {...field}
+              label="Time zone"
+              hint="For example, Europe/Berlin, America/New_York or UTC."
+            />
           </div>
           <div role="group" aria-label="Examples" className="flex flex-wrap gap-1">
             {EXAMPLES.map((cron) => (

@@ -23,7 +23,10 @@ export const AccountPage = ({ refusal }: { readonly refusal: string | null }) =>
   if (state.user === null) {
     return (
       <Notice tone="info" title="Signed in with an API token">
-        <p>API tokens have no password or two-factor authentication settings. The token's creator can revoke it on the Access control page.</p>
+        <p>
+          API tokens have no password or two-factor authentication settings. The token's creator can revoke it on the
+          Access control page.
+        </p>
       </Notice>
     );
   }
@@ -68,7 +71,10 @@ type SecondFactorPanelProps = { readonly user: SessionUser; readonly refusal: st
 const SecondFactorPanel = ({ user, refusal }: SecondFactorPanelProps) => {
   const [aim, setAim] = useState<SecondFactorAim | null>(null);
   return (
-    <Panel title="Two-factor authentication" note={user.hasTwoFactor ? <ToneMark tone="ok">Enabled</ToneMark> : <ToneMark tone="neutral">Disabled</ToneMark>}>
+    <Panel
+      title="Two-factor authentication"
+      note={user.hasTwoFactor ? <ToneMark tone="ok">Enabled</ToneMark> : <ToneMark tone="neutral">Disabled</ToneMark>}
+    >
       <div className="flex flex-col items-start gap-4">
         <p className="max-w-prose text-soft">
           {user.hasTwoFactor

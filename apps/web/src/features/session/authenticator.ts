@@ -9,7 +9,9 @@ const WAIT_MS = 240_000;
 
 /** Why this page cannot use passkeys, as a sentence; null: nothing is known to stand in the way. */
 export const whyNotHere = (): string | null => {
-  const why = whyNoPasskeys(location.origin) ?? ('PublicKeyCredential' in window ? null : 'this browser does not support passkeys');
+  const why =
+    whyNoPasskeys(location.origin) ??
+    ('PublicKeyCredential' in window ? null : 'this browser does not support passkeys');
   return why && `${beginSentence(why)}.`;
 };
 
@@ -31,17 +33,37 @@ export const makePasskey = async (
   };
   const { id, response } = await answerOf(navigator.credentials.create({ publicKey, signal }));
   const { clientDataJSON, attestationObject } = response as AuthenticatorAttestationResponse;
-  return { ticket: begun.ticket, credentialId: id, clientData: textOf(clientDataJSON), attestation: textOf(attestationObject) };
+  return {
+    ticket: begun.ticket,
+    credentialId: id,
+    clientData: textOf(clientDataJSON),
+    attestation: textOf(attestationObject),
+  };
 };
 
 /** Has one sign. `among`: those of the user whose password is given; none: any, which then has to ask who holds it. Throws CANCELLED. */
-export const provePasskey = async ({ ticket, challenge, rpId }: PasskeyChallenge, among: readonly string[]): Promise<PasskeyProof> => {
+export const provePasskey = async (
+  { ticket, challenge, rpId }: PasskeyChallenge,
+  among: readonly string[],
+): Promise<PasskeyProof> => {
   const userVerification = among.length === 0 ? 'required' : 'discouraged';
-  const publicKey = { challenge: bytesOf(challenge), rpId, allowCredentials: among.map(descriptorOf), userVerification, timeout: WAIT_MS } as const;
+  const publicKey = {
+    challenge: bytesOf(challenge),
+    rpId,
+    allowCredentials: among.map(descriptorOf),
+    userVerification,
+    timeout: WAIT_MS,
+  } as const;
   const { id, response } = await answerOf(navigator.credentials.get({ publicKey }));
   const { clientDataJSON, authenticatorData, signature, userHandle } = response as AuthenticatorAssertionResponse;
   return {
-    ...{ ticket, credentialId: id, clientData: textOf(clientDataJSON), authenticatorData: textOf(authenticatorData), signature: textOf(signature) },
+    ...{
+      ticket,
+      credentialId: id,
+      clientData: textOf(clientDataJSON),
+      authenticatorData: textOf(authenticatorData),
+      signature: textOf(signature),
+    },
     ...(userHandle?.byteLength ? { userHandle: textOf(userHandle) } : {}),
   };
 };
@@ -62,7 +84,8 @@ const answerOf = async (asked: Promise<Credential | null>): Promise<PublicKeyCre
 };
 
 const descriptorOf = (id: string) => ({ type: 'public-key' as const, id: bytesOf(id) });
-const bytesOf = (text: string) => Uint8Array.from(atob(text.replaceAll('-', '+').replaceAll('_', '/')), (letter) => letter.charCodeAt(0));
+const bytesOf = (text: string) =>
+  Uint8Array.from(atob(text.replaceAll('-', '+').replaceAll('_', '/')), (letter) => letter.charCodeAt(0));
 const textOf = (bytes: ArrayBuffer): string =>
   btoa(String.fromCharCode(...new Uint8Array(bytes)))
     .replaceAll('+', '-')

@@ -1,7 +1,12 @@
 import type { ReactNode } from 'react';
 import { BrandMark } from '../../components/brand-mark';
 
-type GateScreenProps = { readonly title: string; readonly description: ReactNode; readonly footnote?: ReactNode; readonly children: ReactNode };
+type GateScreenProps = {
+  readonly title: string;
+  readonly description: ReactNode;
+  readonly footnote?: ReactNode;
+  readonly children: ReactNode;
+};
 
 /** What stands in front of the dashboard: one card in the middle of the window. */
 export const GateScreen = ({ title, description, footnote, children }: GateScreenProps) => (

@@ -14,14 +14,23 @@ import { Dialog } from '../../ui/dialog';
 import { keepTicket } from './oidc-address';
 
 export type IdentityAim = 'link' | 'unlink';
-type IdentityDialogProps = { readonly aim: IdentityAim; readonly user: SessionUser; readonly provider: string; readonly onClose: () => void };
+type IdentityDialogProps = {
+  readonly aim: IdentityAim;
+  readonly user: SessionUser;
+  readonly provider: string;
+  readonly onClose: () => void;
+};
 
 /** The password; then the way to the provider, or the end of the link. */
 export const IdentityDialog = ({ aim, user, provider, onClose }: IdentityDialogProps) => {
   const session = useSession();
   const { account } = session.api;
   const formId = useId();
-  const { form, control } = useApiForm({ schema: IdentityLinkInputSchema, defaultValues: { password: '' }, toInput: (values) => values });
+  const { form, control } = useApiForm({
+    schema: IdentityLinkInputSchema,
+    defaultValues: { password: '' },
+    toInput: (values) => values,
+  });
   const begin = useChange({
     run: (input: { password: string }, once) => account.beginIdentityLink.mutate(input, once),
     onSuccess: ({ url, ticket }) => {
@@ -60,13 +69,34 @@ export const IdentityDialog = ({ aim, user, provider, onClose }: IdentityDialogP
         </>
       }
     >
-      {change.failure && <FailureNotice failure={change.failure} what={aim === 'link' ? 'Failed to link the account' : 'Failed to unlink the account'} />}
-      <Form form={form} id={formId} className="flex flex-col gap-4" isBlocked={isBusy} onSubmit={(input) => change.mutate(input)}>
+      {change.failure && (
+        <FailureNotice
+          failure={change.failure}
+          what={aim === 'link' ? 'Failed to link the account' : 'Failed to unlink the account'}
+        />
+      )}
+      <Form
+        form={form}
+        id={formId}
+        className="flex flex-col gap-4"
+        isBlocked={isBusy}
+        onSubmit={(input) => change.mutate(input)}
+      >
         <input type="text" name="username" autoComplete="username" value={user.userName} readOnly hidden />
-        <FormText control={control} name="password" label="Password" type="password" inputName="password" autoComplete="current-password" required autoFocus />
+        <FormText
+          control={control}
+          name="password"
+          label="Password"
+          type="password"
+          inputName="password"
+          autoComplete="current-password"
+          required
+          autoFocus
+        />
         {aim === 'link' && user.hasTwoFactor && (
           <p className="text-soft">
-            Quorate's two-factor authentication applies only to password sign-in. Signing in through {provider} does not require the code.
+            Quorate's two-factor authentication applies only to password sign-in. Signing in through {provider} does not
+            require the code.
           </p>
         )}
         <p className="text-xs text-faint">All of your other sessions will be revoked.</p>

@@ -26,10 +26,15 @@ export const IdentityPanel = ({ user, refusal }: IdentityPanelProps) => {
   if (label === null && !user.hasIdentity) return null;
   const provider = label ?? 'the identity provider';
   return (
-    <Panel title="Single sign-on" note={user.hasIdentity ? <ToneMark tone="ok">Linked</ToneMark> : <ToneMark tone="neutral">Not linked</ToneMark>}>
+    <Panel
+      title="Single sign-on"
+      note={user.hasIdentity ? <ToneMark tone="ok">Linked</ToneMark> : <ToneMark tone="neutral">Not linked</ToneMark>}
+    >
       <div className="flex flex-col items-start gap-4">
         {link.failure && <FailureNotice failure={link.failure} what="Failed to link your account" />}
-        {link.isSuccess && user.hasIdentity && <Notice tone="ok" role="status" title={`Your account is linked to ${provider}`} />}
+        {link.isSuccess && user.hasIdentity && (
+          <Notice tone="ok" role="status" title={`Your account is linked to ${provider}`} />
+        )}
         <p className="max-w-prose text-soft">
           {user.hasIdentity
             ? `You can sign in with your password or with ${provider}.`

@@ -8,7 +8,10 @@ import { capitalise } from '../../lib/format';
 export type NewPassword = { readonly next: string; readonly again: string };
 
 /** Checks a new password with the same rules as the daemon. Use it as the `check` of a form. */
-export const checkNewPassword = ({ next, again }: NewPassword, userName: string): Record<keyof NewPassword, string | null> => {
+export const checkNewPassword = (
+  { next, again }: NewPassword,
+  userName: string,
+): Record<keyof NewPassword, string | null> => {
   const verdict = checkPassword(next, { userName });
   return {
     next: verdict.ok ? null : capitalise(`the password ${verdict.reason}.`),
@@ -31,7 +34,15 @@ export const NewPasswordFields = () => {
         autoComplete="new-password"
         required
       />
-      <FormText control={control} name="again" label="Confirm password" type="password" inputName="new-password-again" autoComplete="new-password" required />
+      <FormText
+        control={control}
+        name="again"
+        label="Confirm password"
+        type="password"
+        inputName="new-password-again"
+        autoComplete="new-password"
+        required
+      />
     </>
   );
 };

@@ -37,7 +37,13 @@ export const OwnSessionsPanel = ({ refusal }: { readonly refusal: string | null 
       title="Your sessions"
       note={query.data ? query.data.sessions.length : undefined}
       actions={
-        <Button size="small" look="quiet-danger" disabledReason={refusal} busy={endAll.isPending} onClick={() => endAll.mutate()}>
+        <Button
+          size="small"
+          look="quiet-danger"
+          disabledReason={refusal}
+          busy={endAll.isPending}
+          onClick={() => endAll.mutate()}
+        >
           Sign out everywhere
         </Button>
       }

@@ -22,7 +22,9 @@ import { Dialog } from '../../ui/dialog';
 import { Panel } from '../../ui/panel';
 import { makePasskey, whyNotHere } from './authenticator';
 
-type Aim = { readonly kind: 'name'; readonly passkey: Passkey | null } | { readonly kind: 'remove'; readonly passkey: Passkey };
+type Aim =
+  | { readonly kind: 'name'; readonly passkey: Passkey | null }
+  | { readonly kind: 'remove'; readonly passkey: Passkey };
 
 /** The reader's passkeys: listed, renamed and removed anywhere, added where a browser allows it. */
 export const PasskeysPanel = ({ user, refusal }: { readonly user: SessionUser; readonly refusal: string | null }) => {
@@ -36,25 +38,42 @@ export const PasskeysPanel = ({ user, refusal }: { readonly user: SessionUser; r
     <Panel
       title="Passkeys"
       actions={
-        <Button size="small" disabledReason={refusal ?? notHere} onClick={() => setAim({ kind: 'name', passkey: null })}>
+        <Button
+          size="small"
+          disabledReason={refusal ?? notHere}
+          onClick={() => setAim({ kind: 'name', passkey: null })}
+        >
           Add passkey…
         </Button>
       }
       flush
     >
       <div className="flex max-w-prose flex-col gap-2 p-4 text-soft">
-        <p>A passkey lets you sign in without a password. If two-factor authentication is enabled, you can also use a passkey instead of the six-digit code.</p>
+        <p>
+          A passkey lets you sign in without a password. If two-factor authentication is enabled, you can also use a
+          passkey instead of the six-digit code.
+        </p>
         <p className={notHere === null ? undefined : 'text-warning'}>
           {notHere ?? 'A passkey is bound to a hostname and requires a TLS certificate that your browser trusts.'}{' '}
           <DocumentLink to="guides/authentication#passkeys">View passkey requirements</DocumentLink>
         </p>
       </div>
-      <ListState query={query} what="The passkeys" isEmpty={passkeys.length === 0} empty={<p className="-mt-4 text-faint">You have no passkeys.</p>}>
+      <ListState
+        query={query}
+        what="The passkeys"
+        isEmpty={passkeys.length === 0}
+        empty={<p className="-mt-4 text-faint">You have no passkeys.</p>}
+      >
         <ul aria-label="Your passkeys">
           {passkeys.map((passkey) => (
             <li key={passkey.id} className="flex flex-wrap items-center gap-2 border-t border-line px-4 py-2.5">
               <PasskeyFacts passkey={passkey} />
-              <Button size="small" disabledReason={refusal} aria-label={`Rename ${passkey.name}`} onClick={() => setAim({ kind: 'name', passkey })}>
+              <Button
+                size="small"
+                disabledReason={refusal}
+                aria-label={`Rename ${passkey.name}`}
+                onClick={() => setAim({ kind: 'name', passkey })}
+              >
                 Rename…
               </Button>
               <Button
@@ -101,7 +120,15 @@ const useRefresh = () => {
 };
 
 /** `passkey` null: a new one, which takes the password too. */
-const NameDialog = ({ passkey, user, onClose }: { readonly passkey: Passkey | null; readonly user: SessionUser; readonly onClose: () => void }) => {
+const NameDialog = ({
+  passkey,
+  user,
+  onClose,
+}: {
+  readonly passkey: Passkey | null;
+  readonly user: SessionUser;
+  readonly onClose: () => void;
+}) => {
   const { passkeys } = useApi().account;
   const formId = useId();
   const { form, control, values } = useApiForm({
@@ -140,8 +167,19 @@ const NameDialog = ({ passkey, user, onClose }: { readonly passkey: Passkey | nu
         </>
       }
     >
-      {change.failure && <FailureNotice failure={change.failure} what={passkey === null ? 'Failed to add the passkey' : 'Failed to rename the passkey'} />}
-      <Form form={form} id={formId} className="flex flex-col gap-4" isBlocked={change.isPending} onSubmit={(input) => change.mutate(input)}>
+      {change.failure && (
+        <FailureNotice
+          failure={change.failure}
+          what={passkey === null ? 'Failed to add the passkey' : 'Failed to rename the passkey'}
+        />
+      )}
+      <Form
+        form={form}
+        id={formId}
+        className="flex flex-col gap-4"
+        isBlocked={change.isPending}
+        onSubmit={(input) => change.mutate(input)}
+      >
         <FormText
           control={control}
           name="name"
@@ -154,7 +192,15 @@ const NameDialog = ({ passkey, user, onClose }: { readonly passkey: Passkey | nu
         {passkey === null && (
           <>
             <input type="text" name="username" autoComplete="username" value={user.userName} readOnly hidden />
-            <FormText control={control} name="password" label="Password" type="password" inputName="password" autoComplete="current-password" required />
+            <FormText
+              control={control}
+              name="password"
+              label="Password"
+              type="password"
+              inputName="password"
+              autoComplete="current-password"
+              required
+            />
             <p className="text-xs text-faint">Next, your browser will ask where to save the passkey.</p>
           </>
         )}
@@ -163,7 +209,15 @@ const NameDialog = ({ passkey, user, onClose }: { readonly passkey: Passkey | nu
   );
 };
 
-const RemoveDialog = ({ passkey, refusal, onClose }: { readonly passkey: Passkey; readonly refusal: string | null; readonly onClose: () => void }) => {
+const RemoveDialog = ({
+  passkey,
+  refusal,
+  onClose,
+}: {
+  readonly passkey: Passkey;
+  readonly refusal: string | null;
+  readonly onClose: () => void;
+}) => {
   const { passkeys } = useApi().account;
   const { form, control, values } = useApiForm({
     schema: RemovePasskeyInputSchema,
@@ -190,10 +244,19 @@ const RemoveDialog = ({ passkey, refusal, onClose }: { readonly passkey: Passkey
       onClose={onClose}
     >
       <p>
-        You will no longer be able to sign in with this passkey. Existing sessions stay active. If the device was lost, also revoke its sessions on this page.
+        You will no longer be able to sign in with this passkey. Existing sessions stay active. If the device was lost,
+        also revoke its sessions on this page.
       </p>
       <Form form={form} isBlocked={reason !== null || remove.isPending} onSubmit={(input) => remove.mutate(input)}>
-        <FormText control={control} name="password" label="Password" type="password" inputName="password" autoComplete="current-password" required />
+        <FormText
+          control={control}
+          name="password"
+          label="Password"
+          type="password"
+          inputName="password"
+          autoComplete="current-password"
+          required
+        />
       </Form>
     </ConfirmDialog>
   );

@@ -37,11 +37,18 @@ export const PasswordChange = ({ userName }: { readonly userName: string }) => {
     });
   };
   return (
-    <GateScreen title="Change your password" description={`The password for ${userName} is temporary. Choose a new password to continue.`}>
+    <GateScreen
+      title="Change your password"
+      description={`The password for ${userName} is temporary. Choose a new password to continue.`}
+    >
       {request.failure && (
         <FailureNotice
           failure={request.failure}
-          what={isChanged ? 'The password was changed. Sign out, then sign in with the new password' : 'Failed to change the password'}
+          what={
+            isChanged
+              ? 'The password was changed. Sign out, then sign in with the new password'
+              : 'Failed to change the password'
+          }
         />
       )}
       <GateForm form={form} onSubmit={change}>

@@ -24,7 +24,12 @@ export const PasswordPanel = ({ user, refusal }: PasswordPanelProps) => {
   });
   return (
     <Panel title="Password">
-      <Form form={form} className="flex max-w-md flex-col gap-4" isBlocked={refusal !== null || change.isPending} onSubmit={(input) => change.mutate(input)}>
+      <Form
+        form={form}
+        className="flex max-w-md flex-col gap-4"
+        isBlocked={refusal !== null || change.isPending}
+        onSubmit={(input) => change.mutate(input)}
+      >
         <input type="text" name="username" autoComplete="username" value={user.userName} readOnly hidden />
         <FormText
           control={control}
@@ -36,7 +41,9 @@ export const PasswordPanel = ({ user, refusal }: PasswordPanelProps) => {
           required
         />
         <NewPasswordFields />
-        <p className="text-xs text-faint">Changing your password revokes all of your other sessions and deletes your passkeys.</p>
+        <p className="text-xs text-faint">
+          Changing your password revokes all of your other sessions and deletes your passkeys.
+        </p>
         <div>
           <Button type="submit" look="primary" disabledReason={refusal} busy={change.isPending}>
             Change password

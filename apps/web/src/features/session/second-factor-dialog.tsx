@@ -17,12 +17,24 @@ import { toSignInCode } from './sign-in-code';
 export type SecondFactorAim = 'begin' | 'codes' | 'remove';
 
 const words = {
-  begin: { title: 'Enable two-factor authentication', what: 'Failed to enable two-factor authentication', button: 'Continue' },
+  begin: {
+    title: 'Enable two-factor authentication',
+    what: 'Failed to enable two-factor authentication',
+    button: 'Continue',
+  },
   codes: { title: 'Regenerate recovery codes', what: 'Failed to regenerate the recovery codes', button: 'Regenerate' },
-  remove: { title: 'Disable two-factor authentication?', what: 'Failed to disable two-factor authentication', button: 'Disable' },
+  remove: {
+    title: 'Disable two-factor authentication?',
+    what: 'Failed to disable two-factor authentication',
+    button: 'Disable',
+  },
 } as const satisfies Record<SecondFactorAim, object>;
 
-type SecondFactorDialogProps = { readonly aim: SecondFactorAim; readonly userName: string; readonly onClose: () => void };
+type SecondFactorDialogProps = {
+  readonly aim: SecondFactorAim;
+  readonly userName: string;
+  readonly onClose: () => void;
+};
 
 /** Password, then for a new second factor the QR code and a first code, then recovery codes, shown once. */
 export const SecondFactorDialog = ({ aim, userName, onClose }: SecondFactorDialogProps) => {
@@ -34,7 +46,9 @@ export const SecondFactorDialog = ({ aim, userName, onClose }: SecondFactorDialo
   const begin = useChange({ run: (input: { password: string }, once) => account.enableTwoFactor.mutate(input, once) });
   const confirm = useChange({ run: (input: { code: string }, once) => account.confirmTwoFactor.mutate(input, once) });
   const renew = useChange({ run: (input: { password: string }, once) => account.newRecoveryCodes.mutate(input, once) });
-  const remove = useChange({ run: (input: { password: string }, once) => account.disableTwoFactor.mutate(input, once) });
+  const remove = useChange({
+    run: (input: { password: string }, once) => account.disableTwoFactor.mutate(input, once),
+  });
   const changes = { begin, codes: renew } as const;
   const codes = confirm.data?.recoveryCodes ?? renew.data?.recoveryCodes ?? null;
   const close = (): void => {
@@ -96,11 +110,32 @@ export const SecondFactorDialog = ({ aim, userName, onClose }: SecondFactorDialo
           <>
             <p>Scan the QR code with an authenticator app, then enter the six-digit code that the app shows.</p>
             <QrCode text={begin.data.uri} label={`TOTP secret for ${userName}`} />
-            <CopyBlock label="Secret" text={begin.data.secret} hint="enter it manually if you cannot scan the QR code" />
-            <FormText control={control} name="code" label="Code" inputName="code" inputMode="numeric" autoComplete="one-time-code" required mono />
+            <CopyBlock
+              label="Secret"
+              text={begin.data.secret}
+              hint="enter it manually if you cannot scan the QR code"
+            />
+            <FormText
+              control={control}
+              name="code"
+              label="Code"
+              inputName="code"
+              inputMode="numeric"
+              autoComplete="one-time-code"
+              required
+              mono
+            />
           </>
         ) : (
-          <FormText control={control} name="password" label="Password" type="password" inputName="password" autoComplete="current-password" required />
+          <FormText
+            control={control}
+            name="password"
+            label="Password"
+            type="password"
+            inputName="password"
+            autoComplete="current-password"
+            required
+          />
         )}
       </Form>
     </Dialog>

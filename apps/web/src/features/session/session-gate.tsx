@@ -29,7 +29,8 @@ const PreloadSignIn = () => {
 const Gate = ({ children }: { readonly children: ReactNode }) => {
   const session = useSession();
   const state = useSessionState();
-  if (state.phase === 'resuming') return state.failure ? <NoReplica failure={state.failure} serving={session.client.serving} /> : Waiting;
+  if (state.phase === 'resuming')
+    return state.failure ? <NoReplica failure={state.failure} serving={session.client.serving} /> : Waiting;
   if (state.phase === 'signed-out') return <signInPage.Part refusal={state.refusal} />;
   if (state.user?.mustChangePassword) return <passwordChange.Part userName={state.user.userName} />;
   return (

@@ -25,7 +25,10 @@ export const SetupForm = () => {
     fields: { password: 'next' },
     messages: { userName: 'Use lowercase letters, digits, ".", "_", "-" or "@", and start with a letter or digit.' },
     check: (values) => ({
-      secret: parseSetupSecret(values.secret) === null ? 'The setup secret is invalid. Copy the complete secret, which starts with qrt_setup_.' : null,
+      secret:
+        parseSetupSecret(values.secret) === null
+          ? 'The setup secret is invalid. Copy the complete secret, which starts with qrt_setup_.'
+          : null,
       ...checkNewPassword(values, values.userName),
     }),
   });
@@ -43,15 +46,19 @@ export const SetupForm = () => {
       description="Create the first administrator account for this cluster."
       footnote={
         <p>
-          The setup secret is in the file <code className="font-mono">setup-secret</code> in the data directory of the first replica (by default,{' '}
-          <code className="font-mono break-all">/var/lib/quorate/setup-secret</code>). Only root can read the file. Alternatively, run{' '}
-          <code className="font-mono">quorated init</code> on that host to create the administrator without the secret.{' '}
+          The setup secret is in the file <code className="font-mono">setup-secret</code> in the data directory of the
+          first replica (by default, <code className="font-mono break-all">/var/lib/quorate/setup-secret</code>). Only
+          root can read the file. Alternatively, run <code className="font-mono">quorated init</code> on that host to
+          create the administrator without the secret.{' '}
           <DocumentLink to="guides/authentication#create-the-first-administrator">Learn more</DocumentLink>
         </p>
       }
     >
       {request.failure && <FailureNotice failure={request.failure} what="Failed to create the administrator" />}
-      <GateForm form={form} onSubmit={(input) => request.submit(async () => session.accept(await session.api.session.setup.mutate(input)))}>
+      <GateForm
+        form={form}
+        onSubmit={(input) => request.submit(async () => session.accept(await session.api.session.setup.mutate(input)))}
+      >
         <FormText
           control={control}
           name="secret"

@@ -1,8 +1,8 @@
 'use client';
 
+import { toClientError } from '@quorate/client/client-error';
 import type { EndSessionOutput, SignInOptions } from '@quorate/core/api/session';
 import { SignInInputSchema } from '@quorate/core/api/session';
-import { toClientError } from '@quorate/client/client-error';
 import { ExternalLink } from 'lucide-react';
 import { useEffect, useState } from 'react';
 import type { z } from 'zod';
@@ -58,7 +58,11 @@ export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) =>
   const { form, control, values } = useApiForm({
     schema: SignInInputSchema,
     defaultValues: { userName: '', password: '', code: '' },
-    toInput: (draft) => ({ userName: draft.userName.trim(), password: draft.password, ...(step === 'code' ? { code: toSignInCode(draft.code) } : {}) }),
+    toInput: (draft) => ({
+      userName: draft.userName.trim(),
+      password: draft.password,
+      ...(step === 'code' ? { code: toSignInCode(draft.code) } : {}),
+    }),
   });
   const { userName, password } = values;
   const request = useSubmit();
@@ -75,10 +79,15 @@ export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) =>
         setStep('code');
       }
     });
-  const byPasskey = (): void => request.submit(() => signInByPasskey(session, step === 'code' ? { userName: userName.trim(), password, passkeys } : null));
+  const byPasskey = (): void =>
+    request.submit(() =>
+      signInByPasskey(session, step === 'code' ? { userName: userName.trim(), password, passkeys } : null),
+    );
   const goToProvider = (): void =>
     oidc.submit(async () => {
-      const { url, ticket } = await session.api.session.oidcStart.mutate({ returnTo: pagePath(location.pathname) + location.search });
+      const { url, ticket } = await session.api.session.oidcStart.mutate({
+        returnTo: pagePath(location.pathname) + location.search,
+      });
       keepTicket(ticket);
       location.assign(url);
     });
@@ -86,13 +95,19 @@ export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) =>
   return (
     <GateScreen
       title="Sign in to Quorate"
-      description={step === 'code' ? `Two-factor authentication is required for ${userName.trim()}.` : 'Enter your credentials to manage this cluster.'}
+      description={
+        step === 'code'
+          ? `Two-factor authentication is required for ${userName.trim()}.`
+          : 'Enter your credentials to manage this cluster.'
+      }
       footnote={<OtherWays onUseToken={onUseToken} />}
     >
       {request.failure && <SignInFailure failure={request.failure} />}
       {!request.failure && <ProviderSignOut />}
       {!request.failure && mark && <RestoreNotice mark={mark} />}
-      {!request.failure && !mark && refusal && <FailureNotice tone="warning" failure={refusal} what="You have been signed out" />}
+      {!request.failure && !mark && refusal && (
+        <FailureNotice tone="warning" failure={refusal} what="You have been signed out" />
+      )}
       {oidc.failure && <FailureNotice failure={oidc.failure} what="Single sign-on failed" />}
       <GateForm form={form} onSubmit={signIn}>
         {step === 'password' ? (
@@ -108,7 +123,15 @@ export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) =>
               required
               autoFocus
             />
-            <FormText control={control} name="password" label="Password" type="password" inputName="password" autoComplete="current-password" required />
+            <FormText
+              control={control}
+              name="password"
+              label="Password"
+              type="password"
+              inputName="password"
+              autoComplete="current-password"
+              required
+            />
           </>
         ) : (
           <FormText
@@ -149,7 +172,10 @@ export const SignInForm = ({ options, refusal, onUseToken }: SignInFormProps) =>
 };
 
 /** `first`: the password that it is the second factor to, and the passkeys of that user; null: it stands alone. */
-const signInByPasskey = async ({ api, accept }: Session, first: { userName: string; password: string; passkeys: readonly string[] } | null): Promise<void> => {
+const signInByPasskey = async (
+  { api, accept }: Session,
+  first: { userName: string; password: string; passkeys: readonly string[] } | null,
+): Promise<void> => {
   const assertion = await provePasskey(await api.session.passkeyStart.mutate(), first?.passkeys ?? []);
   accept(
     await (first === null
@@ -187,7 +213,10 @@ const ProviderSignOut = () => {
   if (provider === null) return null;
   return (
     <Notice tone="info" role="status" title="You are signed out of Quorate">
-      <p>You may still be signed in to {provider.label}. Anyone who uses this browser could use that session to sign in to Quorate again.</p>
+      <p>
+        You may still be signed in to {provider.label}. Anyone who uses this browser could use that session to sign in
+        to Quorate again.
+      </p>
       <p>
         <a
           href={provider.url}

@@ -30,7 +30,11 @@ export const SignInPage = ({ refusal }: { readonly refusal: ApiFailure | null })
   if (callbackUrl !== null) return <OidcReturn callbackUrl={callbackUrl} onGivenUp={() => setCallbackUrl(null)} />;
   if (way === 'token') return <TokenForm onBack={() => setWay('person')} />;
   if (options === null)
-    return failure ? <NoReplica failure={failure} serving={session.client.serving} /> : <main id="main" aria-busy="true" aria-label="Loading" />;
+    return failure ? (
+      <NoReplica failure={failure} serving={session.client.serving} />
+    ) : (
+      <main id="main" aria-busy="true" aria-label="Loading" />
+    );
   if (options.needsSetup) return <SetupForm />;
   return <SignInForm options={options} refusal={refusal} onUseToken={() => setWay('token')} />;
 };
@@ -71,7 +75,10 @@ const OidcReturn = ({ callbackUrl, onGivenUp }: OidcReturnProps) => {
     if (isSent.current) return;
     isSent.current = true;
     submit(async () => {
-      const { returnTo, ...answer } = await session.api.session.oidcFinish.mutate({ callbackUrl, ticket: takeTicket() || 'none' });
+      const { returnTo, ...answer } = await session.api.session.oidcFinish.mutate({
+        callbackUrl,
+        ticket: takeTicket() || 'none',
+      });
       // Only a path of this page: the daemon has checked it, and so do we.
       navigate(/^\/(?!\/)/.test(returnTo) ? returnTo : '/');
       session.accept(answer);
@@ -108,11 +115,16 @@ const TokenForm = ({ onBack }: { readonly onBack: () => void }) => {
   });
   const request = useSubmit();
   return (
-    <GateScreen title="Sign in with an API token" description="The dashboard will have the same permissions as the token.">
+    <GateScreen
+      title="Sign in with an API token"
+      description="The dashboard will have the same permissions as the token."
+    >
       {request.failure && (
         <FailureNotice
           failure={request.failure}
-          what={request.failure.code === 'UNAUTHENTICATED' ? 'The API token was rejected' : 'Failed to verify the API token'}
+          what={
+            request.failure.code === 'UNAUTHENTICATED' ? 'The API token was rejected' : 'Failed to verify the API token'
+          }
         />
       )}
       <GateForm form={form} onSubmit={({ token }) => request.submit(() => session.acceptToken(token))}>

@@ -40,11 +40,18 @@ export const groupSettings = (settings: readonly Setting[], text: string): reado
   const groups = new Map<string, Setting[]>([[CHANGED, []]]);
   for (const setting of settings) {
     const section = setting.key.split('.').slice(0, -1).join('.');
-    if (!`${setting.key} ${setting.value ?? ''} ${setting.description} ${titles[section] ?? ''}`.toLowerCase().includes(wanted)) continue;
+    if (
+      !`${setting.key} ${setting.value ?? ''} ${setting.description} ${titles[section] ?? ''}`
+        .toLowerCase()
+        .includes(wanted)
+    )
+      continue;
     if (!groups.has(section)) groups.set(section, []);
     groups.get(setting.isDefault ? section : CHANGED)?.push(setting);
   }
-  return [...groups].filter(([, own]) => own.length > 0).map(([key, own]) => ({ key, title: titles[key] ?? key, settings: own }));
+  return [...groups]
+    .filter(([, own]) => own.length > 0)
+    .map(([key, own]) => ({ key, title: titles[key] ?? key, settings: own }));
 };
 
 /** As it stands in the file: "etcd.name" is "etcd:" with "  name: …" below. */

@@ -14,7 +14,8 @@ export const IdentityPanel = ({ status }: { readonly status: ClusterStatus }) =>
         <Fact name="Raft term">{status.raftTerm}</Fact>
       </dl>
       <p className="text-xs text-faint">
-        Each cluster restore or quorum recovery increments the generation. Replicas from an older generation cannot connect to the cluster.
+        Each cluster restore or quorum recovery increments the generation. Replicas from an older generation cannot
+        connect to the cluster.
       </p>
     </div>
   </Panel>

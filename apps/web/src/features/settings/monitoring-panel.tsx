@@ -23,15 +23,19 @@ export const MonitoringPanel = ({ status }: { readonly status: ClusterStatus }) 
         </a>
       </p>
       <p className="max-w-prose text-soft">
-        <code className="font-mono text-xs">/metrics</code> exposes Prometheus metrics on each replica. The endpoint requires an API token with the viewer role
-        and the cluster scope.{' '}
+        <code className="font-mono text-xs">/metrics</code> exposes Prometheus metrics on each replica. The endpoint
+        requires an API token with the viewer role and the cluster scope.{' '}
         <PageLink href="/access" className="font-medium text-accent underline underline-offset-4">
           Create a token
         </PageLink>{' '}
-        and store it in a file that only Prometheus can read. The CA certificate is <code className="font-mono text-xs">ca/cluster-ca.crt</code> in the data
-        directory.
+        and store it in a file that only Prometheus can read. The CA certificate is{' '}
+        <code className="font-mono text-xs">ca/cluster-ca.crt</code> in the data directory.
       </p>
-      <CopyBlock label="Prometheus configuration" hint="prometheus.yml" text={prometheusSnippet(status.members.map(({ publicUrl }) => publicUrl))} />
+      <CopyBlock
+        label="Prometheus configuration"
+        hint="prometheus.yml"
+        text={prometheusSnippet(status.members.map(({ publicUrl }) => publicUrl))}
+      />
     </div>
   </Panel>
 );

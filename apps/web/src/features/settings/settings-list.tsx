@@ -16,10 +16,19 @@ export const SettingsList = ({ shown }: { readonly shown: SettingsOutput }) => {
   const text = address.get('search') ?? '';
   const groups = groupSettings(shown.settings, text);
   return (
-    <Panel title={`Configuration of ${shown.replica}`} note={`${formatPlural(shown.settings.length, 'setting')}, read-only`} flush>
+    <Panel
+      title={`Configuration of ${shown.replica}`}
+      note={`${formatPlural(shown.settings.length, 'setting')}, read-only`}
+      flush
+    >
       <search aria-label="Search the configuration" className="border-b border-line px-4 py-3">
         <div className="w-full sm:w-80">
-          <FilterField label="Search settings" placeholder="Key, value or description" value={text} onValue={(search) => changeAddress({ search })} />
+          <FilterField
+            label="Search settings"
+            placeholder="Key, value or description"
+            value={text}
+            onValue={(search) => changeAddress({ search })}
+          />
         </div>
       </search>
       {groups.length === 0 && (
@@ -40,7 +49,9 @@ const GroupSection = ({ group, isOpen }: { readonly group: SettingGroup; readonl
     <summary className="flex cursor-pointer list-none items-center gap-2 px-4 py-2 select-none hover:bg-raised focus-visible:-outline-offset-2">
       <ChevronRight aria-hidden className="size-4 shrink-0 text-faint group-open:rotate-90" />
       <span className="font-medium">{group.title}</span>
-      <span className="ml-auto text-xs whitespace-nowrap text-faint">{formatPlural(group.settings.length, 'setting')}</span>
+      <span className="ml-auto text-xs whitespace-nowrap text-faint">
+        {formatPlural(group.settings.length, 'setting')}
+      </span>
     </summary>
     <dl className="divide-y divide-line border-t border-line">
       {group.settings.map((setting) => (
@@ -65,16 +76,22 @@ const SettingRow = ({ setting }: { readonly setting: Setting }) => (
 /** Settings are changed by whoever has root on the host, never over the network. */
 const HowToChange = ({ shown }: { readonly shown: SettingsOutput }) => {
   const file = shown.configFile ?? '/etc/quorate/quorate.yaml';
-  const example = shown.settings.find(({ isDefault, value }) => !isDefault && value !== null && value !== '(hidden)') ?? shown.settings[0];
+  const example =
+    shown.settings.find(({ isDefault, value }) => !isDefault && value !== null && value !== '(hidden)') ??
+    shown.settings[0];
   return (
     <section aria-label="How to change a setting" className="flex flex-col gap-3 p-4">
       <h3 className="text-sm font-semibold">How to change a setting</h3>
       <p className="max-w-prose text-soft">
-        Edit the configuration file as root on the replica's host, validate the file, and restart the replica. Restart one replica at a time, so that the
-        cluster keeps quorum. Each dot in a key is one level of nesting in the YAML file.
+        Edit the configuration file as root on the replica's host, validate the file, and restart the replica. Restart
+        one replica at a time, so that the cluster keeps quorum. Each dot in a key is one level of nesting in the YAML
+        file.
       </p>
       <div className="grid grid-cols-1 gap-3">
-        <CopyBlock label="1. Edit the file (example)" text={yamlOf(example?.key ?? 'etcd.name', example?.value ?? '…')} />
+        <CopyBlock
+          label="1. Edit the file (example)"
+          text={yamlOf(example?.key ?? 'etcd.name', example?.value ?? '…')}
+        />
         <CopyBlock label="2. Validate the file" text={`quorated config check --config ${file}`} />
         <CopyBlock label="3. Restart the replica" text="systemctl restart quorated" />
       </div>

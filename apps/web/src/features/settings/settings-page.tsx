@@ -26,7 +26,9 @@ export const SettingsPage = () => {
   return (
     <div className="grid grid-cols-1 items-start gap-4 xl:grid-cols-[minmax(0,1fr)_26rem]">
       <div className="flex min-w-0 flex-col gap-4">
-        {query.isError && <FailureNotice tone="warning" failure={readFailure(query.error)} what="The settings could not be loaded" />}
+        {query.isError && (
+          <FailureNotice tone="warning" failure={readFailure(query.error)} what="The settings could not be loaded" />
+        )}
         {query.isPending && <Skeleton className="h-96" />}
         {query.data && <SettingsList shown={query.data} />}
       </div>

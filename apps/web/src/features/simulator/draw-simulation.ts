@@ -26,7 +26,10 @@ export const linksOf = ({ members, cutNow }: Pick<Simulated, 'members' | 'cutNow
   );
 
 /** The simulated cluster as it is drawn. */
-export const drawSimulation = (simulated: Simulated, scenario: Scenario): { readonly nodes: DrawnNode[]; readonly links: DrawnLink[] } => {
+export const drawSimulation = (
+  simulated: Simulated,
+  scenario: Scenario,
+): { readonly nodes: DrawnNode[]; readonly links: DrawnLink[] } => {
   const { then } = simulated;
   const nodes = then.replicas.map((replica): DrawnNode => {
     const mayLead = then.leaderId === null && then.candidateIds.includes(replica.id);
@@ -40,7 +43,8 @@ export const drawSimulation = (simulated: Simulated, scenario: Scenario): { read
       isMuted: replica.outlook === 'alone' || replica.outlook === 'undecided',
     };
   });
-  const isDown = (id: string): boolean => then.replicas.some((replica) => replica.id === id && replica.outlook === 'down');
+  const isDown = (id: string): boolean =>
+    then.replicas.some((replica) => replica.id === id && replica.outlook === 'down');
   const links = linksOf(simulated, scenario).map(({ pair: [fromId, toId], isCutNow, isCutHere }): DrawnLink => {
     const state = isDown(fromId) || isDown(toId) ? 'off' : isCutNow || isCutHere ? 'cut' : 'up';
     return { fromId, toId, state, label: null };

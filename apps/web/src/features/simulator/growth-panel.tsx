@@ -4,7 +4,11 @@ import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
 import { type ChangeScenario, MOST_VOTERS, NOTHING, type Scenario, simulateScenario } from './scenario';
 
-type GrowthPanelProps = { readonly status: ClusterStatus; readonly scenario: Scenario; readonly onChange: ChangeScenario };
+type GrowthPanelProps = {
+  readonly status: ClusterStatus;
+  readonly scenario: Scenario;
+  readonly onChange: ChangeScenario;
+};
 
 /** What one, two … more replicas would survive, each beside the present. */
 export const GrowthPanel = ({ status, scenario, onChange }: GrowthPanelProps) => {
@@ -13,7 +17,9 @@ export const GrowthPanel = ({ status, scenario, onChange }: GrowthPanelProps) =>
   return (
     <Panel title="Simulate adding replicas" flush>
       {counts.length === 1 && (
-        <p className="p-4 text-soft">{formatPlural(voters, 'voter')} is the maximum that etcd recommends. Additional voters slow down writes.</p>
+        <p className="p-4 text-soft">
+          {formatPlural(voters, 'voter')} is the maximum that etcd recommends. Additional voters slow down writes.
+        </p>
       )}
       {counts.length > 1 && (
         <ul aria-label="Cluster sizes" className="divide-y divide-line">
@@ -21,7 +27,10 @@ export const GrowthPanel = ({ status, scenario, onChange }: GrowthPanelProps) =>
             const { report } = simulateScenario(status, { ...NOTHING, added }).then;
             const isShown = scenario.added === added;
             return (
-              <li key={added} className={`flex items-center justify-between gap-3 px-4 py-2.5 ${isShown ? 'bg-accent-soft' : ''}`}>
+              <li
+                key={added}
+                className={`flex items-center justify-between gap-3 px-4 py-2.5 ${isShown ? 'bg-accent-soft' : ''}`}
+              >
                 <div className="min-w-0">
                   <p className="font-medium">
                     {formatPlural(voters + added, 'voter')}

@@ -32,13 +32,18 @@ const splits = (members: readonly Member[], voters: readonly Member[], leader: M
   const others = voters.filter((voter) => voter !== leader);
   const few = Math.floor((voters.length - 1) / 2);
   const apart = (part: readonly Member[]): LinkPair[] =>
-    part.flatMap((one) => members.filter((other) => !part.includes(other)).map((other): LinkPair => [one.id, other.id]));
+    part.flatMap((one) =>
+      members.filter((other) => !part.includes(other)).map((other): LinkPair => [one.id, other.id]),
+    );
   const preset = (part: readonly Member[], what: string): Preset => ({
     label: `Partition (${voters.length - part.length} vs. ${part.length}), ${what}`,
     note: `A network partition isolates ${formatList(part.map(memberLabel))} from the other replicas.`,
     scenario: { down: [], cut: apart(part) },
   });
-  return [preset([leader, ...others.slice(0, few - 1)], 'leader in minority'), preset(others.slice(-few), 'leader in majority')];
+  return [
+    preset([leader, ...others.slice(0, few - 1)], 'leader in minority'),
+    preset(others.slice(-few), 'leader in majority'),
+  ];
 };
 
 /** Replicas whose peer addresses are in one network of 256 addresses, where that is some of them and not all. */

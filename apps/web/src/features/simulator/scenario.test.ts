@@ -4,7 +4,9 @@ import { presetsOf } from './presets';
 import { formatScenario, NOTHING, parseScenario, simulateScenario, toggleDown, toggleLink } from './scenario';
 
 const hosts = ['10.0.1.1', '10.0.1.2', '10.0.2.1'];
-const members = hosts.map((host, index) => memberOf(`r${index + 1}`, { id: `a${index + 1}`, isLeader: index === 0, peerUrls: [`https://${host}:2380`] }));
+const members = hosts.map((host, index) =>
+  memberOf(`r${index + 1}`, { id: `a${index + 1}`, isLeader: index === 0, peerUrls: [`https://${host}:2380`] }),
+);
 const status = clusterOf(members);
 const read = (text: string) => parseScenario(new URLSearchParams(text));
 
@@ -16,8 +18,9 @@ describe('a scenario', () => {
     expect(formatScenario(NOTHING)).toBe('');
   });
 
-  it.each(['cut=a1', 'cut=a1-a1', 'cut=a1-a2-a3', 'add=-1', 'add=x', 'add=1.5', 'down=,'])('ignores nonsense: %s', (text) =>
-    expect(read(text)).toEqual(NOTHING),
+  it.each(['cut=a1', 'cut=a1-a1', 'cut=a1-a2-a3', 'add=-1', 'add=x', 'add=1.5', 'down=,'])(
+    'ignores nonsense: %s',
+    (text) => expect(read(text)).toEqual(NOTHING),
   );
 
   it('turns replicas and links down and up again, whichever end a link is named by', () => {
@@ -35,7 +38,10 @@ describe('simulateScenario', () => {
 
   it('starts from what is down and cut now', () => {
     const hurt = clusterOf(members, { links: [{ fromId: 'a1', toId: 'a2', state: 'cut', rttMs: null }] });
-    expect(simulateScenario(hurt, NOTHING)).toMatchObject({ cutNow: [['a1', 'a2']], now: { report: { toleranceNow: 0 } } });
+    expect(simulateScenario(hurt, NOTHING)).toMatchObject({
+      cutNow: [['a1', 'a2']],
+      now: { report: { toleranceNow: 0 } },
+    });
     expect(simulateScenario(hurt, { ...NOTHING, down: ['a3'] }).then.report.hasQuorum).toBe(false);
   });
 });

@@ -67,7 +67,10 @@ export type Simulated = {
 
 /** The cluster as it is, and as it would be. Replicas that are added start up and reach everybody. */
 export const simulateScenario = (status: ClusterStatus, scenario: Scenario): Simulated => {
-  const present = sortMembers(status.members).map((member) => ({ ...toQuorumMember(member), name: memberLabel(member) }));
+  const present = sortMembers(status.members).map((member) => ({
+    ...toQuorumMember(member),
+    name: memberLabel(member),
+  }));
   const cutNow = presentCuts(present, status.links);
   const members = [...present, ...ghosts(scenario.added)];
   return {
@@ -80,6 +83,12 @@ export const simulateScenario = (status: ClusterStatus, scenario: Scenario): Sim
 
 /** Ids that no member has: they are not hexadecimal. */
 const ghosts = (count: number): QuorumMember[] =>
-  Array.from({ length: count }, (_, index) => ({ id: `new${index + 1}`, name: `new-${index + 1}`, role: 'voter', up: true, isLeader: false }));
+  Array.from({ length: count }, (_, index) => ({
+    id: `new${index + 1}`,
+    name: `new-${index + 1}`,
+    role: 'voter',
+    up: true,
+    isLeader: false,
+  }));
 
 export const isGhost = (id: string): boolean => id.startsWith('new');

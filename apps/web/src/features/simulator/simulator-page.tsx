@@ -12,7 +12,15 @@ import { drawSimulation } from './draw-simulation';
 import { GrowthPanel } from './growth-panel';
 import { OutlookTable } from './outlook-table';
 import { presetsOf } from './presets';
-import { type ChangeScenario, formatScenario, NOTHING, parseScenario, simulateScenario, toggleDown, toggleLink } from './scenario';
+import {
+  type ChangeScenario,
+  formatScenario,
+  NOTHING,
+  parseScenario,
+  simulateScenario,
+  toggleDown,
+  toggleLink,
+} from './scenario';
 import { SimulatorSwitches } from './simulator-switches';
 import { SimulatorVerdict } from './simulator-verdict';
 
@@ -29,11 +37,22 @@ export const SimulatorPage = ({ status }: { readonly status: ClusterStatus }) =>
       <SimulatorVerdict simulated={simulated} isChanged={text !== ''} />
       <div role="group" aria-label="Preset scenarios" className="flex flex-wrap items-center gap-2">
         {presets.map((preset) => (
-          <Button key={preset.label} size="small" title={preset.note} onClick={() => change(() => ({ ...preset.scenario, added: 0 }))}>
+          <Button
+            key={preset.label}
+            size="small"
+            title={preset.note}
+            onClick={() => change(() => ({ ...preset.scenario, added: 0 }))}
+          >
             {preset.label}
           </Button>
         ))}
-        <Button size="small" look="quiet" icon={RotateCcw} disabledReason={text === '' ? 'There are no changes.' : null} onClick={() => change(() => NOTHING)}>
+        <Button
+          size="small"
+          look="quiet"
+          icon={RotateCcw}
+          disabledReason={text === '' ? 'There are no changes.' : null}
+          onClick={() => change(() => NOTHING)}
+        >
           Reset
         </Button>
       </div>
@@ -44,7 +63,10 @@ export const SimulatorPage = ({ status }: { readonly status: ClusterStatus }) =>
             note="Click a replica or a network link to simulate its failure."
             actions={
               typeof location === 'undefined' ? undefined : (
-                <CopyButton text={`${location.origin}${location.pathname}${text === '' ? '' : `?${text}`}`} what="link to this simulation" />
+                <CopyButton
+                  text={`${location.origin}${location.pathname}${text === '' ? '' : `?${text}`}`}
+                  what="link to this simulation"
+                />
               )
             }
           >
@@ -52,7 +74,10 @@ export const SimulatorPage = ({ status }: { readonly status: ClusterStatus }) =>
               {...drawSimulation(simulated, scenario)}
               label={null}
               onNode={(id) => !isDownNow(id) && change((now) => toggleDown(now, id))}
-              onLink={(from, to) => !simulated.cutNow.some((pair) => pair.includes(from) && pair.includes(to)) && change((now) => toggleLink(now, [from, to]))}
+              onLink={(from, to) =>
+                !simulated.cutNow.some((pair) => pair.includes(from) && pair.includes(to)) &&
+                change((now) => toggleLink(now, [from, to]))
+              }
             />
           </Panel>
           <OutlookTable simulated={simulated} />
@@ -69,4 +94,5 @@ export const SimulatorPage = ({ status }: { readonly status: ClusterStatus }) =>
 };
 
 /** Of what the address says at that moment: it is ahead of the page when two things are pressed one right after the other. */
-const change: ChangeScenario = (edit) => replaceQuery(formatScenario(edit(parseScenario(new URLSearchParams(location.search)))));
+const change: ChangeScenario = (edit) =>
+  replaceQuery(formatScenario(edit(parseScenario(new URLSearchParams(location.search)))));

@@ -2,7 +2,11 @@ import { Switch } from '../../ui/switch';
 import { linksOf } from './draw-simulation';
 import { type ChangeScenario, type Scenario, type Simulated, toggleDown, toggleLink } from './scenario';
 
-type SimulatorSwitchesProps = { readonly simulated: Simulated; readonly scenario: Scenario; readonly onChange: ChangeScenario };
+type SimulatorSwitchesProps = {
+  readonly simulated: Simulated;
+  readonly scenario: Scenario;
+  readonly onChange: ChangeScenario;
+};
 
 /** Everything that can be turned down, as switches: what the drawing does, for the keyboard and for screen readers. */
 export const SimulatorSwitches = ({ simulated, scenario, onChange }: SimulatorSwitchesProps) => {

@@ -56,13 +56,24 @@ export const AddReplicaDialog = ({ status, defaultUses, disabledReason, onClose 
       footer={
         <>
           <Button onClick={onClose}>Cancel</Button>
-          <Button type="submit" form={formId} look="primary" icon={KeyRound} disabledReason={disabledReason} busy={creation.isPending}>
+          <Button
+            type="submit"
+            form={formId}
+            look="primary"
+            icon={KeyRound}
+            disabledReason={disabledReason}
+            busy={creation.isPending}
+          >
             Create token
           </Button>
         </>
       }
     >
-      <TokenForm id={formId} defaultUses={defaultUses} onSubmit={(input) => disabledReason === null && !creation.isPending && creation.mutate(input)} />
+      <TokenForm
+        id={formId}
+        defaultUses={defaultUses}
+        onSubmit={(input) => disabledReason === null && !creation.isPending && creation.mutate(input)}
+      />
       {creation.failure && <FailureNotice failure={creation.failure} what="Failed to create the join token" />}
       <p className="text-xs text-soft">
         To use cloud-init or a QR code, or to adopt a host that already runs Quorate,{' '}
@@ -82,18 +93,29 @@ type IssuedTokenProps = { readonly issued: CreateJoinTokenOutput; readonly statu
 const IssuedToken = ({ issued, status }: IssuedTokenProps) => (
   <>
     <Notice tone="warning" role="status" title="Shown only once">
-      <p>Copy the command or the token now, because the token cannot be displayed again. If you lose the token, revoke it and create a new one.</p>
+      <p>
+        Copy the command or the token now, because the token cannot be displayed again. If you lose the token, revoke it
+        and create a new one.
+      </p>
     </Notice>
     <CopyBlock label="Join command" hint="run on the new host" text={issued.joinCommand} />
     {issued.installCommand !== null && (
-      <CopyBlock label="Install and join command" hint="for a host where Quorate is not installed" text={issued.installCommand} />
+      <CopyBlock
+        label="Install and join command"
+        hint="for a host where Quorate is not installed"
+        text={issued.installCommand}
+      />
     )}
-    <CopyBlock label="Invitation" hint="contains the token, replica addresses and CA fingerprint" text={issued.invitation} />
+    <CopyBlock
+      label="Invitation"
+      hint="contains the token, replica addresses and CA fingerprint"
+      text={issued.invitation}
+    />
     <CopyBlock label="Token" hint="the secret only" text={issued.plaintext} />
     <CopyBlock label="CA fingerprint" text={issued.caFingerprint} />
     <p className="text-xs text-soft">
-      Token <span className="font-mono">{issued.token.id}</span> can add {formatPlural(issued.token.maxUses, 'replica')}. It expires{' '}
-      <RelativeTime at={issued.token.expiresAt} />.
+      Token <span className="font-mono">{issued.token.id}</span> can add {formatPlural(issued.token.maxUses, 'replica')}
+      . It expires <RelativeTime at={issued.token.expiresAt} />.
     </p>
     <TokenArrivals tokenId={issued.token.id} status={status} />
   </>

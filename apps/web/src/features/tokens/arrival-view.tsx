@@ -37,9 +37,17 @@ export const outcomeLabels = {
   left: 'Removed',
 } as const satisfies Record<Arrival['outcome'], string>;
 
-const outcomeTones = { joining: 'info', member: 'ok', refused: 'critical', ended: 'critical', left: 'neutral' } as const;
+const outcomeTones = {
+  joining: 'info',
+  member: 'ok',
+  refused: 'critical',
+  ended: 'critical',
+  left: 'neutral',
+} as const;
 
-const OutcomeMark = ({ arrival: { outcome } }: { readonly arrival: Arrival }) => <ToneMark tone={outcomeTones[outcome]}>{outcomeLabels[outcome]}</ToneMark>;
+const OutcomeMark = ({ arrival: { outcome } }: { readonly arrival: Arrival }) => (
+  <ToneMark tone={outcomeTones[outcome]}>{outcomeLabels[outcome]}</ToneMark>
+);
 
 const ArrivalBody = ({ arrival: { name, outcome, join, error } }: { readonly arrival: Arrival }) => {
   switch (outcome) {
@@ -59,7 +67,10 @@ const ArrivalBody = ({ arrival: { name, outcome, join, error } }: { readonly arr
           {join && <JoinOver name={name} saga={join} />}
           {join?.checks && <CheckDetails name={name} checks={join.checks} />}
           <Notice tone="info" title="Fix the problems and retry">
-            <p>The host is unchanged, and the invitation is still valid. Fix the failed checks, then run the same command again.</p>
+            <p>
+              The host is unchanged, and the invitation is still valid. Fix the failed checks, then run the same command
+              again.
+            </p>
           </Notice>
         </>
       );
@@ -73,11 +84,15 @@ const ArrivalBody = ({ arrival: { name, outcome, join, error } }: { readonly arr
             </Notice>
           ) : (
             <Notice tone="warning" title="The host aborted the join">
-              <p>The output of the join command on the host shows the cause and how to fix it. Fix the problem, then run the same command again.</p>
+              <p>
+                The output of the join command on the host shows the cause and how to fix it. Fix the problem, then run
+                the same command again.
+              </p>
             </Notice>
           )}
           <p className="text-xs text-soft">
-            The failed attempt does not count as a use of the invitation, and the host's original data was restored. For details, see the <EventsLink />.
+            The failed attempt does not count as a use of the invitation, and the host's original data was restored. For
+            details, see the <EventsLink />.
           </p>
         </>
       );

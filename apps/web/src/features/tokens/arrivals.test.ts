@@ -23,9 +23,20 @@ const taken = failCheck({ id: 'name', side: 'cluster', detail: 'taken', fix: 'an
 const refused = join('a', { phase: 'reserved', checks: [taken] });
 const use = { joinId: 'join-a', memberName: 'a', at: '2026-01-02T03:00:00Z', from: '10.0.0.9' };
 const undone = { code: 'JOIN_ROLLED_BACK', message: 'the join was undone: no progress', hint: 'again' };
-const last: PullInState = { tokenId: 'mine', phase: 'failed', name: 'a', url: null, checks: [], join: null, error: undone, startedAt: '2026-01-02T03:00:00Z' };
+const last: PullInState = {
+  tokenId: 'mine',
+  phase: 'failed',
+  name: 'a',
+  url: null,
+  checks: [],
+  join: null,
+  error: undone,
+  startedAt: '2026-01-02T03:00:00Z',
+};
 const outcomes = (known: Partial<Parameters<typeof arrivalsOf>[0]>) =>
-  arrivalsOf({ tokenId: 'mine', joins: [], members: [], uses: [], seen: [], last: undefined, ...known }).map(({ name, outcome }) => [name, outcome]);
+  arrivalsOf({ tokenId: 'mine', joins: [], members: [], uses: [], seen: [], last: undefined, ...known }).map(
+    ({ name, outcome }) => [name, outcome],
+  );
 
 describe('who has come with an invitation', () => {
   it('is whoever joins with its token, and nobody else', () =>
@@ -42,7 +53,9 @@ describe('who has come with an invitation', () => {
   });
 
   it('has ended when its use was given back, with the reason that the cluster tells', () => {
-    expect(arrivalsOf({ tokenId: 'mine', joins: [], members: [], uses: [], seen: [join('a')], last })).toMatchObject([{ outcome: 'ended', error: undone }]);
+    expect(arrivalsOf({ tokenId: 'mine', joins: [], members: [], uses: [], seen: [join('a')], last })).toMatchObject([
+      { outcome: 'ended', error: undone },
+    ]);
     expect(outcomes({ last })).toEqual([['a', 'ended']]);
   });
 
@@ -66,7 +79,9 @@ describe('what the page has seen', () => {
     const seen = rememberJoins([], [join('a'), join('b', { tokenId: 'other' })], 'mine');
     expect(seen).toEqual([join('a')]);
     expect(rememberJoins(seen, [join('a')], 'mine')).toBe(seen);
-    expect(rememberJoins(seen, [join('a', { phase: 'promoted', updatedAt: '2026-01-02T03:00:09Z' })], 'mine')).toMatchObject([{ phase: 'promoted' }]);
+    expect(
+      rememberJoins(seen, [join('a', { phase: 'promoted', updatedAt: '2026-01-02T03:00:09Z' })], 'mine'),
+    ).toMatchObject([{ phase: 'promoted' }]);
     expect(rememberJoins(seen, [], 'mine')).toBe(seen);
   });
 });

@@ -43,7 +43,12 @@ export const arrivalsOf = ({ tokenId, joins, members, uses, seen, last }: Known)
   const live = joins.filter((join) => join.tokenId === tokenId);
   const spentBy = (joinId: string) => uses.find((use) => use.joinId === joinId) ?? null;
   const under = live.map(
-    (join): Arrival => ({ ...identity(join), outcome: hasFailedChecks(join) ? 'refused' : 'joining', use: spentBy(join.joinId), error: null }),
+    (join): Arrival => ({
+      ...identity(join),
+      outcome: hasFailedChecks(join) ? 'refused' : 'joining',
+      use: spentBy(join.joinId),
+      error: null,
+    }),
   );
   const known = new Set(live.map(({ joinId }) => joinId));
   const done = uses
@@ -51,15 +56,32 @@ export const arrivalsOf = ({ tokenId, joins, members, uses, seen, last }: Known)
     .map((use): Arrival => {
       const join = seen.find(({ joinId }) => joinId === use.joinId) ?? null;
       const isMember = members.some(({ name }) => name === use.memberName);
-      return { joinId: use.joinId, name: use.memberName, outcome: isMember ? 'member' : 'left', join, use, error: null };
+      return {
+        joinId: use.joinId,
+        name: use.memberName,
+        outcome: isMember ? 'member' : 'left',
+        join,
+        use,
+        error: null,
+      };
     });
   for (const { joinId } of done) known.add(joinId);
   const ended = seen
     .filter((join) => join.tokenId === tokenId && !known.has(join.joinId))
-    .map((join): Arrival => ({ ...identity(join), outcome: hasFailedChecks(join) ? 'refused' : 'ended', use: null, error: errorOf(last, join.name) }));
+    .map(
+      (join): Arrival => ({
+        ...identity(join),
+        outcome: hasFailedChecks(join) ? 'refused' : 'ended',
+        use: null,
+        error: errorOf(last, join.name),
+      }),
+    );
   const shown = [...done, ...under];
   const lost = [...ended, ...endedBefore(last)].filter((arrival) => !shown.some(({ name }) => name === arrival.name));
-  const all = [...shown, ...lost.filter((arrival, index) => lost.findIndex(({ name }) => name === arrival.name) === index)];
+  const all = [
+    ...shown,
+    ...lost.filter((arrival, index) => lost.findIndex(({ name }) => name === arrival.name) === index),
+  ];
   return all.filter((arrival) => !all.some((other) => isOvertakenBy(arrival, other)));
 };
 
@@ -71,16 +93,27 @@ const isOvertakenBy = (arrival: Arrival, other: Arrival): boolean =>
   arrival.join.peerUrl === other.join?.peerUrl;
 
 /** The newest state of every join with the token, those that are under way no more included. */
-export const rememberJoins = (seen: readonly JoinProgress[], joins: readonly JoinProgress[], tokenId: string): readonly JoinProgress[] => {
+export const rememberJoins = (
+  seen: readonly JoinProgress[],
+  joins: readonly JoinProgress[],
+  tokenId: string,
+): readonly JoinProgress[] => {
   const live = joins.filter((join) => join.tokenId === tokenId);
   const isNews = live.some((join) => seen.find(({ joinId }) => joinId === join.joinId)?.updatedAt !== join.updatedAt);
   return isNews ? [...seen.filter(({ joinId }) => !live.some((join) => join.joinId === joinId)), ...live] : seen;
 };
 
-const identity = (join: JoinProgress): Pick<Arrival, 'joinId' | 'name' | 'join'> => ({ joinId: join.joinId, name: join.name, join });
+const identity = (join: JoinProgress): Pick<Arrival, 'joinId' | 'name' | 'join'> => ({
+  joinId: join.joinId,
+  name: join.name,
+  join,
+});
 
-const errorOf = (last: PullInState | undefined, name: string): PullInState['error'] => (last?.phase === 'failed' && last.name === name ? last.error : null);
+const errorOf = (last: PullInState | undefined, name: string): PullInState['error'] =>
+  last?.phase === 'failed' && last.name === name ? last.error : null;
 
 /** A join that had ended when the page was opened. */
 const endedBefore = (last: PullInState | undefined): Arrival[] =>
-  last?.phase === 'failed' && last.name !== null ? [{ joinId: last.tokenId, name: last.name, outcome: 'ended', join: null, use: null, error: last.error }] : [];
+  last?.phase === 'failed' && last.name !== null
+    ? [{ joinId: last.tokenId, name: last.name, outcome: 'ended', join: null, use: null, error: last.error }]
+    : [];

@@ -10,7 +10,12 @@ const issued = (clusterToken?: string) => ({
   plaintext,
   caFingerprint,
   replicaUrls,
-  invitation: formatInvitation({ token: plaintext, urls: replicaUrls, caFingerprint, ...(clusterToken === undefined ? {} : { clusterToken }) }),
+  invitation: formatInvitation({
+    token: plaintext,
+    urls: replicaUrls,
+    caFingerprint,
+    ...(clusterToken === undefined ? {} : { clusterToken }),
+  }),
 });
 
 describe('the cloud-init snippet', () => {

@@ -28,7 +28,8 @@ export const InvitationWatch = ({ tokenId, status, onAgain }: InvitationWatchPro
     <>
       {/* Told once for each arrival; the progress moves too often to be spoken. */}
       <p role="status" className="sr-only">
-        {arrivals.length > 0 && `Hosts that used this invitation: ${formatList(arrivals.map(({ name, outcome }) => `${name} (${outcomeLabels[outcome]})`))}.`}
+        {arrivals.length > 0 &&
+          `Hosts that used this invitation: ${formatList(arrivals.map(({ name, outcome }) => `${name} (${outcomeLabels[outcome]})`))}.`}
       </p>
       {token && (
         <p className="flex flex-wrap items-center gap-x-4 gap-y-1 text-sm text-soft">
@@ -50,13 +51,15 @@ export const InvitationWatch = ({ tokenId, status, onAgain }: InvitationWatchPro
           ))}
         </ul>
       )}
-      {isOpen && (token === undefined || joined.length < token.maxUses) && !arrivals.some(({ outcome }) => outcome === 'joining') && (
-        <p className="flex items-center gap-2 text-soft">
-          <LoaderCircle aria-hidden className="size-4 shrink-0 text-faint motion-safe:animate-spin" />
-          {arrivals.length === 0 ? 'Waiting for a host to use the invitation.' : 'Waiting for the next join attempt.'} After you copy the invitation, you can
-          close or reload this page.
-        </p>
-      )}
+      {isOpen &&
+        (token === undefined || joined.length < token.maxUses) &&
+        !arrivals.some(({ outcome }) => outcome === 'joining') && (
+          <p className="flex items-center gap-2 text-soft">
+            <LoaderCircle aria-hidden className="size-4 shrink-0 text-faint motion-safe:animate-spin" />
+            {arrivals.length === 0 ? 'Waiting for a host to use the invitation.' : 'Waiting for the next join attempt.'}{' '}
+            After you copy the invitation, you can close or reload this page.
+          </p>
+        )}
       <div>
         <Button icon={RotateCcw} onClick={onAgain}>
           {isOpen ? 'Create another invitation' : 'Create new invitation'}

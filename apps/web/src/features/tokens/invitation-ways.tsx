@@ -23,8 +23,8 @@ export const InvitationWays = ({ issued }: { readonly issued: CreateJoinTokenOut
     <>
       <Notice tone="warning" role="status" title="Shown only once">
         <p>
-          Anyone who has the invitation can join a host to this cluster. Copy it now, because it cannot be displayed again. If you lose the invitation, revoke
-          it and create a new one.
+          Anyone who has the invitation can join a host to this cluster. Copy it now, because it cannot be displayed
+          again. If you lose the invitation, revoke it and create a new one.
         </p>
       </Notice>
       <div>
@@ -42,22 +42,32 @@ const WayView = ({ way, issued }: { readonly way: Way; readonly issued: CreateJo
         <>
           <CopyBlock label="Join command" hint="run as root on the new host" text={issued.joinCommand} />
           {issued.installCommand !== null && (
-            <CopyBlock label="Install and join command" hint="installs Quorate from this replica, then joins the cluster" text={issued.installCommand} />
+            <CopyBlock
+              label="Install and join command"
+              hint="installs Quorate from this replica, then joins the cluster"
+              text={issued.installCommand}
+            />
           )}
           <p className="text-xs text-soft">
-            {issued.installCommand === null && 'Quorate must already be installed on the host. '}The command runs preflight checks and makes no changes if a
-            check fails. Add <Code>--check-only</Code> to run only the checks. While the command runs, other users of the host can see the invitation in the
-            process list. To avoid this, use the Manual format.
+            {issued.installCommand === null && 'Quorate must already be installed on the host. '}The command runs
+            preflight checks and makes no changes if a check fails. Add <Code>--check-only</Code> to run only the
+            checks. While the command runs, other users of the host can see the invitation in the process list. To avoid
+            this, use the Manual format.
           </p>
         </>
       );
     case 'cloud-init':
       return (
         <>
-          <CopyBlock label="cloud-init user-data" hint="for an image with Quorate installed" text={cloudInitOf(issued)} />
+          <CopyBlock
+            label="cloud-init user-data"
+            hint="for an image with Quorate installed"
+            text={cloudInitOf(issued)}
+          />
           <p className="text-xs text-soft">
-            The token is written to a file that only root can read, and the file is deleted after use. Anyone who can read the host's user-data can also read
-            the token, so choose a short expiration time. Each host uses its hostname as its replica name.
+            The token is written to a file that only root can read, and the file is deleted after use. Anyone who can
+            read the host's user-data can also read the token, so choose a short expiration time. Each host uses its
+            hostname as its replica name.
           </p>
         </>
       );
@@ -65,13 +75,21 @@ const WayView = ({ way, issued }: { readonly way: Way; readonly issued: CreateJo
       return (
         <>
           <QrCode size="large" text={issued.invitation} label="the invitation shown below" />
-          <CopyBlock label="Invitation" hint="the content of the QR code, for quorated join --invite" text={issued.invitation} />
+          <CopyBlock
+            label="Invitation"
+            hint="the content of the QR code, for quorated join --invite"
+            text={issued.invitation}
+          />
         </>
       );
     case 'parts':
       return (
         <>
-          <CopyBlock label="Token" hint="save to a file with mode 0600 and pass it with --token-path" text={issued.plaintext} />
+          <CopyBlock
+            label="Token"
+            hint="save to a file with mode 0600 and pass it with --token-path"
+            text={issued.plaintext}
+          />
           <CopyBlock label="Replica URLs" hint="--cp-url" text={issued.replicaUrls.join(',')} />
           <CopyBlock label="CA fingerprint" hint="--ca-fingerprint" text={issued.caFingerprint} />
         </>
@@ -79,4 +97,6 @@ const WayView = ({ way, issued }: { readonly way: Way; readonly issued: CreateJo
   }
 };
 
-const Code = ({ children }: { readonly children: string }) => <code className="rounded-sm bg-raised px-1 font-mono">{children}</code>;
+const Code = ({ children }: { readonly children: string }) => (
+  <code className="rounded-sm bg-raised px-1 font-mono">{children}</code>
+);

@@ -38,19 +38,27 @@ export const InviteWizard = ({ status, refusal, tokenId, onToken }: InviteWizard
         {tokenId === null ? (
           <>
             <p className="max-w-prose text-soft">
-              An invitation is a single string that contains a join token, the replica addresses and the cluster CA fingerprint. You choose when it expires and
-              how many hosts can use it.
+              An invitation is a single string that contains a join token, the replica addresses and the cluster CA
+              fingerprint. You choose when it expires and how many hosts can use it.
             </p>
             <TokenForm
               id={formId}
               defaultUses={isAlone ? 2 : 1}
               onSubmit={(input) => {
-                if (refusal === null && !creation.isPending) creation.mutate(input, { onSuccess: ({ token }) => onToken(token.id) });
+                if (refusal === null && !creation.isPending)
+                  creation.mutate(input, { onSuccess: ({ token }) => onToken(token.id) });
               }}
             />
             {creation.failure && <FailureNotice failure={creation.failure} what="Failed to create the invitation" />}
             <div>
-              <Button type="submit" form={formId} look="primary" icon={KeyRound} disabledReason={refusal} busy={creation.isPending}>
+              <Button
+                type="submit"
+                form={formId}
+                look="primary"
+                icon={KeyRound}
+                disabledReason={refusal}
+                busy={creation.isPending}
+              >
                 Create invitation
               </Button>
             </div>
@@ -73,8 +81,8 @@ export const InviteWizard = ({ status, refusal, tokenId, onToken }: InviteWizard
         {tokenId !== null && !issued && (
           <Notice tone="info" title="The invitation cannot be displayed again">
             <p>
-              An invitation is shown only when it is created. If you lost it, revoke its join token below and create a new invitation. You can still monitor the
-              join here.
+              An invitation is shown only when it is created. If you lost it, revoke its join token below and create a
+              new invitation. You can still monitor the join here.
             </p>
           </Notice>
         )}

@@ -41,8 +41,8 @@ export const RevokeTokenDialog = ({ token, disabledReason, onClose }: RevokeToke
       }
     >
       <p>
-        The token has {formatPlural(left, 'remaining use')} and will be revoked immediately. Replicas that have already joined and joins that are in progress
-        are not affected.
+        The token has {formatPlural(left, 'remaining use')} and will be revoked immediately. Replicas that have already
+        joined and joins that are in progress are not affected.
       </p>
       <p className="font-mono text-xs text-faint">{token.id}</p>
       {revocation.failure && <FailureNotice failure={revocation.failure} what="Failed to revoke the token" />}

@@ -11,7 +11,9 @@ type FactProps = { readonly token: JoinToken };
 /** What the token is for, and its id. */
 export const TokenIdentity = ({ token }: FactProps) => (
   <span className="flex flex-col">
-    <span className={token.name === null ? 'text-faint' : 'font-medium wrap-anywhere'}>{token.name ?? 'No description'}</span>
+    <span className={token.name === null ? 'text-faint' : 'font-medium wrap-anywhere'}>
+      {token.name ?? 'No description'}
+    </span>
     <span className="font-mono text-xs text-faint">{token.id}</span>
   </span>
 );
@@ -49,13 +51,22 @@ export const TokenUses = ({ token }: FactProps) => (
   </div>
 );
 
-type TokenActionProps = FactProps & { readonly disabledReason: string | null; readonly onRevoke: (token: JoinToken) => void };
+type TokenActionProps = FactProps & {
+  readonly disabledReason: string | null;
+  readonly onRevoke: (token: JoinToken) => void;
+};
 
 /** What can be done with a token: only an active one can be revoked. */
 export const TokenAction = ({ token, disabledReason, onRevoke }: TokenActionProps) => {
   if (tokenStateAt(token, useNow()) !== 'active') return null;
   return (
-    <Button look="quiet-danger" size="small" aria-label={`Revoke ${token.name ?? token.id}…`} disabledReason={disabledReason} onClick={() => onRevoke(token)}>
+    <Button
+      look="quiet-danger"
+      size="small"
+      aria-label={`Revoke ${token.name ?? token.id}…`}
+      disabledReason={disabledReason}
+      onClick={() => onRevoke(token)}
+    >
       Revoke…
     </Button>
   );

@@ -27,7 +27,12 @@ export const TokenForm = ({ id, defaultUses, onSubmit }: TokenFormProps) => {
   const { form, control } = useApiForm({
     schema: CreateJoinTokenInputSchema.omit({ kind: true }),
     defaultValues: { name: '', ttl: '1h', maxUses: String(defaultUses), standby: false },
-    toInput: ({ name, ttl, maxUses, standby }) => ({ name: toOptional(name), ttl, maxUses: toNumber(maxUses), ...(standby ? { standby } : {}) }),
+    toInput: ({ name, ttl, maxUses, standby }) => ({
+      name: toOptional(name),
+      ttl,
+      maxUses: toNumber(maxUses),
+      ...(standby ? { standby } : {}),
+    }),
     messages: { maxUses: `Enter a whole number from 1 to ${JOIN_TOKEN_MAX_USES}.` },
     mode: 'onChange',
   });

@@ -28,13 +28,22 @@ export const lastJoinQuery = (trpc: Trpc, tokenId: string) =>
     },
   );
 
-export type NewJoinToken = { readonly name?: string; readonly ttl: string; readonly maxUses: number; readonly standby?: boolean };
+export type NewJoinToken = {
+  readonly name?: string;
+  readonly ttl: string;
+  readonly maxUses: number;
+  readonly standby?: boolean;
+};
 
 /** Mints a token, once. The answer holds its plaintext and is dropped with whatever shows it. */
 export const useCreateJoinToken = (): Change<NewJoinToken, CreateJoinTokenOutput> => {
   const api = useApi();
   const onSettled = useInvalidateTokens();
-  return useChange({ run: (input: NewJoinToken, once) => api.joinTokens.create.mutate({ kind: 'cluster', ...input }, once), onSettled, gcTime: 0 });
+  return useChange({
+    run: (input: NewJoinToken, once) => api.joinTokens.create.mutate({ kind: 'cluster', ...input }, once),
+    onSettled,
+    gcTime: 0,
+  });
 };
 
 /** Ends a token. */

@@ -33,6 +33,11 @@ describe('sortTokens', () => {
       token('new-used', { state: 'exhausted' }),
       token('new-active'),
     ];
-    expect(sortTokens(tokens, NOW).map(({ id }) => id)).toEqual(['new-active', 'old-active', 'new-used', 'old-revoked']);
+    expect(sortTokens(tokens, NOW).map(({ id }) => id)).toEqual([
+      'new-active',
+      'old-active',
+      'new-used',
+      'old-revoked',
+    ]);
   });
 });

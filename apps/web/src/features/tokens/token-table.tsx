@@ -55,9 +55,17 @@ export const TokenTable = ({ tokens, selection, disabledReason, onRevoke }: Toke
 );
 
 /** What a token is called, behind its tick where it can be revoked. */
-export const TickedIdentity = ({ token, selection }: { readonly token: JoinToken; readonly selection: Selection<JoinToken> }) => (
+export const TickedIdentity = ({
+  token,
+  selection,
+}: {
+  readonly token: JoinToken;
+  readonly selection: Selection<JoinToken>;
+}) => (
   <div className="flex min-w-0 items-start gap-4">
-    <span className="w-4 shrink-0 pt-0.5">{selection.items.includes(token) && <Tick selection={selection} item={token} name={token.name ?? token.id} />}</span>
+    <span className="w-4 shrink-0 pt-0.5">
+      {selection.items.includes(token) && <Tick selection={selection} item={token} name={token.name ?? token.id} />}
+    </span>
     <TokenIdentity token={token} />
   </div>
 );

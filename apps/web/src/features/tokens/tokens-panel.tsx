@@ -77,15 +77,17 @@ export const TokensPanel = ({ disabledReason }: TokensPanelProps) => {
           ) : (
             <Empty icon={KeyRound} title="No join tokens">
               <p>
-                A host needs a join token to join the cluster. Each token has a limited number of uses and expires automatically. Tokens and their usage history
-                stay in this list for one week.
+                A host needs a join token to join the cluster. Each token has a limited number of uses and expires
+                automatically. Tokens and their usage history stay in this list for one week.
               </p>
             </Empty>
           )
         }
         more="Show older tokens"
       >
-        {shown.length > 0 && <List tokens={shown} selection={selection} disabledReason={disabledReason} onRevoke={setRevoking} />}
+        {shown.length > 0 && (
+          <List tokens={shown} selection={selection} disabledReason={disabledReason} onRevoke={setRevoking} />
+        )}
         {shown.length < tokens.length && (
           <div className="border-t border-line px-2 py-2">
             <Button size="small" look="quiet" onClick={() => setIsUnfolded(true)}>
@@ -94,7 +96,14 @@ export const TokensPanel = ({ disabledReason }: TokensPanelProps) => {
           </div>
         )}
       </ListState>
-      {revoking && <revokeTokenDialog.Part key={revoking.id} token={revoking} disabledReason={disabledReason} onClose={() => setRevoking(null)} />}
+      {revoking && (
+        <revokeTokenDialog.Part
+          key={revoking.id}
+          token={revoking}
+          disabledReason={disabledReason}
+          onClose={() => setRevoking(null)}
+        />
+      )}
     </Panel>
   );
 };

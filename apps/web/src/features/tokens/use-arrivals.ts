@@ -15,7 +15,10 @@ type Arrivals = {
 };
 
 /** Who comes with a token, live. */
-export const useArrivals = (tokenId: string, { joins, members }: Pick<Frame['status'], 'joins' | 'members'>): Arrivals => {
+export const useArrivals = (
+  tokenId: string,
+  { joins, members }: Pick<Frame['status'], 'joins' | 'members'>,
+): Arrivals => {
   const trpc = useTRPC();
   const tokens = useQuery(newestTokensQuery(trpc));
   const last = useQuery(lastJoinQuery(trpc, tokenId));

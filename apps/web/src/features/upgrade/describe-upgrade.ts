@@ -5,7 +5,9 @@ import type { Tone } from '../../ui/tone';
 export const roundWords = ({ program, version, isDowngrade }: UpgradeRound): string =>
   `${program === 'etcd' ? 'etcd' : 'Quorate'} ${isDowngrade ? 'downgrade to ' : ''}${version}`;
 
-export const upgradeMark = (upgrade: Pick<UpgradeStatus, 'state'> | null): { readonly tone: Tone; readonly mark: string } => {
+export const upgradeMark = (
+  upgrade: Pick<UpgradeStatus, 'state'> | null,
+): { readonly tone: Tone; readonly mark: string } => {
   if (upgrade === null) return { tone: 'neutral', mark: 'None' };
   return MARKS[upgrade.state];
 };

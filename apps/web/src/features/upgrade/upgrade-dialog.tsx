@@ -77,7 +77,9 @@ export const UpgradeDialog = ({ refusal, onClose }: UpgradeDialogProps) => {
               ? givenWords(given.data.version, plan.data)
               : 'Optional. Upload a release archive (.tar.gz) or quorate_…_all.deb. By default, the release installed on the hosts is used.'
         }
-        onFile={(file) => file !== null && given.mutate({ file, mark: `${file.name} ${file.size} ${file.lastModified}` })}
+        onFile={(file) =>
+          file !== null && given.mutate({ file, mark: `${file.name} ${file.size} ${file.lastModified}` })
+        }
       />
       {given.failure && <FailureNotice failure={given.failure} what="Failed to upload the package" />}
       <FormTextArea

@@ -20,7 +20,11 @@ import { upgradeQuery } from './upgrade-queries';
 const dialog = createLazyPart(() => import('./upgrade-dialog').then((file) => file.UpgradeDialog));
 
 /** etcd and Quorate on every replica: how far an upgrade is, and the way to begin one. */
-export const UpgradePanel = ({ refusal }: { /** Why this reader may not; null when they may. */ readonly refusal: string | null }) => {
+export const UpgradePanel = ({
+  refusal,
+}: {
+  /** Why this reader may not; null when they may. */ readonly refusal: string | null;
+}) => {
   const { data, error } = useQuery(upgradeQuery(useTRPC()));
   const [isOpen, setOpen] = useState(false);
   const upgrade = data?.upgrade ?? null;
@@ -34,14 +38,21 @@ export const UpgradePanel = ({ refusal }: { /** Why this reader may not; null wh
       actions={
         <>
           {upgrade !== null && upgrade.state !== 'done' && <HoldButton upgrade={upgrade} refusal={refusal} />}
-          <Button size="small" icon={ArrowUpCircle} disabledReason={refusal ?? (isBusy ? 'An upgrade is in progress.' : null)} onClick={() => setOpen(true)}>
+          <Button
+            size="small"
+            icon={ArrowUpCircle}
+            disabledReason={refusal ?? (isBusy ? 'An upgrade is in progress.' : null)}
+            onClick={() => setOpen(true)}
+          >
             Plan upgrade
           </Button>
         </>
       }
     >
       <div className="flex flex-col gap-4">
-        {error && <FailureNotice tone="warning" failure={readFailure(error)} what="Failed to load the upgrade status" />}
+        {error && (
+          <FailureNotice tone="warning" failure={readFailure(error)} what="Failed to load the upgrade status" />
+        )}
         <p className="flex flex-wrap items-baseline gap-x-3 gap-y-1">
           <span className="font-medium">Last upgrade</span>
           <ToneMark tone={tone} pill>
@@ -96,7 +107,9 @@ const Progress = ({ upgrade: { rounds, now, replicas } }: { readonly upgrade: Up
           <Cell>{quorate ?? 'Unknown'}</Cell>
           <Cell>{etcd ?? 'Unknown'}</Cell>
           <Cell>
-            <ToneMark tone={isThere ? 'ok' : isReachable ? 'neutral' : 'warning'}>{isThere ? 'Completed' : isReachable ? 'Pending' : 'Unreachable'}</ToneMark>
+            <ToneMark tone={isThere ? 'ok' : isReachable ? 'neutral' : 'warning'}>
+              {isThere ? 'Completed' : isReachable ? 'Pending' : 'Unreachable'}
+            </ToneMark>
           </Cell>
         </tr>
       ))}
@@ -115,8 +128,19 @@ const HoldButton = ({ upgrade, refusal }: { readonly upgrade: UpgradeStatus; rea
   });
   return (
     <>
-      {change.failure && <FailureNotice failure={change.failure} what={isRunning ? 'Failed to pause the upgrade' : 'Failed to resume the upgrade'} />}
-      <Button size="small" icon={isRunning ? Pause : Play} busy={change.isPending} disabledReason={refusal} onClick={() => change.mutate(undefined)}>
+      {change.failure && (
+        <FailureNotice
+          failure={change.failure}
+          what={isRunning ? 'Failed to pause the upgrade' : 'Failed to resume the upgrade'}
+        />
+      )}
+      <Button
+        size="small"
+        icon={isRunning ? Pause : Play}
+        busy={change.isPending}
+        disabledReason={refusal}
+        onClick={() => change.mutate(undefined)}
+      >
         {isRunning ? 'Pause' : 'Resume'}
       </Button>
     </>

@@ -15,5 +15,6 @@ export const upgradePlanQuery = (trpc: Trpc, wish: UpgradeWish) =>
   trpc.upgrade.plan.queryOptions(wish, {
     ...ABORT_ON_UNMOUNT,
     gcTime: 0,
-    refetchInterval: ({ state: { error, data } }) => (error !== null || data?.gates.some(({ outcome }) => outcome === 'red') ? POLL_MS.waiting : false),
+    refetchInterval: ({ state: { error, data } }) =>
+      error !== null || data?.gates.some(({ outcome }) => outcome === 'red') ? POLL_MS.waiting : false,
   });

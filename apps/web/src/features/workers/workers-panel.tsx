@@ -38,7 +38,9 @@ export const WorkersPanel = () => {
   const workers = (query.data?.pages.flatMap((page) => page.workers) ?? []).sort(byTypeAndName);
   const external = workers.filter(({ type }) => type === 'external');
   const isWhole = query.data !== undefined && search === '' && !query.hasNextPage;
-  const note = isWhole ? `${workers.length - external.length} built-in, ${external.length} external` : countWords(query.data, { read: workers.length, search });
+  const note = isWhole
+    ? `${workers.length - external.length} built-in, ${external.length} external`
+    : countWords(query.data, { read: workers.length, search });
   return (
     <>
       <Panel title="Workers" note={note} flush>
@@ -53,8 +55,8 @@ export const WorkersPanel = () => {
             ) : (
               <Empty icon={Cpu} title="No workers">
                 <p>
-                  No replica is running jobs. Either <code className="font-mono text-xs">workers.enabled</code> is false on every replica, or no worker is
-                  online. New jobs are accepted and wait in their queues.
+                  No replica is running jobs. Either <code className="font-mono text-xs">workers.enabled</code> is false
+                  on every replica, or no worker is online. New jobs are accepted and wait in their queues.
                 </p>
               </Empty>
             )
@@ -99,7 +101,9 @@ const WorkerTable = ({ workers }: { readonly workers: readonly Worker[] }) => (
         <Cell>
           <TimeText at={worker.startedAt} />
         </Cell>
-        <Cell align="right">{worker.leaseSeconds === null ? <span className="text-faint">Default</span> : `${worker.leaseSeconds} s`}</Cell>
+        <Cell align="right">
+          {worker.leaseSeconds === null ? <span className="text-faint">Default</span> : `${worker.leaseSeconds} s`}
+        </Cell>
       </tr>
     ))}
   </Table>
@@ -121,15 +125,20 @@ const takesWords = ({ type, kinds, commands }: Worker) => {
         )}
       </>
     );
-  return kinds.length === 0 ? <span className="text-faint">None yet</span> : <span className="font-mono text-xs wrap-anywhere">{kinds.join(', ')}</span>;
+  return kinds.length === 0 ? (
+    <span className="text-faint">None yet</span>
+  ) : (
+    <span className="font-mono text-xs wrap-anywhere">{kinds.join(', ')}</span>
+  );
 };
 
 const OwnWorker = () => (
   <Panel title="Run an external worker">
     <div className="flex flex-col gap-3">
       <p className="max-w-prose text-soft">
-        You can write a worker in any language with the REST API. A worker keeps its claimed jobs as long as it sends heartbeats. If the heartbeats stop, the
-        jobs are reassigned. To start, register the worker with an API token that has the operator role:
+        You can write a worker in any language with the REST API. A worker keeps its claimed jobs as long as it sends
+        heartbeats. If the heartbeats stop, the jobs are reassigned. To start, register the worker with an API token
+        that has the operator role:
       </p>
       <CopyBlock
         label="Registration request"

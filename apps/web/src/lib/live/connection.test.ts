@@ -17,6 +17,8 @@ describe('nextConnection', () => {
   it('begins to count anew once a status has arrived', () =>
     expect(after('broken', 'broken', 'received', 'broken')).toEqual({ phase: 'reconnecting', failures: 1 }));
   it('needs no polling while it connects or lives, and polls otherwise', () => {
-    expect([after(), after('received'), after('broken'), after('broken', 'broken', 'broken')].map(isStreaming)).toEqual([true, true, false, false]);
+    expect([after(), after('received'), after('broken'), after('broken', 'broken', 'broken')].map(isStreaming)).toEqual(
+      [true, true, false, false],
+    );
   });
 });

@@ -22,4 +22,5 @@ export const nextConnection = (connection: Connection, event: ConnectionEvent): 
 };
 
 /** True while nothing needs to be polled: the stream brings every change, or is about to. */
-export const isStreaming = (connection: Connection): boolean => connection.phase === 'live' || connection.phase === 'connecting';
+export const isStreaming = (connection: Connection): boolean =>
+  connection.phase === 'live' || connection.phase === 'connecting';

@@ -28,8 +28,10 @@ export const readObstacle = (status: ClusterStatus): string | null =>
 
 /** Why the serving replica would refuse every write now; null when it would not. */
 export const writeRefusal = (status: ClusterStatus): string | null => {
-  if (!status.quorum.hasQuorum && isRestoring(status)) return 'A cluster restore is in progress. The cluster is read-only for a few seconds.';
+  if (!status.quorum.hasQuorum && isRestoring(status))
+    return 'A cluster restore is in progress. The cluster is read-only for a few seconds.';
   if (!status.quorum.hasQuorum) return 'The cluster has lost quorum and is read-only until more voters are reachable.';
-  if (status.servedBy.role === 'learner') return 'This replica is a learner and cannot accept changes yet. Open the dashboard on a voter.';
+  if (status.servedBy.role === 'learner')
+    return 'This replica is a learner and cannot accept changes yet. Open the dashboard on a voter.';
   return null;
 };

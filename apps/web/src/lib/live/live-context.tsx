@@ -7,9 +7,13 @@ import { type LiveCluster, useLiveCluster } from './use-live-cluster';
 const LiveContext = createContext<LiveCluster | null>(null);
 
 /** Follows the cluster for all pages: the stream goes on while the reader goes from page to page. */
-export const LiveProvider = ({ onFailure, children }: { readonly onFailure: (failure: ApiFailure) => void; readonly children: ReactNode }) => (
-  <LiveContext value={useLiveCluster(onFailure)}>{children}</LiveContext>
-);
+export const LiveProvider = ({
+  onFailure,
+  children,
+}: {
+  readonly onFailure: (failure: ApiFailure) => void;
+  readonly children: ReactNode;
+}) => <LiveContext value={useLiveCluster(onFailure)}>{children}</LiveContext>;
 
 /** The cluster as it is followed. Pages use `AppFrame` instead. */
 export const useLive = (): LiveCluster => {

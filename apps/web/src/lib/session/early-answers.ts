@@ -1,6 +1,6 @@
+import { platformPorts } from '@quorate/client/ports';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { SessionAnswer } from '@quorate/core/api/session';
-import { platformPorts } from '@quorate/client/ports';
 
 /** `status` is null when the cluster did not say. */
 export type EarlyAnswers = { readonly session: SessionAnswer; readonly status: ClusterStatus | null };

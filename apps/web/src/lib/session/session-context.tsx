@@ -43,7 +43,13 @@ export const beginSessionEarly = (): void => {
 };
 
 /** The session of this page, resumed as soon as the browser runs it. In the exported HTML there is none: `fallback` is shown. */
-export const SessionProvider = ({ fallback, children }: { readonly fallback: ReactNode; readonly children: ReactNode }) => {
+export const SessionProvider = ({
+  fallback,
+  children,
+}: {
+  readonly fallback: ReactNode;
+  readonly children: ReactNode;
+}) => {
   const [session, setSession] = useState<Session | null>(null);
   useEffect(() => {
     const begun = begunEarly ?? begin();

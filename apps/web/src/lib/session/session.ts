@@ -8,13 +8,13 @@
  * An API token pasted by hand stays in the tab.
  */
 
-import type { Role } from '@quorate/core/access/role';
-import type { ClusterStatus } from '@quorate/core/api/cluster';
-import type { EndSessionOutput, SessionAnswer } from '@quorate/core/api/session';
 import { type AccessTokenKeeper, createAccessTokenKeeper } from '@quorate/client/access-token';
 import { addressOf } from '@quorate/client/endpoints';
 import { platformPorts } from '@quorate/client/ports';
 import { createQuorateClient } from '@quorate/client/quorate-client';
+import type { Role } from '@quorate/core/access/role';
+import type { ClusterStatus } from '@quorate/core/api/cluster';
+import type { EndSessionOutput, SessionAnswer } from '@quorate/core/api/session';
 import type { AppRouter } from '@quorate/daemon/router';
 import type { Api, ApiClient } from '../api-context';
 import { type ApiFailure, endsSession, readFailure } from '../api-failure';
@@ -28,7 +28,11 @@ export type SessionState =
   /** `failure`: why it takes longer than a moment. */
   | { readonly phase: 'resuming'; readonly failure: ApiFailure | null }
   /** `refusal`: why the last session ended; null when nobody was signed in, or by choice. `ended`: what the cluster says to that. */
-  | { readonly phase: 'signed-out'; readonly refusal: ApiFailure | null; readonly ended?: Promise<EndSessionOutput> | undefined }
+  | {
+      readonly phase: 'signed-out';
+      readonly refusal: ApiFailure | null;
+      readonly ended?: Promise<EndSessionOutput> | undefined;
+    }
   /** `user` is null for an API token. `id` is another for each session. `status`: the cluster, where it was known by then. */
   | {
       readonly phase: 'signed-in';
@@ -66,7 +70,10 @@ const RESUME_EVERY_MS = 1_000;
 type SignedIn = Extract<SessionState, { phase: 'signed-in' }>;
 
 /** `handedOver`: the code that the page of another replica sent along; it goes before the cookie, which may be somebody else's. */
-export const createSession = (memory: SessionMemory, { home, handedOver }: { readonly home: string; readonly handedOver: string | null }): Session => {
+export const createSession = (
+  memory: SessionMemory,
+  { home, handedOver }: { readonly home: string; readonly handedOver: string | null },
+): Session => {
   const { get: state, set: become, subscribe } = createObservable<SessionState>({ phase: 'resuming', failure: null });
   let apiToken: string | null = null;
   const leave = (refusal: ApiFailure | null, ended?: Promise<EndSessionOutput>): void => {
@@ -98,7 +105,9 @@ export const createSession = (memory: SessionMemory, { home, handedOver }: { rea
     credentials: { get: () => apiToken ?? keeper.get(), renew: keeper.renew },
   });
   const { api } = client;
-  const stopRemembering = client.serving.subscribe(() => memory.setReplicas(client.serving.state().endpoints.map(({ url }) => url)));
+  const stopRemembering = client.serving.subscribe(() =>
+    memory.setReplicas(client.serving.state().endpoints.map(({ url }) => url)),
+  );
 
   const accept = (answer: SessionAnswer): void => {
     keeper.set(answer);
@@ -122,7 +131,8 @@ export const createSession = (memory: SessionMemory, { home, handedOver }: { rea
     acceptToken,
     state,
     subscribe,
-    resume: (signal: AbortSignal) => resume({ memory, handedOver, api, state, become, keep: keeper.set, remember, acceptToken, forget }, signal),
+    resume: (signal: AbortSignal) =>
+      resume({ memory, handedOver, api, state, become, keep: keeper.set, remember, acceptToken, forget }, signal),
     end: async (everywhere: boolean) => {
       const present = state();
       if (present.phase !== 'signed-in' || present.user === null) return forget(null);
@@ -139,7 +149,8 @@ export const createSession = (memory: SessionMemory, { home, handedOver }: { rea
     heed: (failure: ApiFailure) => {
       if (endsSession(failure)) forget(failure);
       const present = state();
-      if (failure.code === 'PASSWORD_CHANGE_REQUIRED' && present.phase === 'signed-in') become(mustChangePassword(present));
+      if (failure.code === 'PASSWORD_CHANGE_REQUIRED' && present.phase === 'signed-in')
+        become(mustChangePassword(present));
     },
     addressAt: (publicUrl: string) => {
       const [name, secret] = apiToken === null ? [FRAGMENT.code, memory.code()] : [FRAGMENT.token, apiToken];
@@ -181,7 +192,10 @@ const resume = async (own: Resumed, signal: AbortSignal): Promise<void> => {
 };
 
 /** Null once it is known; else why that could not be found out. */
-const tryToResume = async ({ memory, handedOver, api, keep, remember, acceptToken, forget }: Resumed, signal: AbortSignal): Promise<ApiFailure | null> => {
+const tryToResume = async (
+  { memory, handedOver, api, keep, remember, acceptToken, forget }: Resumed,
+  signal: AbortSignal,
+): Promise<ApiFailure | null> => {
   try {
     const token = memory.token();
     if (token !== null) await acceptToken(token);
@@ -203,7 +217,10 @@ const tryToResume = async ({ memory, handedOver, api, keep, remember, acceptToke
   }
 };
 
-const mustChangePassword = (state: SignedIn): SignedIn => ({ ...state, user: state.user && { ...state.user, mustChangePassword: true } });
+const mustChangePassword = (state: SignedIn): SignedIn => ({
+  ...state,
+  user: state.user && { ...state.user, mustChangePassword: true },
+});
 
 /** Good once: when it was used already, by a page that was loaded again, the cookie that came of it does. */
 const redeem = async (api: ApiClient, code: string, signal: AbortSignal): Promise<SessionAnswer> => {
@@ -238,7 +255,11 @@ const refreshAnywhere = async ({ api, serving }: Api, home: string, signal: Abor
   } catch (error) {
     const isOver = readFailure(error).code !== 'UNAUTHENTICATED' || serving.state().url === home;
     if (isOver || !(await serving.isReady(home))) throw error;
-    const { api: atHome } = createQuorateClient<AppRouter>({ endpoints: [home], learns: false, credentials: { get: () => null } });
+    const { api: atHome } = createQuorateClient<AppRouter>({
+      endpoints: [home],
+      learns: false,
+      credentials: { get: () => null },
+    });
     return atHome.session.refresh.mutate(undefined, options);
   }
 };
@@ -249,4 +270,5 @@ const describeToken = async (api: ApiClient, token: string): Promise<SignedIn> =
 };
 
 /** Worth another try: nobody answers, or nobody can say yet. */
-const isPassing = ({ code }: ApiFailure): boolean => ['DAEMON_UNREACHABLE', 'STARTING', 'STOPPING', 'NO_LEADER', 'TIMEOUT'].includes(code);
+const isPassing = ({ code }: ApiFailure): boolean =>
+  ['DAEMON_UNREACHABLE', 'STARTING', 'STOPPING', 'NO_LEADER', 'TIMEOUT'].includes(code);

@@ -41,7 +41,9 @@ const recordOf = (path: string, at: string): SnapshotRecord | null => {
   return { ...headOf(path), form: 'json', value, problem: null, isRedacted: path.startsWith('access/credentials/') };
 };
 
-export const playBrowse = (others: Pick<ApiServices, 'browse' | 'recordRestore'>): Pick<ApiServices, 'browse' | 'recordRestore'> => ({
+export const playBrowse = (
+  others: Pick<ApiServices, 'browse' | 'recordRestore'>,
+): Pick<ApiServices, 'browse' | 'recordRestore'> => ({
   browse: {
     ...others.browse,
     kinds: async (name) => ({
@@ -58,7 +60,8 @@ export const playBrowse = (others: Pick<ApiServices, 'browse' | 'recordRestore'>
     },
     show: async ({ name, path }) => {
       const record = recordOf(path, name);
-      if (record === null) throw new AppError('NOT_FOUND', { message: `the backup does not contain the record ${path}` });
+      if (record === null)
+        throw new AppError('NOT_FOUND', { message: `the backup does not contain the record ${path}` });
       return { snapshot: side(name), record };
     },
     diff: async ({ name, against, prefix, change }) => ({

@@ -10,9 +10,14 @@ import { createFeed } from '@quorate/kit/feed';
 import { drawCluster } from '../../../modules/cluster/health/cluster-view';
 import type { ClusterFacts } from '../../../modules/cluster/health/facts';
 import type { CachedMember } from '../../../modules/cluster/health/member-cache';
-import { makeEtcdStatus, makeFacts, makeHeard, makeLiveJoin } from '../../../modules/cluster/health/testing/made-up-facts';
-import { previewMemberRemoval } from '../../../modules/cluster/membership/removal';
+import {
+  makeEtcdStatus,
+  makeFacts,
+  makeHeard,
+  makeLiveJoin,
+} from '../../../modules/cluster/health/testing/made-up-facts';
 import { makeJoiner } from '../../../modules/cluster/join/testing/join-fixtures';
+import { previewMemberRemoval } from '../../../modules/cluster/membership/removal';
 import type { ClusterPort } from '../../../modules/cluster/membership/router';
 
 /** The replica that is played. */
@@ -23,7 +28,15 @@ const MB = 1_048_576;
 export type PlayedCluster = {
   readonly port: Pick<
     ClusterPort,
-    'status' | 'watch' | 'members' | 'previewRemoval' | 'removeMember' | 'previewLeadership' | 'transferLeadership' | 'takeOver' | 'simulate'
+    | 'status'
+    | 'watch'
+    | 'members'
+    | 'previewRemoval'
+    | 'removeMember'
+    | 'previewLeadership'
+    | 'transferLeadership'
+    | 'takeOver'
+    | 'simulate'
   >;
   /** From now on these replicas do not answer, and all others do. */
   readonly setAway: (...names: readonly string[]) => void;
@@ -51,7 +64,10 @@ export const playCluster = ({ voters, hasDiedJoin, publicUrlOf }: ClusterWishes)
     replicaUrl: `https://10.4.0.${11 + number}:8443`,
     publicUrl: role === 'voter' ? publicUrlOf(`quorate-${number}`) : null,
   });
-  const members = [...Array.from({ length: voters }, (_, number) => memberOf(number)), ...(hasDiedJoin ? [memberOf(voters, 'learner')] : [])];
+  const members = [
+    ...Array.from({ length: voters }, (_, number) => memberOf(number)),
+    ...(hasDiedJoin ? [memberOf(voters, 'learner')] : []),
+  ];
   let away: readonly string[] = [];
   let told: Partial<ClusterFacts> = {};
   let leaderId = members[0]?.id ?? '';
@@ -71,7 +87,8 @@ export const playCluster = ({ voters, hasDiedJoin, publicUrlOf }: ClusterWishes)
       previewRemoval: (id) => previewMemberRemoval(present(), id),
       removeMember: async ({ id, force }) => {
         const { member, before, after, verdict } = previewMemberRemoval(present(), id);
-        if (verdict !== 'safe' && !force) throw new AppError('MEMBER_REMOVE_UNSAFE', { message: `removing ${member.name} is not safe` });
+        if (verdict !== 'safe' && !force)
+          throw new AppError('MEMBER_REMOVE_UNSAFE', { message: `removing ${member.name} is not safe` });
         members.splice(
           members.findIndex((one) => one.id === id),
           1,
@@ -82,7 +99,10 @@ export const playCluster = ({ voters, hasDiedJoin, publicUrlOf }: ClusterWishes)
       previewLeadership: (to) => previewLeadership(present(), to),
       transferLeadership: async ({ to }) => {
         const { successor } = previewLeadership(present(), to ?? null);
-        if (successor === null) throw new AppError('CONFLICT', { message: 'cannot transfer leadership, because no other voter is reachable' });
+        if (successor === null)
+          throw new AppError('CONFLICT', {
+            message: 'cannot transfer leadership, because no other voter is reachable',
+          });
         leaderId = successor.id;
         feed.set(draw());
         return { leaderId, name: successor.name, tookMs: 12 };
@@ -124,11 +144,18 @@ const factsOf = ({ members, away, leaderId }: Scene): Partial<ClusterFacts> => {
   const voters = members.filter(({ role }) => role === 'voter');
   const isUp = ({ name }: CachedMember): boolean => !away.includes(name);
   const hasQuorum = voters.filter(isUp).length > voters.length / 2;
-  const linksOf = (id: string) => voters.filter((one) => one.id !== id).map((one) => ({ toId: one.id, isUp: isUp(one), rttMs: 0.4 }));
+  const linksOf = (id: string) =>
+    voters.filter((one) => one.id !== id).map((one) => ({ toId: one.id, isUp: isUp(one), rttMs: 0.4 }));
   const told = { raftAppliedIndex: String(APPLIED), dbSizeBytes: 3 * MB, leaderId: hasQuorum ? leaderId : null };
   return {
     nowMs,
-    self: { memberId: self.id, name: self.name, replicaUrl: self.replicaUrl ?? '', publicUrl: self.publicUrl, quorateVersion: '0.1.0' },
+    self: {
+      memberId: self.id,
+      name: self.name,
+      replicaUrl: self.replicaUrl ?? '',
+      publicUrl: self.publicUrl,
+      quorateVersion: '0.1.0',
+    },
     etcd: makeEtcdStatus({
       memberId: BigInt(`0x${self.id}`),
       leaderId: hasQuorum ? BigInt(`0x${leaderId}`) : 0n,

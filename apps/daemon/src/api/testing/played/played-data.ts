@@ -35,13 +35,19 @@ export const playData = (others: Played, status: () => ClusterStatus): Played =>
   return {
     backups: {
       ...others.backups,
-      list: async ({ search }) => ({ snapshots: [...searched(snapshots, search, ({ name }) => [name])], nextCursor: null }),
+      list: async ({ search }) => ({
+        snapshots: [...searched(snapshots, search, ({ name }) => [name])],
+        nextCursor: null,
+      }),
       show: async (name) => find(name),
       status: async () => backupStatus(snapshots),
     },
     backupPolicy: {
       ...others.backupPolicy,
-      preview: async () => ({ removed: [], next: REPLICAS.map((replica) => ({ replica, at: new Date(Date.now() + 5 * HOUR_MS).toISOString() })) }),
+      preview: async () => ({
+        removed: [],
+        next: REPLICAS.map((replica) => ({ replica, at: new Date(Date.now() + 5 * HOUR_MS).toISOString() })),
+      }),
       get: async () => ({
         source: 'files',
         rules,
@@ -63,7 +69,14 @@ export const playData = (others: Played, status: () => ClusterStatus): Played =>
       ...others.restore,
       plan: async (name) => {
         const { takenAt, sizeBytes, revision } = find(name);
-        return restorePlan({ name, takenAt, sizeBytes, revision, replicas: REPLICAS, checks: REPLICAS.map(fitsRestore) });
+        return restorePlan({
+          name,
+          takenAt,
+          sizeBytes,
+          revision,
+          replicas: REPLICAS,
+          checks: REPLICAS.map(fitsRestore),
+        });
       },
       status: async () => ({ restore: null, refused: null }),
     },
@@ -96,7 +109,14 @@ const planOf = ({ members, clusterId }: ClusterStatus): RecoveryPlanOutput => {
   const [self, ...gone] = voters;
   if (self === undefined) throw new Error('a cluster has a voter');
   const nowMs = Date.now();
-  const report = survivorReport({ clusterId, memberName: self.name, memberId: self.id, members: known, lastWriteAtMs: nowMs - HOUR_MS, takenAtMs: nowMs });
+  const report = survivorReport({
+    clusterId,
+    memberName: self.name,
+    memberId: self.id,
+    members: known,
+    lastWriteAtMs: nowMs - HOUR_MS,
+    takenAtMs: nowMs,
+  });
   const names = gone.map(({ name }) => name);
   return recoveryPlan({
     memberName: self.name,
@@ -114,7 +134,9 @@ const planOf = ({ members, clusterId }: ClusterStatus): RecoveryPlanOutput => {
     survivors: [{ ...report, entriesBehind: '0' }],
     freshest: self.name,
     missing: names,
-    losses: [`writes acknowledged only by ${names.join(' and ')} after ${formatTime(nowMs - HOUR_MS)}, the time of the last log write on ${self.name}`],
+    losses: [
+      `writes acknowledged only by ${names.join(' and ')} after ${formatTime(nowMs - HOUR_MS)}, the time of the last log write on ${self.name}`,
+    ],
     confirmation: `${self.name}-g2`,
   });
 };
@@ -132,7 +154,11 @@ const pastSnapshots = (): Snapshot[] =>
       verification: {
         state: isGood ? 'verified' : 'failed',
         at: new Date(takenAtMs + 60_000).toISOString(),
-        checks: CHECKS.map((check) => ({ check, outcome: !isGood && check === 'sha256' ? 'failed' : 'passed', detail: 'matches the manifest' })),
+        checks: CHECKS.map((check) => ({
+          check,
+          outcome: !isGood && check === 'sha256' ? 'failed' : 'passed',
+          detail: 'matches the manifest',
+        })),
         restoreMs: isGood ? 1_240 : null,
       },
     });
@@ -169,5 +195,12 @@ const backupStatus = ([newest]: readonly Snapshot[]): BackupStatus => ({
   newestOffHostAgeMs: HOUR_MS,
   targetAgeMs: 12 * HOUR_MS,
   restoreMs: 1_240,
-  continuous: { replica: 'quorate-1', place: 's3:acme@s3.example.com', base: newest?.name ?? null, lagMs: 1_080, problem: null, isBehind: false },
+  continuous: {
+    replica: 'quorate-1',
+    place: 's3:acme@s3.example.com',
+    base: newest?.name ?? null,
+    lagMs: 1_080,
+    problem: null,
+    isBehind: false,
+  },
 });

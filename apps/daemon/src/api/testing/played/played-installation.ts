@@ -11,7 +11,9 @@ const DAY_MS = 86_400_000;
 const QUOTA_BYTES = 2 ** 31;
 const config = ConfigSchema.parse({ etcd: { name: SELF, peer_url: 'https://10.4.0.11:2380' } });
 
-export const playInstallation = (status: () => ClusterStatus): Pick<ApiServices, 'certificates' | 'settings' | 'metrics'> => {
+export const playInstallation = (
+  status: () => ClusterStatus,
+): Pick<ApiServices, 'certificates' | 'settings' | 'metrics'> => {
   const startedAtMs = Date.now();
   const settings = describeSettings(config);
   return {
@@ -20,7 +22,11 @@ export const playInstallation = (status: () => ClusterStatus): Pick<ApiServices,
         now: new Date().toISOString(),
         replicas: status()
           .members.filter(({ role }) => role === 'voter')
-          .map(({ id, name, phase }) => ({ memberId: id, name, certificates: phase === 'ready' ? certificatesOf(name, status()) : null })),
+          .map(({ id, name, phase }) => ({
+            memberId: id,
+            name,
+            certificates: phase === 'ready' ? certificatesOf(name, status()) : null,
+          })),
       }),
     },
     settings: {
@@ -39,10 +45,22 @@ export const playInstallation = (status: () => ClusterStatus): Pick<ApiServices,
         const { stepSeconds, points } = METRICS_STEPS[span === '24h' ? 'coarse' : 'fine'];
         const { leaderId, members } = status();
         const others = members.filter(({ isSelf, role }) => !isSelf && role === 'voter').map(({ id }) => id);
-        const pointAt = (ago: number) => ({ ...figuresOf(ago, others), at: new Date(startedAtMs - ago * stepSeconds * 1_000).toISOString(), leaderId });
-        return { replica: SELF, stepSeconds, quotaBytes: QUOTA_BYTES, points: Array.from({ length: points }, (_, at) => pointAt(points - at)) };
+        const pointAt = (ago: number) => ({
+          ...figuresOf(ago, others),
+          at: new Date(startedAtMs - ago * stepSeconds * 1_000).toISOString(),
+          leaderId,
+        });
+        return {
+          replica: SELF,
+          stepSeconds,
+          quotaBytes: QUOTA_BYTES,
+          points: Array.from({ length: points }, (_, at) => pointAt(points - at)),
+        };
       },
-      exposition: async () => ({ contentType: 'text/plain; version=0.0.4', text: `quorate_voters ${status().quorum.voters}\n` }),
+      exposition: async () => ({
+        contentType: 'text/plain; version=0.0.4',
+        text: `quorate_voters ${status().quorum.voters}\n`,
+      }),
     },
   };
 };
@@ -57,7 +75,14 @@ const figuresOf = (ago: number, others: readonly string[]): Omit<MetricsPoint, '
     lag: Object.fromEntries(others.map((id, at) => [id, Math.round(2 * wave * at)])),
     dbSizeBytes: 3_145_728,
     dbInUseBytes: Math.round(2_000_000 + 200_000 * wave),
-    jobs: { enqueued: 12, succeeded: 11, failed: ago % 60 === 0 ? 1 : 0, pickupP50Ms: 5 * wave, pickupP99Ms: 22 * wave, running: 2 },
+    jobs: {
+      enqueued: 12,
+      succeeded: 11,
+      failed: ago % 60 === 0 ? 1 : 0,
+      pickupP50Ms: 5 * wave,
+      pickupP99Ms: 22 * wave,
+      running: 2,
+    },
   };
 };
 
@@ -75,7 +100,12 @@ const certificatesOf = (name: string, { caFingerprint, clusterId }: ClusterStatu
     ...part,
   });
   return [
-    made('cluster-ca', ca, { hosts: [], fingerprint: caFingerprint, notAfter: new Date(Date.now() + 3_650 * DAY_MS).toISOString(), isRenewed: false }),
+    made('cluster-ca', ca, {
+      hosts: [],
+      fingerprint: caFingerprint,
+      notAfter: new Date(Date.now() + 3_650 * DAY_MS).toISOString(),
+      isRenewed: false,
+    }),
     made('peer', name),
     made('replica', name),
     made('server', name),

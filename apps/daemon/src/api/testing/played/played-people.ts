@@ -9,10 +9,10 @@ import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { openClusterKey } from '@quorate/pki/seal';
-import { createAccessRoom } from '../../../modules/access/access';
-import { createPasswordHasher } from '../../../modules/access/users/password-hash';
-import { createMemoryAccessStores } from '../../../modules/access/testing/memory-access-stores';
 import type { AccessPorts } from '../../../modules/access/access';
+import { createAccessRoom } from '../../../modules/access/access';
+import { createMemoryAccessStores } from '../../../modules/access/testing/memory-access-stores';
+import { createPasswordHasher } from '../../../modules/access/users/password-hash';
 import { actor } from '../fake-access';
 
 const HOST = actor({ kind: 'admin-socket', name: 'local administrator', id: null, from: 'admin-socket' });
@@ -60,13 +60,30 @@ export const playPeople = async ({ isSetUp, crowd, ...given }: Given): Promise<P
   const { authenticate, session, account, users, sessions, apiTokens } = room;
   const setUp = async (): Promise<string> => {
     const { name: userName, password } = ADMINISTRATOR;
-    await session.setup({ secret: setupSecret, userName, displayName: 'Ada', password }, { from: '127.0.0.1', agent: 'curl/8.5.0' }, stopped.signal);
+    await session.setup(
+      { secret: setupSecret, userName, displayName: 'Ada', password },
+      { from: '127.0.0.1', agent: 'curl/8.5.0' },
+      stopped.signal,
+    );
     for (let number = 1; number <= crowd; number += 1) {
       const names = { id: `crowd${number}`, userName: `user${number}`, displayName: `User ${number}` };
-      stores.seedUser({ v: 1, ...names, role: 'viewer', isDisabled: false, oidcSubject: null, createdAtMs: systemClock.now(), createdBy: userName });
+      stores.seedUser({
+        v: 1,
+        ...names,
+        role: 'viewer',
+        isDisabled: false,
+        oidcSubject: null,
+        createdAtMs: systemClock.now(),
+        createdBy: userName,
+      });
     }
     const once = { seed: () => Buffer.alloc(32, 7), isRepeat: false };
-    return (await apiTokens.create({ name: 'automation', role: 'admin', ttl: null }, { actor: HOST, once, signal: stopped.signal })).plaintext;
+    return (
+      await apiTokens.create(
+        { name: 'automation', role: 'admin', ttl: null },
+        { actor: HOST, once, signal: stopped.signal },
+      )
+    ).plaintext;
   };
   return {
     ports: { authenticate, session, account, users, sessions, apiTokens },

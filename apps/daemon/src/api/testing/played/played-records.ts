@@ -4,15 +4,19 @@ import type { QuorateEvent, RecordEvent } from '@quorate/core/events/event';
 import { systemClock } from '@quorate/kit/clock';
 import { createEventId } from '@quorate/kit/ids';
 import { silentLogger } from '@quorate/kit/logger';
+import { createJoinTokens } from '../../../modules/cluster/join/tokens';
 import { createAuditLog } from '../../../platform/audit/audit-log';
 import { auditText } from '../../../platform/audit/redact-input';
 import { createRefusals } from '../../../platform/audit/refusals';
 import { createEventLog } from '../../../platform/events/event-log';
 import { followEvents } from '../../../platform/events/follow-events';
-import { createJoinTokens } from '../../../modules/cluster/join/tokens';
 import { entryOf } from '../../../platform/idempotency/mutation';
-import { createMemoryAuditStore, createMemoryEventsStore, createMemoryJoinTokensStore } from '../../../platform/store/testing/memory-log-stores';
 import type { ApiServices } from '../../../platform/rpc/services';
+import {
+  createMemoryAuditStore,
+  createMemoryEventsStore,
+  createMemoryJoinTokensStore,
+} from '../../../platform/store/testing/memory-log-stores';
 import { SELF } from './played-cluster';
 
 const MINUTE_MS = 60_000;
@@ -33,7 +37,13 @@ export type PlayedRecords = {
 export const playRecords = ({ hasPast, clusterId, caFingerprint, replicaUrls, mustWrite }: Given): PlayedRecords => {
   const store = createMemoryEventsStore();
   for (const event of past(clusterId).slice(0, hasPast ? undefined : 1)) void store.append(event);
-  const events = createEventLog({ store, clock: systemClock, logger: silentLogger, memberName: SELF, signal: new AbortController().signal });
+  const events = createEventLog({
+    store,
+    clock: systemClock,
+    logger: silentLogger,
+    memberName: SELF,
+    signal: new AbortController().signal,
+  });
   const audit = createAuditLog({ store: createMemoryAuditStore(), clock: systemClock, replica: SELF });
   const refusals = createRefusals({ clock: systemClock, append: (record) => audit.append(record) });
   const { create, list, revoke } = createJoinTokens({
@@ -81,5 +91,13 @@ const past = (clusterId: string): readonly QuorateEvent[] =>
     ] as const
   ).map(([minutesAgo, type, subject, detail]) => {
     const atMs = Date.now() - minutesAgo * MINUTE_MS;
-    return { v: 1, id: createEventId(atMs), type, event_src_id: SELF, at: new Date(atMs).toISOString(), subject, detail };
+    return {
+      v: 1,
+      id: createEventId(atMs),
+      type,
+      event_src_id: SELF,
+      at: new Date(atMs).toISOString(),
+      subject,
+      detail,
+    };
   });

@@ -6,8 +6,8 @@
 import type { Snapshot } from '@quorate/core/api/backups';
 import type { RecordEvent } from '@quorate/core/events/event';
 import { type LogFields, type Logger, silentLogger } from '@quorate/kit/logger';
-import { createPublicServer } from '../../http-server';
 import type { ApiServices } from '../../../platform/rpc/services';
+import { createPublicServer } from '../../http-server';
 import { fakeAlerts } from '../fake-alerts';
 import { fakeDuties } from '../fake-duties';
 import { fakeFiles } from '../fake-files';
@@ -76,12 +76,31 @@ export const startPlayedReplica = async (wishes: PlayedWishes): Promise<PlayedRe
   });
   const { url } = await server.listen({ host: '127.0.0.1', port: 0 });
   // The others are this very listener under other names, so that a page that asks them is answered.
-  const cluster = playCluster({ voters, hasDiedJoin: hasPast, publicUrlOf: (name) => (name === SELF ? url : url.replace('127.0.0.1', `${name}.localhost`)) });
+  const cluster = playCluster({
+    voters,
+    hasDiedJoin: hasPast,
+    publicUrlOf: (name) => (name === SELF ? url : url.replace('127.0.0.1', `${name}.localhost`)),
+  });
   const { status } = cluster.port;
   const { clusterId, caFingerprint } = status();
-  const records = playRecords({ hasPast, clusterId, caFingerprint, replicaUrls: () => status().replicaUrls, mustWrite: cluster.mustWrite });
-  const replicas = () => status().members.flatMap(({ name, publicUrl, isSelf, role }) => (role === 'voter' ? [{ name, publicUrl, isSelf }] : []));
-  const people = await playPeople({ isSetUp, crowd: wishes.crowd ?? 0, clusterId, replicas, recordEvent: records.recordEvent });
+  const records = playRecords({
+    hasPast,
+    clusterId,
+    caFingerprint,
+    replicaUrls: () => status().replicaUrls,
+    mustWrite: cluster.mustWrite,
+  });
+  const replicas = () =>
+    status().members.flatMap(({ name, publicUrl, isSelf, role }) =>
+      role === 'voter' ? [{ name, publicUrl, isSelf }] : [],
+    );
+  const people = await playPeople({
+    isSetUp,
+    crowd: wishes.crowd ?? 0,
+    clusterId,
+    replicas,
+    recordEvent: records.recordEvent,
+  });
   const others = fakeServices();
   const own: ApiServices = {
     ...others,
@@ -103,7 +122,10 @@ export const startPlayedReplica = async (wishes: PlayedWishes): Promise<PlayedRe
     ...playWork(others),
     ...playData(others, status),
     ...playBrowse(others),
-    upgrade: { ...others.upgrade, status: async () => ({ upgrade: upgradeStatus({ state: 'paused', now: 'paused by ada' }) }) },
+    upgrade: {
+      ...others.upgrade,
+      status: async () => ({ upgrade: upgradeStatus({ state: 'paused', now: 'paused by ada' }) }),
+    },
   };
   played = { ...own, ...wishes.services?.(own) };
   if (isSetUp && hasPast) await liveABit(url, people.apiToken);
@@ -113,7 +135,10 @@ export const startPlayedReplica = async (wishes: PlayedWishes): Promise<PlayedRe
     viewer: VIEWER,
     apiToken: people.apiToken,
     setupSecret: people.setupSecret,
-    snapshot: (await played.backups.list({ limit: 100 }, AbortSignal.timeout(1_000))).snapshots.find(({ copies }) => copies.some(isBroken))?.name ?? '',
+    snapshot:
+      (await played.backups.list({ limit: 100 }, AbortSignal.timeout(1_000))).snapshots.find(({ copies }) =>
+        copies.some(isBroken),
+      )?.name ?? '',
     setAway: cluster.setAway,
     setSlow: cluster.setSlow,
     tell: cluster.tell,

@@ -12,14 +12,20 @@ const MINUTE_MS = 60_000;
 const ago = (minutes: number): string => new Date(Date.now() - minutes * MINUTE_MS).toISOString();
 
 /** The parts that a page shows; what changes them is tested where it happens. */
-export const playWork = (others: Pick<ApiServices, 'jobs' | 'schedules' | 'workers'>): Pick<ApiServices, 'jobs' | 'schedules' | 'workers'> => {
+export const playWork = (
+  others: Pick<ApiServices, 'jobs' | 'schedules' | 'workers'>,
+): Pick<ApiServices, 'jobs' | 'schedules' | 'workers'> => {
   const jobs = pastJobs();
   const schedules = pastSchedules();
   return {
     jobs: { ...others.jobs, ...fakeJobs({ jobs, queues: queuesOf(jobs), lines: pastLines() }) },
     schedules: {
       ...others.schedules,
-      list: async ({ search }) => ({ schedules: [...searched(schedules, search, ({ name }) => [name])], unreadable: [], nextCursor: null }),
+      list: async ({ search }) => ({
+        schedules: [...searched(schedules, search, ({ name }) => [name])],
+        unreadable: [],
+        nextCursor: null,
+      }),
       get: async (name) => {
         const found = schedules.find((schedule) => schedule.name === name);
         if (found === undefined) throw new AppError('NOT_FOUND', { message: `schedule ${name} does not exist` });
@@ -63,7 +69,11 @@ export const playWork = (others: Pick<ApiServices, 'jobs' | 'schedules' | 'worke
   };
 };
 
-const attempt = (number: number, outcome: Job['history'][number]['outcome'], error: Job['error'] = null): Job['history'][number] => ({
+const attempt = (
+  number: number,
+  outcome: Job['history'][number]['outcome'],
+  error: Job['error'] = null,
+): Job['history'][number] => ({
   number,
   replica: 'quorate-1',
   worker: 'quorate-1-7f3a',
@@ -74,7 +84,11 @@ const attempt = (number: number, outcome: Job['history'][number]['outcome'], err
 });
 
 const pastJobs = (): readonly Job[] => {
-  const refused = { code: 'HTTP_STATUS', message: 'https://hooks.example/build returned HTTP 503', hint: 'Check that the receiver is running.' };
+  const refused = {
+    code: 'HTTP_STATUS',
+    message: 'https://hooks.example/build returned HTTP 503',
+    hint: 'Check that the receiver is running.',
+  };
   const made: Readonly<Record<JobPhase, Partial<Job>>> = {
     scheduled: { kind: 'http.request', runAt: new Date(Date.now() + 30 * MINUTE_MS).toISOString() },
     queued: { kind: 'thumbnail.make', queue: 'images', payload: { file: 'harbour.jpg' } },
@@ -119,12 +133,16 @@ const pastJobs = (): readonly Job[] => {
       error: { code: 'WORKER_LOST', message: "the worker's lease expired while it was running this job" },
     },
   };
-  return JOB_PHASES.map((phase, at) => job({ id: `01jobofphase${at}${phase.slice(0, 4)}`, phase, createdAt: ago(70 - at), ...made[phase] }));
+  return JOB_PHASES.map((phase, at) =>
+    job({ id: `01jobofphase${at}${phase.slice(0, 4)}`, phase, createdAt: ago(70 - at), ...made[phase] }),
+  );
 };
 
 const queuesOf = (jobs: readonly Job[]): readonly Queue[] =>
   [...new Set(jobs.map((one) => one.queue))].map((name) => {
-    const counts = Object.fromEntries(JOB_PHASES.map((phase) => [phase, jobs.filter((one) => one.queue === name && one.phase === phase).length]));
+    const counts = Object.fromEntries(
+      JOB_PHASES.map((phase) => [phase, jobs.filter((one) => one.queue === name && one.phase === phase).length]),
+    );
     return queue({ name, isPaused: name === 'images', counts: { ...queue().counts, ...counts } });
   });
 
@@ -163,5 +181,8 @@ const pastSchedules = (): Schedule[] => {
     etag: '7',
     ...part,
   });
-  return [schedule('nightly', {}), schedule('sweep', { timing: { everyMs: 15 * MINUTE_MS }, isPaused: true, next: [], last: null })];
+  return [
+    schedule('nightly', {}),
+    schedule('sweep', { timing: { everyMs: 15 * MINUTE_MS }, isPaused: true, next: [], last: null }),
+  ];
 };

@@ -5,37 +5,54 @@ import { API_TOKEN_TTL_MS, type ApiToken, type CreateApiTokenInput } from '@quor
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTokenId, TOKEN_ID_BYTES } from '@quorate/core/join/token';
 import type { Clock } from '@quorate/kit/clock';
-import type { ApiTokenRow, ApiTokensStore } from './store';
-import type { AccessView } from '../authentication/access-view';
 import type { Actor, ActorChange } from '../../../platform/rpc/actor';
+import type { AccessView } from '../authentication/access-view';
 import { MAKERS_LIMIT, makersOf, sha256, tokenState } from '../authentication/authenticate';
-import { createListing, describeApiToken, type PageEnd, type PageWish, pageOf } from '../users/describe';
 import type { LastUsed } from '../authentication/last-used';
 import { newestFirst } from '../authentication/ordered-table';
+import { createListing, describeApiToken, type PageEnd, type PageWish, pageOf } from '../users/describe';
+import type { ApiTokenRow, ApiTokensStore } from './store';
 
-type ApiTokensDeps = { readonly view: AccessView; readonly store: ApiTokensStore; readonly lastUsed: LastUsed; readonly clock: Pick<Clock, 'now'> };
+type ApiTokensDeps = {
+  readonly view: AccessView;
+  readonly store: ApiTokensStore;
+  readonly lastUsed: LastUsed;
+  readonly clock: Pick<Clock, 'now'>;
+};
 
 export const createApiTokens = (deps: ApiTokensDeps) => {
   const { view, store } = deps;
-  const describe = (row: ApiTokenRow): ApiToken => describeApiToken({ view, lastUsed: deps.lastUsed, nowMs: deps.clock.now() }, row);
+  const describe = (row: ApiTokenRow): ApiToken =>
+    describeApiToken({ view, lastUsed: deps.lastUsed, nowMs: deps.clock.now() }, row);
   const listed = createListing<ApiTokenRow>(deps, (nowMs) => {
     const rows = view
       .inOrder()
       .apiTokens()
       .map(({ value }) => value);
-    const untilMs = rows.reduce((first, { expiresAtMs: atMs }) => (atMs !== null && atMs > nowMs && atMs < first ? atMs : first), Number.POSITIVE_INFINITY);
-    return { rows, untilMs, textsOf: (row) => [row.name, row.id, row.createdBy, row.role, tokenState(view, row, nowMs)] };
+    const untilMs = rows.reduce(
+      (first, { expiresAtMs: atMs }) => (atMs !== null && atMs > nowMs && atMs < first ? atMs : first),
+      Number.POSITIVE_INFINITY,
+    );
+    return {
+      rows,
+      untilMs,
+      textsOf: (row) => [row.name, row.id, row.createdBy, row.role, tokenState(view, row, nowMs)],
+    };
   });
   return {
     /** Of everybody for administrators, else the own ones; newest first. */
     list: (page: PageWish, actor: Actor): { tokens: ApiToken[] } & PageEnd => {
-      const found = actor.role === 'admin' ? listed(page.search) : listed(page.search).filter((row) => maySee(view, row, actor));
+      const found =
+        actor.role === 'admin' ? listed(page.search) : listed(page.search).filter((row) => maySee(view, row, actor));
       const { rows: shown, ...end } = pageOf(found, page, newestFirst);
       return { tokens: shown.map(describe), ...end };
     },
 
     /** Throws FORBIDDEN for more than the creator may. It ends with the token that made it, at the latest. A repeated request finds its own token and shows it again. */
-    create: async (input: CreateApiTokenInput, change: ActorChange): Promise<{ token: ApiToken; plaintext: string }> => {
+    create: async (
+      input: CreateApiTokenInput,
+      change: ActorChange,
+    ): Promise<{ token: ApiToken; plaintext: string }> => {
       const { actor, once, signal } = change;
       requireWithin(input, actor);
       const parent = parentOf(view, actor);
@@ -65,7 +82,8 @@ export const createApiTokens = (deps: ApiTokensDeps) => {
         return { token: describe(row), plaintext };
       }
       const found = (await store.get(id, signal))?.value;
-      if (found?.sha256 !== row.sha256) throw new AppError('CONFLICT', { message: 'an API token with this ID already exists' });
+      if (found?.sha256 !== row.sha256)
+        throw new AppError('CONFLICT', { message: 'an API token with this ID already exists' });
       return { token: describe(found), plaintext };
     },
 
@@ -73,7 +91,8 @@ export const createApiTokens = (deps: ApiTokensDeps) => {
     revoke: async (id: string, { actor, signal }: ActorChange): Promise<ApiToken> => {
       for (;;) {
         const stored = await store.get(id, signal);
-        if (!stored || !maySee(view, stored.value, actor)) throw new AppError('NOT_FOUND', { message: `API token ${id} does not exist`, data: { id } });
+        if (!stored || !maySee(view, stored.value, actor))
+          throw new AppError('NOT_FOUND', { message: `API token ${id} does not exist`, data: { id } });
         if (stored.value.revokedAtMs !== null) return describe(stored.value);
         const row = { ...stored.value, revokedAtMs: deps.clock.now() };
         const result = await store.revoke(stored, row, { signal });
@@ -101,14 +120,20 @@ const parentOf = (view: AccessView, actor: Actor): ApiTokenRow | null => {
   });
 };
 
-const earlier = (one: number | null, other: number | null): number | null => (one === null || other === null ? (one ?? other) : Math.min(one, other));
+const earlier = (one: number | null, other: number | null): number | null =>
+  one === null || other === null ? (one ?? other) : Math.min(one, other);
 
 const maySee = (view: AccessView, row: ApiTokenRow, actor: Actor): boolean =>
   actor.role === 'admin' || (row.ownerId !== null && row.ownerId === ownerOf(view, actor));
 
 const requireWithin = (input: CreateApiTokenInput, actor: Actor): void => {
   if (ROLES.indexOf(input.role) > ROLES.indexOf(actor.role))
-    throw new AppError('FORBIDDEN', { message: `an API token cannot have a higher role than its creator (${actor.role})` });
+    throw new AppError('FORBIDDEN', {
+      message: `an API token cannot have a higher role than its creator (${actor.role})`,
+    });
   const tooWide = input.scopes?.filter((scope) => !scopeAllows(actor.scopes, scope)) ?? [];
-  if (tooWide.length > 0) throw new AppError('FORBIDDEN', { message: `cannot grant scopes that the creating token does not have: ${tooWide.join(', ')}` });
+  if (tooWide.length > 0)
+    throw new AppError('FORBIDDEN', {
+      message: `cannot grant scopes that the creating token does not have: ${tooWide.join(', ')}`,
+    });
 };

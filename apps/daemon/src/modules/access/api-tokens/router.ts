@@ -18,7 +18,15 @@ declare module '../../../platform/rpc/services' {
 }
 
 const list = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/api-tokens', status: 200, summary: 'List API tokens, without their secrets', tag: 'access' } })
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/api-tokens',
+      status: 200,
+      summary: 'List API tokens, without their secrets',
+      tag: 'access',
+    },
+  })
   .input(PageInputSchema.strict())
   .output(ListApiTokensOutputSchema)
   .query(({ ctx, input }) => ctx.services.apiTokens.list(input, ctx.actor));
@@ -38,14 +46,17 @@ const create = viewerProcedure
   .mutation(async ({ ctx, input, signal }) => {
     const change = changeOf(ctx, signal);
     // A session ends; what it leaves behind for ever is the wish of the very person.
-    if (input.ttl === null && ctx.actor.kind === 'session') await ctx.services.account.confirm({ password: input.password }, change);
+    if (input.ttl === null && ctx.actor.kind === 'session')
+      await ctx.services.account.confirm({ password: input.password }, change);
     const made = await ctx.services.apiTokens.create(input, change);
     ctx.audit.change({ target: made.token.id, after: made.token });
     return made;
   });
 
 const revoke = viewerProcedure
-  .meta({ rest: { method: 'DELETE', path: '/v1/api-tokens/{id}', status: 200, summary: 'Revoke an API token', tag: 'access' } })
+  .meta({
+    rest: { method: 'DELETE', path: '/v1/api-tokens/{id}', status: 200, summary: 'Revoke an API token', tag: 'access' },
+  })
   .input(RevokeApiTokenInputSchema.strict())
   .output(RevokeApiTokenOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {

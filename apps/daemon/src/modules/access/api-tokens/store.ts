@@ -1,7 +1,7 @@
 import { RoleSchema, ScopeSchema } from '@quorate/core/access/role';
 import { legacyScope } from '@quorate/core/versions/legacy-names';
-import { z } from 'zod';
 import type { EtcdClient } from '@quorate/etcd/api';
+import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, type RecordsEtcd, type Stored } from '../../../platform/store/records';
@@ -27,7 +27,10 @@ export const ApiTokenRowSchema = z.object({
   lastUsedFrom: z.string().nullable(),
 });
 export type ApiTokenRow = z.infer<typeof ApiTokenRowSchema>;
-export const apiTokenCodec = createCodec(ApiTokenRowSchema, (row) => ({ ...row, scopes: row.scopes?.map(legacyScope) ?? null }));
+export const apiTokenCodec = createCodec(ApiTokenRowSchema, (row) => ({
+  ...row,
+  scopes: row.scopes?.map(legacyScope) ?? null,
+}));
 
 /** How long a token stays listed after its end, so that its last use can be looked up. */
 const KEEP_SECONDS = 7 * 24 * 3600;
@@ -37,7 +40,11 @@ export const createApiTokensStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'lease
     const key = keys.apiToken(row.id);
     const value = apiTokenCodec.encode(row);
     const lease = write.lease === 0n ? {} : { lease: write.lease };
-    return commit({ etcd }, { compares: [{ kind: 'mod-revision', key, equals: expected }], then: [{ kind: 'put', key, value, ...lease }] }, write);
+    return commit(
+      { etcd },
+      { compares: [{ kind: 'mod-revision', key, equals: expected }], then: [{ kind: 'put', key, value, ...lease }] },
+      write,
+    );
   };
   return {
     get: async (id: string, signal: AbortSignal): Promise<Stored<ApiTokenRow> | null> => {
@@ -46,7 +53,10 @@ export const createApiTokensStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'lease
     },
     /** The record removes itself 7 days after the token expired; one that never expires stays. */
     create: async (row: ApiTokenRow, write: CommitOptions): Promise<CommitResult> => {
-      const lease = row.expiresAtMs === null ? 0n : await grantLease({ etcd }, Math.ceil((row.expiresAtMs - row.createdAtMs) / 1_000) + KEEP_SECONDS, write);
+      const lease =
+        row.expiresAtMs === null
+          ? 0n
+          : await grantLease({ etcd }, Math.ceil((row.expiresAtMs - row.createdAtMs) / 1_000) + KEEP_SECONDS, write);
       return put(row, 0n, { ...write, lease });
     },
     /** As `create` leaves it, but for its last use. */

@@ -5,11 +5,11 @@
  */
 import { constants, open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { z } from 'zod';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { type Loop, runLoop } from '@quorate/kit/loop';
+import { z } from 'zod';
 import { ApiTokenRowSchema } from '../api-tokens/store';
 import { SessionRowSchema } from '../sessions/store';
 import { UserRowSchema } from '../users/store';
@@ -57,7 +57,8 @@ export const createAccessCache = ({ view, dataDir, clusterId, logger }: CacheDep
   let written = -1;
   /** Characters that may still be added to the file. */
   let room = 0;
-  const lineOf = ({ revision, ...rest }: AccessMemory): string => JSON.stringify({ v: 1, clusterId, revision: revision.toString(), ...rest });
+  const lineOf = ({ revision, ...rest }: AccessMemory): string =>
+    JSON.stringify({ v: 1, clusterId, revision: revision.toString(), ...rest });
   const write = async (signal: AbortSignal): Promise<void> => {
     const version = view.version.get();
     if (version === written || view.revision() === 0n) return;
@@ -79,8 +80,10 @@ export const createAccessCache = ({ view, dataDir, clusterId, logger }: CacheDep
     // A crash in the middle of the last one is a crash before it.
     if (lines.length > 1 && lines.at(-1) === null) lines.pop();
     const { data } = z.array(CacheSchema).safeParse(lines);
-    if (data === undefined) logger.warn({ file }, 'failed to read the user and session cache; waiting for etcd instead');
-    else if (data.every((line) => line.clusterId === clusterId)) view.remember(data.map((line) => ({ ...line, revision: BigInt(line.revision) })));
+    if (data === undefined)
+      logger.warn({ file }, 'failed to read the user and session cache; waiting for etcd instead');
+    else if (data.every((line) => line.clusterId === clusterId))
+      view.remember(data.map((line) => ({ ...line, revision: BigInt(line.revision) })));
   };
   return {
     /** Fills the view from the file; one that is missing or damaged is as good as none. A large one is not waited for: it is read when `whenLarge` resolves. */
@@ -94,7 +97,8 @@ export const createAccessCache = ({ view, dataDir, clusterId, logger }: CacheDep
       );
     },
     /** Keeps the file up to date; ends with the signal. */
-    start: (signal: AbortSignal): Loop => runLoop({ name: 'access cache', everyMs: IDLE_MS, signal, logger, wake: view.version.watch(signal), run: write }),
+    start: (signal: AbortSignal): Loop =>
+      runLoop({ name: 'access cache', everyMs: IDLE_MS, signal, logger, wake: view.version.watch(signal), run: write }),
   };
 };
 

@@ -1,10 +1,17 @@
 import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
-import { type ApiTokenRow, apiTokenCodec } from '../api-tokens/store';
 import { keys } from '../../../platform/store/keys';
 import type { Stored } from '../../../platform/store/records';
+import { type ApiTokenRow, apiTokenCodec } from '../api-tokens/store';
 import { type SessionRow, sessionCodec } from '../sessions/store';
 import { type AccountPauseRow, accountPauseCodec } from '../sessions/throttle-store';
-import { type AdminsRow, adminsCodec, type CredentialsRow, credentialsCodec, type UserRow, userCodec } from '../users/store';
+import {
+  type AdminsRow,
+  adminsCodec,
+  type CredentialsRow,
+  credentialsCodec,
+  type UserRow,
+  userCodec,
+} from '../users/store';
 
 /** What a replica follows of the records of access; `id` is the last part of the key. */
 export type AccessRecord =
@@ -15,7 +22,11 @@ export type AccessRecord =
   | { readonly kind: 'pause'; readonly id: string; readonly stored: Stored<AccountPauseRow> | null }
   | { readonly kind: 'admins'; readonly id: ''; readonly stored: Stored<AdminsRow> | null };
 
-export type AccessChanges = { readonly revision: bigint; readonly records: readonly AccessRecord[]; readonly unreadable: readonly string[] };
+export type AccessChanges = {
+  readonly revision: bigint;
+  readonly records: readonly AccessRecord[];
+  readonly unreadable: readonly string[];
+};
 
 /** Records of some hundred bytes. etcd counts all that are left for each page. */
 const PAGE = 4_000;
@@ -27,7 +38,10 @@ export const createAccessRecords = (etcd: Pick<EtcdClient, 'range' | 'watch'>) =
     const kvs: KeyValue[] = [];
     let revision = 0n;
     for (let from: string | null = keys.access; from !== null; ) {
-      const page = await etcd.range({ prefix: keys.access, limit: PAGE, from, serializable: true, ...(revision === 0n ? {} : { revision }) }, { signal });
+      const page = await etcd.range(
+        { prefix: keys.access, limit: PAGE, from, serializable: true, ...(revision === 0n ? {} : { revision }) },
+        { signal },
+      );
       if (revision === 0n) revision = page.revision;
       kvs.push(...page.kvs);
       const last = page.kvs.at(-1);

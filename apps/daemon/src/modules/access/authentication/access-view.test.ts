@@ -1,18 +1,32 @@
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterEach, describe, expect, it } from 'vitest';
 import { systemClock } from '@quorate/kit/clock';
 import { createFeed } from '@quorate/kit/feed';
 import { silentLogger } from '@quorate/kit/logger';
-import type { AccessChanges, AccessRecord } from './access-records';
-import type { UserRow } from '../users/store';
-import { createAccessView } from './access-view';
+import { afterEach, describe, expect, it } from 'vitest';
 import { until } from '../testing/two-replicas';
+import type { UserRow } from '../users/store';
+import type { AccessChanges, AccessRecord } from './access-records';
+import { createAccessView } from './access-view';
 
 const user = (id: string, revision: bigint): AccessRecord => {
-  const value: UserRow = { v: 1, id, userName: id, displayName: id, role: 'viewer', isDisabled: false, oidcSubject: null, createdAtMs: 1, createdBy: 'x' };
+  const value: UserRow = {
+    v: 1,
+    id,
+    userName: id,
+    displayName: id,
+    role: 'viewer',
+    isDisabled: false,
+    oidcSubject: null,
+    createdAtMs: 1,
+    createdBy: 'x',
+  };
   return { kind: 'user', id, stored: { value, modRevision: revision, createRevision: revision, lease: 0n } };
 };
-const changes = (revision: bigint, records: AccessRecord[] = []): AccessChanges => ({ revision, records, unreadable: [] });
+const changes = (revision: bigint, records: AccessRecord[] = []): AccessChanges => ({
+  revision,
+  records,
+  unreadable: [],
+});
 
 let stopped = new AbortController();
 afterEach(() => {
@@ -21,7 +35,10 @@ afterEach(() => {
 });
 
 /** A store whose whole and whose watches the test says, in order. */
-const follow = (wholes: readonly AccessChanges[], watch: (turn: number, from: bigint, signal: AbortSignal) => AsyncGenerator<AccessChanges, void, void>) => {
+const follow = (
+  wholes: readonly AccessChanges[],
+  watch: (turn: number, from: bigint, signal: AbortSignal) => AsyncGenerator<AccessChanges, void, void>,
+) => {
   let turn = -1;
   const records = {
     readAll: async () => {
@@ -54,11 +71,14 @@ describe('the view', () => {
 
   it('reads all again when the history that it would follow is compacted', async () => {
     const compacted = new AppError('TIMEOUT', { message: 'compacted', data: { etcd: 'compacted' } });
-    const { view } = follow([changes(7n, [user('gone', 5n)]), changes(50n, [user('here', 40n)])], async function* (turn, _, signal) {
-      if (turn === 0) throw compacted;
-      yield* [];
-      await ended(signal);
-    });
+    const { view } = follow(
+      [changes(7n, [user('gone', 5n)]), changes(50n, [user('here', 40n)])],
+      async function* (turn, _, signal) {
+        if (turn === 0) throw compacted;
+        yield* [];
+        await ended(signal);
+      },
+    );
     await until(() => view.revision() === 50n);
     expect([...view.users().keys()]).toEqual(['here']);
   });

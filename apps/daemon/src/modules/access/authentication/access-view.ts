@@ -10,12 +10,12 @@ import type { Clock } from '@quorate/kit/clock';
 import { createFeed, type Feed } from '@quorate/kit/feed';
 import type { Logger } from '@quorate/kit/logger';
 import { type Loop, runLoop } from '@quorate/kit/loop';
-import type { AccessChanges, AccessRecord, AccessRecords } from './access-records';
-import type { ApiTokenRow } from '../api-tokens/store';
 import type { Stored } from '../../../platform/store/records';
+import type { ApiTokenRow } from '../api-tokens/store';
 import type { SessionRow } from '../sessions/store';
 import type { AccountPauseRow } from '../sessions/throttle-store';
 import type { CredentialsRow, UserRow } from '../users/store';
+import type { AccessChanges, AccessRecord, AccessRecords } from './access-records';
 import { byUserName, createOrderedTable, newestFirst } from './ordered-table';
 
 /** What is known of credentials: nothing that proves or opens anything. */
@@ -42,7 +42,11 @@ const POLL_MS = 1_000;
 /** An own write is here within milliseconds; a voter whose watch is broken must not hold up its callers. */
 const SETTLE_MS = 1_000;
 
-type ViewDeps = { readonly records: AccessRecords; readonly clock: Clock; readonly logger: Pick<Logger, 'info' | 'warn'> };
+type ViewDeps = {
+  readonly records: AccessRecords;
+  readonly clock: Clock;
+  readonly logger: Pick<Logger, 'info' | 'warn'>;
+};
 
 const emptyTables = () => ({
   users: createOrderedTable<UserRow>(byUserName),
@@ -108,7 +112,11 @@ export const createAccessView = (deps: ViewDeps) => {
       return found?.value.userName === name ? found : null;
     },
     /** As their lists have them, until the next change. */
-    inOrder: () => ({ users: tables.users.inOrder, sessions: tables.sessions.inOrder, apiTokens: tables.apiTokens.inOrder }),
+    inOrder: () => ({
+      users: tables.users.inOrder,
+      sessions: tables.sessions.inOrder,
+      apiTokens: tables.apiTokens.inOrder,
+    }),
     marks: (userId: string): Marks | null => tables.marks.get(userId) ?? null,
     sessions: (): ReadonlyMap<string, Stored<SessionRow>> => tables.sessions.byId,
     apiTokens: (): ReadonlyMap<string, Stored<ApiTokenRow>> => tables.apiTokens.byId,
@@ -153,12 +161,23 @@ export const createAccessView = (deps: ViewDeps) => {
 };
 export type AccessView = ReturnType<typeof createAccessView>;
 
-const memoryOf = (tables: Tables, { revision, ids }: { readonly revision: bigint; readonly ids: readonly string[] | null }): AccessMemory => {
+const memoryOf = (
+  tables: Tables,
+  { revision, ids }: { readonly revision: bigint; readonly ids: readonly string[] | null },
+): AccessMemory => {
   const among = <T>(table: ReadonlyMap<string, T>): (readonly [string, T])[] =>
     ids === null ? [...table] : ids.filter((id) => table.has(id)).map((id) => [id, table.get(id) as T]);
-  const rows = <T>({ byId }: { readonly byId: ReadonlyMap<string, Stored<T>> }): T[] => among(byId).map((entry) => entry[1].value);
+  const rows = <T>({ byId }: { readonly byId: ReadonlyMap<string, Stored<T>> }): T[] =>
+    among(byId).map((entry) => entry[1].value);
   const { users, marks, sessions, apiTokens, hasAdmin } = tables;
-  return { revision, users: rows(users), marks: among(marks), sessions: rows(sessions), apiTokens: rows(apiTokens), hasAdmin };
+  return {
+    revision,
+    users: rows(users),
+    marks: among(marks),
+    sessions: rows(sessions),
+    apiTokens: rows(apiTokens),
+    hasAdmin,
+  };
 };
 
 const tablesOf = (memories: readonly AccessMemory[]): Tables => {

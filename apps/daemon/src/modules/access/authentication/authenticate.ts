@@ -6,13 +6,13 @@ import { parseStoredSecret } from '@quorate/core/access/secret';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
-import type { ApiTokenRow } from '../api-tokens/store';
-import type { SessionRow, SessionsStore } from '../sessions/store';
-import type { AccessView } from './access-view';
 import { type Actor, LOCAL_ADMINISTRATOR, type Origin } from '../../../platform/rpc/actor';
-import type { LastUsed } from './last-used';
+import type { ApiTokenRow } from '../api-tokens/store';
 import { type AccessKeyPort, openSecret } from '../sessions/signed-secrets';
+import type { SessionRow, SessionsStore } from '../sessions/store';
 import { openTicket, signTicket, TICKET_MS, type Ticket, ticketId } from '../sessions/tickets';
+import type { AccessView } from './access-view';
+import type { LastUsed } from './last-used';
 
 /** A session ends when it was not used for this long. */
 export const IDLE_MS = 12 * 3_600_000;
@@ -52,7 +52,8 @@ export const createAuthenticate = (deps: AuthenticateDeps) => {
     // Written by another replica a moment ago: this one has not heard of the session yet, nor can it have heard of its end. Tokens from before a restore
     // or its undo carry revisions of other data, which say nothing.
     const isOfTheseData = payload.expiresAtMs - accessTokenMs >= dataSinceMs;
-    if (!session && isOfTheseData && payload.revision > view.revision()) return sessionActor(deps, { id: payload.sessionId, userId: payload.userId }, origin);
+    if (!session && isOfTheseData && payload.revision > view.revision())
+      return sessionActor(deps, { id: payload.sessionId, userId: payload.userId }, origin);
     const actor = session ? bySession(session, origin) : null;
     if (actor === null) throw ended('the session has expired or was signed out', 'session-ended');
     return actor;
@@ -68,7 +69,16 @@ export const createAuthenticate = (deps: AuthenticateDeps) => {
     const role = tokenRole(view, row);
     if (role === null || tokenState(view, row, clock.now()) !== 'active') return null;
     lastUsed.touchToken(row.id, origin.from);
-    return { kind: 'api-token', name: row.name, from: origin.from, role, scopes: row.scopes, id: row.id, sessionId: null, mustChangePassword: false };
+    return {
+      kind: 'api-token',
+      name: row.name,
+      from: origin.from,
+      role,
+      scopes: row.scopes,
+      id: row.id,
+      sessionId: null,
+      mustChangePassword: false,
+    };
   };
 
   const behind = ({ kind, id, sessionId, expiresAtMs, revision }: Ticket, origin: Origin): Actor | null => {
@@ -79,14 +89,19 @@ export const createAuthenticate = (deps: AuthenticateDeps) => {
     if (session) return isLive(deps, session) ? sessionActor(deps, session, origin) : null;
     // As with access tokens: this replica may not have heard of the session yet.
     const isAhead = expiresAtMs - TICKET_MS >= dataSinceMs && expiresAtMs > clock.now() && revision > view.revision();
-    return isAhead && sessionId !== null && id !== null ? sessionActor(deps, { id: sessionId, userId: id }, origin) : null;
+    return isAhead && sessionId !== null && id !== null
+      ? sessionActor(deps, { id: sessionId, userId: id }, origin)
+      : null;
   };
 
   return {
     /** Throws LEARNER_READ_ONLY. */
     giveTicket: (actor: Actor, purpose: string): { readonly ticket: string; readonly expiresAt: string } => {
       const expiresAtMs = clock.now() + TICKET_MS;
-      return { ticket: signTicket(deps.key, purpose, { ...actor, expiresAtMs, revision: view.revision() }), expiresAt: new Date(expiresAtMs).toISOString() };
+      return {
+        ticket: signTicket(deps.key, purpose, { ...actor, expiresAtMs, revision: view.revision() }),
+        expiresAt: new Date(expiresAtMs).toISOString(),
+      };
     },
     /** Null: it is none, or too old. Else what tells, at any time, who asked for it: null once that session or token has ended. */
     byTicket: (text: string, purpose: string, origin: Origin): (() => Actor | null) | null => {
@@ -103,7 +118,8 @@ export const createAuthenticate = (deps: AuthenticateDeps) => {
     isKnown: view.isKnown,
     accessTokenMs,
     changes: (signal: AbortSignal): AsyncIterable<unknown> => view.version.watch(signal),
-    byBearer: (secret: string, origin: Origin): Actor | null => (secret.startsWith('qrt_api_') ? byApiToken(secret, origin) : byAccessToken(secret, origin)),
+    byBearer: (secret: string, origin: Origin): Actor | null =>
+      secret.startsWith('qrt_api_') ? byApiToken(secret, origin) : byAccessToken(secret, origin),
     byCookie: (cookie: string, origin: Origin): Actor | null => {
       const parsed = parseStoredSecret('session', cookie);
       const session = parsed && view.sessions().get(parsed.id)?.value;
@@ -113,17 +129,37 @@ export const createAuthenticate = (deps: AuthenticateDeps) => {
 };
 
 /** True while the session may go on: not expired, not idle, not ended with all others of its user. */
-export const isLive = ({ view, clock, lastUsed }: Pick<AuthenticateDeps, 'clock'> & LiveDeps, session: SessionRow): boolean => {
+export const isLive = (
+  { view, clock, lastUsed }: Pick<AuthenticateDeps, 'clock'> & LiveDeps,
+  session: SessionRow,
+): boolean => {
   const nowMs = clock.now();
-  return session.epoch === view.marks(session.userId)?.epoch && nowMs < session.expiresAtMs && nowMs - lastUsed.ofSession(session) < IDLE_MS;
+  return (
+    session.epoch === view.marks(session.userId)?.epoch &&
+    nowMs < session.expiresAtMs &&
+    nowMs - lastUsed.ofSession(session) < IDLE_MS
+  );
 };
 type LiveDeps = { readonly view: Pick<AccessView, 'marks'>; readonly lastUsed: Pick<LastUsed, 'ofSession'> };
 
-const sessionActor = ({ view }: AuthenticateDeps, session: { id: string; userId: string }, origin: Origin): Actor | null => {
+const sessionActor = (
+  { view }: AuthenticateDeps,
+  session: { id: string; userId: string },
+  origin: Origin,
+): Actor | null => {
   const user = view.users().get(session.userId)?.value;
   if (!user || user.isDisabled) return null;
   const mustChangePassword = view.marks(user.id)?.mustChangePassword ?? false;
-  return { kind: 'session', name: user.userName, from: origin.from, role: user.role, scopes: null, id: user.id, sessionId: session.id, mustChangePassword };
+  return {
+    kind: 'session',
+    name: user.userName,
+    from: origin.from,
+    role: user.role,
+    scopes: null,
+    id: user.id,
+    sessionId: session.id,
+    mustChangePassword,
+  };
 };
 
 /** What the token may do now: never more than its owner. Null when the owner is gone or disabled: the token shares that fate. */
@@ -135,17 +171,27 @@ const tokenRole = (view: Pick<AccessView, 'users'>, row: ApiTokenRow): Role | nu
 };
 
 /** A token whose owner is gone or disabled is as good as revoked, and so is one whose maker is: the token that made it, and who made that. */
-export const tokenState = (view: Pick<AccessView, 'users' | 'apiTokens'>, row: ApiTokenRow, nowMs: number): 'active' | 'expired' | 'revoked' => {
+export const tokenState = (
+  view: Pick<AccessView, 'users' | 'apiTokens'>,
+  row: ApiTokenRow,
+  nowMs: number,
+): 'active' | 'expired' | 'revoked' => {
   const makers = makersOf(view, row);
-  if (makers === null || [row, ...makers].some((one) => one.revokedAtMs !== null || tokenRole(view, one) === null)) return 'revoked';
-  return [row, ...makers].some(({ expiresAtMs }) => expiresAtMs !== null && expiresAtMs <= nowMs) ? 'expired' : 'active';
+  if (makers === null || [row, ...makers].some((one) => one.revokedAtMs !== null || tokenRole(view, one) === null))
+    return 'revoked';
+  return [row, ...makers].some(({ expiresAtMs }) => expiresAtMs !== null && expiresAtMs <= nowMs)
+    ? 'expired'
+    : 'active';
 };
 
 /** So many tokens may stand behind one: whoever asks is known by looking at all of them. */
 export const MAKERS_LIMIT = 8;
 
 /** The token that made it, the one that made that, and so on. Null: one of them is gone, or there are more than anybody may have made. */
-export const makersOf = ({ apiTokens }: Pick<AccessView, 'apiTokens'>, row: ApiTokenRow): readonly ApiTokenRow[] | null => {
+export const makersOf = (
+  { apiTokens }: Pick<AccessView, 'apiTokens'>,
+  row: ApiTokenRow,
+): readonly ApiTokenRow[] | null => {
   const makers: ApiTokenRow[] = [];
   for (let id = row.parentId ?? null; id !== null; ) {
     const maker = apiTokens().get(id)?.value;
@@ -170,4 +216,5 @@ export const isDigestOf = (hex: string, text: string): boolean => {
   return timingSafeEqual(FOUND, EXPECTED);
 };
 
-const ended = (message: string, reason: string): AppError => new AppError('SESSION_EXPIRED', { message, data: { reason } });
+const ended = (message: string, reason: string): AppError =>
+  new AppError('SESSION_EXPIRED', { message, data: { reason } });

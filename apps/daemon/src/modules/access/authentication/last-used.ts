@@ -33,7 +33,8 @@ export const createLastUsed = (deps: LastUsedDeps) => {
     for (const [id, atMs] of sessions) {
       const stored = view.sessions().get(id);
       if (!stored) sessions.delete(id);
-      else if (atMs - stored.value.lastUsedAtMs >= SESSION_EVERY_MS) await deps.sessions.replace(stored, { ...stored.value, lastUsedAtMs: atMs }, { signal });
+      else if (atMs - stored.value.lastUsedAtMs >= SESSION_EVERY_MS)
+        await deps.sessions.replace(stored, { ...stored.value, lastUsedAtMs: atMs }, { signal });
     }
   };
   const flushTokens = async (signal: AbortSignal): Promise<void> => {
@@ -41,7 +42,11 @@ export const createLastUsed = (deps: LastUsedDeps) => {
       const stored = view.apiTokens().get(id);
       if (!stored) tokens.delete(id);
       else if (atMs - (stored.value.lastUsedAtMs ?? 0) >= TOKEN_EVERY_MS)
-        await deps.apiTokens.replace(stored, { ...stored.value, lastUsedAtMs: atMs - (atMs % TOKEN_EVERY_MS), lastUsedFrom: from }, { signal });
+        await deps.apiTokens.replace(
+          stored,
+          { ...stored.value, lastUsedAtMs: atMs - (atMs % TOKEN_EVERY_MS), lastUsedFrom: from },
+          { signal },
+        );
     }
   };
   /** Whoever was faster wrote the same fact; without a quorum it waits for the next turn. */
@@ -52,22 +57,38 @@ export const createLastUsed = (deps: LastUsedDeps) => {
       await flushTokens(signal);
     } catch (error) {
       if (!isAppError(error) || error.code === 'INTERNAL') throw error;
-      deps.logger.debug({ err: error }, 'failed to save the last-used times of sessions and API tokens; retrying later');
+      deps.logger.debug(
+        { err: error },
+        'failed to save the last-used times of sessions and API tokens; retrying later',
+      );
     }
   };
   return {
     touchSession: (id: string): void => void sessions.set(id, clock.now()),
     touchToken: (id: string, from: string): void => void tokens.set(id, { atMs: clock.now(), from }),
     /** As far as this replica knows; milliseconds. */
-    ofSession: (row: { readonly id: string; readonly lastUsedAtMs: number }): number => Math.max(row.lastUsedAtMs, sessions.get(row.id) ?? 0),
-    ofToken: (row: { readonly id: string; readonly lastUsedAtMs: number | null; readonly lastUsedFrom: string | null }) => {
+    ofSession: (row: { readonly id: string; readonly lastUsedAtMs: number }): number =>
+      Math.max(row.lastUsedAtMs, sessions.get(row.id) ?? 0),
+    ofToken: (row: {
+      readonly id: string;
+      readonly lastUsedAtMs: number | null;
+      readonly lastUsedFrom: string | null;
+    }) => {
       const here = tokens.get(row.id);
-      if (here === undefined || here.atMs <= (row.lastUsedAtMs ?? 0)) return { atMs: row.lastUsedAtMs, from: row.lastUsedFrom };
+      if (here === undefined || here.atMs <= (row.lastUsedAtMs ?? 0))
+        return { atMs: row.lastUsedAtMs, from: row.lastUsedFrom };
       return { atMs: here.atMs - (here.atMs % TOKEN_EVERY_MS), from: here.from };
     },
     flush,
     start: (signal: AbortSignal): Loop =>
-      runLoop({ name: 'credential usage tracking', everyMs: FLUSH_EVERY_MS, signal, clock, logger: deps.logger, run: flush }),
+      runLoop({
+        name: 'credential usage tracking',
+        everyMs: FLUSH_EVERY_MS,
+        signal,
+        clock,
+        logger: deps.logger,
+        run: flush,
+      }),
   };
 };
 export type LastUsed = ReturnType<typeof createLastUsed>;

@@ -19,7 +19,8 @@ export const byUserName: PageOrder<{ readonly userName: string }> = {
 export const createOrderedTable = <T>({ keyOf }: PageOrder<T>) => {
   const byId = new Map<string, Stored<T>>();
   let sorted: Stored<T>[] | null = null;
-  const placeIn = (rows: readonly Stored<T>[], key: string): number => firstWhere(rows, ({ value }) => keyOf(value) >= key);
+  const placeIn = (rows: readonly Stored<T>[], key: string): number =>
+    firstWhere(rows, ({ value }) => keyOf(value) >= key);
   const inOrder = (): readonly Stored<T>[] => {
     sorted ??= [...byId.values()]
       .map((row) => ({ row, key: keyOf(row.value) }))

@@ -9,10 +9,10 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
-import type { StoredUser, UserRow, UsersStore } from '../users/store';
 import type { AccessView } from '../authentication/access-view';
 import { admitAdmin } from '../users/edit-users';
 import { newCredentials, newUserId } from '../users/new-user';
+import type { StoredUser, UserRow, UsersStore } from '../users/store';
 import { displayNameOf, userNameOf } from './claims';
 import { logRejection } from './diagnosis';
 import type { Person } from './provider';
@@ -29,7 +29,10 @@ export type AdmitDeps = {
 /** `role`: what the claims give. `followsClaims`: it also changes the role that the user has. */
 export type Admission = { readonly person: Person; readonly role: Role; readonly followsClaims: boolean };
 /** `before` is null for a user that was just made; `change` is null when nothing was written. */
-export type Admitted = { readonly stored: StoredUser; readonly change: { readonly before: UserRow | null; readonly after: UserRow } | null };
+export type Admitted = {
+  readonly stored: StoredUser;
+  readonly change: { readonly before: UserRow | null; readonly after: UserRow } | null;
+};
 
 /** Of competing changes of one user. */
 const MAX_CONFLICTS = 16;
@@ -50,7 +53,9 @@ export const admitPerson = async (deps: AdmitDeps, admission: Admission, signal:
       throw new AppError('OIDC_REFUSED', { message: 'this account is disabled in Quorate' });
     }
     const admitted =
-      stored === null ? await makeUser(deps, { admission, userName: names[0] ?? '' }, signal) : await follow(deps, { admission, stored }, signal);
+      stored === null
+        ? await makeUser(deps, { admission, userName: names[0] ?? '' }, signal)
+        : await follow(deps, { admission, stored }, signal);
     if (admitted !== null) return admitted;
     if (stored !== null) continue;
     // Somebody else has this name, or was faster with this very person.
@@ -72,7 +77,9 @@ const makeUser = async (
       received: { subject: person.subject },
       hint: 'Run "quorated init" on a replica to create the first administrator.',
     });
-    throw new AppError('SETUP_NEEDED', { message: 'the initial setup is not complete; complete it to create the first administrator' });
+    throw new AppError('SETUP_NEEDED', {
+      message: 'the initial setup is not complete; complete it to create the first administrator',
+    });
   }
   const user: UserRow = {
     v: 1,
@@ -87,19 +94,31 @@ const makeUser = async (
     createdBy: deps.label,
   };
   const admins = await admitAdmin(deps, { before: null, after: user }, signal);
-  const made = await deps.users.create({ user, credentials: newCredentials(user.id, { password: null, mustChange: false }), ...admins }, { signal });
+  const made = await deps.users.create(
+    { user, credentials: newCredentials(user.id, { password: null, mustChange: false }), ...admins },
+    { signal },
+  );
   if (!made.ok) return null;
   await deps.view.settle(made.revision, signal);
-  deps.recordEvent({ type: 'user.created', subject: userName, detail: `Created with the role ${role} at the first sign-in with ${deps.label}` });
+  deps.recordEvent({
+    type: 'user.created',
+    subject: userName,
+    detail: `Created with the role ${role} at the first sign-in with ${deps.label}`,
+  });
   const stored = await deps.users.get(user.id, signal);
   return stored && { stored, change: { before: null, after: user } };
 };
 
 /** The user with the role of the claims. Null: changed by somebody else meanwhile. */
-const follow = async (deps: AdmitDeps, { admission, stored }: { admission: Admission; stored: StoredUser }, signal: AbortSignal): Promise<Admitted | null> => {
+const follow = async (
+  deps: AdmitDeps,
+  { admission, stored }: { admission: Admission; stored: StoredUser },
+  signal: AbortSignal,
+): Promise<Admitted | null> => {
   const before = stored.user.value;
   // Who linked an account of their own keeps the role that administrators gave it.
-  if (!admission.followsClaims || before.linkedAtMs !== undefined || before.role === admission.role) return { stored, change: null };
+  if (!admission.followsClaims || before.linkedAtMs !== undefined || before.role === admission.role)
+    return { stored, change: null };
   const after: UserRow = { ...before, role: admission.role };
   try {
     const admins = await admitAdmin(deps, { before, after }, signal);
@@ -108,7 +127,10 @@ const follow = async (deps: AdmitDeps, { admission, stored }: { admission: Admis
     await deps.view.settle(saved.revision, signal);
   } catch (error) {
     if (!isAppError(error, 'LAST_ADMIN')) throw error;
-    deps.logger.warn({ user: before.userName, role: after.role }, 'ignoring the role from the identity provider, because this user is the last administrator');
+    deps.logger.warn(
+      { user: before.userName, role: after.role },
+      'ignoring the role from the identity provider, because this user is the last administrator',
+    );
     return { stored, change: null };
   }
   const now = await deps.users.get(before.id, signal);

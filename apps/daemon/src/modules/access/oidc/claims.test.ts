@@ -46,6 +46,7 @@ describe('the name of a person', () => {
 
   it('is shown as the provider tells it, unless it disguises what stands around it', () => {
     expect(displayNameOf({ name: ' Ada Lovelace ' })).toBe('Ada Lovelace');
-    for (const name of ['', 'a\u202eb', 'a\nb', 'x'.repeat(81), 7, undefined]) expect(displayNameOf({ name })).toBeNull();
+    for (const name of ['', 'a\u202eb', 'a\nb', 'x'.repeat(81), 7, undefined])
+      expect(displayNameOf({ name })).toBeNull();
   });
 });

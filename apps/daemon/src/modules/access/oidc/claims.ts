@@ -17,7 +17,10 @@ export const claimAt = (claims: Claims, name: string): unknown => {
 };
 
 /** The highest role that the claim is mapped to, else the default role; null: nobody said that this person may come in. */
-export const roleOf = (claims: Claims, config: Pick<OidcConfig, 'role_claim' | 'role_map' | 'default_role'>): Role | null => {
+export const roleOf = (
+  claims: Claims,
+  config: Pick<OidcConfig, 'role_claim' | 'role_map' | 'default_role'>,
+): Role | null => {
   const claim = claimAt(claims, config.role_claim);
   const values = new Set(Array.isArray(claim) ? claim : [claim]);
   const mapped = Object.entries(config.role_map ?? {}).flatMap(([value, role]) => (values.has(value) ? [role] : []));
@@ -46,4 +49,5 @@ export const userNameOf = (claims: Claims): string => {
 };
 
 /** Null when the provider tells none that can be shown. */
-export const displayNameOf = (claims: Claims): string | null => DisplayNameSchema.safeParse(claims['name']).data ?? null;
+export const displayNameOf = (claims: Claims): string | null =>
+  DisplayNameSchema.safeParse(claims['name']).data ?? null;

@@ -27,11 +27,19 @@ export const logRejection = (logger: Pick<Logger, 'warn'>, diagnosis: Diagnosis)
   logger.warn({ ...diagnosis, received: shorten(diagnosis.received, 0) }, 'sign-in at the identity provider failed');
 
 /** Explains why the claims of a user map to no role. Of the other claims, only the names are logged. */
-export const diagnoseMissingRole = (claims: Claims, config: Pick<OidcConfig, 'role_claim' | 'role_map' | 'scopes'>): Diagnosis => {
+export const diagnoseMissingRole = (
+  claims: Claims,
+  config: Pick<OidcConfig, 'role_claim' | 'role_map' | 'scopes'>,
+): Diagnosis => {
   const value = claimAt(claims, config.role_claim);
   const mapped = Object.keys(config.role_map ?? {});
   const facts = {
-    received: { subject: claims['sub'], user: userNameOf(claims), values: value ?? null, claimNames: Object.keys(claims) },
+    received: {
+      subject: claims['sub'],
+      user: userNameOf(claims),
+      values: value ?? null,
+      claimNames: Object.keys(claims),
+    },
     expected: { claim: config.role_claim, anyOf: mapped, scopes: config.scopes },
   };
   if (value !== undefined)

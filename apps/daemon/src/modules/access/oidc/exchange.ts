@@ -3,16 +3,16 @@
  * the sign-in and the link to say. See DESIGN.md for the order of the steps.
  */
 
-import type { Role } from '@quorate/core/access/role';
 import { addressOf } from '@quorate/client/endpoints';
+import type { Role } from '@quorate/core/access/role';
 import type { OidcConfig } from '@quorate/core/config/oidc-schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
-import type { SessionsStore } from '../sessions/store';
 import type { AccessKeyPort } from '../sessions/signed-secrets';
+import type { SessionsStore } from '../sessions/store';
 import { roleOf } from './claims';
 import { diagnoseMissingRole, logRejection } from './diagnosis';
 import { createProvider, type Person } from './provider';
@@ -44,7 +44,10 @@ const PATH = '/sign-in';
 
 export const createExchange = (deps: ExchangeDeps) => {
   const { config } = deps;
-  const provider = config === undefined ? null : createProvider({ config, clock: deps.clock, logger: deps.logger, proxySettings: deps.proxySettings });
+  const provider =
+    config === undefined
+      ? null
+      : createProvider({ config, clock: deps.clock, logger: deps.logger, proxySettings: deps.proxySettings });
   const requireOwnAddress = createAddressCheck(deps);
   const name = `${config?.issuer} ${config?.client_id}`;
   return {
@@ -52,7 +55,10 @@ export const createExchange = (deps: ExchangeDeps) => {
     label: config?.label ?? null,
 
     /** Writes nothing. `linksFor`: see the ticket. Throws OIDC_UNAVAILABLE, INVALID_INPUT, LEARNER_READ_ONLY. */
-    start: async (input: { returnTo: string; callbackUrl: string; linksFor: string | null }, signal: AbortSignal): Promise<{ url: string; ticket: string }> => {
+    start: async (
+      input: { returnTo: string; callbackUrl: string; linksFor: string | null },
+      signal: AbortSignal,
+    ): Promise<{ url: string; ticket: string }> => {
       if (provider === null) throw noProvider();
       const ticket: Ticket = {
         state: randomHex(16),
@@ -89,7 +95,8 @@ export const createExchange = (deps: ExchangeDeps) => {
     },
 
     /** Where a browser ends its session at the provider; null where the provider has no such address, or does not tell in time. */
-    signOutUrl: async (idToken: string | null, signal: AbortSignal): Promise<string | null> => provider?.signOutUrl(idToken, signal) ?? null,
+    signOutUrl: async (idToken: string | null, signal: AbortSignal): Promise<string | null> =>
+      provider?.signOutUrl(idToken, signal) ?? null,
   };
 };
 export type Exchange = ReturnType<typeof createExchange>;
@@ -116,7 +123,9 @@ const answerIn = ({ logger }: ExchangeDeps, callbackUrl: string, { redirectUri, 
     expected: { origin, stateMatches: true },
     hint: 'Sign in again in a single browser tab. If the origins differ, check the redirect URIs of the client at the provider.',
   });
-  throw new AppError('OIDC_REFUSED', { message: 'the response from the identity provider does not match the sign-in that this browser started' });
+  throw new AppError('OIDC_REFUSED', {
+    message: 'the response from the identity provider does not match the sign-in that this browser started',
+  });
 };
 
 /** The check returns the redirect URI if it belongs to a replica, and throws INVALID_INPUT otherwise. */
@@ -135,7 +144,9 @@ const createAddressCheck = ({ publicUrls, clock, logger }: ExchangeDeps) => {
         hint: 'Open the dashboard at the advertised URL of a replica, or set listeners.public.advertise_url to the address that users open.',
       });
     }
-    throw new AppError('INVALID_INPUT', { message: 'single sign-on works only at the advertised public URL of a replica; open the dashboard at that URL' });
+    throw new AppError('INVALID_INPUT', {
+      message: 'single sign-on works only at the advertised public URL of a replica; open the dashboard at that URL',
+    });
   };
 };
 

@@ -1,10 +1,11 @@
 /** The ID token that a session began with, kept to tell the provider who signs out there. It opens nothing here, and names people: so it is sealed. */
 import { isAppError } from '@quorate/core/errors/app-error';
-import type { SessionRow } from '../sessions/store';
 import { type AccessKeyPort, requireKey } from '../sessions/signed-secrets';
+import type { SessionRow } from '../sessions/store';
 
 /** Throws LEARNER_READ_ONLY. */
-export const sealIdToken = (key: AccessKeyPort, sessionId: string, idToken: string): string => requireKey(key).sealer.seal(idToken, contextOf(sessionId));
+export const sealIdToken = (key: AccessKeyPort, sessionId: string, idToken: string): string =>
+  requireKey(key).sealer.seal(idToken, contextOf(sessionId));
 
 /** Null where there is none, or none that can be opened any more: the provider then asks who it is. */
 export const openIdToken = (key: AccessKeyPort, { id, idToken }: Pick<SessionRow, 'id' | 'idToken'>): string | null => {

@@ -1,8 +1,8 @@
 /** Everything that people do at the identity provider: sign in, link the account that they have, sign out. */
 import type { RecordEvent } from '@quorate/core/events/event';
 import { withTimeout } from '@quorate/kit/abort';
-import type { AccessView } from '../authentication/access-view';
 import type { Actor } from '../../../platform/rpc/actor';
+import type { AccessView } from '../authentication/access-view';
 import type { AccessKeyPort } from '../sessions/signed-secrets';
 import { createExchange, type Exchange } from './exchange';
 import { openIdToken } from './id-token';
@@ -11,7 +11,9 @@ import { createOidcSignIn } from './oidc-sign-in';
 
 type ExchangeDeps = Parameters<typeof createExchange>[0];
 /** What a replica tells about the provider and itself. */
-export type OidcGiven = Pick<ExchangeDeps, 'config' | 'proxySettings' | 'publicUrls'> & { readonly recordEvent: RecordEvent };
+export type OidcGiven = Pick<ExchangeDeps, 'config' | 'proxySettings' | 'publicUrls'> & {
+  readonly recordEvent: RecordEvent;
+};
 type IdentitiesDeps = OidcGiven &
   Omit<ExchangeDeps, 'sessions'> &
   Omit<Parameters<typeof createIdentityLink>[0], 'exchange'> &

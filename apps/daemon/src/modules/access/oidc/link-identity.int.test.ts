@@ -1,8 +1,19 @@
 import { OidcConfigSchema } from '@quorate/core/config/oidc-schema';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { Actor } from '../../../platform/rpc/actor';
-import { callerAt, change, codeOf, createTestReplicas, HERE, HOST, NEVER, PASSWORD, type TestReplica, type TestReplicas } from '../testing/two-replicas';
+import {
+  callerAt,
+  change,
+  codeOf,
+  createTestReplicas,
+  HERE,
+  HOST,
+  NEVER,
+  PASSWORD,
+  type TestReplica,
+  type TestReplicas,
+} from '../testing/two-replicas';
 import { CLIENT, startTestProvider, type TestProvider } from './testing/test-provider';
 
 const PUBLIC = ['http://127.0.39.31:8080', 'http://127.0.39.32:8080'];
@@ -37,9 +48,16 @@ afterEach(() => replicas.clear());
 const start = (name: string, issuer = provider.issuer): Promise<TestReplica> =>
   replicas.start(name, {
     replicas: () => PUBLIC.map((publicUrl, at) => ({ name: `n${at + 1}`, publicUrl, isSelf: name === `n${at + 1}` })),
-    oidc: OidcConfigSchema.parse({ ...CLIENT, issuer, allow_insecure_issuer: true, label: 'Example ID', role_map: { staff: 'operator' } }),
+    oidc: OidcConfigSchema.parse({
+      ...CLIENT,
+      issuer,
+      allow_insecure_issuer: true,
+      label: 'Example ID',
+      role_map: { staff: 'operator' },
+    }),
   });
-const begin = (who = ada, password = PASSWORD) => one.room.account.beginIdentityLink({ password, callbackUrl: CALLBACK }, change(who));
+const begin = (who = ada, password = PASSWORD) =>
+  one.room.account.beginIdentityLink({ password, callbackUrl: CALLBACK }, change(who));
 /** The whole way: begun at one replica, ended at the other. */
 const link = async (login: string, who = ada) => {
   const { url, ticket } = await begin(who);
@@ -54,11 +72,24 @@ const signIn = () => one.room.session.signIn({ userName: 'ada', password: PASSWO
 describe('an account that is linked to an identity', () => {
   it('opens with either, keeps its role, and is shown as linked', async () => {
     const { change: written } = await link('lovelace');
-    expect(written).toMatchObject({ target: 'ada', before: { oidcSubject: null }, after: { oidcSubject: `${provider.issuer} lovelace` } });
+    expect(written).toMatchObject({
+      target: 'ada',
+      before: { oidcSubject: null },
+      after: { oidcSubject: `${provider.issuer} lovelace` },
+    });
     const signedIn = await signInAtProvider('lovelace');
-    expect(signedIn.answer.user).toMatchObject({ id: ada.id, userName: 'ada', role: 'admin', hasPassword: true, hasIdentity: true });
+    expect(signedIn.answer.user).toMatchObject({
+      id: ada.id,
+      userName: 'ada',
+      role: 'admin',
+      hasPassword: true,
+      hasIdentity: true,
+    });
     expect((await signIn()).answer.user.id).toBe(ada.id);
-    expect(one.room.users.get(ada.id ?? '')).toMatchObject({ oidcSubject: `${provider.issuer} lovelace`, hasPassword: true });
+    expect(one.room.users.get(ada.id ?? '')).toMatchObject({
+      oidcSubject: `${provider.issuer} lovelace`,
+      hasPassword: true,
+    });
   });
 
   it('has no other session left than the one that made the link, and none again when it is undone', async () => {
@@ -84,7 +115,10 @@ describe('an account that is linked to an identity', () => {
     const { url, ticket } = await begin();
     const input = { callbackUrl: await provider.visit(url, 'lovelace'), ticket };
     await one.room.account.confirmIdentityLink(input, change(ada, { key: 'k' }));
-    expect(await two.room.account.confirmIdentityLink(input, change(ada, { key: 'k', isRepeat: true }))).toEqual({ revoked: 0, change: null });
+    expect(await two.room.account.confirmIdentityLink(input, change(ada, { key: 'k', isRepeat: true }))).toEqual({
+      revoked: 0,
+      change: null,
+    });
   });
 });
 
@@ -94,7 +128,9 @@ describe('a link is refused', () => {
     expect(await codeOf(() => begin(HOST))).toBe('FORBIDDEN');
     await link('lovelace');
     expect(await codeOf(() => begin())).toBe('CONFLICT');
-    expect(await codeOf(() => one.room.account.removeIdentityLink({ password: 'not the password' }, change(ada)))).toBe('SIGN_IN_REFUSED');
+    expect(await codeOf(() => one.room.account.removeIdentityLink({ password: 'not the password' }, change(ada)))).toBe(
+      'SIGN_IN_REFUSED',
+    );
   });
 
   it('in another session than the one that began it, and as a sign-in', async () => {
@@ -141,7 +177,9 @@ describe('a link is refused', () => {
 
   it('to be removed where it is the only way in', async () => {
     const bob = callerAt(one, (await signInAtProvider('bob')).answer.accessToken);
-    expect(await codeOf(() => one.room.account.removeIdentityLink({ password: 'anything' }, change(bob)))).toBe('CONFLICT');
+    expect(await codeOf(() => one.room.account.removeIdentityLink({ password: 'anything' }, change(bob)))).toBe(
+      'CONFLICT',
+    );
   });
 });
 
@@ -162,7 +200,11 @@ describe('signing out', () => {
     const enter = async () => {
       const { url, ticket } = await at.room.session.oidcStart({ returnTo: '/', callbackUrl: CALLBACK }, NEVER);
       plain.people.set('bob', { groups: ['staff'] });
-      return callerAt(at, (await at.room.session.oidcFinish({ callbackUrl: await plain.visit(url, 'bob'), ticket }, HERE, NEVER)).answer.accessToken);
+      return callerAt(
+        at,
+        (await at.room.session.oidcFinish({ callbackUrl: await plain.visit(url, 'bob'), ticket }, HERE, NEVER)).answer
+          .accessToken,
+      );
     };
     const first = await enter();
     const second = await enter();

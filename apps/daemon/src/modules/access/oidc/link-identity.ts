@@ -6,12 +6,12 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
-import type { SessionsStore } from '../sessions/store';
-import type { StoredUser, UserRow, UsersStore } from '../users/store';
-import type { AccessView } from '../authentication/access-view';
-import { ownOf, type ProofDeps, proveIdentity } from '../users/account';
 import type { ActorChange } from '../../../platform/rpc/actor';
+import type { AccessView } from '../authentication/access-view';
 import { saveWithNewEpoch } from '../sessions/end-sessions';
+import type { SessionsStore } from '../sessions/store';
+import { ownOf, type ProofDeps, proveIdentity } from '../users/account';
+import type { StoredUser, UserRow, UsersStore } from '../users/store';
 import { logRejection } from './diagnosis';
 import type { Exchange, Finish } from './exchange';
 
@@ -24,20 +24,31 @@ type LinkDeps = ProofDeps & {
   readonly exchange: Pick<Exchange, 'start' | 'open' | 'redeem'>;
 };
 /** `change`: for the audit log; null when nothing had to be done. */
-export type LinkChanged = { readonly revoked: number; readonly change: { readonly target: string; readonly before: UserRow; readonly after: UserRow } | null };
+export type LinkChanged = {
+  readonly revoked: number;
+  readonly change: { readonly target: string; readonly before: UserRow; readonly after: UserRow } | null;
+};
 
 const PAGE = '/account';
 
 export const createIdentityLink = (deps: LinkDeps) => ({
   /** Writes nothing. Throws SIGN_IN_REFUSED, PASSWORD_CHANGE_REQUIRED, CONFLICT for a user that is linked already, and what a sign-in at the provider throws. */
-  beginIdentityLink: async (input: { password: string; callbackUrl: string }, change: ActorChange): Promise<{ url: string; ticket: string }> => {
+  beginIdentityLink: async (
+    input: { password: string; callbackUrl: string },
+    change: ActorChange,
+  ): Promise<{ url: string; ticket: string }> => {
     const stored = await ownOf(deps, change);
     requireUnlinked(stored);
     await proveIdentity(deps, { stored, password: input.password }, change);
     // Somebody else knows it still, and would keep a way in.
     if (stored.credentials.value.mustChangePassword)
-      throw new AppError('PASSWORD_CHANGE_REQUIRED', { message: 'change the temporary password set by an administrator before you link the account' });
-    return deps.exchange.start({ returnTo: PAGE, callbackUrl: input.callbackUrl, linksFor: change.actor.sessionId }, change.signal);
+      throw new AppError('PASSWORD_CHANGE_REQUIRED', {
+        message: 'change the temporary password set by an administrator before you link the account',
+      });
+    return deps.exchange.start(
+      { returnTo: PAGE, callbackUrl: input.callbackUrl, linksFor: change.actor.sessionId },
+      change.signal,
+    );
   },
 
   /** Throws OIDC_REFUSED, also in another session than the one that began, IDENTITY_TAKEN, CONFLICT, OIDC_UNAVAILABLE. */
@@ -66,10 +77,18 @@ export const createIdentityLink = (deps: LinkDeps) => ({
       if (owner !== null) {
         const linkedTo = owner.user.value.userName;
         const received = { subject: person.subject, user: actor.name, linkedTo };
-        logRejection(deps.logger, { reason: 'the identity belongs to another user', received, hint: `Delete the user ${linkedTo}, or sign in as that user.` });
+        logRejection(deps.logger, {
+          reason: 'the identity belongs to another user',
+          received,
+          hint: `Delete the user ${linkedTo}, or sign in as that user.`,
+        });
         throw identityTaken(linkedTo);
       }
-      const done = await save(deps, { stored, row: { ...stored.user.value, oidcSubject: person.subject, linkedAtMs: deps.clock.now() } }, change);
+      const done = await save(
+        deps,
+        { stored, row: { ...stored.user.value, oidcSubject: person.subject, linkedAtMs: deps.clock.now() } },
+        change,
+      );
       if (done !== null) return done;
     }
   },
@@ -95,17 +114,31 @@ export const createIdentityLink = (deps: LinkDeps) => ({
 export const unlinked = ({ linkedAtMs: _, ...row }: UserRow): UserRow => ({ ...row, oidcSubject: null });
 
 /** Null: the user, the credentials or the subject were changed by somebody else meanwhile. */
-const save = async (deps: LinkDeps, { stored, row }: { stored: StoredUser; row: UserRow }, { actor, signal }: ActorChange): Promise<LinkChanged | null> => {
+const save = async (
+  deps: LinkDeps,
+  { stored, row }: { stored: StoredUser; row: UserRow },
+  { actor, signal }: ActorChange,
+): Promise<LinkChanged | null> => {
   const { user, credentials } = stored;
-  const saving = { stored: credentials, credentials: credentials.value, keep: actor.sessionId, user: { stored: user, row } };
+  const saving = {
+    stored: credentials,
+    credentials: credentials.value,
+    keep: actor.sessionId,
+    user: { stored: user, row },
+  };
   const done = await saveWithNewEpoch(deps, saving, signal);
   return done && { ...done, change: { target: row.userName, before: user.value, after: row } };
 };
 
 const requireUnlinked = ({ user }: StoredUser): void => {
   if (user.value.oidcSubject !== null)
-    throw new AppError('CONFLICT', { message: 'this account is already linked to an identity provider; unlink the account first' });
+    throw new AppError('CONFLICT', {
+      message: 'this account is already linked to an identity provider; unlink the account first',
+    });
 };
 
 const identityTaken = (userName: string): AppError =>
-  new AppError('IDENTITY_TAKEN', { message: `this single sign-on identity is already linked to user ${userName}`, data: { userName } });
+  new AppError('IDENTITY_TAKEN', {
+    message: `this single sign-on identity is already linked to user ${userName}`,
+    data: { userName },
+  });

@@ -30,8 +30,10 @@ const MAX_CONFLICTS = 8;
 
 export const createOidcSignIn = (deps: OidcSignInDeps) => ({
   /** Writes nothing. Throws OIDC_UNAVAILABLE, INVALID_INPUT, LEARNER_READ_ONLY. */
-  oidcStart: (input: { returnTo: string; callbackUrl: string }, signal: AbortSignal): Promise<{ url: string; ticket: string }> =>
-    deps.exchange.start({ ...input, linksFor: null }, signal),
+  oidcStart: (
+    input: { returnTo: string; callbackUrl: string },
+    signal: AbortSignal,
+  ): Promise<{ url: string; ticket: string }> => deps.exchange.start({ ...input, linksFor: null }, signal),
 
   /** Throws OIDC_REFUSED, OIDC_UNAVAILABLE, SETUP_NEEDED, RATE_LIMITED, LEARNER_READ_ONLY, NO_QUORUM. */
   oidcFinish: async (input: Finish, origin: Origin, signal: AbortSignal): Promise<OidcSignedIn> => {
@@ -52,7 +54,9 @@ export const createOidcSignIn = (deps: OidcSignInDeps) => ({
       const signedIn = await begin(deps, { known: await deps.exchange.redeem(answer, signal), origin }, signal);
       await charge
         .clear(signal)
-        .catch((error: unknown) => deps.logger.warn({ err: error }, 'failed to reset the sign-in attempt counter after a successful sign-in'));
+        .catch((error: unknown) =>
+          deps.logger.warn({ err: error }, 'failed to reset the sign-in attempt counter after a successful sign-in'),
+        );
       return { ...signedIn, returnTo: answer.ticket.returnTo };
     } catch (error) {
       if (!isAppError(error, 'OIDC_REFUSED')) await charge.refund(signal).catch(() => undefined);
@@ -63,12 +67,20 @@ export const createOidcSignIn = (deps: OidcSignInDeps) => ({
 
 type Begun = Omit<OidcSignedIn, 'returnTo'>;
 
-const begin = async (deps: OidcSignInDeps, { known, origin }: { known: Known; origin: Origin }, signal: AbortSignal): Promise<Begun> => {
+const begin = async (
+  deps: OidcSignInDeps,
+  { known, origin }: { known: Known; origin: Origin },
+  signal: AbortSignal,
+): Promise<Begun> => {
   const admission = { ...known, followsClaims: deps.config?.role_map !== undefined };
   const how = { method: 'oidc', idToken: known.person.idToken, origin } as const;
   for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
     const admitted = await admitPerson({ ...deps, label: deps.exchange.label ?? '' }, admission, signal);
-    const signedIn = await deps.maker.begin(admitted.stored, { ...how, credentials: admitted.stored.credentials.value }, signal);
+    const signedIn = await deps.maker.begin(
+      admitted.stored,
+      { ...how, credentials: admitted.stored.credentials.value },
+      signal,
+    );
     if (signedIn !== null) return { ...signedIn, change: changeOf(admitted) };
   }
   throw new AppError('CONFLICT', { message: 'the account is being modified by another request; try again' });

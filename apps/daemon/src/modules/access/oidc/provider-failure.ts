@@ -20,18 +20,30 @@ const UNAVAILABLE: ReadonlySet<string> = new Set([
   'OAUTH_INVALID_SERVER_METADATA',
 ]);
 /** Answers of the token endpoint that are about this cluster, not about the person. */
-const ABOUT_US: ReadonlySet<string> = new Set(['invalid_client', 'unauthorized_client', 'unsupported_grant_type', 'invalid_scope', 'server_error']);
+const ABOUT_US: ReadonlySet<string> = new Set([
+  'invalid_client',
+  'unauthorized_client',
+  'unsupported_grant_type',
+  'invalid_scope',
+  'server_error',
+]);
 /** 401 with a challenge: how a token endpoint answers a wrong secret that came as HTTP authentication. */
 const CHALLENGE = 'OAUTH_WWW_AUTHENTICATE_CHALLENGE';
 
 /** Sorts an error of openid-client; a cancelled request comes back as it is. */
 export const providerFailure = (error: unknown): ProviderFailure => {
   const { code, error: word } = wordsOf(error);
-  const aboutUs = word !== null && ABOUT_US.has(word) ? word : code === CHALLENGE ? 'the client credentials were rejected' : null;
-  if (aboutUs !== null) return { code: 'OIDC_UNAVAILABLE', reason: `the identity provider does not accept this cluster as an OIDC client: ${aboutUs}` };
+  const aboutUs =
+    word !== null && ABOUT_US.has(word) ? word : code === CHALLENGE ? 'the client credentials were rejected' : null;
+  if (aboutUs !== null)
+    return {
+      code: 'OIDC_UNAVAILABLE',
+      reason: `the identity provider does not accept this cluster as an OIDC client: ${aboutUs}`,
+    };
   if (word !== null) return { code: 'OIDC_REFUSED', reason: word };
   if (error instanceof TypeError) return { code: 'OIDC_UNAVAILABLE', reason: error.message };
-  if (code === null || UNAVAILABLE.has(code)) return { code: 'OIDC_UNAVAILABLE', reason: code ?? 'unexpected response' };
+  if (code === null || UNAVAILABLE.has(code))
+    return { code: 'OIDC_UNAVAILABLE', reason: code ?? 'unexpected response' };
   return { code: 'OIDC_REFUSED', reason: code };
 };
 
@@ -42,7 +54,10 @@ export const toOidcError = ({ code, reason }: ProviderFailure): AppError =>
     : new AppError(code, { message: 'the identity provider is currently unavailable' });
 
 const wordsOf = (thrown: unknown): { readonly code: string | null; readonly error: string | null } => {
-  const { code, error } = (typeof thrown === 'object' && thrown !== null ? thrown : {}) as { readonly code?: unknown; readonly error?: unknown };
+  const { code, error } = (typeof thrown === 'object' && thrown !== null ? thrown : {}) as {
+    readonly code?: unknown;
+    readonly error?: unknown;
+  };
   const isWord = (text: unknown): text is string => typeof text === 'string' && /^[A-Za-z_]{1,64}$/.test(text);
   return { code: isWord(code) ? code : null, error: isWord(error) ? error : null };
 };

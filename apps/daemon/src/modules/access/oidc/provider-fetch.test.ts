@@ -1,10 +1,10 @@
 import { createServer, type RequestListener } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { afterEach, expect, it } from 'vitest';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { createClusterCa } from '@quorate/pki/ca';
 import { createLeaf } from '@quorate/pki/leaf';
+import { afterEach, expect, it } from 'vitest';
 import { createProviderFetch } from './provider-fetch';
 
 const HOST = '127.0.39.14';
@@ -33,7 +33,13 @@ const get = (url: string, part: { ca?: string; signal?: AbortSignal } = {}) =>
 
 it('trusts the authorities that were given, and no other ones', async () => {
   const ca = await createClusterCa({ now: Date.now });
-  const { certPem, keyPem } = await createLeaf(ca, { kind: 'server', clusterId: ca.clusterId, generation: 1, memberName: 'id', hosts: [HOST] });
+  const { certPem, keyPem } = await createLeaf(ca, {
+    kind: 'server',
+    clusterId: ca.clusterId,
+    generation: 1,
+    memberName: 'id',
+    hosts: [HOST],
+  });
   const url = await listen((_request, response) => response.end('{}'), { cert: certPem, key: keyPem });
   expect(await (await get(url, { ca: ca.certPem })).text()).toBe('{}');
   await expect(get(`${url}/path?secret=x`)).rejects.toThrow(
@@ -47,10 +53,19 @@ it('sends a form as it is, and gives status and headers back', async () => {
     request.on('data', (chunk) => {
       body += String(chunk);
     });
-    request.on('end', () => response.writeHead(302, { location: '/elsewhere', 'content-type': 'text/plain' }).end(`${request.method} ${body}`));
+    request.on('end', () =>
+      response
+        .writeHead(302, { location: '/elsewhere', 'content-type': 'text/plain' })
+        .end(`${request.method} ${body}`),
+    );
   });
   const form = new URLSearchParams({ grant_type: 'authorization_code', code: 'a b' });
-  const answer = await createProviderFetch({ ca: null, proxySettings: DIRECT })(url, { method: 'POST', headers: {}, body: form, redirect: 'manual' });
+  const answer = await createProviderFetch({ ca: null, proxySettings: DIRECT })(url, {
+    method: 'POST',
+    headers: {},
+    body: form,
+    redirect: 'manual',
+  });
   expect(answer.status).toBe(302);
   expect(answer.headers.get('location')).toBe('/elsewhere');
   expect(await answer.text()).toBe('POST grant_type=authorization_code&code=a+b');

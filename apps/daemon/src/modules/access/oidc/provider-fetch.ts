@@ -3,12 +3,12 @@
  * size, without following redirects, and in clear text to a loopback address at most.
  */
 import { isLoopbackHost } from '@quorate/core/config/address';
-import type { CustomFetchOptions } from 'openid-client';
 import { withTimeout } from '@quorate/kit/abort';
 import { describeCertificateFailure } from '@quorate/kit/certificate-failure';
 import { isProxyFailure, sendThroughProxy } from '@quorate/kit/proxy-request';
 import { describeProxy, type ForwardProxy, type ProxySettings } from '@quorate/kit/proxy-settings';
 import { socketFailure } from '@quorate/kit/socket-failure';
+import type { CustomFetchOptions } from 'openid-client';
 
 /** Of one request. A sign-in makes three or four. */
 export const PROVIDER_TIMEOUT_MS = 5_000;
@@ -36,7 +36,12 @@ export const createProviderFetch =
     }
   };
 
-type Exchange = { readonly options: CustomFetchOptions; readonly ca: string | null; readonly limit: AbortSignal; readonly proxy: ForwardProxy | null };
+type Exchange = {
+  readonly options: CustomFetchOptions;
+  readonly ca: string | null;
+  readonly limit: AbortSignal;
+  readonly proxy: ForwardProxy | null;
+};
 
 const exchange = async (url: URL, { options, ca, limit, proxy }: Exchange): Promise<Response> => {
   const body = options.body === undefined || options.body === null ? undefined : String(options.body);
@@ -54,6 +59,8 @@ const exchange = async (url: URL, { options, ca, limit, proxy }: Exchange): Prom
     chunks.push(chunk);
   }
   const status = incoming.statusCode ?? 500;
-  const headers = new Headers(Object.entries(incoming.headers).flatMap(([name, value]) => (typeof value === 'string' ? [[name, value]] : [])));
+  const headers = new Headers(
+    Object.entries(incoming.headers).flatMap(([name, value]) => (typeof value === 'string' ? [[name, value]] : [])),
+  );
   return new Response([204, 205, 304].includes(status) ? null : Buffer.concat(chunks), { status, headers });
 };

@@ -6,11 +6,11 @@
 import { readFile } from 'node:fs/promises';
 import type { OidcConfig } from '@quorate/core/config/oidc-schema';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { Configuration } from 'openid-client';
 import { raceAbort } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
+import type { Configuration } from 'openid-client';
 import { type Claims, claimAt } from './claims';
 import { logRejection } from './diagnosis';
 import { diagnoseProviderError } from './provider-diagnosis';
@@ -42,7 +42,10 @@ export type Person = {
 export const createProvider = (deps: ProviderDeps) => {
   const { config } = deps;
   const known = createKnown(deps);
-  const fail = (error: unknown, context: { readonly redirectUri: string; readonly secrets: readonly string[] }): AppError => {
+  const fail = (
+    error: unknown,
+    context: { readonly redirectUri: string; readonly secrets: readonly string[] },
+  ): AppError => {
     const failure = providerFailure(error);
     // Perhaps its secret, its keys or its addresses are others now: asked for again next time.
     if (failure.code === 'OIDC_UNAVAILABLE') known.forget();
@@ -71,20 +74,37 @@ export const createProvider = (deps: ProviderDeps) => {
       const { client, configuration, secret } = await known.get(signal);
       const secrets = [secret ?? '', ticket.verifier, ...new URLSearchParams(search).getAll('code')];
       try {
-        const checks = { pkceCodeVerifier: ticket.verifier, expectedState: ticket.state, expectedNonce: ticket.nonce, idTokenExpected: true };
-        const tokens = await raceAbort(client.authorizationCodeGrant(configuration, new URL(search, ticket.redirectUri), checks), signal);
+        const checks = {
+          pkceCodeVerifier: ticket.verifier,
+          expectedState: ticket.state,
+          expectedNonce: ticket.nonce,
+          idTokenExpected: true,
+        };
+        const tokens = await raceAbort(
+          client.authorizationCodeGrant(configuration, new URL(search, ticket.redirectUri), checks),
+          signal,
+        );
         secrets.push(tokens.access_token);
         const idToken = tokens.claims();
-        if (idToken === undefined) throw new AppError('OIDC_REFUSED', { message: 'the response from the identity provider contains no ID token' });
+        if (idToken === undefined)
+          throw new AppError('OIDC_REFUSED', {
+            message: 'the response from the identity provider contains no ID token',
+          });
         const { iss, sub } = idToken;
-        const needsMore = claimAt(idToken, config.role_claim) === undefined || idToken['preferred_username'] === undefined;
+        const needsMore =
+          claimAt(idToken, config.role_claim) === undefined || idToken['preferred_username'] === undefined;
         const hasMore = configuration.serverMetadata().userinfo_endpoint !== undefined;
-        const more = needsMore && hasMore ? await raceAbort(client.fetchUserInfo(configuration, tokens.access_token, sub), signal) : {};
+        const more =
+          needsMore && hasMore
+            ? await raceAbort(client.fetchUserInfo(configuration, tokens.access_token, sub), signal)
+            : {};
         // What is signed counts more.
         return { subject: `${iss} ${sub}`, claims: { ...more, ...idToken }, idToken: tokens.id_token ?? null };
       } catch (error) {
         signal.throwIfAborted();
-        throw error instanceof AppError ? error : fail(error, { redirectUri: ticket.redirectUri, secrets: secrets.filter((value) => value !== '') });
+        throw error instanceof AppError
+          ? error
+          : fail(error, { redirectUri: ticket.redirectUri, secrets: secrets.filter((value) => value !== '') });
       }
     },
     /** Null where the provider advertises no such address, or cannot be asked. The way back is left out: each provider would have to allow it first. */
@@ -101,7 +121,12 @@ export const createProvider = (deps: ProviderDeps) => {
 };
 
 type Library = typeof import('openid-client');
-type Known = { readonly client: Library; readonly configuration: Configuration; readonly secret: string | null; readonly atMs: number };
+type Known = {
+  readonly client: Library;
+  readonly configuration: Configuration;
+  readonly secret: string | null;
+  readonly atMs: number;
+};
 
 /** What discovery told last; one discovery at a time, whoever asks. */
 const createKnown = ({ config, clock, logger, proxySettings }: ProviderDeps) => {
@@ -145,9 +170,16 @@ const createKnown = ({ config, clock, logger, proxySettings }: ProviderDeps) => 
   };
 };
 
-const discover = async ({ config, proxySettings }: Pick<ProviderDeps, 'config' | 'proxySettings'>, nowMs: number): Promise<Known> => {
+const discover = async (
+  { config, proxySettings }: Pick<ProviderDeps, 'config' | 'proxySettings'>,
+  nowMs: number,
+): Promise<Known> => {
   // 50 ms and some megabytes: only where a provider is configured, and only once it is used.
-  const [client, ca, secret] = await Promise.all([import('openid-client'), readGiven(config.ca_file, 'ca_file'), readSecret(config)]);
+  const [client, ca, secret] = await Promise.all([
+    import('openid-client'),
+    readGiven(config.ca_file, 'ca_file'),
+    readSecret(config),
+  ]);
   const configuration = await client.discovery(new URL(config.issuer), config.client_id, undefined, client.None(), {
     [client.customFetch]: createProviderFetch({ ca, proxySettings }),
     timeout: PROVIDER_TIMEOUT_MS / 1_000,
@@ -157,7 +189,12 @@ const discover = async ({ config, proxySettings }: Pick<ProviderDeps, 'config' |
   // RFC 8414: what is not told is client_secret_basic.
   const methods = metadata.token_endpoint_auth_methods_supported ?? ['client_secret_basic'];
   const authenticate = methods.includes('client_secret_basic') ? client.ClientSecretBasic : client.ClientSecretPost;
-  const complete = new client.Configuration(metadata, config.client_id, undefined, secret === null ? client.None() : authenticate(secret));
+  const complete = new client.Configuration(
+    metadata,
+    config.client_id,
+    undefined,
+    secret === null ? client.None() : authenticate(secret),
+  );
   complete[client.customFetch] = createProviderFetch({ ca, proxySettings });
   complete.timeout = PROVIDER_TIMEOUT_MS / 1_000;
   if (config.allow_insecure_issuer) client.allowInsecureRequests(complete);

@@ -4,8 +4,8 @@
  */
 
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
 import type { Logger } from '@quorate/kit/logger';
+import { z } from 'zod';
 import { type AccessKeyPort, requireKey } from '../sessions/signed-secrets';
 import { logRejection } from './diagnosis';
 
@@ -39,7 +39,9 @@ export const openTicket = (
 ): Ticket => {
   const { sealer } = requireKey(key);
   try {
-    const ticket = TicketSchema.parse(JSON.parse(sealer.open(given.ticket, contextOf(given.provider)).toString('utf8')));
+    const ticket = TicketSchema.parse(
+      JSON.parse(sealer.open(given.ticket, contextOf(given.provider)).toString('utf8')),
+    );
     if (ticket.expiresAtMs > given.nowMs) return ticket;
     logRejection(logger, {
       reason: 'the sign-in expired',

@@ -5,8 +5,8 @@ import type { PasskeyChallenge } from '@quorate/core/api/passkeys';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
-import type { SessionsStore } from '../sessions/store';
 import { type AccessKeyPort, requireKey } from '../sessions/signed-secrets';
+import type { SessionsStore } from '../sessions/store';
 
 export type ChallengeDeps = {
   readonly key: AccessKeyPort;
@@ -16,7 +16,12 @@ export type ChallengeDeps = {
   readonly domain: string | undefined;
 };
 /** What is sealed; nobody but a replica can have written it. */
-export type Ticket = { readonly challenge: string; readonly origin: string; readonly rpId: string; readonly expiresAtMs: number };
+export type Ticket = {
+  readonly challenge: string;
+  readonly origin: string;
+  readonly rpId: string;
+  readonly expiresAtMs: number;
+};
 
 const TICKET_MS = 5 * 60_000;
 
@@ -24,7 +29,10 @@ const TICKET_MS = 5 * 60_000;
 export const makeChallenge = (deps: ChallengeDeps, purpose: string, pageOrigin = ''): PasskeyChallenge => {
   const why = whyNoPasskeys(pageOrigin);
   if (why !== null)
-    throw new AppError('INVALID_INPUT', { message: why, hint: 'Open the dashboard by its host name, using a TLS certificate that the browser trusts.' });
+    throw new AppError('INVALID_INPUT', {
+      message: why,
+      hint: 'Open the dashboard by its host name, using a TLS certificate that the browser trusts.',
+    });
   const origin = new URL(pageOrigin).origin;
   const challenge = randomBytes(32).toString('base64url');
   const rpId = relyingPartyOf(origin, deps.domain);
@@ -35,7 +43,9 @@ export const makeChallenge = (deps: ChallengeDeps, purpose: string, pageOrigin =
 /** Null: it is not of this cluster, for another purpose, or too old. Throws LEARNER_READ_ONLY. */
 export const openChallenge = (deps: ChallengeDeps, purpose: string, sealed: string): Ticket | null => {
   try {
-    const ticket = JSON.parse(requireKey(deps.key).sealer.open(sealed, `passkey/${purpose}`).toString('utf8')) as Ticket;
+    const ticket = JSON.parse(
+      requireKey(deps.key).sealer.open(sealed, `passkey/${purpose}`).toString('utf8'),
+    ) as Ticket;
     return ticket.expiresAtMs > deps.clock.now() ? ticket : null;
   } catch (error) {
     if (isAppError(error, 'DECRYPTION_FAILED')) return null;
@@ -49,4 +59,7 @@ export const spendChallenge = (
   { challenge }: Ticket,
   { by = randomHex(16), signal }: { by?: string; signal: AbortSignal },
 ): Promise<boolean> =>
-  deps.store.spend({ id: `passkey-${Buffer.from(challenge, 'base64url').toString('hex')}`, by, ttlSeconds: (2 * TICKET_MS) / 1_000 }, { signal });
+  deps.store.spend(
+    { id: `passkey-${Buffer.from(challenge, 'base64url').toString('hex')}`, by, ttlSeconds: (2 * TICKET_MS) / 1_000 },
+    { signal },
+  );

@@ -2,10 +2,10 @@
 import { createHash } from 'node:crypto';
 import type { AddPasskeyInput, BeginPasskeyOutput, Passkey } from '@quorate/core/api/passkeys';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { CredentialsRow, PasskeyRow, UsersStore } from '../users/store';
+import type { ActorChange } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
 import { changeOwn, ownOf, type ProofDeps, proveIdentity } from '../users/account';
-import type { ActorChange } from '../../../platform/rpc/actor';
+import type { CredentialsRow, PasskeyRow, UsersStore } from '../users/store';
 import { type ChallengeDeps, makeChallenge, openChallenge, spendChallenge } from './challenges';
 
 type OwnDeps = ChallengeDeps & ProofDeps & { readonly users: UsersStore; readonly view: AccessView };
@@ -21,27 +21,48 @@ export const createOwnPasskeys = (deps: OwnDeps) => ({
   }),
 
   /** Takes a password of one's own: who comes from the identity provider must not outlast it here. Throws SIGN_IN_REFUSED, PASSWORD_CHANGE_REQUIRED, CONFLICT, INVALID_INPUT. */
-  beginPasskey: async (input: { password: string; pageOrigin: string | undefined }, change: ActorChange): Promise<BeginPasskeyOutput> => {
+  beginPasskey: async (
+    input: { password: string; pageOrigin: string | undefined },
+    change: ActorChange,
+  ): Promise<BeginPasskeyOutput> => {
     const stored = await ownOf(deps, change);
     const credentials = stored.credentials.value;
-    if (credentials.mustChangePassword) throw new AppError('PASSWORD_CHANGE_REQUIRED', { message: 'change your temporary password before you add a passkey' });
+    if (credentials.mustChangePassword)
+      throw new AppError('PASSWORD_CHANGE_REQUIRED', {
+        message: 'change your temporary password before you add a passkey',
+      });
     const challenge = makeChallenge(deps, purposeOf(change, credentials), input.pageOrigin);
     await proveIdentity(deps, { stored, password: input.password }, change);
     const excludeCredentials = requireRoom(credentials).map(({ credentialId }) => credentialId);
-    return { ...challenge, userHandle: Buffer.from(credentials.id).toString('base64url'), algorithms: ALGORITHMS, excludeCredentials };
+    return {
+      ...challenge,
+      userHandle: Buffer.from(credentials.id).toString('base64url'),
+      algorithms: ALGORITHMS,
+      excludeCredentials,
+    };
   },
 
   /** Throws INVALID_INPUT for what is no answer to a challenge of this session, CONFLICT. */
   addPasskey: async ({ name, credential }: AddPasskeyInput, change: ActorChange): Promise<Passkey> => {
     const before = (await ownOf(deps, change)).credentials.value;
     const ticket = openChallenge(deps, purposeOf(change, before), credential.ticket);
-    if (ticket === null) throw beginAgain('passkey registration was started in a different session or more than 5 minutes ago');
+    if (ticket === null)
+      throw beginAgain('passkey registration was started in a different session or more than 5 minutes ago');
     const key = await (await import('./webauthn')).verifyMade(credential, ticket, ALGORITHMS);
     if (key === null) throw beginAgain("the authenticator's response does not match the passkey challenge");
     const by = change.once.seed('passkey').toString('hex');
-    if (!(await spendChallenge(deps, ticket, { by, signal: change.signal }))) throw beginAgain('this passkey challenge was already used');
+    if (!(await spendChallenge(deps, ticket, { by, signal: change.signal })))
+      throw beginAgain('this passkey challenge was already used');
     const { credentialId } = credential;
-    const row: PasskeyRow = { ...key, credentialId, rpId: ticket.rpId, origin: ticket.origin, name, createdAtMs: deps.clock.now(), lastUsedAtMs: null };
+    const row: PasskeyRow = {
+      ...key,
+      credentialId,
+      rpId: ticket.rpId,
+      origin: ticket.origin,
+      name,
+      createdAtMs: deps.clock.now(),
+      lastUsedAtMs: null,
+    };
     await changeOwn(deps, change, (credentials) => {
       if (credentials.epoch !== before.epoch) throw beginAgain('the password was changed during passkey registration');
       const twin = credentials.passkeys?.find((one) => one.credentialId === credentialId);
@@ -60,7 +81,10 @@ export const createOwnPasskeys = (deps: OwnDeps) => ({
   },
 
   /** As it was; null for a repeated request that finds it gone. Throws SIGN_IN_REFUSED, NOT_FOUND. */
-  removePasskey: async ({ id, password }: { id: string; password: string }, change: ActorChange): Promise<Passkey | null> => {
+  removePasskey: async (
+    { id, password }: { id: string; password: string },
+    change: ActorChange,
+  ): Promise<Passkey | null> => {
     await proveIdentity(deps, { stored: await ownOf(deps, change), password }, change);
     const found = await replace(deps, change, { id, by: () => [] });
     if (found === undefined && !change.once.isRepeat) throw unknownPasskey(id);
@@ -77,7 +101,9 @@ const replace = async (
   let found: PasskeyRow | undefined;
   await changeOwn(deps, change, (credentials) => {
     found = credentials.passkeys?.find((row) => idOf(row) === id);
-    return found === undefined ? null : { ...credentials, passkeys: credentials.passkeys?.flatMap((row) => (row === found ? by(row) : [row])) };
+    return found === undefined
+      ? null
+      : { ...credentials, passkeys: credentials.passkeys?.flatMap((row) => (row === found ? by(row) : [row])) };
   });
   return found;
 };
@@ -93,7 +119,8 @@ const requireRoom = ({ passkeys = [] }: CredentialsRow): PasskeyRow[] => {
   });
 };
 
-const idOf = ({ credentialId }: PasskeyRow): string => createHash('sha256').update(credentialId).digest('hex').slice(0, 12);
+const idOf = ({ credentialId }: PasskeyRow): string =>
+  createHash('sha256').update(credentialId).digest('hex').slice(0, 12);
 
 const describePasskey = (row: PasskeyRow): Passkey => ({
   id: idOf(row),
@@ -104,5 +131,7 @@ const describePasskey = (row: PasskeyRow): Passkey => ({
   lastUsedAt: row.lastUsedAtMs === null ? null : new Date(row.lastUsedAtMs).toISOString(),
 });
 
-const beginAgain = (message: string): AppError => new AppError('INVALID_INPUT', { message, hint: 'Try adding the passkey again.' });
-const unknownPasskey = (id: string): AppError => new AppError('NOT_FOUND', { message: `your account has no passkey with the ID ${id}`, data: { id } });
+const beginAgain = (message: string): AppError =>
+  new AppError('INVALID_INPUT', { message, hint: 'Try adding the passkey again.' });
+const unknownPasskey = (id: string): AppError =>
+  new AppError('NOT_FOUND', { message: `your account has no passkey with the ID ${id}`, data: { id } });

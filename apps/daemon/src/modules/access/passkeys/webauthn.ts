@@ -11,11 +11,18 @@ export const verifyMade = async (made: AddPasskeyInput['credential'], expected: 
   const answer = await verifyRegistrationResponse({
     ...expecting(expected),
     supportedAlgorithmIDs: algorithms,
-    response: { ...envelope(made.credentialId), response: { clientDataJSON: made.clientData, attestationObject: made.attestation } },
+    response: {
+      ...envelope(made.credentialId),
+      response: { clientDataJSON: made.clientData, attestationObject: made.attestation },
+    },
   }).catch(() => null);
   if (answer?.verified !== true || answer.registrationInfo.credential.id !== made.credentialId) return null;
   const { credential, userVerified } = answer.registrationInfo;
-  return { publicKey: Buffer.from(credential.publicKey).toString('base64url'), counter: credential.counter, isVerifying: userVerified };
+  return {
+    publicKey: Buffer.from(credential.publicKey).toString('base64url'),
+    counter: credential.counter,
+    isVerifying: userVerified,
+  };
 };
 
 /** Null: this key has not signed this challenge. The counter is for the caller to judge, once it is known to be signed. */
@@ -26,7 +33,9 @@ export const verifyProof = async (proof: PasskeyProof, expected: Expected, publi
     credential: { id, publicKey: new Uint8Array(Buffer.from(publicKey, 'base64url')), counter: 0 },
     response: { ...envelope(id), response: { clientDataJSON, authenticatorData, signature } },
   }).catch(() => null);
-  return answer?.verified === true ? { counter: answer.authenticationInfo.newCounter, isVerified: answer.authenticationInfo.userVerified } : null;
+  return answer?.verified === true
+    ? { counter: answer.authenticationInfo.newCounter, isVerified: answer.authenticationInfo.userVerified }
+    : null;
 };
 
 /**

@@ -1,8 +1,18 @@
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
-import { createUsersStore } from '../users/store';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { Actor } from '../../../platform/rpc/actor';
-import { callerAt, change, codeOf, createTestReplicas, HOST, NEVER, PASSWORD, type TestReplica, type TestReplicas } from '../testing/two-replicas';
+import {
+  callerAt,
+  change,
+  codeOf,
+  createTestReplicas,
+  HOST,
+  NEVER,
+  PASSWORD,
+  type TestReplica,
+  type TestReplicas,
+} from '../testing/two-replicas';
+import { createUsersStore } from '../users/store';
 
 let server: TestEtcd;
 let replicas: TestReplicas;
@@ -20,7 +30,8 @@ beforeEach(async () => {
 });
 afterEach(() => replicas.clear());
 
-const confirm = (actor: Actor, password?: string) => codeOf(() => one.room.account.confirm({ password }, change(actor)));
+const confirm = (actor: Actor, password?: string) =>
+  codeOf(() => one.room.account.confirm({ password }, change(actor)));
 const WRONG = 'wrong, and long enough';
 
 describe('proving that the very person asks', () => {
@@ -46,7 +57,11 @@ describe('proving that the very person asks', () => {
     const users = createUsersStore(server.client);
     const stored = await users.get(ada.id ?? '', NEVER);
     if (stored === null) throw new Error('ada is not there');
-    await users.saveCredentials(stored.credentials, { credentials: { ...stored.credentials.value, password: null } }, { signal: NEVER });
+    await users.saveCredentials(
+      stored.credentials,
+      { credentials: { ...stored.credentials.value, password: null } },
+      { signal: NEVER },
+    );
     expect(await confirm(ada)).toBeNull();
     replicas.clock.move(11 * 60_000);
     expect(await confirm(ada)).toBe('FORBIDDEN');

@@ -1,14 +1,14 @@
 /** Going on with a session: with a new access token, at another origin, and knowing who one is. */
 import type { WhoAmI } from '@quorate/core/api/session';
 import type { Clock } from '@quorate/kit/clock';
-import type { SessionsStore } from './store';
-import type { AccessView } from '../authentication/access-view';
 import type { Actor, Origin } from '../../../platform/rpc/actor';
+import type { AccessView } from '../authentication/access-view';
 import { ACCESS_TOKEN_MS, isLive, sha256 } from '../authentication/authenticate';
-import { describeSessionUser } from '../users/describe';
 import type { LastUsed } from '../authentication/last-used';
+import { describeSessionUser } from '../users/describe';
 import { noSession, type SessionMaker, type SignedIn } from './session-maker';
 import { type AccessKeyPort, openSecret } from './signed-secrets';
+import type { SessionsStore } from './store';
 
 type ContinueDeps = {
   readonly view: AccessView;
@@ -34,12 +34,17 @@ export const createContinueSession = (deps: ContinueDeps) => ({
    * Throws SESSION_EXPIRED for a code that is wrong, old, used, or of a session that ended: nobody learns which. Whoever used it may repeat the request
    * with the same idempotency key, because the answer was lost.
    */
-  redeemHandOver: async (code: string, { key = null }: Origin & { readonly key?: string | null }, signal: AbortSignal): Promise<SignedIn> => {
+  redeemHandOver: async (
+    code: string,
+    { key = null }: Origin & { readonly key?: string | null },
+    signal: AbortSignal,
+  ): Promise<SignedIn> => {
     const payload = openSecret(deps.key, 'handover', code);
     if (payload === null || payload.expiresAtMs <= deps.clock.now()) throw noSession();
     const signedIn = await resume(deps, payload.sessionId, signal);
     const by = sha256(key ?? signedIn.answer.accessToken).toString('hex');
-    if (!(await deps.sessions.spend({ id: payload.nonce, by, ttlSeconds: SPENT_SECONDS }, { signal }))) throw noSession();
+    if (!(await deps.sessions.spend({ id: payload.nonce, by, ttlSeconds: SPENT_SECONDS }, { signal })))
+      throw noSession();
     return signedIn;
   },
 

@@ -1,5 +1,10 @@
 /** Sessions: the own ones for everybody, all of them for administrators; the service draws that line. */
-import { ListSessionsInputSchema, ListSessionsOutputSchema, RevokedSessionsSchema, RevokeSessionInputSchema } from '@quorate/core/api/access';
+import {
+  ListSessionsInputSchema,
+  ListSessionsOutputSchema,
+  RevokedSessionsSchema,
+  RevokeSessionInputSchema,
+} from '@quorate/core/api/access';
 import { t } from '../../../platform/rpc/init';
 import { changeOf, selfProcedure } from '../../../platform/rpc/procedures';
 import type { AccessRoom } from '../access';

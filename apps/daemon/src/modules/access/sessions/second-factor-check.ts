@@ -23,7 +23,11 @@ export const checkTotp = (base32: string, code: string, at: { nowMs: number; las
 };
 
 /** The second factor without the code that was just used; null when the code is not good. Throws DECRYPTION_FAILED. */
-export const useCode = (key: AccessKey, second: SecondFactor, use: { code: string; userId: string; nowMs: number }): SecondFactor | null => {
+export const useCode = (
+  key: AccessKey,
+  second: SecondFactor,
+  use: { code: string; userId: string; nowMs: number },
+): SecondFactor | null => {
   const code = use.code.replace(/[\s-]/g, '').toLowerCase();
   if (/^\d{6}$/.test(code)) {
     const base32 = key.sealer.open(second.sealed, sealContext(use.userId)).toString('utf8');
@@ -36,6 +40,8 @@ export const useCode = (key: AccessKey, second: SecondFactor, use: { code: strin
 };
 
 /** The SHA-256 of a recovery code, hex, however it is written: 80 random bits need no slow hash. */
-export const recoveryDigest = (code: string): string => createHash('sha256').update(code.replace(/[\s-]/g, '').toLowerCase()).digest('hex');
+export const recoveryDigest = (code: string): string =>
+  createHash('sha256').update(code.replace(/[\s-]/g, '').toLowerCase()).digest('hex');
 
-const isSame = (left: string, right: string): boolean => left.length === right.length && timingSafeEqual(Buffer.from(left), Buffer.from(right));
+const isSame = (left: string, right: string): boolean =>
+  left.length === right.length && timingSafeEqual(Buffer.from(left), Buffer.from(right));

@@ -6,14 +6,14 @@ import type { SessionAnswer } from '@quorate/core/api/session';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTokenId, TOKEN_ID_BYTES } from '@quorate/core/join/token';
 import type { Clock } from '@quorate/kit/clock';
-import type { SessionRow, SessionsStore } from './store';
-import type { CredentialsRow, StoredUser, UserRow, UsersStore } from '../users/store';
-import type { AccessView, Marks } from '../authentication/access-view';
 import type { Origin } from '../../../platform/rpc/actor';
+import type { AccessView, Marks } from '../authentication/access-view';
 import { ACCESS_TOKEN_MS, sha256 } from '../authentication/authenticate';
-import { describeSessionUser } from '../users/describe';
 import { sealIdToken } from '../oidc/id-token';
+import { describeSessionUser } from '../users/describe';
+import type { CredentialsRow, StoredUser, UserRow, UsersStore } from '../users/store';
 import { type AccessKeyPort, requireKey, signSecret } from './signed-secrets';
+import type { SessionRow, SessionsStore } from './store';
 
 /** Longest life of a session. */
 export const SESSION_MS = 7 * 86_400_000;
@@ -33,7 +33,10 @@ type MakerDeps = {
 
 export const createSessionMaker = (deps: MakerDeps) => {
   const cookieOf = (id: string): string =>
-    formatStoredSecret('session', { id, secret: createHmac('sha256', requireKey(deps.key).deriveKey('session-cookie')).update(id).digest() });
+    formatStoredSecret('session', {
+      id,
+      secret: createHmac('sha256', requireKey(deps.key).deriveKey('session-cookie')).update(id).digest(),
+    });
 
   /** `revision`: at which the session existed. Throws LEARNER_READ_ONLY. */
   const answer = (session: SessionRow, owner: { user: UserRow; marks: Marks | null; revision: bigint }): SignedIn => {
@@ -85,7 +88,11 @@ export const createSessionMaker = (deps: MakerDeps) => {
         ...(how.idToken ? { idToken: sealIdToken(deps.key, id, how.idToken) } : {}),
       };
       const lease = await deps.sessions.grantLease(row, { signal });
-      const result = await deps.users.saveCredentials(stored.credentials, { credentials, session: { row, lease } }, { signal });
+      const result = await deps.users.saveCredentials(
+        stored.credentials,
+        { credentials, session: { row, lease } },
+        { signal },
+      );
       if (!result.ok) return null;
       await deps.view.settle(result.revision, signal);
       const marks = {
@@ -102,4 +109,7 @@ export const createSessionMaker = (deps: MakerDeps) => {
 export type SessionMaker = ReturnType<typeof createSessionMaker>;
 
 export const noSession = (): AppError =>
-  new AppError('SESSION_EXPIRED', { message: 'the session has expired or was signed out', data: { reason: 'session-ended' } });
+  new AppError('SESSION_EXPIRED', {
+    message: 'the session has expired or was signed out',
+    data: { reason: 'session-ended' },
+  });

@@ -16,11 +16,11 @@ import {
 } from '@quorate/core/api/session';
 import { z } from 'zod';
 import type { Origin } from '../../../platform/rpc/actor';
-import type { SignedIn } from './session-maker';
-import { callbackOf } from '../oidc/callback';
 import { type ApiContext, t } from '../../../platform/rpc/init';
 import { openProcedure, selfProcedure } from '../../../platform/rpc/procedures';
 import type { AccessRoom } from '../access';
+import { callbackOf } from '../oidc/callback';
+import type { SignedIn } from './session-maker';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
@@ -52,28 +52,49 @@ const start = openProcedure
 
 const setup = openProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/session/setup', status: 201, summary: 'Create the first administrator, using the setup secret', tag: 'session' },
+    rest: {
+      method: 'POST',
+      path: '/v1/session/setup',
+      status: 201,
+      summary: 'Create the first administrator, using the setup secret',
+      tag: 'session',
+    },
     record: 'audit-only',
   })
   .input(SetupInputSchema.strict())
   .output(SessionAnswerSchema)
-  .mutation(async ({ ctx, input, signal }) => answerOf(ctx, await ctx.services.session.setup(input, originOf(ctx), signal ?? ctx.closing)));
+  .mutation(async ({ ctx, input, signal }) =>
+    answerOf(ctx, await ctx.services.session.setup(input, originOf(ctx), signal ?? ctx.closing)),
+  );
 
 const signIn = openProcedure
-  .meta({ rest: { method: 'POST', path: '/v1/session', status: 201, summary: 'Sign in with a password', tag: 'session' }, record: 'audit-only' })
+  .meta({
+    rest: { method: 'POST', path: '/v1/session', status: 201, summary: 'Sign in with a password', tag: 'session' },
+    record: 'audit-only',
+  })
   .input(SignInInputSchema.strict())
   .output(SessionAnswerSchema)
-  .mutation(async ({ ctx, input, signal }) => answerOf(ctx, await ctx.services.session.signIn(input, originOf(ctx), signal ?? ctx.closing)));
+  .mutation(async ({ ctx, input, signal }) =>
+    answerOf(ctx, await ctx.services.session.signIn(input, originOf(ctx), signal ?? ctx.closing)),
+  );
 
 /** The page asks every few minutes: it changes nothing that anybody would want to read of. */
 const refresh = selfProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/session/refresh', status: 200, summary: 'Get a new access token for the current session', tag: 'session' },
+    rest: {
+      method: 'POST',
+      path: '/v1/session/refresh',
+      status: 200,
+      summary: 'Get a new access token for the current session',
+      tag: 'session',
+    },
     acceptsCookie: true,
     record: 'never',
   })
   .output(SessionAnswerSchema)
-  .mutation(async ({ ctx, signal }) => answerOf(ctx, await ctx.services.session.refresh(ctx.actor, signal ?? ctx.closing)));
+  .mutation(async ({ ctx, signal }) =>
+    answerOf(ctx, await ctx.services.session.refresh(ctx.actor, signal ?? ctx.closing)),
+  );
 
 const transfer = openProcedure
   .meta({
@@ -95,7 +116,13 @@ const transfer = openProcedure
 
 const end = selfProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/session/end', status: 200, summary: 'Sign out of the current session or of all your sessions', tag: 'session' },
+    rest: {
+      method: 'POST',
+      path: '/v1/session/end',
+      status: 200,
+      summary: 'Sign out of the current session or of all your sessions',
+      tag: 'session',
+    },
     acceptsCookie: true,
     record: 'audit-only',
   })
@@ -108,18 +135,34 @@ const end = selfProcedure
   });
 
 const whoAmI = selfProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/session', status: 200, summary: 'Get the identity and role of the caller', tag: 'session' } })
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/session',
+      status: 200,
+      summary: 'Get the identity and role of the caller',
+      tag: 'session',
+    },
+  })
   .output(WhoAmISchema)
   .query(({ ctx }) => ctx.services.session.whoAmI(ctx.actor));
 
 const oidcStart = openProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/session/oidc/start', status: 200, summary: 'Start single sign-on (OIDC)', tag: 'session' },
+    rest: {
+      method: 'POST',
+      path: '/v1/session/oidc/start',
+      status: 200,
+      summary: 'Start single sign-on (OIDC)',
+      tag: 'session',
+    },
     record: 'never',
   })
   .input(OidcStartInputSchema.strict())
   .output(OidcStartOutputSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.session.oidcStart({ returnTo: input.returnTo, callbackUrl: callbackOf(ctx) }, signal ?? ctx.closing));
+  .mutation(({ ctx, input, signal }) =>
+    ctx.services.session.oidcStart({ returnTo: input.returnTo, callbackUrl: callbackOf(ctx) }, signal ?? ctx.closing),
+  );
 
 const oidcFinish = openProcedure
   .meta({
@@ -156,11 +199,31 @@ const passkeyStart = openProcedure
 
 const passkeyFinish = openProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/session/passkey/finish', status: 201, summary: 'Sign in with a passkey, without a password', tag: 'session' },
+    rest: {
+      method: 'POST',
+      path: '/v1/session/passkey/finish',
+      status: 201,
+      summary: 'Sign in with a passkey, without a password',
+      tag: 'session',
+    },
     record: 'audit-only',
   })
   .input(z.strictObject({ assertion: PasskeyProofSchema }))
   .output(SessionAnswerSchema)
-  .mutation(async ({ ctx, input, signal }) => answerOf(ctx, await ctx.services.session.passkeyFinish(input.assertion, originOf(ctx), signal ?? ctx.closing)));
+  .mutation(async ({ ctx, input, signal }) =>
+    answerOf(ctx, await ctx.services.session.passkeyFinish(input.assertion, originOf(ctx), signal ?? ctx.closing)),
+  );
 
-export const sessionRouter = t.router({ start, setup, signIn, refresh, transfer, end, whoAmI, oidcStart, oidcFinish, passkeyStart, passkeyFinish });
+export const sessionRouter = t.router({
+  start,
+  setup,
+  signIn,
+  refresh,
+  transfer,
+  end,
+  whoAmI,
+  oidcStart,
+  oidcFinish,
+  passkeyStart,
+  passkeyFinish,
+});

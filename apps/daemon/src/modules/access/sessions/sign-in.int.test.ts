@@ -1,12 +1,24 @@
 import { randomBytes } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
+import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { Secret, TOTP } from 'otpauth';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
-import { createLossyEtcd } from '../../../platform/store/testing/lossy-etcd';
 import type { Actor } from '../../../platform/rpc/actor';
+import { createLossyEtcd } from '../../../platform/store/testing/lossy-etcd';
+import {
+  callerAt,
+  change,
+  codeOf,
+  createTestReplicas,
+  HERE,
+  HOST,
+  NEVER,
+  PASSWORD,
+  type TestReplica,
+  type TestReplicas,
+  until,
+} from '../testing/two-replicas';
 import { createPasswordHasher } from '../users/password-hash';
-import { callerAt, change, codeOf, createTestReplicas, HERE, HOST, NEVER, PASSWORD, type TestReplica, type TestReplicas, until } from '../testing/two-replicas';
 
 let server: TestEtcd;
 let replicas: TestReplicas;
@@ -36,7 +48,13 @@ const elsewhere = () => {
   addresses += 1;
   return { from: `203.0.113.${addresses}`, agent: 'x' };
 };
-type Try = { at?: TestReplica; userName?: string; password?: string; code?: string; origin?: { from: string; agent: string } };
+type Try = {
+  at?: TestReplica;
+  userName?: string;
+  password?: string;
+  code?: string;
+  origin?: { from: string; agent: string };
+};
 const signIn = ({ at = one, userName = 'ada', password = PASSWORD, code, origin = elsewhere() }: Try = {}) =>
   at.room.session.signIn({ userName, password, ...(code === undefined ? {} : { code }) }, origin, NEVER);
 const tryIt = (part: Try = {}) => codeOf(() => signIn(part));
@@ -49,7 +67,13 @@ describe('signing in', () => {
     const errors = [];
     for (const part of [{ userName: 'nobody', ...WRONG }, WRONG, { userName: 'bob', password: bob.password ?? '' }])
       errors.push(await signIn(part).catch((error: unknown) => error));
-    expect(errors).toMatchObject(Array.from({ length: 3 }, () => ({ code: 'SIGN_IN_REFUSED', message: 'the username or password is incorrect', data: {} })));
+    expect(errors).toMatchObject(
+      Array.from({ length: 3 }, () => ({
+        code: 'SIGN_IN_REFUSED',
+        message: 'the username or password is incorrect',
+        data: {},
+      })),
+    );
   });
 
   it('hashes as often for an unknown name as for a known one', async () => {
@@ -75,7 +99,9 @@ describe('signing in', () => {
   it('makes the stored password stronger when more work is asked for than at the time', async () => {
     const strict = await replicas.start('n3', { hasher: createPasswordHasher({ cost: { ln: 5, r: 8, p: 1 } }) });
     expect(await tryIt({ at: strict })).toBeNull();
-    const stored = (await server.client.range({ prefix: '/quorate/v1/access/credentials/' })).kvs.map(({ value }) => new TextDecoder().decode(value));
+    const stored = (await server.client.range({ prefix: '/quorate/v1/access/credentials/' })).kvs.map(({ value }) =>
+      new TextDecoder().decode(value),
+    );
     expect(stored.join()).toContain('$scrypt$ln=5,');
     expect(await tryIt()).toBeNull();
   });
@@ -90,7 +116,9 @@ describe('signing in', () => {
       server.client,
       Array.from({ length: 60 }, () => 'lose' as const),
     );
-    const cut = await replicas.start('n3', { etcd: { ...lost.etcd, range: server.client.range, watch: server.client.watch } });
+    const cut = await replicas.start('n3', {
+      etcd: { ...lost.etcd, range: server.client.range, watch: server.client.watch },
+    });
     expect(['TIMEOUT', 'NO_QUORUM', 'ETCD_UNAVAILABLE']).toContain(await tryIt({ at: cut }));
     expect(one.room.sessions.list({ limit: 9, all: true }, HOST).sessions).toHaveLength(1);
   });
@@ -106,7 +134,11 @@ describe('wrong passwords', () => {
   it('make the account wait from the fifth on, at every replica, also for the right password', async () => {
     expect(await fail(5)).toEqual(Array.from({ length: 5 }, () => 'SIGN_IN_REFUSED'));
     const error = await signIn({ at: two }).catch((caught: unknown) => caught);
-    expect(error).toMatchObject({ code: 'SIGN_IN_LOCKED', message: expect.stringContaining('in 1 s'), data: { retryAfterSeconds: 1 } });
+    expect(error).toMatchObject({
+      code: 'SIGN_IN_LOCKED',
+      message: expect.stringContaining('in 1 s'),
+      data: { retryAfterSeconds: 1 },
+    });
     await until(() => two.room.users.get(ada.id ?? '').state === 'locked');
     replicas.clock.move(1_100);
     expect(await tryIt({ at: two })).toBeNull();
@@ -126,13 +158,20 @@ describe('wrong passwords', () => {
   });
 
   it('are counted one by one, however many come at once at however many replicas', async () => {
-    const codes = await Promise.all(Array.from({ length: 12 }, (_, at) => tryIt({ at: at % 2 === 0 ? one : two, ...WRONG })));
+    const codes = await Promise.all(
+      Array.from({ length: 12 }, (_, at) => tryIt({ at: at % 2 === 0 ? one : two, ...WRONG })),
+    );
     expect(codes.filter((code) => code === 'SIGN_IN_REFUSED').length).toBeLessThanOrEqual(5);
-    expect(codes.every((code) => code === 'SIGN_IN_REFUSED' || code === 'SIGN_IN_LOCKED' || code === 'RATE_LIMITED')).toBe(true);
+    expect(
+      codes.every((code) => code === 'SIGN_IN_REFUSED' || code === 'SIGN_IN_LOCKED' || code === 'RATE_LIMITED'),
+    ).toBe(true);
   });
 
   it('for a name that nobody has make that name wait alike', async () => {
-    expect(await fail(6, { userName: 'nobody' })).toEqual([...Array.from({ length: 5 }, () => 'SIGN_IN_REFUSED'), 'SIGN_IN_LOCKED']);
+    expect(await fail(6, { userName: 'nobody' })).toEqual([
+      ...Array.from({ length: 5 }, () => 'SIGN_IN_REFUSED'),
+      'SIGN_IN_LOCKED',
+    ]);
   });
 
   it('of strangers do not keep out who has a session where the sign-in comes from', async () => {
@@ -146,7 +185,8 @@ describe('wrong passwords', () => {
   it('from one address are limited, whatever names they are for', async () => {
     const origin = elsewhere();
     const codes = [];
-    for (let at = 0; at < 21; at += 1) codes.push(await tryIt({ at: at % 2 === 0 ? one : two, userName: `user${at}`, ...WRONG, origin }));
+    for (let at = 0; at < 21; at += 1)
+      codes.push(await tryIt({ at: at % 2 === 0 ? one : two, userName: `user${at}`, ...WRONG, origin }));
     expect(codes.slice(0, 20)).toEqual(Array.from({ length: 20 }, () => 'SIGN_IN_REFUSED'));
     expect(codes[20]).toBe('RATE_LIMITED');
     expect(await tryIt({ origin })).toBe('RATE_LIMITED');
@@ -156,20 +196,26 @@ describe('wrong passwords', () => {
   });
 
   it('from one IPv6 network are limited together', async () => {
-    for (let at = 0; at < 20; at += 1) await tryIt({ userName: `user${at}`, ...WRONG, origin: { from: `2001:db8:1:2::${at}`, agent: '' } });
+    for (let at = 0; at < 20; at += 1)
+      await tryIt({ userName: `user${at}`, ...WRONG, origin: { from: `2001:db8:1:2::${at}`, agent: '' } });
     expect(await tryIt({ origin: { from: '2001:db8:1:2:ffff::1', agent: '' } })).toBe('RATE_LIMITED');
     expect(await tryIt({ origin: { from: '2001:db8:1:3::1', agent: '' } })).toBeNull();
   });
 
   it('are forgiven by an administrator', async () => {
     await fail(6);
-    expect(await one.room.users.unlock(ada.id ?? '', change(HOST))).toMatchObject({ state: 'active', lockedUntil: null });
+    expect(await one.room.users.unlock(ada.id ?? '', change(HOST))).toMatchObject({
+      state: 'active',
+      lockedUntil: null,
+    });
     expect(await tryIt({ at: two })).toBeNull();
   });
 
   it('are not what a replica makes of being too busy', async () => {
     const busy = new AppError('RATE_LIMITED', { message: 'too many people are signing in' });
-    const full = await replicas.start('n3', { hasher: { ...createPasswordHasher({ cost: { ln: 4, r: 8, p: 1 } }), verify: () => Promise.reject(busy) } });
+    const full = await replicas.start('n3', {
+      hasher: { ...createPasswordHasher({ cost: { ln: 4, r: 8, p: 1 } }), verify: () => Promise.reject(busy) },
+    });
     for (let at = 0; at < 6; at += 1) expect(await tryIt({ at: full })).toBe('RATE_LIMITED');
     expect(await tryIt()).toBeNull();
   });
@@ -230,7 +276,9 @@ describe('the second factor', () => {
   });
 
   it('is stored sealed, its recovery codes as digests', async () => {
-    const stored = (await server.client.range({ prefix: '/quorate/v1/access/credentials/' })).kvs.map(({ value }) => new TextDecoder().decode(value)).join();
+    const stored = (await server.client.range({ prefix: '/quorate/v1/access/credentials/' })).kvs
+      .map(({ value }) => new TextDecoder().decode(value))
+      .join();
     expect(stored).not.toContain(totp.secret.base32);
     for (const code of recoveryCodes) expect(stored).not.toContain(code);
   });
@@ -238,12 +286,22 @@ describe('the second factor', () => {
   it('shows the same recovery codes when its confirmation is repeated', async () => {
     const bobs = await one.room.users.create({ userName: 'bob', role: 'viewer' }, change(ada));
     const bob = callerAt(one, (await signIn({ userName: 'bob', password: bobs.password ?? '' })).answer.accessToken);
-    const begun = await one.room.account.beginSecondFactor({ password: bobs.password ?? '' }, change(bob, { key: 'b' }));
-    const again = await one.room.account.beginSecondFactor({ password: bobs.password ?? '' }, change(bob, { key: 'b', isRepeat: true }));
+    const begun = await one.room.account.beginSecondFactor(
+      { password: bobs.password ?? '' },
+      change(bob, { key: 'b' }),
+    );
+    const again = await one.room.account.beginSecondFactor(
+      { password: bobs.password ?? '' },
+      change(bob, { key: 'b', isRepeat: true }),
+    );
     expect(again).toEqual(begun);
-    const code = new TOTP({ secret: Secret.fromBase32(begun.secret.replaceAll(' ', '')) }).generate({ timestamp: replicas.clock.now() });
+    const code = new TOTP({ secret: Secret.fromBase32(begun.secret.replaceAll(' ', '')) }).generate({
+      timestamp: replicas.clock.now(),
+    });
     const first = await one.room.account.confirmSecondFactor({ code }, change(bob, { key: 'c' }));
-    expect(await two.room.account.confirmSecondFactor({ code }, change(bob, { key: 'c', isRepeat: true }))).toEqual(first);
+    expect(await two.room.account.confirmSecondFactor({ code }, change(bob, { key: 'c', isRepeat: true }))).toEqual(
+      first,
+    );
   });
 
   it('gives new recovery codes, which void the old, and is removed, each for the password', async () => {
@@ -251,7 +309,9 @@ describe('the second factor', () => {
     const fresh = await one.room.account.newRecoveryCodes({ password: PASSWORD }, change(ada));
     expect(await tryIt({ code: recoveryCodes[0] ?? '' })).toBe('TWO_FACTOR_INVALID');
     expect(await tryIt({ code: fresh.recoveryCodes[0] ?? '' })).toBeNull();
-    expect(await codeOf(() => one.room.account.beginSecondFactor({ password: PASSWORD }, change(ada)))).toBe('CONFLICT');
+    expect(await codeOf(() => one.room.account.beginSecondFactor({ password: PASSWORD }, change(ada)))).toBe(
+      'CONFLICT',
+    );
     await one.room.account.disableTwoFactor({ password: PASSWORD }, change(ada));
     expect(await tryIt()).toBeNull();
   });
@@ -260,7 +320,9 @@ describe('the second factor', () => {
     await one.room.account.disableTwoFactor({ password: PASSWORD }, change(ada));
     expect(await codeOf(() => one.room.account.confirmSecondFactor({ code: codeNow() }, change(ada)))).toBe('CONFLICT');
     await one.room.account.beginSecondFactor({ password: PASSWORD }, change(ada));
-    expect(await codeOf(() => one.room.account.confirmSecondFactor({ code: codeNow() }, change(ada)))).toBe('TWO_FACTOR_INVALID');
+    expect(await codeOf(() => one.room.account.confirmSecondFactor({ code: codeNow() }, change(ada)))).toBe(
+      'TWO_FACTOR_INVALID',
+    );
     expect(await tryIt()).toBeNull();
   });
 });
@@ -268,15 +330,25 @@ describe('the second factor', () => {
 describe('a change of the password', () => {
   it('asks for the present one, ends all other sessions and keeps this one', async () => {
     const other = await signIn({ at: two });
-    expect(await codeOf(() => one.room.account.changePassword({ current: 'not this one, no', next: 'some other herons' }, change(ada)))).toBe(
-      'SIGN_IN_REFUSED',
+    expect(
+      await codeOf(() =>
+        one.room.account.changePassword({ current: 'not this one, no', next: 'some other herons' }, change(ada)),
+      ),
+    ).toBe('SIGN_IN_REFUSED');
+    expect(
+      await codeOf(() => one.room.account.changePassword({ current: PASSWORD, next: PASSWORD }, change(ada))),
+    ).toBe('PASSWORD_REFUSED');
+    expect(await codeOf(() => one.room.account.changePassword({ current: PASSWORD, next: 'short' }, change(ada)))).toBe(
+      'PASSWORD_REFUSED',
     );
-    expect(await codeOf(() => one.room.account.changePassword({ current: PASSWORD, next: PASSWORD }, change(ada)))).toBe('PASSWORD_REFUSED');
-    expect(await codeOf(() => one.room.account.changePassword({ current: PASSWORD, next: 'short' }, change(ada)))).toBe('PASSWORD_REFUSED');
     await until(() => one.room.authenticate.byCookie(other.cookie, HERE));
     const next = 'some other herons';
-    expect(await one.room.account.changePassword({ current: PASSWORD, next }, change(ada, { key: 'p' }))).toEqual({ revoked: 1 });
-    expect(await one.room.account.changePassword({ current: PASSWORD, next }, change(ada, { key: 'p', isRepeat: true }))).toEqual({ revoked: 0 });
+    expect(await one.room.account.changePassword({ current: PASSWORD, next }, change(ada, { key: 'p' }))).toEqual({
+      revoked: 1,
+    });
+    expect(
+      await one.room.account.changePassword({ current: PASSWORD, next }, change(ada, { key: 'p', isRepeat: true })),
+    ).toEqual({ revoked: 0 });
     await until(() => two.room.authenticate.byCookie(other.cookie, HERE) === null);
     expect(two.room.authenticate.byCookie(adaCookie, HERE)).toMatchObject({ name: 'ada' });
     expect(await tryIt({ password: next })).toBeNull();
@@ -286,8 +358,10 @@ describe('a change of the password', () => {
   it('is for people alone', async () => {
     const { plaintext } = await one.room.apiTokens.create({ name: 'ci', role: 'admin' }, change(ada));
     for (const actor of [HOST, callerAt(one, plaintext)])
-      expect(await codeOf(() => one.room.account.changePassword({ current: PASSWORD, next: randomBytes(20).toString('hex') }, change(actor)))).toBe(
-        'FORBIDDEN',
-      );
+      expect(
+        await codeOf(() =>
+          one.room.account.changePassword({ current: PASSWORD, next: randomBytes(20).toString('hex') }, change(actor)),
+        ),
+      ).toBe('FORBIDDEN');
   });
 });

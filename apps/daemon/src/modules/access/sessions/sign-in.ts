@@ -6,14 +6,14 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
-import type { CredentialsRow, StoredUser, UsersStore } from '../users/store';
-import type { AccessView } from '../authentication/access-view';
 import type { Origin } from '../../../platform/rpc/actor';
+import type { AccessView } from '../authentication/access-view';
 import { isLive } from '../authentication/authenticate';
 import type { LastUsed } from '../authentication/last-used';
 import { makeChallenge } from '../passkeys/challenges';
 import { type PasskeyDeps, SIGN_IN, usePasskey } from '../passkeys/use-passkey';
 import type { PasswordHasher } from '../users/password-hash';
+import type { CredentialsRow, StoredUser, UsersStore } from '../users/store';
 import { useCode } from './second-factor-check';
 import type { SessionMaker, SignedIn } from './session-maker';
 import { type AccessKeyPort, requireKey } from './signed-secrets';
@@ -40,7 +40,11 @@ export const createSignIn = (deps: SignInDeps) => ({
    * TWO_FACTOR_REQUIRED, TWO_FACTOR_INVALID, LEARNER_READ_ONLY, NO_QUORUM.
    */
   signIn: async (input: SignInInput, origin: Origin, signal: AbortSignal): Promise<SignedIn> => {
-    const attempt = { account: input.userName, from: origin.from, isTrusted: isAtHome(deps, input.userName, origin.from) };
+    const attempt = {
+      account: input.userName,
+      from: origin.from,
+      isTrusted: isAtHome(deps, input.userName, origin.from),
+    };
     return charged(deps, { attempt, signal }, () => verify(deps, { input, origin }, signal));
   },
 
@@ -54,7 +58,11 @@ export const createSignIn = (deps: SignInDeps) => ({
       const use = { proof, isAlone: true, by: randomHex(16), signal };
       for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
         const stored = await deps.users.get(/^[a-z0-9]{1,64}$/.test(userId) ? userId : 'none', signal);
-        const credentials = await usePasskey(deps, stored === null || stored.user.value.isDisabled ? null : stored.credentials.value, use);
+        const credentials = await usePasskey(
+          deps,
+          stored === null || stored.user.value.isDisabled ? null : stored.credentials.value,
+          use,
+        );
         const signedIn = stored && (await deps.maker.begin(stored, { credentials, method: 'passkey', origin }, signal));
         if (signedIn !== null) return signedIn;
       }
@@ -62,32 +70,49 @@ export const createSignIn = (deps: SignInDeps) => ({
     }),
 });
 
-const charged = async (deps: SignInDeps, { attempt, signal }: { attempt: Attempt; signal: AbortSignal }, prove: () => Promise<SignedIn>): Promise<SignedIn> => {
+const charged = async (
+  deps: SignInDeps,
+  { attempt, signal }: { attempt: Attempt; signal: AbortSignal },
+  prove: () => Promise<SignedIn>,
+): Promise<SignedIn> => {
   requireKey(deps.key);
   const charge = await deps.throttle.charge(attempt, signal);
   try {
     const signedIn = await prove();
     await charge
       .clear(signal)
-      .catch((error: unknown) => deps.logger.warn({ err: error }, 'failed to reset the sign-in attempt counter after a successful sign-in'));
+      .catch((error: unknown) =>
+        deps.logger.warn({ err: error }, 'failed to reset the sign-in attempt counter after a successful sign-in'),
+      );
     return signedIn;
   } catch (error) {
     // Whatever else went wrong was no guess. The charge of a right password without a code is taken back, not cleared: whoever knows the
     // password must not get a fresh start for guessing codes.
-    if (!isAppError(error, 'SIGN_IN_REFUSED') && !isAppError(error, 'TWO_FACTOR_INVALID')) await charge.refund(signal).catch(() => undefined);
+    if (!isAppError(error, 'SIGN_IN_REFUSED') && !isAppError(error, 'TWO_FACTOR_INVALID'))
+      await charge.refund(signal).catch(() => undefined);
     throw error;
   }
 };
 
 /** True when the user has a live session from that very address: see throttle.ts. */
-export const isAtHome = (deps: Pick<SignInDeps, 'view' | 'clock' | 'lastUsed'>, userName: string, from: string): boolean => {
+export const isAtHome = (
+  deps: Pick<SignInDeps, 'view' | 'clock' | 'lastUsed'>,
+  userName: string,
+  from: string,
+): boolean => {
   const id = deps.view.userByName(userName)?.value.id;
   if (id === undefined) return false;
-  return [...deps.view.sessions().values()].some(({ value }) => value.userId === id && value.from === from && isLive(deps, value));
+  return [...deps.view.sessions().values()].some(
+    ({ value }) => value.userId === id && value.from === from && isLive(deps, value),
+  );
 };
 
 /** The new session of whoever proves to be this user. */
-const verify = async (deps: SignInDeps, { input, origin }: { input: SignInInput; origin: Origin }, signal: AbortSignal): Promise<SignedIn> => {
+const verify = async (
+  deps: SignInDeps,
+  { input, origin }: { input: SignInInput; origin: Origin },
+  signal: AbortSignal,
+): Promise<SignedIn> => {
   const password = normalisePassword(input.password);
   const byPasskey = input.assertion && { proof: input.assertion, isAlone: false, by: randomHex(16), signal };
   let verified: string | null = null;
@@ -99,7 +124,10 @@ const verify = async (deps: SignInDeps, { input, origin }: { input: SignInInput;
     if (stored === null || stored.user.value.isDisabled) throw refused();
     verified = hash;
     const { value: before } = stored.credentials;
-    const passed = byPasskey && before.secondFactor !== null ? await usePasskey(deps, before, byPasskey) : passSecondFactor(deps, stored, input.code);
+    const passed =
+      byPasskey && before.secondFactor !== null
+        ? await usePasskey(deps, before, byPasskey)
+        : passSecondFactor(deps, stored, input.code);
     const credentials = await rehash(deps, passed, password);
     const method = credentials.secondFactor === null ? 'password' : 'password+second-factor';
     const signedIn = await deps.maker.begin(stored, { credentials, method, origin }, signal);
@@ -113,14 +141,30 @@ const passSecondFactor = (deps: SignInDeps, stored: StoredUser, code: string | u
   const credentials = stored.credentials.value;
   if (credentials.secondFactor === null) return credentials;
   const passkeys = (credentials.passkeys ?? []).map(({ credentialId }) => credentialId);
-  if (code === undefined) throw new AppError('TWO_FACTOR_REQUIRED', { message: 'a two-factor authentication code is required', data: { passkeys } });
-  const secondFactor = useCode(requireKey(deps.key), credentials.secondFactor, { code, userId: credentials.id, nowMs: deps.clock.now() });
-  if (secondFactor === null) throw new AppError('TWO_FACTOR_INVALID', { message: 'the authentication code is incorrect or was already used' });
+  if (code === undefined)
+    throw new AppError('TWO_FACTOR_REQUIRED', {
+      message: 'a two-factor authentication code is required',
+      data: { passkeys },
+    });
+  const secondFactor = useCode(requireKey(deps.key), credentials.secondFactor, {
+    code,
+    userId: credentials.id,
+    nowMs: deps.clock.now(),
+  });
+  if (secondFactor === null)
+    throw new AppError('TWO_FACTOR_INVALID', { message: 'the authentication code is incorrect or was already used' });
   return { ...credentials, secondFactor };
 };
 
-const rehash = async ({ hasher }: SignInDeps, credentials: CredentialsRow, password: string): Promise<CredentialsRow> =>
-  credentials.password !== null && hasher.isWeak(credentials.password) ? { ...credentials, password: await hasher.hash(password) } : credentials;
+const rehash = async (
+  { hasher }: SignInDeps,
+  credentials: CredentialsRow,
+  password: string,
+): Promise<CredentialsRow> =>
+  credentials.password !== null && hasher.isWeak(credentials.password)
+    ? { ...credentials, password: await hasher.hash(password) }
+    : credentials;
 
 const refused = (): AppError => new AppError('SIGN_IN_REFUSED', { message: 'the username or password is incorrect' });
-const changedByOthers = (): AppError => new AppError('CONFLICT', { message: 'the account is being modified by another request; try again' });
+const changedByOthers = (): AppError =>
+  new AppError('CONFLICT', { message: 'the account is being modified by another request; try again' });

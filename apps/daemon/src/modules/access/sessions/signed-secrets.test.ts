@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { formatSignedSecret, parseSignedSecret } from '@quorate/core/access/secret';
-import { describe, expect, it } from 'vitest';
 import { openClusterKey } from '@quorate/pki/seal';
+import { describe, expect, it } from 'vitest';
 import { openSecret, signSecret } from './signed-secrets';
 
 const clusterKey = openClusterKey(randomBytes(32));
@@ -22,7 +22,9 @@ describe('a signed secret', () => {
     expect(openSecret(key, 'handover', text)).toBeNull();
     expect(openSecret(key, 'handover', text.replace('access', 'handover'))).toBeNull();
     expect(openSecret(() => other, 'access', text)).toBeNull();
-    const payload = Buffer.from(JSON.stringify({ s: 'x', u: 'y', e: 9_999_999_999, r: '1', n: '' })).toString('base64url');
+    const payload = Buffer.from(JSON.stringify({ s: 'x', u: 'y', e: 9_999_999_999, r: '1', n: '' })).toString(
+      'base64url',
+    );
     if (parts) expect(openSecret(key, 'access', formatSignedSecret({ ...parts, payload }))).toBeNull();
     for (const junk of ['', 'qrt_access_.', 'null', `${text}x`]) expect(openSecret(key, 'access', junk)).toBeNull();
   });
@@ -30,7 +32,9 @@ describe('a signed secret', () => {
   it('outlives the key that signed it as long as that one is kept', () => {
     const text = signSecret(key, 'access', content);
     const next = randomBytes(32);
-    expect(openSecret(() => openClusterKey(next, [clusterKey]), 'access', text)).toMatchObject({ sessionId: content.sessionId });
+    expect(openSecret(() => openClusterKey(next, [clusterKey]), 'access', text)).toMatchObject({
+      sessionId: content.sessionId,
+    });
     expect(openSecret(() => openClusterKey(next), 'access', text)).toBeNull();
     const signed = signSecret(() => openClusterKey(next, [clusterKey]), 'access', content);
     expect(openSecret(key, 'access', signed)).toBeNull();
@@ -38,6 +42,8 @@ describe('a signed secret', () => {
 
   it('sends on to another replica while the key is not here', () => {
     const text = signSecret(key, 'access', content);
-    expect(() => openSecret(() => null, 'access', text)).toThrow(expect.objectContaining({ code: 'LEARNER_READ_ONLY' }));
+    expect(() => openSecret(() => null, 'access', text)).toThrow(
+      expect.objectContaining({ code: 'LEARNER_READ_ONLY' }),
+    );
   });
 });

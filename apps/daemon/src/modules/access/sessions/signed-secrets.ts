@@ -5,15 +5,18 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { formatSignedSecret, parseSignedSecret, type SignedSecretKind } from '@quorate/core/access/secret';
 import { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
 import { randomHex } from '@quorate/kit/ids';
+import { z } from 'zod';
 
 /** The part of the cluster key that this room uses. */
 export type AccessKey = {
   readonly deriveKey: (label: string) => Buffer;
   /** Keys of before: what they signed is good until it ends. */
   readonly former?: readonly Pick<AccessKey, 'deriveKey'>[];
-  readonly sealer: { readonly seal: (plaintext: string, context: string) => string; readonly open: (sealed: string, context: string) => Buffer };
+  readonly sealer: {
+    readonly seal: (plaintext: string, context: string) => string;
+    readonly open: (sealed: string, context: string) => Buffer;
+  };
 };
 export type AccessKeyPort = () => AccessKey | null;
 
@@ -37,19 +40,33 @@ export type SignedPayload = {
   readonly nonce: string;
 };
 
-const LABELS = { access: 'access-token', handover: 'hand-over-code' } as const satisfies Record<SignedSecretKind, string>;
+const LABELS = { access: 'access-token', handover: 'hand-over-code' } as const satisfies Record<
+  SignedSecretKind,
+  string
+>;
 
 /** Throws LEARNER_READ_ONLY on a replica that does not hold the cluster key (yet): another one does. */
 export const requireKey = (key: AccessKeyPort): AccessKey => {
   const held = key();
-  if (held === null) throw new AppError('LEARNER_READ_ONLY', { message: 'this replica does not have the cluster key yet' });
+  if (held === null)
+    throw new AppError('LEARNER_READ_ONLY', { message: 'this replica does not have the cluster key yet' });
   return held;
 };
 
 /** Throws LEARNER_READ_ONLY. */
-export const signSecret = (key: AccessKeyPort, kind: SignedSecretKind, content: Omit<SignedPayload, 'nonce'>): string => {
+export const signSecret = (
+  key: AccessKeyPort,
+  kind: SignedSecretKind,
+  content: Omit<SignedPayload, 'nonce'>,
+): string => {
   const { sessionId, userId, expiresAtMs, revision } = content;
-  const body = { s: sessionId, u: userId, e: Math.floor(expiresAtMs / 1_000), r: revision.toString(), n: randomHex(12) };
+  const body = {
+    s: sessionId,
+    u: userId,
+    e: Math.floor(expiresAtMs / 1_000),
+    r: revision.toString(),
+    n: randomHex(12),
+  };
   const payload = Buffer.from(JSON.stringify(body)).toString('base64url');
   return formatSignedSecret({ kind, payload, mac: macOf(requireKey(key), kind, payload).toString('base64url') });
 };

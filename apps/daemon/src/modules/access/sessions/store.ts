@@ -1,5 +1,5 @@
-import { z } from 'zod';
 import type { EtcdClient } from '@quorate/etcd/api';
+import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, type RecordsEtcd, type Stored } from '../../../platform/store/records';
@@ -42,12 +42,18 @@ export const createSessionsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseG
     const value = sessionCodec.encode(row);
     return commit(
       { etcd },
-      { compares: [{ kind: 'mod-revision', key, equals: stored.modRevision }], then: [{ kind: 'put', key, value, lease: stored.lease }] },
+      {
+        compares: [{ kind: 'mod-revision', key, equals: stored.modRevision }],
+        then: [{ kind: 'put', key, value, lease: stored.lease }],
+      },
       write,
     );
   },
   /** Resolves to the ids that were still there; whoever was faster counts them. */
-  remove: async (ids: readonly string[], write: CommitOptions): Promise<{ removed: readonly string[]; revision: bigint }> => {
+  remove: async (
+    ids: readonly string[],
+    write: CommitOptions,
+  ): Promise<{ removed: readonly string[]; revision: bigint }> => {
     let revision = 0n;
     const removed: string[] = [];
     for (const id of ids) {
@@ -71,7 +77,11 @@ export const createSessionsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseG
     const lease = await grantLease({ etcd }, use.ttlSeconds, write);
     const key = keys.spent(use.id);
     const value = spentCodec.encode({ v: 1, by: use.by });
-    const result = await commit({ etcd }, { compares: [{ kind: 'create-revision', key, equals: 0n }], then: [{ kind: 'put', key, value, lease }] }, write);
+    const result = await commit(
+      { etcd },
+      { compares: [{ kind: 'create-revision', key, equals: 0n }], then: [{ kind: 'put', key, value, lease }] },
+      write,
+    );
     if (result.ok) return true;
     const kv = await confirmedRead(etcd, () => etcd.get(key, write.signal ? { signal: write.signal } : {}));
     return kv !== null && spentCodec.decode(kv).value.by === use.by;

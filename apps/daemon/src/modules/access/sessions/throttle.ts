@@ -45,16 +45,27 @@ export const pauseAfter = (failures: number): number =>
 export const pauseIdOf = (account: string): string => hash(account);
 export const isPauseOf = (pauseId: string, account: string): boolean => pauseId.split('.')[0] === hash(account);
 
-type ThrottleDeps = { readonly store: ThrottleStore; readonly clock: Pick<Clock, 'now'>; readonly logger: Pick<Logger, 'warn'> };
+type ThrottleDeps = {
+  readonly store: ThrottleStore;
+  readonly clock: Pick<Clock, 'now'>;
+  readonly logger: Pick<Logger, 'warn'>;
+};
 
 export const createThrottle = ({ store, clock, logger }: ThrottleDeps) => {
   /** Reads, decides and writes until nobody was faster. */
-  const change = async (of: ThrottleKeys, decide: (state: ThrottleState) => Outcome, signal: AbortSignal): Promise<void> => {
+  const change = async (
+    of: ThrottleKeys,
+    decide: (state: ThrottleState) => Outcome,
+    signal: AbortSignal,
+  ): Promise<void> => {
     for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
       const before = await store.read(of, signal);
       if (await store.write(of, { before, ...decide(before) }, { signal })) return;
     }
-    throw new AppError('RATE_LIMITED', { message: 'too many concurrent sign-in attempts', data: { retryAfterSeconds: 1 } });
+    throw new AppError('RATE_LIMITED', {
+      message: 'too many concurrent sign-in attempts',
+      data: { retryAfterSeconds: 1 },
+    });
   };
   return {
     /** Charges one attempt. Throws SIGN_IN_LOCKED or RATE_LIMITED with data.retryAfterSeconds. */
@@ -77,16 +88,22 @@ export const createThrottle = ({ store, clock, logger }: ThrottleDeps) => {
         signal,
       );
       // Without the name: people type their password there by mistake.
-      if (pauseAfter(failuresOf(earlier) + 1) > 0) logger.warn({ from: attempt.from, failures: failuresOf(earlier) + 1 }, 'repeated failed sign-in attempts');
+      if (pauseAfter(failuresOf(earlier) + 1) > 0)
+        logger.warn({ from: attempt.from, failures: failuresOf(earlier) + 1 }, 'repeated failed sign-in attempts');
       const undo = (account: (now: AccountPauseRow | null) => AccountPauseRow | null) => (at: AbortSignal) =>
         change(
           of,
-          (state) => ({ address: uncount(state.address?.value ?? null), account: of.accountId === null ? null : account(state.account?.value ?? null) }),
+          (state) => ({
+            address: uncount(state.address?.value ?? null),
+            account: of.accountId === null ? null : account(state.account?.value ?? null),
+          }),
           at,
         );
       return {
         clear: undo(() => null),
-        refund: undo((now) => (now?.attempt === mine ? earlier : now && { ...now, failures: Math.max(0, now.failures - 1) })),
+        refund: undo((now) =>
+          now?.attempt === mine ? earlier : now && { ...now, failures: Math.max(0, now.failures - 1) },
+        ),
       };
     },
     /** Opens the account for everybody, now. `pauseIds`: of all its records. */
@@ -98,7 +115,10 @@ type Outcome = { readonly account: AccountPauseRow | null; readonly address: Add
 
 const keysOf = ({ account, from, isTrusted }: Attempt): ThrottleKeys => {
   const address = hash(clientNetworkOf(from));
-  return { addressId: address, accountId: account === null ? null : isTrusted ? `${hash(account)}.${address}` : hash(account) };
+  return {
+    addressId: address,
+    accountId: account === null ? null : isTrusted ? `${hash(account)}.${address}` : hash(account),
+  };
 };
 
 const failuresOf = (row: AccountPauseRow | null): number => row?.failures ?? 0;
@@ -107,7 +127,10 @@ const refuseAccount = (row: AccountPauseRow | null, nowMs: number): void => {
   const leftMs = Math.min((row?.blockedUntilMs ?? 0) - nowMs, LONGEST_PAUSE_MS);
   if (leftMs <= 0) return;
   const retryAfterSeconds = Math.ceil(leftMs / 1_000);
-  throw new AppError('SIGN_IN_LOCKED', { message: `too many failed sign-in attempts; try again in ${retryAfterSeconds} s`, data: { retryAfterSeconds } });
+  throw new AppError('SIGN_IN_LOCKED', {
+    message: `too many failed sign-in attempts; try again in ${retryAfterSeconds} s`,
+    data: { retryAfterSeconds },
+  });
 };
 
 const refuseAddress = (row: AddressCountRow | null, nowMs: number): void => {
@@ -126,8 +149,11 @@ const countFailure = (row: AccountPauseRow | null, nowMs: number, attempt: strin
 };
 
 const countAddress = (row: AddressCountRow | null, nowMs: number, attempt: string): AddressCountRow =>
-  row === null || nowMs - row.sinceMs >= ADDRESS_WINDOW_MS ? { v: 1, count: 1, sinceMs: nowMs, attempt } : { ...row, count: row.count + 1, attempt };
+  row === null || nowMs - row.sinceMs >= ADDRESS_WINDOW_MS
+    ? { v: 1, count: 1, sinceMs: nowMs, attempt }
+    : { ...row, count: row.count + 1, attempt };
 
-const uncount = (row: AddressCountRow | null): AddressCountRow | null => (row === null || row.count <= 1 ? null : { ...row, count: row.count - 1 });
+const uncount = (row: AddressCountRow | null): AddressCountRow | null =>
+  row === null || row.count <= 1 ? null : { ...row, count: row.count - 1 };
 
 const hash = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, 32);

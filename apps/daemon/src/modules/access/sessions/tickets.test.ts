@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
-import { describe, expect, it } from 'vitest';
 import { createFeed } from '@quorate/kit/feed';
 import { openClusterKey } from '@quorate/pki/seal';
+import { describe, expect, it } from 'vitest';
 import { type Actor, LOCAL_ADMINISTRATOR } from '../../../platform/rpc/actor';
 import { ACCESS_TOKEN_MS, type AuthenticateDeps, createAuthenticate } from '../authentication/authenticate';
 import { TICKET_MS, ticketId } from './tickets';
@@ -15,8 +15,18 @@ const TOKEN: Actor = { ...LOCAL_ADMINISTRATOR, kind: 'api-token', id: 't1' };
 const replica = (clusterKey = openClusterKey(randomBytes(32))) => {
   const now = { ms: 1_750_000_000_000, revision: 5n };
   const user = { id: 'u1', userName: 'ada', role: 'operator', isDisabled: false };
-  const token = { id: 't1', name: 'ci', role: 'operator', scopes: null, ownerId: 'u1', revokedAtMs: null as number | null, expiresAtMs: null };
-  const sessions = new Map([['s1', { value: { id: 's1', userId: 'u1', epoch: 1, expiresAtMs: now.ms + 10 * ACCESS_TOKEN_MS } }]]);
+  const token = {
+    id: 't1',
+    name: 'ci',
+    role: 'operator',
+    scopes: null,
+    ownerId: 'u1',
+    revokedAtMs: null as number | null,
+    expiresAtMs: null,
+  };
+  const sessions = new Map([
+    ['s1', { value: { id: 's1', userId: 'u1', epoch: 1, expiresAtMs: now.ms + 10 * ACCESS_TOKEN_MS } }],
+  ]);
   const view = {
     isKnown: () => true,
     revision: () => now.revision,

@@ -9,13 +9,22 @@ import { type AccessKey, requireKey } from './signed-secrets';
 
 export const TICKET_MS = 30_000;
 
-export type Ticket = Pick<Actor, 'kind' | 'id' | 'sessionId'> & { readonly expiresAtMs: number; readonly revision: bigint };
+export type Ticket = Pick<Actor, 'kind' | 'id' | 'sessionId'> & {
+  readonly expiresAtMs: number;
+  readonly revision: bigint;
+};
 
 /** Throws LEARNER_READ_ONLY. */
-export const signTicket = (key: () => AccessKey | null, purpose: string, { kind, id, sessionId, expiresAtMs, revision }: Ticket): string => {
+export const signTicket = (
+  key: () => AccessKey | null,
+  purpose: string,
+  { kind, id, sessionId, expiresAtMs, revision }: Ticket,
+): string => {
   // The nonce makes two tickets from the same millisecond distinct.
   const nonce = randomBytes(12).toString('base64url');
-  const payload = Buffer.from(JSON.stringify({ kind, id, sessionId, expiresAtMs, revision: String(revision), nonce })).toString('base64url');
+  const payload = Buffer.from(
+    JSON.stringify({ kind, id, sessionId, expiresAtMs, revision: String(revision), nonce }),
+  ).toString('base64url');
   return `${payload}.${macOf(requireKey(key), purpose, payload).toString('base64url')}`;
 };
 
@@ -24,7 +33,12 @@ export const openTicket = (key: () => AccessKey | null, purpose: string, text: s
   const [, payload, mac = ''] = /^([\w-]{1,400})\.([\w-]{43})$/.exec(text) ?? [];
   if (payload === undefined) return null;
   const held = requireKey(key);
-  if (![held, ...(held.former ?? [])].some((one) => timingSafeEqual(Buffer.from(mac, 'base64url'), macOf(one, purpose, payload)))) return null;
+  if (
+    ![held, ...(held.former ?? [])].some((one) =>
+      timingSafeEqual(Buffer.from(mac, 'base64url'), macOf(one, purpose, payload)),
+    )
+  )
+    return null;
   const schema = z.object({
     kind: z.enum(['session', 'api-token', 'admin-socket']),
     id: z.string().nullable(),

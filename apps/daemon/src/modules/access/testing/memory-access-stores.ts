@@ -1,15 +1,17 @@
 /** The stores of the access room in memory, for tests with people who sign in and no etcd: the same conflicts, the same changes to follow. */
 import { createFeed } from '@quorate/kit/feed';
-import type { AccessRecord, AccessRecords } from '../authentication/access-records';
-import type { AccessStores } from '../stores';
 import type { Stored } from '../../../platform/store/records';
-import type { AddressCountRow } from '../sessions/throttle-store';
 import type { CommitResult } from '../../../platform/store/txn';
+import type { AccessRecord, AccessRecords } from '../authentication/access-records';
+import type { AddressCountRow } from '../sessions/throttle-store';
+import type { AccessStores } from '../stores';
 import type { AdminsChange, UserRow, UsersStore } from '../users/store';
 
 type Kind = AccessRecord['kind'];
 type RowOf<K extends Kind> = NonNullable<Extract<AccessRecord, { kind: K }>['stored']>['value'];
-type Change = { readonly [K in Kind]: { readonly kind: K; readonly id: string; readonly value: RowOf<K> | null } }[Kind];
+type Change = {
+  readonly [K in Kind]: { readonly kind: K; readonly id: string; readonly value: RowOf<K> | null };
+}[Kind];
 type Read = { readonly modRevision: bigint } | null;
 
 const STALE: CommitResult = { ok: false, reads: [] };
@@ -72,7 +74,8 @@ export const createMemoryAccessStores = (): AccessStores & { readonly seedUser: 
         if (accountId !== null) table.write({ kind: 'pause', id: accountId, value: account });
         return true;
       },
-      clear: async (accountIds) => void table.write(...accountIds.map((id) => ({ kind: 'pause' as const, id, value: null }))),
+      clear: async (accountIds) =>
+        void table.write(...accountIds.map((id) => ({ kind: 'pause' as const, id, value: null }))),
     },
   };
 };
@@ -93,9 +96,16 @@ const createTable = (): Table => {
   const latest = createFeed(1n);
   /** What is gone stays as null, for those who follow. */
   const rows = new Map<string, { readonly record: AccessRecord; readonly revision: bigint }>();
-  const find: Table['find'] = (kind, id) => (rows.get(`${kind}/${id}`)?.record.stored ?? null) as Stored<RowOf<typeof kind>> | null;
-  const stored: Table['stored'] = (value) => ({ value, modRevision: latest.get() + 1n, createRevision: latest.get() + 1n, lease: 0n });
-  const since = (revision: bigint) => [...rows.values()].filter((row) => row.revision >= revision).map(({ record }) => record);
+  const find: Table['find'] = (kind, id) =>
+    (rows.get(`${kind}/${id}`)?.record.stored ?? null) as Stored<RowOf<typeof kind>> | null;
+  const stored: Table['stored'] = (value) => ({
+    value,
+    modRevision: latest.get() + 1n,
+    createRevision: latest.get() + 1n,
+    lease: 0n,
+  });
+  const since = (revision: bigint) =>
+    [...rows.values()].filter((row) => row.revision >= revision).map(({ record }) => record);
   return {
     revision: latest.get,
     find,
@@ -104,7 +114,10 @@ const createTable = (): Table => {
     write: (...changes) => {
       const revision = latest.get() + 1n;
       for (const { kind, id, value } of changes)
-        rows.set(`${kind}/${id}`, { record: { kind, id, stored: value === null ? null : stored(value) } as AccessRecord, revision });
+        rows.set(`${kind}/${id}`, {
+          record: { kind, id, stored: value === null ? null : stored(value) } as AccessRecord,
+          revision,
+        });
       latest.set(revision);
       return { ok: true, revision };
     },
@@ -129,21 +142,33 @@ const createUsers = (table: Table): UsersStore => {
   };
   const idWhere = async (matches: (row: UserRow) => boolean): Promise<string> => {
     const { records } = await table.records.readAll(new AbortController().signal);
-    return records.find((record) => record.kind === 'user' && record.stored !== null && matches(record.stored.value))?.id ?? '';
+    return (
+      records.find((record) => record.kind === 'user' && record.stored !== null && matches(record.stored.value))?.id ??
+      ''
+    );
   };
-  const adminsOf = (change: AdminsChange | undefined): readonly Change[] => (change ? [{ kind: 'admins', id: '', value: { v: 1, ids: [...change.ids] } }] : []);
-  const areAdminsPresent = (change: AdminsChange | undefined): boolean => !change || table.isPresent('admins', '', change.stored);
+  const adminsOf = (change: AdminsChange | undefined): readonly Change[] =>
+    change ? [{ kind: 'admins', id: '', value: { v: 1, ids: [...change.ids] } }] : [];
+  const areAdminsPresent = (change: AdminsChange | undefined): boolean =>
+    !change || table.isPresent('admins', '', change.stored);
   return {
     get,
     byName: async (name) => get(await idWhere(({ userName }) => userName === name)),
     byOidcSubject: async (subject) => get(await idWhere(({ oidcSubject }) => oidcSubject === subject)),
     admins: async () => table.find('admins', ''),
     create: async ({ user, credentials, admins }) => {
-      if ((await idWhere(({ userName }) => userName === user.userName)) !== '' || !areAdminsPresent(admins)) return STALE;
-      return table.write({ kind: 'user', id: user.id, value: user }, { kind: 'credentials', id: user.id, value: credentials }, ...adminsOf(admins));
+      if ((await idWhere(({ userName }) => userName === user.userName)) !== '' || !areAdminsPresent(admins))
+        return STALE;
+      return table.write(
+        { kind: 'user', id: user.id, value: user },
+        { kind: 'credentials', id: user.id, value: credentials },
+        ...adminsOf(admins),
+      );
     },
     save: async (read, { user, admins }) =>
-      table.isPresent('user', user.id, read) && areAdminsPresent(admins) ? table.write({ kind: 'user', id: user.id, value: user }, ...adminsOf(admins)) : STALE,
+      table.isPresent('user', user.id, read) && areAdminsPresent(admins)
+        ? table.write({ kind: 'user', id: user.id, value: user }, ...adminsOf(admins))
+        : STALE,
     saveCredentials: async (read, { credentials, session, user }) =>
       table.isPresent('credentials', credentials.id, read)
         ? table.write(
@@ -155,7 +180,11 @@ const createUsers = (table: Table): UsersStore => {
     remove: async (read, { admins }) => {
       const { id } = read.value;
       if (!table.isPresent('user', id, read) || !areAdminsPresent(admins)) return STALE;
-      return table.write({ kind: 'user', id, value: null }, { kind: 'credentials', id, value: null }, ...adminsOf(admins));
+      return table.write(
+        { kind: 'user', id, value: null },
+        { kind: 'credentials', id, value: null },
+        ...adminsOf(admins),
+      );
     },
   };
 };

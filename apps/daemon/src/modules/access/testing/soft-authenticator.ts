@@ -14,17 +14,36 @@ export const createSoftAuthenticator = () => {
   const id = randomBytes(16);
   let userHandle = '';
   const head = (rpId: string, { isVerified = true, counter = 0 }: Told, flags: number): Buffer =>
-    Buffer.concat([sha256(rpId), Buffer.of(flags | FLAGS.present | (isVerified ? FLAGS.verified : 0), 0, 0, 0, counter)]);
-  const clientData = (type: string, challenge: string, { origin }: Told): Buffer => Buffer.from(JSON.stringify({ type, challenge, origin }));
+    Buffer.concat([
+      sha256(rpId),
+      Buffer.of(flags | FLAGS.present | (isVerified ? FLAGS.verified : 0), 0, 0, 0, counter),
+    ]);
+  const clientData = (type: string, challenge: string, { origin }: Told): Buffer =>
+    Buffer.from(JSON.stringify({ type, challenge, origin }));
   return {
     make: (begun: BeginPasskeyOutput, told: Told): AddPasskeyInput['credential'] => {
       userHandle = begun.userHandle;
       const { x = '', y = '' } = publicKey.export({ format: 'jwk' });
       // CBOR: {1: 2, 3: -7, -1: 1, -2: x, -3: y}
-      const cose = [hex('a5010203262001215820'), Buffer.from(x, 'base64url'), hex('225820'), Buffer.from(y, 'base64url')];
-      const data = Buffer.concat([head(begun.rpId, told, FLAGS.withKey), Buffer.alloc(16), Buffer.of(0, id.length), id, ...cose]);
+      const cose = [
+        hex('a5010203262001215820'),
+        Buffer.from(x, 'base64url'),
+        hex('225820'),
+        Buffer.from(y, 'base64url'),
+      ];
+      const data = Buffer.concat([
+        head(begun.rpId, told, FLAGS.withKey),
+        Buffer.alloc(16),
+        Buffer.of(0, id.length),
+        id,
+        ...cose,
+      ]);
       // CBOR: {fmt: "none", attStmt: {}, authData: data}
-      const attestation = Buffer.concat([Buffer.from('\xa3cfmtdnonegattStmt\xa0hauthDataX', 'latin1'), Buffer.of(data.length), data]);
+      const attestation = Buffer.concat([
+        Buffer.from('\xa3cfmtdnonegattStmt\xa0hauthDataX', 'latin1'),
+        Buffer.of(data.length),
+        data,
+      ]);
       return {
         ticket: begun.ticket,
         credentialId: text(id),
@@ -36,7 +55,14 @@ export const createSoftAuthenticator = () => {
       const data = head(rpId, told, 0);
       const client = clientData('webauthn.get', challenge, told);
       const signature = text(sign('sha256', Buffer.concat([data, sha256(client)]), privateKey));
-      return { ticket, credentialId: text(id), clientData: text(client), authenticatorData: text(data), signature, userHandle };
+      return {
+        ticket,
+        credentialId: text(id),
+        clientData: text(client),
+        authenticatorData: text(data),
+        signature,
+        userHandle,
+      };
     },
   };
 };

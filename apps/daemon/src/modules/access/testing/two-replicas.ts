@@ -8,10 +8,10 @@ import { type Clock, systemClock } from '@quorate/kit/clock';
 import { type Logger, silentLogger } from '@quorate/kit/logger';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { openClusterKey } from '@quorate/pki/seal';
-import { createAccessStores } from '../stores';
+import type { Actor, ActorChange } from '../../../platform/rpc/actor';
 import { keys } from '../../../platform/store/keys';
 import { type AccessDeps, type AccessRoom, createAccessRoom } from '../access';
-import type { Actor, ActorChange } from '../../../platform/rpc/actor';
+import { createAccessStores } from '../stores';
 import { createPasswordHasher } from '../users/password-hash';
 
 export const PASSWORD = 'four grey herons';
@@ -36,7 +36,12 @@ export const change = (actor: Actor, options: { key?: string; isRepeat?: boolean
   return { actor, once: { seed, isRepeat: options.isRepeat ?? false }, signal: NEVER };
 };
 
-export type TestReplica = { readonly room: AccessRoom; readonly dataDir: string; readonly announced: string[]; readonly stop: () => void };
+export type TestReplica = {
+  readonly room: AccessRoom;
+  readonly dataDir: string;
+  readonly announced: string[];
+  readonly stop: () => void;
+};
 
 /** A wall clock that runs, and can be moved. */
 export const createMovableClock = (): Clock & { move: (ms: number) => void } => {
@@ -96,7 +101,8 @@ export const createTestReplicas = (etcd: EtcdClient) => {
     clear: async (): Promise<void> => {
       for (const replica of running.splice(0)) replica.stop();
       // A room that is stopped still finishes the file that it is writing.
-      for (const directory of directories.splice(0)) await rm(directory, { recursive: true, force: true, maxRetries: 5 });
+      for (const directory of directories.splice(0))
+        await rm(directory, { recursive: true, force: true, maxRetries: 5 });
       for (const kv of (await etcd.range({ prefix: keys.access, keysOnly: true })).kvs)
         await etcd.txn({ compares: [], then: [{ kind: 'delete', key: kv.key }] });
     },

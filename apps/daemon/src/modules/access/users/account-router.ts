@@ -20,10 +20,10 @@ import {
 } from '@quorate/core/api/passkeys';
 import { OidcFinishInputSchema, OidcStartOutputSchema } from '@quorate/core/api/session';
 import { z } from 'zod';
-import { callbackOf } from '../oidc/callback';
 import { t } from '../../../platform/rpc/init';
 import { changeOf, selfProcedure } from '../../../platform/rpc/procedures';
 import type { AccessRoom } from '../access';
+import { callbackOf } from '../oidc/callback';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
@@ -33,7 +33,13 @@ declare module '../../../platform/rpc/services' {
 
 const changePassword = selfProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/account/password', status: 200, summary: 'Change your password and sign out of your other sessions', tag: 'account' },
+    rest: {
+      method: 'POST',
+      path: '/v1/account/password',
+      status: 200,
+      summary: 'Change your password and sign out of your other sessions',
+      tag: 'account',
+    },
   })
   .input(ChangePasswordInputSchema.strict())
   .output(RevokedSessionsSchema)
@@ -41,7 +47,13 @@ const changePassword = selfProcedure
 
 const enableTwoFactor = selfProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/account/2fa', status: 201, summary: 'Start setting up two-factor authentication (TOTP)', tag: 'account' },
+    rest: {
+      method: 'POST',
+      path: '/v1/account/2fa',
+      status: 201,
+      summary: 'Start setting up two-factor authentication (TOTP)',
+      tag: 'account',
+    },
   })
   .input(BeginSecondFactorInputSchema.strict())
   .output(BeginSecondFactorOutputSchema)
@@ -63,7 +75,13 @@ const confirmTwoFactor = selfProcedure
 
 const disableTwoFactor = selfProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/account/2fa/disable', status: 200, summary: 'Disable two-factor authentication for your account', tag: 'account' },
+    rest: {
+      method: 'POST',
+      path: '/v1/account/2fa/disable',
+      status: 200,
+      summary: 'Disable two-factor authentication for your account',
+      tag: 'account',
+    },
   })
   .input(RemoveSecondFactorInputSchema.strict())
   .output(z.object({}))
@@ -98,7 +116,9 @@ const beginIdentityLink = selfProcedure
   })
   .input(IdentityLinkInputSchema.strict())
   .output(OidcStartOutputSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.account.beginIdentityLink({ ...input, callbackUrl: callbackOf(ctx) }, changeOf(ctx, signal)));
+  .mutation(({ ctx, input, signal }) =>
+    ctx.services.account.beginIdentityLink({ ...input, callbackUrl: callbackOf(ctx) }, changeOf(ctx, signal)),
+  );
 
 const confirmIdentityLink = selfProcedure
   .meta({
@@ -146,14 +166,30 @@ const passkeys = t.router({
 
   begin: selfProcedure
     .meta({
-      rest: { method: 'POST', path: `${PASSKEYS}/begin`, status: 200, summary: 'Start registering a passkey for the origin of the request', tag: 'account' },
+      rest: {
+        method: 'POST',
+        path: `${PASSKEYS}/begin`,
+        status: 200,
+        summary: 'Start registering a passkey for the origin of the request',
+        tag: 'account',
+      },
     })
     .input(BeginSecondFactorInputSchema.strict())
     .output(BeginPasskeyOutputSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.account.beginPasskey({ ...input, pageOrigin: ctx.pageOrigin }, changeOf(ctx, signal))),
+    .mutation(({ ctx, input, signal }) =>
+      ctx.services.account.beginPasskey({ ...input, pageOrigin: ctx.pageOrigin }, changeOf(ctx, signal)),
+    ),
 
   add: selfProcedure
-    .meta({ rest: { method: 'POST', path: PASSKEYS, status: 201, summary: 'Register a passkey that the browser created', tag: 'account' } })
+    .meta({
+      rest: {
+        method: 'POST',
+        path: PASSKEYS,
+        status: 201,
+        summary: 'Register a passkey that the browser created',
+        tag: 'account',
+      },
+    })
     .input(AddPasskeyInputSchema.strict())
     .output(PasskeyOutputSchema)
     .mutation(async ({ ctx, input, signal }) => {
@@ -163,13 +199,31 @@ const passkeys = t.router({
     }),
 
   rename: selfProcedure
-    .meta({ rest: { method: 'PATCH', path: `${PASSKEYS}/{id}`, status: 200, summary: 'Rename one of your passkeys', tag: 'account' } })
+    .meta({
+      rest: {
+        method: 'PATCH',
+        path: `${PASSKEYS}/{id}`,
+        status: 200,
+        summary: 'Rename one of your passkeys',
+        tag: 'account',
+      },
+    })
     .input(RenamePasskeyInputSchema.strict())
     .output(PasskeyOutputSchema)
-    .mutation(async ({ ctx, input, signal }) => ({ passkey: await ctx.services.account.renamePasskey(input, changeOf(ctx, signal)) })),
+    .mutation(async ({ ctx, input, signal }) => ({
+      passkey: await ctx.services.account.renamePasskey(input, changeOf(ctx, signal)),
+    })),
 
   remove: selfProcedure
-    .meta({ rest: { method: 'POST', path: `${PASSKEYS}/{id}/remove`, status: 200, summary: 'Delete one of your passkeys', tag: 'account' } })
+    .meta({
+      rest: {
+        method: 'POST',
+        path: `${PASSKEYS}/{id}/remove`,
+        status: 200,
+        summary: 'Delete one of your passkeys',
+        tag: 'account',
+      },
+    })
     .input(RemovePasskeyInputSchema.strict())
     .output(z.object({}))
     .mutation(async ({ ctx, input, signal }) => {

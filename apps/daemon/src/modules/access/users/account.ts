@@ -4,18 +4,18 @@ import { formatGroups } from '@quorate/core/access/secret';
 import { AppError } from '@quorate/core/errors/app-error';
 import { encodeBase32 } from '@quorate/core/join/base32';
 import { chunkText } from '@quorate/core/text/strings';
-import { Secret, TOTP } from 'otpauth';
 import type { Clock } from '@quorate/kit/clock';
-import type { SessionsStore } from '../sessions/store';
-import type { CredentialsRow, StoredUser, UsersStore } from './store';
-import type { AccessView } from '../authentication/access-view';
+import { Secret, TOTP } from 'otpauth';
 import type { ActorChange } from '../../../platform/rpc/actor';
+import type { AccessView } from '../authentication/access-view';
 import { saveWithNewEpoch } from '../sessions/end-sessions';
-import { requireGoodPassword } from './new-user';
-import type { PasswordHasher } from './password-hash';
 import { checkTotp, recoveryDigest, sealContext } from '../sessions/second-factor-check';
 import { type AccessKeyPort, requireKey } from '../sessions/signed-secrets';
+import type { SessionsStore } from '../sessions/store';
 import type { Throttle } from '../sessions/throttle';
+import { requireGoodPassword } from './new-user';
+import type { PasswordHasher } from './password-hash';
+import type { CredentialsRow, StoredUser, UsersStore } from './store';
 
 type AccountDeps = {
   readonly view: AccessView;
@@ -50,29 +50,51 @@ export const createAccount = (deps: AccountDeps) => ({
     const { userName } = stored.user.value;
     if (stored.credentials.value.password === null) return requireRecentSignIn(deps, change);
     if (input.password === undefined)
-      throw new AppError('INVALID_INPUT', { message: `this operation requires the password of user ${userName}`, data: { field: 'password' } });
+      throw new AppError('INVALID_INPUT', {
+        message: `this operation requires the password of user ${userName}`,
+        data: { field: 'password' },
+      });
     await proveIdentity(deps, { stored, password: input.password }, change);
   },
 
   /** Ends all other sessions, and removes all passkeys: whoever knew the password may have added one. Throws SIGN_IN_REFUSED for a wrong present password, PASSWORD_REFUSED for a bad new one, SIGN_IN_LOCKED. */
-  changePassword: async (input: { current: string; next: string }, change: ActorChange): Promise<{ revoked: number }> => {
+  changePassword: async (
+    input: { current: string; next: string },
+    change: ActorChange,
+  ): Promise<{ revoked: number }> => {
     const { signal, once, actor } = change;
     for (;;) {
       const stored = await ownOf(deps, change);
       const next = requireGoodPassword(input.next, stored.user.value.userName);
       const { password } = stored.credentials.value;
-      if (once.isRepeat && !stored.credentials.value.mustChangePassword && (await deps.hasher.verify(next, password))) return { revoked: 0 };
+      if (once.isRepeat && !stored.credentials.value.mustChangePassword && (await deps.hasher.verify(next, password)))
+        return { revoked: 0 };
       await proveIdentity(deps, { stored, password: input.current }, change);
       if (next === normalisePassword(input.current))
-        throw new AppError('PASSWORD_REFUSED', { message: 'the new password must be different from the current password' });
-      const credentials = { ...stored.credentials.value, password: await deps.hasher.hash(next), mustChangePassword: false, resetTag: null, passkeys: [] };
-      const done = await saveWithNewEpoch(deps, { stored: stored.credentials, credentials, keep: actor.sessionId }, signal);
+        throw new AppError('PASSWORD_REFUSED', {
+          message: 'the new password must be different from the current password',
+        });
+      const credentials = {
+        ...stored.credentials.value,
+        password: await deps.hasher.hash(next),
+        mustChangePassword: false,
+        resetTag: null,
+        passkeys: [],
+      };
+      const done = await saveWithNewEpoch(
+        deps,
+        { stored: stored.credentials, credentials, keep: actor.sessionId },
+        signal,
+      );
       if (done !== null) return done;
     }
   },
 
   /** Nothing holds until it is confirmed. Throws SIGN_IN_REFUSED, CONFLICT when there is a second factor already. */
-  beginSecondFactor: async (input: { password: string }, change: ActorChange): Promise<{ uri: string; secret: string }> => {
+  beginSecondFactor: async (
+    input: { password: string },
+    change: ActorChange,
+  ): Promise<{ uri: string; secret: string }> => {
     // terminology-ignore: this label is an input of the secret derivation.
     const base32 = encodeBase32(change.once.seed('second factor').subarray(0, SECRET_BYTES)).toUpperCase();
     const stored = await ownOf(deps, change);
@@ -84,7 +106,10 @@ export const createAccount = (deps: AccountDeps) => ({
           message: 'two-factor authentication is already enabled',
           hint: 'To get new recovery codes, run "quorate account 2fa recovery-codes". To use another authenticator app, run "quorate account 2fa disable" first.',
         });
-      return { ...credentials, pending: { sealed: requireKey(deps.key).sealer.seal(base32, sealContext(id)), atMs: deps.clock.now() } };
+      return {
+        ...credentials,
+        pending: { sealed: requireKey(deps.key).sealer.seal(base32, sealContext(id)), atMs: deps.clock.now() },
+      };
     });
     const uri = new TOTP({ issuer: 'Quorate', label: userName, secret: Secret.fromBase32(base32) }).toString();
     return { uri, secret: chunkText(base32, 4).join(' ') };
@@ -104,11 +129,20 @@ export const createAccount = (deps: AccountDeps) => ({
           hint: 'Generate new recovery codes on the Account page, or with "quorate account 2fa recovery-codes".',
         });
       if (pending === null || nowMs - pending.atMs > CONFIRM_WITHIN_MS)
-        throw new AppError('CONFLICT', { message: 'the setup of two-factor authentication was not started or has expired; start the setup again' });
+        throw new AppError('CONFLICT', {
+          message: 'the setup of two-factor authentication was not started or has expired; start the setup again',
+        });
       const base32 = requireKey(deps.key).sealer.open(pending.sealed, sealContext(id)).toString('utf8');
       const step = checkTotp(base32, input.code, { nowMs, lastStep: 0 });
-      if (step === null) throw new AppError('TWO_FACTOR_INVALID', { message: 'the authentication code does not match the new TOTP secret' });
-      return { ...credentials, pending: null, secondFactor: { sealed: pending.sealed, confirmedAtMs: nowMs, lastStep: step, recovery } };
+      if (step === null)
+        throw new AppError('TWO_FACTOR_INVALID', {
+          message: 'the authentication code does not match the new TOTP secret',
+        });
+      return {
+        ...credentials,
+        pending: null,
+        secondFactor: { sealed: pending.sealed, confirmedAtMs: nowMs, lastStep: step, recovery },
+      };
     });
     return { recoveryCodes };
   },
@@ -117,7 +151,9 @@ export const createAccount = (deps: AccountDeps) => ({
   disableTwoFactor: async (input: { password: string }, change: ActorChange): Promise<void> => {
     await proveIdentity(deps, { stored: await ownOf(deps, change), password: input.password }, change);
     await changeOwn(deps, change, (credentials) =>
-      credentials.secondFactor === null && credentials.pending === null ? null : { ...credentials, secondFactor: null, pending: null },
+      credentials.secondFactor === null && credentials.pending === null
+        ? null
+        : { ...credentials, secondFactor: null, pending: null },
     );
   },
 
@@ -127,34 +163,53 @@ export const createAccount = (deps: AccountDeps) => ({
     const recoveryCodes = makeRecoveryCodes(change);
     const recovery = recoveryCodes.map(recoveryDigest);
     await changeOwn(deps, change, (credentials) => {
-      if (credentials.secondFactor === null) throw new AppError('CONFLICT', { message: 'two-factor authentication is not enabled' });
-      return isTheSame(credentials, recovery) ? null : { ...credentials, secondFactor: { ...credentials.secondFactor, recovery } };
+      if (credentials.secondFactor === null)
+        throw new AppError('CONFLICT', { message: 'two-factor authentication is not enabled' });
+      return isTheSame(credentials, recovery)
+        ? null
+        : { ...credentials, secondFactor: { ...credentials.secondFactor, recovery } };
     });
     return { recoveryCodes };
   },
 });
 
 const makeRecoveryCodes = ({ once }: ActorChange): string[] =>
-  Array.from({ length: RECOVERY_CODES }, (_, at) => formatGroups(once.seed(`recovery code ${at}`).subarray(0, RECOVERY_BYTES), 4));
+  Array.from({ length: RECOVERY_CODES }, (_, at) =>
+    formatGroups(once.seed(`recovery code ${at}`).subarray(0, RECOVERY_BYTES), 4),
+  );
 
 /** These very codes are in place already: an earlier try of the same request did it. */
 const isTheSame = (credentials: CredentialsRow, recovery: readonly string[]): boolean =>
-  credentials.secondFactor !== null && recovery.every((digest, at) => credentials.secondFactor?.recovery[at] === digest);
+  credentials.secondFactor !== null &&
+  recovery.every((digest, at) => credentials.secondFactor?.recovery[at] === digest);
 
 /** Throws FORBIDDEN for callers that are no people. */
-export const ownOf = async (deps: Pick<AccountDeps, 'users'>, { actor, signal }: Pick<ActorChange, 'actor' | 'signal'>): Promise<StoredUser> => {
+export const ownOf = async (
+  deps: Pick<AccountDeps, 'users'>,
+  { actor, signal }: Pick<ActorChange, 'actor' | 'signal'>,
+): Promise<StoredUser> => {
   const stored = actor.kind === 'session' && actor.id !== null ? await deps.users.get(actor.id, signal) : null;
   if (!stored) throw new AppError('FORBIDDEN', { message: 'account settings are available only to signed-in users' });
   return stored;
 };
 
 /** Throws SIGN_IN_REFUSED, SIGN_IN_LOCKED, RATE_LIMITED. */
-export const proveIdentity = async (deps: ProofDeps, proof: { stored: StoredUser; password: string }, { actor, signal }: ActorChange): Promise<void> => {
+export const proveIdentity = async (
+  deps: ProofDeps,
+  proof: { stored: StoredUser; password: string },
+  { actor, signal }: ActorChange,
+): Promise<void> => {
   const { userName } = proof.stored.user.value;
   // A stolen session that is used from many addresses must not get free guesses at each of them.
-  const charge = await deps.throttle.charge({ account: userName, from: actor.from, isTrusted: deps.isAtHome(userName, actor.from) }, signal);
+  const charge = await deps.throttle.charge(
+    { account: userName, from: actor.from, isTrusted: deps.isAtHome(userName, actor.from) },
+    signal,
+  );
   if (!(await deps.hasher.verify(normalisePassword(proof.password), proof.stored.credentials.value.password)))
-    throw new AppError('SIGN_IN_REFUSED', { message: 'the password is incorrect', hint: 'Enter the current password of this account.' });
+    throw new AppError('SIGN_IN_REFUSED', {
+      message: 'the password is incorrect',
+      hint: 'Enter the current password of this account.',
+    });
   await charge.clear(signal);
 };
 

@@ -1,9 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { pageOf } from './describe';
 import { newestFirst } from '../authentication/ordered-table';
+import { pageOf } from './describe';
 
 describe('pages', () => {
-  const rows = [6, 4, 5, 2, 3, 0, 1].map((at) => ({ id: `r${at}`, createdAtMs: 1_750_000_000_000 + Math.floor(at / 2) }));
+  const rows = [6, 4, 5, 2, 3, 0, 1].map((at) => ({
+    id: `r${at}`,
+    createdAtMs: 1_750_000_000_000 + Math.floor(at / 2),
+  }));
 
   it('show each row once, the newest first, also those of one moment', () => {
     const seen: string[] = [];
@@ -25,7 +28,9 @@ describe('pages', () => {
 
   it('refuse a cursor that no page of such a list ever gave, and say so', () => {
     for (const cursor of ['garbage', '', '123', '9'.repeat(13), `${'9'.repeat(13)}.`, `${'9'.repeat(13)}.r0 `, '<b>']) {
-      expect(() => pageOf(rows, { limit: 2, cursor }, newestFirst)).toThrow(expect.objectContaining({ code: 'INVALID_INPUT' }));
+      expect(() => pageOf(rows, { limit: 2, cursor }, newestFirst)).toThrow(
+        expect.objectContaining({ code: 'INVALID_INPUT' }),
+      );
     }
   });
 });

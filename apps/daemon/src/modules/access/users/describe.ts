@@ -5,13 +5,13 @@ import type { SessionAnswer } from '@quorate/core/api/session';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import type { ApiTokenRow } from '../api-tokens/store';
-import type { SessionRow } from '../sessions/store';
-import type { UserRow } from './store';
 import type { AccessView, Marks } from '../authentication/access-view';
 import { IDLE_MS, tokenState } from '../authentication/authenticate';
 import type { LastUsed } from '../authentication/last-used';
 import type { PageOrder } from '../authentication/ordered-table';
+import type { SessionRow } from '../sessions/store';
 import { pauseIdOf } from '../sessions/throttle';
+import type { UserRow } from './store';
 
 type Known = {
   readonly view: Pick<AccessView, 'pauses' | 'users' | 'marks' | 'apiTokens'>;
@@ -19,9 +19,18 @@ type Known = {
   readonly nowMs: number;
 };
 
-const NO_MARKS: Marks = { epoch: 0, hasPassword: false, hasSecondFactor: false, mustChangePassword: false, lastSignInAtMs: null };
+const NO_MARKS: Marks = {
+  epoch: 0,
+  hasPassword: false,
+  hasSecondFactor: false,
+  mustChangePassword: false,
+  lastSignInAtMs: null,
+};
 
-export const describeUser = ({ view, nowMs }: Omit<Known, 'lastUsed'>, user: { value: UserRow; modRevision: bigint }): User => {
+export const describeUser = (
+  { view, nowMs }: Omit<Known, 'lastUsed'>,
+  user: { value: UserRow; modRevision: bigint },
+): User => {
   const { value: row } = user;
   const marks = view.marks(row.id) ?? NO_MARKS;
   const blockedUntilMs = view.pauses().get(pauseIdOf(row.userName))?.value.blockedUntilMs ?? 0;
@@ -55,7 +64,11 @@ export const describeSessionUser = (row: UserRow, marks: Marks | null): SessionA
   hasIdentity: row.oidcSubject !== null,
 });
 
-export const describeSession = ({ view, lastUsed }: Omit<Known, 'nowMs'>, row: SessionRow, current: string | null): Session => {
+export const describeSession = (
+  { view, lastUsed }: Omit<Known, 'nowMs'>,
+  row: SessionRow,
+  current: string | null,
+): Session => {
   const lastUsedAtMs = lastUsed.ofSession(row);
   return {
     id: row.id,
@@ -90,7 +103,11 @@ export const describeApiToken = ({ view, lastUsed, nowMs }: Known, row: ApiToken
 };
 
 /** What is asked of a list, and what stands beside the rows of its answer. */
-export type PageWish = { readonly limit: number; readonly cursor?: string | undefined; readonly search?: string | undefined };
+export type PageWish = {
+  readonly limit: number;
+  readonly cursor?: string | undefined;
+  readonly search?: string | undefined;
+};
 export type PageEnd = { nextCursor: string | null; total?: number };
 
 /** One page of rows that are sorted, after the cursor, which has the form of such a key. Throws INVALID_INPUT for one that has not. */
@@ -108,18 +125,31 @@ export const pageOf = <T>(
   const begin = cursor === undefined ? 0 : firstWhere(rows, (row) => keyOf(row) > cursor);
   const shown = rows.slice(begin, begin + page.limit);
   const last = shown.at(-1);
-  return { rows: shown, nextCursor: last !== undefined && begin + shown.length < rows.length ? keyOf(last) : null, total: rows.length };
+  return {
+    rows: shown,
+    nextCursor: last !== undefined && begin + shown.length < rows.length ? keyOf(last) : null,
+    total: rows.length,
+  };
 };
 
 /** `untilMs`: when time alone changes which rows there are, or what they are found by. */
-type Listed<T> = { readonly rows: readonly T[]; readonly textsOf: Parameters<typeof searchable<T>>[1]; readonly untilMs?: number };
+type Listed<T> = {
+  readonly rows: readonly T[];
+  readonly textsOf: Parameters<typeof searchable<T>>[1];
+  readonly untilMs?: number;
+};
 
 /** A list of all that is made anew only when a record has changed or its time is over. Returns what searches it. */
 export const createListing = <T>(
   deps: { readonly view: Pick<AccessView, 'version'>; readonly clock: Pick<Clock, 'now'> },
   make: (nowMs: number) => Listed<T>,
 ) => {
-  let last: { readonly version: number; readonly sinceMs: number; readonly untilMs: number; readonly search: ReturnType<typeof searchable<T>> } | null = null;
+  let last: {
+    readonly version: number;
+    readonly sinceMs: number;
+    readonly untilMs: number;
+    readonly search: ReturnType<typeof searchable<T>>;
+  } | null = null;
   return (search: string | undefined): readonly T[] => {
     const version = deps.view.version.get();
     const nowMs = deps.clock.now();

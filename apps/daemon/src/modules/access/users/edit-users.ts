@@ -3,16 +3,16 @@ import type { Role } from '@quorate/core/access/role';
 import type { CreateUserInput, UpdateUserInput, User } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
-import type { ApiTokensStore } from '../api-tokens/store';
-import type { Stored } from '../../../platform/store/records';
-import type { SessionsStore } from '../sessions/store';
-import type { AdminsChange, UserRow, UsersStore } from './store';
-import type { AccessView } from '../authentication/access-view';
 import type { Actor, ActorChange } from '../../../platform/rpc/actor';
-import { describeUser } from './describe';
+import type { Stored } from '../../../platform/store/records';
+import type { ApiTokensStore } from '../api-tokens/store';
+import type { AccessView } from '../authentication/access-view';
 import { endSessions, tidyUp } from '../sessions/end-sessions';
+import type { SessionsStore } from '../sessions/store';
+import { describeUser } from './describe';
 import { madePassword, newCredentials, newUserId, requireGoodPassword } from './new-user';
 import type { PasswordHasher } from './password-hash';
+import type { AdminsChange, UserRow, UsersStore } from './store';
 
 export type EditDeps = {
   readonly view: AccessView;
@@ -24,7 +24,11 @@ export type EditDeps = {
 };
 
 /** The user as this replica knows it, or as it was just read or written where that is newer. Throws NOT_FOUND. */
-export const showUser = ({ view, clock }: Pick<EditDeps, 'view' | 'clock'>, id: string, own?: Stored<UserRow>): User => {
+export const showUser = (
+  { view, clock }: Pick<EditDeps, 'view' | 'clock'>,
+  id: string,
+  own?: Stored<UserRow>,
+): User => {
   const known = view.users().get(id);
   const user = own && (known?.modRevision ?? 0n) < own.modRevision ? own : known;
   if (!user) throw unknownUser(id);
@@ -44,13 +48,20 @@ export const requireUnscoped = (actor: Pick<Actor, 'name' | 'scopes'>, role: Rol
 };
 
 /** Throws USER_NAME_TAKEN, PASSWORD_REFUSED, SETUP_NEEDED. A repeated request finds the user it made. */
-export const createUser = async (deps: EditDeps, input: CreateUserInput, change: ActorChange): Promise<{ user: User; password: string | null }> => {
+export const createUser = async (
+  deps: EditDeps,
+  input: CreateUserInput,
+  change: ActorChange,
+): Promise<{ user: User; password: string | null }> => {
   const { signal, once } = change;
   requireUnscoped(change.actor, input.role);
   const id = newUserId(once.seed('user id'));
   const password = input.password === undefined ? null : requireGoodPassword(input.password, input.userName);
   const made = password === null ? madePassword(once.seed('user password')) : null;
-  const credentials = newCredentials(id, { password: await deps.hasher.hash(password ?? made ?? ''), mustChange: true });
+  const credentials = newCredentials(id, {
+    password: await deps.hasher.hash(password ?? made ?? ''),
+    mustChange: true,
+  });
   const user: UserRow = {
     v: 1,
     id,
@@ -80,7 +91,11 @@ export const createUser = async (deps: EditDeps, input: CreateUserInput, change:
 };
 
 /** Throws NOT_FOUND, STALE_EDIT, LAST_ADMIN. Disabling ends all sessions of the user. */
-export const updateUser = async (deps: EditDeps, input: UpdateUserInput, { actor, once, signal }: ActorChange): Promise<User> => {
+export const updateUser = async (
+  deps: EditDeps,
+  input: UpdateUserInput,
+  { actor, once, signal }: ActorChange,
+): Promise<User> => {
   for (;;) {
     const stored = (await deps.users.get(input.id, signal))?.user;
     if (!stored) throw unknownUser(input.id);
@@ -100,7 +115,11 @@ export const updateUser = async (deps: EditDeps, input: UpdateUserInput, { actor
 };
 
 /** The user as it was. Its sessions end and its API tokens are void from this moment on. Throws NOT_FOUND, STALE_EDIT, LAST_ADMIN. */
-export const removeUser = async (deps: EditDeps, input: { id: string; ifMatch?: string | undefined }, { signal }: ActorChange): Promise<User> => {
+export const removeUser = async (
+  deps: EditDeps,
+  input: { id: string; ifMatch?: string | undefined },
+  { signal }: ActorChange,
+): Promise<User> => {
   for (;;) {
     const stored = (await deps.users.get(input.id, signal))?.user;
     if (!stored) throw unknownUser(input.id);
@@ -116,8 +135,14 @@ export const removeUser = async (deps: EditDeps, input: { id: string; ifMatch?: 
 };
 
 /** Void already, since their user is gone: sessions go, tokens stay listed for a while. */
-const removeRemains = async ({ view, store, apiTokens, clock }: EditDeps, userId: string, signal: AbortSignal): Promise<void> => {
-  const sessions = [...view.sessions().values()].filter(({ value }) => value.userId === userId).map(({ value }) => value.id);
+const removeRemains = async (
+  { view, store, apiTokens, clock }: EditDeps,
+  userId: string,
+  signal: AbortSignal,
+): Promise<void> => {
+  const sessions = [...view.sessions().values()]
+    .filter(({ value }) => value.userId === userId)
+    .map(({ value }) => value.id);
   await store.remove(sessions, { signal });
   for (const stored of view.apiTokens().values())
     if (stored.value.ownerId === userId && stored.value.revokedAtMs === null)
@@ -133,10 +158,16 @@ export const admitAdmin = async (
   const id = before?.id ?? after?.id ?? '';
   if (isAdmin(before) === isAdmin(after)) return {};
   const stored = await deps.users.admins(signal);
-  if (!stored) throw new AppError('SETUP_NEEDED', { message: 'the initial setup is not complete; complete it to create the first administrator' });
+  if (!stored)
+    throw new AppError('SETUP_NEEDED', {
+      message: 'the initial setup is not complete; complete it to create the first administrator',
+    });
   const others = stored.value.ids.filter((each) => each !== id);
   const ids = isAdmin(after) ? [...others, id] : others;
-  if (ids.length === 0) throw new AppError('LAST_ADMIN', { message: 'the last enabled administrator cannot be deleted, disabled or demoted' });
+  if (ids.length === 0)
+    throw new AppError('LAST_ADMIN', {
+      message: 'the last enabled administrator cannot be deleted, disabled or demoted',
+    });
   return { admins: { stored, ids } };
 };
 
@@ -149,13 +180,23 @@ const edited = (row: UserRow, input: UpdateUserInput): UserRow => ({
   isDisabled: input.isDisabled ?? row.isDisabled,
 });
 
-const isSame = (a: UserRow, b: UserRow): boolean => a.displayName === b.displayName && a.role === b.role && a.isDisabled === b.isDisabled;
+const isSame = (a: UserRow, b: UserRow): boolean =>
+  a.displayName === b.displayName && a.role === b.role && a.isDisabled === b.isDisabled;
 
 const requireMatch = (stored: Stored<UserRow>, ifMatch: string | undefined): void => {
   if (ifMatch === undefined || ifMatch === stored.modRevision.toString()) return;
-  throw new AppError('STALE_EDIT', { message: `user ${stored.value.userName} was modified by another request`, data: { etag: stored.modRevision.toString() } });
+  throw new AppError('STALE_EDIT', {
+    message: `user ${stored.value.userName} was modified by another request`,
+    data: { etag: stored.modRevision.toString() },
+  });
 };
 
-const storedAs = (value: UserRow, revision: bigint): Stored<UserRow> => ({ value, modRevision: revision, createRevision: revision, lease: 0n });
+const storedAs = (value: UserRow, revision: bigint): Stored<UserRow> => ({
+  value,
+  modRevision: revision,
+  createRevision: revision,
+  lease: 0n,
+});
 
-export const unknownUser = (id: string): AppError => new AppError('NOT_FOUND', { message: `user ${id} does not exist`, data: { id } });
+export const unknownUser = (id: string): AppError =>
+  new AppError('NOT_FOUND', { message: `user ${id} does not exist`, data: { id } });

@@ -1,5 +1,5 @@
-import { describe, expect, it } from 'vitest';
 import { createFeed } from '@quorate/kit/feed';
+import { describe, expect, it } from 'vitest';
 import { createListing } from './describe';
 
 describe('a listing', () => {

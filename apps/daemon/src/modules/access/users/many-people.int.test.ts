@@ -1,10 +1,10 @@
 // @module-tag extended
 import { appendFile, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { putAll } from '../../../platform/store/testing/counting-etcd';
 import { change, createTestReplicas, HERE, HOST, NEVER, type TestReplicas, until } from '../testing/two-replicas';
@@ -19,7 +19,20 @@ afterAll(() => server?.stop());
 afterEach(() => replicas.clear());
 
 const user = (id: string, userName: string) =>
-  [keys.user(id), { v: 1, id, userName, displayName: '', role: 'viewer', isDisabled: false, oidcSubject: null, createdAtMs: 1, createdBy: 'x' }] as const;
+  [
+    keys.user(id),
+    {
+      v: 1,
+      id,
+      userName,
+      displayName: '',
+      role: 'viewer',
+      isDisabled: false,
+      oidcSubject: null,
+      createdAtMs: 1,
+      createdBy: 'x',
+    },
+  ] as const;
 const remove = (id: string) => server.client.txn({ compares: [], then: [{ kind: 'delete', key: keys.user(id) }] });
 
 /** A replica that knows a thousand users, and has written them to its cache. */
@@ -62,7 +75,8 @@ describe('among many users', () => {
 
   it('a replica without a cache has not caught up before it knows them, although reading takes longer than a second', async () => {
     await putAll(server.client, [user('u1', 'p1')]);
-    const range: EtcdClient['range'] = (...asked) => systemClock.sleep(1_500, NEVER).then(() => server.client.range(...asked));
+    const range: EtcdClient['range'] = (...asked) =>
+      systemClock.sleep(1_500, NEVER).then(() => server.client.range(...asked));
     const { room } = await replicas.start('n1', { etcd: { ...server.client, range }, isFollowing: false });
     const stopping = new AbortController();
     onTestFinished(() => stopping.abort());
@@ -73,7 +87,8 @@ describe('among many users', () => {
 
   it('the list stays in order, and is searched, as they come, change and go', async () => {
     const { one } = await setUp();
-    const names = async (search?: string) => (await one.room.users.list({ limit: 3, search })).users.map(({ userName }) => userName);
+    const names = async (search?: string) =>
+      (await one.room.users.list({ limit: 3, search })).users.map(({ userName }) => userName);
     expect([await names(), await names('U99 p99')]).toEqual([
       ['p0', 'p1', 'p10'],
       ['p99', 'p990', 'p991'],

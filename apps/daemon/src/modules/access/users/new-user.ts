@@ -18,7 +18,10 @@ export const requireGoodPassword = (text: string, userName: string): string => {
   return verdict.password;
 };
 
-export const newCredentials = (id: string, given: { readonly password: string | null; readonly mustChange: boolean }): CredentialsRow => ({
+export const newCredentials = (
+  id: string,
+  given: { readonly password: string | null; readonly mustChange: boolean },
+): CredentialsRow => ({
   v: 1,
   id,
   password: given.password,

@@ -17,7 +17,9 @@ describe('a password at rest', () => {
     const salt = Buffer.alloc(16, 7);
     const stored = await createPasswordHasher().hash('four grey herons', salt);
     const expected = scryptSync('four grey herons', salt, 32, { N: 32_768, r: 8, p: 3, maxmem: 2 ** 27 });
-    expect(stored).toBe(`$scrypt$ln=15,r=8,p=3$${salt.toString('base64').replace(/=+$/, '')}$${expected.toString('base64').replace(/=+$/, '')}`);
+    expect(stored).toBe(
+      `$scrypt$ln=15,r=8,p=3$${salt.toString('base64').replace(/=+$/, '')}$${expected.toString('base64').replace(/=+$/, '')}`,
+    );
   });
 
   it('is verified by the settings it was made with, and known as weak by later ones', async () => {
@@ -29,7 +31,8 @@ describe('a password at rest', () => {
   });
 
   it('that does not exist is wrong, whatever is tried', async () => {
-    for (const stored of [null, '', 'plain', '$scrypt$ln=99,r=8,p=1$$']) expect(await cheap.verify('', stored)).toBe(false);
+    for (const stored of [null, '', 'plain', '$scrypt$ln=99,r=8,p=1$$'])
+      expect(await cheap.verify('', stored)).toBe(false);
   });
 
   it('is refused when more wait than can be served soon; those that wait are served', async () => {

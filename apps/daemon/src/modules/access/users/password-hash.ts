@@ -33,7 +33,10 @@ export const createPasswordHasher = (options: { readonly cost?: Cost } = {}): Pa
   const verify = async (password: string, stored: string): Promise<boolean> => {
     const parsed = parse(stored);
     if (parsed === null) return false;
-    return timingSafeEqual(await inTurn(() => derive(password, parsed.salt, { ...parsed.cost, bytes: parsed.hash.length })), parsed.hash);
+    return timingSafeEqual(
+      await inTurn(() => derive(password, parsed.salt, { ...parsed.cost, bytes: parsed.hash.length })),
+      parsed.hash,
+    );
   };
   return Object.freeze({
     hash: async (password: string, salt: Uint8Array = randomBytes(SALT_BYTES)) =>
@@ -57,12 +60,17 @@ const derive = (password: string, salt: Uint8Array, { ln, r, p, bytes }: Cost & 
 
 const toText = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64').replace(/=+$/, '');
 
-const format = ({ ln, r, p }: Cost, salt: Uint8Array, hash: Uint8Array): string => `$scrypt$ln=${ln},r=${r},p=${p}$${toText(salt)}$${toText(hash)}`;
+const format = ({ ln, r, p }: Cost, salt: Uint8Array, hash: Uint8Array): string =>
+  `$scrypt$ln=${ln},r=${r},p=${p}$${toText(salt)}$${toText(hash)}`;
 
 const parse = (text: string): { cost: Cost; salt: Buffer; hash: Buffer } | null => {
   const [, ln, r, p, salt, hash] = PHC.exec(text) ?? [];
   if (salt === undefined || hash === undefined) return null;
-  return { cost: { ln: Number(ln), r: Number(r), p: Number(p) }, salt: Buffer.from(salt, 'base64'), hash: Buffer.from(hash, 'base64') };
+  return {
+    cost: { ln: Number(ln), r: Number(r), p: Number(p) },
+    salt: Buffer.from(salt, 'base64'),
+    hash: Buffer.from(hash, 'base64'),
+  };
 };
 
 /** At most so many at once, the others in turn. */
@@ -72,7 +80,10 @@ const createQueue = (atOnce: number, maxWaiting: number) => {
   return async <T>(work: () => Promise<T>): Promise<T> => {
     if (running >= atOnce) {
       if (waiting.length >= maxWaiting)
-        throw new AppError('RATE_LIMITED', { message: 'too many sign-in requests are in progress', data: { retryAfterSeconds: 5 } });
+        throw new AppError('RATE_LIMITED', {
+          message: 'too many sign-in requests are in progress',
+          data: { retryAfterSeconds: 5 },
+        });
       // Whoever ends hands the place over, so `running` stays as it is.
       await new Promise<void>((resolve) => waiting.push(resolve));
     } else running += 1;

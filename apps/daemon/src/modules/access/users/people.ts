@@ -4,26 +4,26 @@ import type { Session } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
-import type { AccessStores } from '../stores';
-import type { SessionRow, SessionsStore } from '../sessions/store';
-import type { UsersStore } from './store';
-import type { AccessView } from '../authentication/access-view';
-import { createAccount } from './account';
 import type { Actor, ActorChange } from '../../../platform/rpc/actor';
+import type { AccessView } from '../authentication/access-view';
 import { IDLE_MS, isLive } from '../authentication/authenticate';
-import { createContinueSession } from '../sessions/continue-session';
-import { createListing, describeSession, type PageEnd, type PageWish, pageOf } from './describe';
-import { endSessions } from '../sessions/end-sessions';
 import type { LastUsed } from '../authentication/last-used';
-import { createIdentities, type OidcGiven } from '../oidc/identities';
 import { newestFirst } from '../authentication/ordered-table';
+import { createIdentities, type OidcGiven } from '../oidc/identities';
 import { createOwnPasskeys } from '../passkeys/own-passkeys';
-import { createPasswordHasher, type PasswordHasher } from './password-hash';
+import { createContinueSession } from '../sessions/continue-session';
+import { endSessions } from '../sessions/end-sessions';
 import { createSessionMaker, type SignedIn } from '../sessions/session-maker';
-import { createSetup } from './setup';
 import { createSignIn, isAtHome } from '../sessions/sign-in';
 import type { AccessKeyPort } from '../sessions/signed-secrets';
+import type { SessionRow, SessionsStore } from '../sessions/store';
 import { createThrottle } from '../sessions/throttle';
+import type { AccessStores } from '../stores';
+import { createAccount } from './account';
+import { createListing, describeSession, type PageEnd, type PageWish, pageOf } from './describe';
+import { createPasswordHasher, type PasswordHasher } from './password-hash';
+import { createSetup } from './setup';
+import type { UsersStore } from './store';
 import { createUsers } from './users';
 
 type PeopleDeps = {
@@ -49,8 +49,18 @@ export const createPeople = (deps: PeopleDeps) => {
   const common = { view, users, hasher, throttle, key, clock };
   const setup = createSetup({ ...common, setup: stores.setup, maker });
   const { end, list, revoke } = createSessions({ view, store: stores.sessions, users, lastUsed, clock });
-  const own = { ...common, store: stores.sessions, isAtHome: (userName: string, from: string) => isAtHome({ view, clock, lastUsed }, userName, from) };
-  const identities = createIdentities({ ...own, ...deps.oidc, maker, logger: logger.child({ issuer: deps.oidc.config?.issuer }), end });
+  const own = {
+    ...common,
+    store: stores.sessions,
+    isAtHome: (userName: string, from: string) => isAtHome({ view, clock, lastUsed }, userName, from),
+  };
+  const identities = createIdentities({
+    ...own,
+    ...deps.oidc,
+    maker,
+    logger: logger.child({ issuer: deps.oidc.config?.issuer }),
+    end,
+  });
   const withPasskeys = { ...own, domain: deps.passkeyDomain, publicUrls: deps.oidc.publicUrls };
   return {
     session: {
@@ -58,7 +68,15 @@ export const createPeople = (deps: PeopleDeps) => {
       options: () => ({ needsSetup: !view.hasAdmin(), oidc: identities.offer }),
       setup: setup.setup,
       ...createSignIn({ ...withPasskeys, maker, lastUsed, logger }),
-      ...createContinueSession({ view, sessions: stores.sessions, maker, lastUsed, key, clock, replicas: deps.replicas }),
+      ...createContinueSession({
+        view,
+        sessions: stores.sessions,
+        maker,
+        lastUsed,
+        key,
+        clock,
+        replicas: deps.replicas,
+      }),
       ...identities.session,
     },
     account: { ...createAccount(own), ...identities.account, ...createOwnPasskeys(withPasskeys) },
@@ -85,11 +103,19 @@ const createList = (deps: SessionsDeps) => {
       .sessions()
       .map(({ value }) => value)
       .filter((row) => isLive(deps, row));
-    const untilMs = rows.reduce((first, row) => Math.min(first, row.expiresAtMs, lastUsed.ofSession(row) + IDLE_MS), Number.POSITIVE_INFINITY);
-    return { rows, untilMs, textsOf: (row) => [view.users().get(row.userId)?.value.userName, row.from, row.agent, row.id] };
+    const untilMs = rows.reduce(
+      (first, row) => Math.min(first, row.expiresAtMs, lastUsed.ofSession(row) + IDLE_MS),
+      Number.POSITIVE_INFINITY,
+    );
+    return {
+      rows,
+      untilMs,
+      textsOf: (row) => [view.users().get(row.userId)?.value.userName, row.from, row.agent, row.id],
+    };
   });
   return (input: PageWish & { all: boolean }, actor: Actor): { sessions: Session[] } & PageEnd => {
-    if (input.all && actor.role !== 'admin') throw new AppError('FORBIDDEN', { message: "only administrators can list other users' sessions" });
+    if (input.all && actor.role !== 'admin')
+      throw new AppError('FORBIDDEN', { message: "only administrators can list other users' sessions" });
     const found = input.all ? listed(input.search) : listed(input.search).filter((row) => isOwn(row, actor));
     const { rows: shown, ...end } = pageOf(found, input, newestFirst);
     return { sessions: shown.map((row) => describeSession(deps, row, actor.sessionId)), ...end };
@@ -103,7 +129,8 @@ const createSessions = (deps: SessionsDeps) => ({
   revoke: async (id: string, { actor, once, signal }: ActorChange): Promise<{ revoked: number }> => {
     const row = (deps.view.sessions().get(id) ?? (await deps.store.get(id, signal)))?.value;
     if (!row && once.isRepeat) return { revoked: 0 };
-    if (!row || !(actor.role === 'admin' || isOwn(row, actor))) throw new AppError('NOT_FOUND', { message: `session ${id} does not exist`, data: { id } });
+    if (!row || !(actor.role === 'admin' || isOwn(row, actor)))
+      throw new AppError('NOT_FOUND', { message: `session ${id} does not exist`, data: { id } });
     return removeOne(deps, id, signal);
   },
 
@@ -116,7 +143,11 @@ const createSessions = (deps: SessionsDeps) => ({
 
 const isOwn = (row: SessionRow, actor: Actor): boolean => actor.kind === 'session' && row.userId === actor.id;
 
-const removeOne = async ({ view, store }: SessionsDeps, id: string, signal: AbortSignal): Promise<{ revoked: number }> => {
+const removeOne = async (
+  { view, store }: SessionsDeps,
+  id: string,
+  signal: AbortSignal,
+): Promise<{ revoked: number }> => {
   const { removed, revision } = await store.remove([id], { signal });
   await view.settle(revision, signal);
   return { revoked: removed.length };

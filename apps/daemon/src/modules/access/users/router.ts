@@ -34,7 +34,13 @@ const get = adminProcedure
 
 const create = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/users', status: 201, summary: 'Create a user (a generated password is returned only in this response)', tag: 'access' },
+    rest: {
+      method: 'POST',
+      path: '/v1/users',
+      status: 201,
+      summary: 'Create a user (a generated password is returned only in this response)',
+      tag: 'access',
+    },
   })
   .input(CreateUserInputSchema.strict())
   .output(CreateUserOutputSchema)
@@ -45,7 +51,15 @@ const create = adminProcedure
   });
 
 const update = adminProcedure
-  .meta({ rest: { method: 'PATCH', path: '/v1/users/{id}', status: 200, summary: "Update a user's display name or role, or disable the user", tag: 'access' } })
+  .meta({
+    rest: {
+      method: 'PATCH',
+      path: '/v1/users/{id}',
+      status: 200,
+      summary: "Update a user's display name or role, or disable the user",
+      tag: 'access',
+    },
+  })
   .input(UpdateUserInputSchema.strict())
   .output(UserOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -58,7 +72,13 @@ const update = adminProcedure
 
 const remove = adminProcedure
   .meta({
-    rest: { method: 'DELETE', path: '/v1/users/{id}', status: 200, summary: "Delete a user and revoke the user's sessions and API tokens", tag: 'access' },
+    rest: {
+      method: 'DELETE',
+      path: '/v1/users/{id}',
+      status: 200,
+      summary: "Delete a user and revoke the user's sessions and API tokens",
+      tag: 'access',
+    },
   })
   .input(RemoveUserInputSchema.strict())
   .output(UserOutputSchema)

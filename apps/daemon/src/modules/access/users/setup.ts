@@ -5,16 +5,16 @@ import { parseSetupSecret } from '@quorate/core/access/secret';
 import type { SetupInput } from '@quorate/core/api/session';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
-import type { SetupStore } from './setup-store';
-import type { UserRow, UsersStore } from './store';
-import type { AccessView } from '../authentication/access-view';
 import type { Origin } from '../../../platform/rpc/actor';
+import type { AccessView } from '../authentication/access-view';
 import { isDigestOf } from '../authentication/authenticate';
-import { newCredentials, newUserId, requireGoodPassword } from './new-user';
-import type { PasswordHasher } from './password-hash';
 import type { SessionMaker, SignedIn } from '../sessions/session-maker';
 import { type AccessKeyPort, requireKey } from '../sessions/signed-secrets';
 import type { Throttle } from '../sessions/throttle';
+import { newCredentials, newUserId, requireGoodPassword } from './new-user';
+import type { PasswordHasher } from './password-hash';
+import type { SetupStore } from './setup-store';
+import type { UserRow, UsersStore } from './store';
 
 type SetupDeps = {
   readonly view: Pick<AccessView, 'settle'>;
@@ -43,13 +43,20 @@ export const createSetup = (deps: SetupDeps) => ({
     const password = requireGoodPassword(input.password, input.userName);
     const user = firstAdmin(newUserId(randomBytes(32)), { ...input, createdBy: 'set-up', nowMs: deps.clock.now() });
     const credentials = newCredentials(user.id, { password: await deps.hasher.hash(password), mustChange: false });
-    const made = await deps.users.create({ user, credentials, admins: { stored: null, ids: [user.id] }, setup: row }, { signal });
+    const made = await deps.users.create(
+      { user, credentials, admins: { stored: null, ids: [user.id] }, setup: row },
+      { signal },
+    );
     if (!made.ok) throw setupDone();
     await deps.view.settle(made.revision, signal);
     const stored = await deps.users.get(user.id, signal);
-    const signedIn = stored && (await deps.maker.begin(stored, { credentials: stored.credentials.value, method: 'setup', origin }, signal));
+    const signedIn =
+      stored &&
+      (await deps.maker.begin(stored, { credentials: stored.credentials.value, method: 'setup', origin }, signal));
     if (!signedIn)
-      throw new AppError('CONFLICT', { message: 'the administrator account was created but then modified by another request; sign in to continue' });
+      throw new AppError('CONFLICT', {
+        message: 'the administrator account was created but then modified by another request; sign in to continue',
+      });
     return signedIn;
   },
 
@@ -68,8 +75,14 @@ export const createSetup = (deps: SetupDeps) => ({
     const admins = await deps.users.admins(signal);
     if (admins === null) {
       const row = await deps.setup.get({ signal });
-      const credentials = newCredentials(id, { password: await deps.hasher.hash(password), mustChange: input.mustChange });
-      const made = await deps.users.create({ user, credentials, admins: { stored: null, ids: [id] }, setup: row }, { signal });
+      const credentials = newCredentials(id, {
+        password: await deps.hasher.hash(password),
+        mustChange: input.mustChange,
+      });
+      const made = await deps.users.create(
+        { user, credentials, admins: { stored: null, ids: [id] }, setup: row },
+        { signal },
+      );
       if (made.ok) {
         await deps.view.settle(made.revision, signal);
         return id;
@@ -82,7 +95,12 @@ export const createSetup = (deps: SetupDeps) => ({
 
 const firstAdmin = (
   id: string,
-  of: { readonly userName: string; readonly displayName?: string | undefined; readonly createdBy: string; readonly nowMs: number },
+  of: {
+    readonly userName: string;
+    readonly displayName?: string | undefined;
+    readonly createdBy: string;
+    readonly nowMs: number;
+  },
 ): UserRow => ({
   v: 1,
   id,

@@ -1,13 +1,13 @@
 import { createHash } from 'node:crypto';
 import { RoleSchema } from '@quorate/core/access/role';
 import { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
+import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, type RecordsEtcd, type Stored } from '../../../platform/store/records';
-import { type SessionRow, sessionCodec } from '../sessions/store';
 import { type CommitOptions, type CommitResult, commit } from '../../../platform/store/txn';
+import { type SessionRow, sessionCodec } from '../sessions/store';
 
 /** Who somebody is; what proves it lies in the credentials, so that a sign-in does not disturb whoever edits the user. Times in wall-clock milliseconds. */
 export const UserRowSchema = z.object({
@@ -90,12 +90,16 @@ export type UserChange = { readonly stored: Stored<UserRow>; readonly row: UserR
 /** Users with their credentials. Each change is one transaction; the list of administrators changes with the user it is about. */
 export const createUsersStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'get'>) => {
   const getAll = async (wanted: readonly string[], signal: AbortSignal): Promise<readonly (KeyValue | null)[]> => {
-    const result = await confirmedRead(etcd, () => etcd.txn({ compares: [], then: wanted.map((key) => ({ kind: 'get', key })) }, { signal }));
+    const result = await confirmedRead(etcd, () =>
+      etcd.txn({ compares: [], then: wanted.map((key) => ({ kind: 'get', key })) }, { signal }),
+    );
     return result.gets;
   };
   const get = async (id: string, signal: AbortSignal): Promise<StoredUser | null> => {
     const [user, credentials] = await getAll([keys.user(id), keys.credentials(id)], signal);
-    return user && credentials ? { user: userCodec.decode(user), credentials: credentialsCodec.decode(credentials) } : null;
+    return user && credentials
+      ? { user: userCodec.decode(user), credentials: credentialsCodec.decode(credentials) }
+      : null;
   };
   const byPointer = async (key: string, signal: AbortSignal): Promise<StoredUser | null> => {
     const kv = await confirmedRead(etcd, () => etcd.get(key, { signal }));
@@ -112,17 +116,29 @@ export const createUsersStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'get'>) =>
     },
     /** `setup`: the set-up secret that this consumes, as it was read. */
     create: (
-      made: { user: UserRow; credentials: CredentialsRow; admins?: AdminsChange; setup?: { modRevision: bigint } | null },
+      made: {
+        user: UserRow;
+        credentials: CredentialsRow;
+        admins?: AdminsChange;
+        setup?: { modRevision: bigint } | null;
+      },
       write: CommitOptions,
     ): Promise<CommitResult> => {
       const { user, credentials } = made;
       const pointers = pointersOf(user);
       const admins = changeAdmins(made.admins);
-      const setup = made.setup === undefined ? null : { compare: modRevision(keys.setup, made.setup?.modRevision ?? 0n), op: remove(keys.setup) };
+      const setup =
+        made.setup === undefined
+          ? null
+          : { compare: modRevision(keys.setup, made.setup?.modRevision ?? 0n), op: remove(keys.setup) };
       return commit(
         { etcd },
         {
-          compares: [...[keys.user(user.id), ...pointers].map(absent), ...admins.compares, ...(setup ? [setup.compare] : [])],
+          compares: [
+            ...[keys.user(user.id), ...pointers].map(absent),
+            ...admins.compares,
+            ...(setup ? [setup.compare] : []),
+          ],
           then: [
             put(keys.user(user.id), userCodec.encode(user)),
             put(keys.credentials(user.id), credentialsCodec.encode(credentials)),
@@ -134,12 +150,19 @@ export const createUsersStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'get'>) =>
         write,
       );
     },
-    save: (stored: Stored<UserRow>, change: { user: UserRow; admins?: AdminsChange }, write: CommitOptions): Promise<CommitResult> => {
+    save: (
+      stored: Stored<UserRow>,
+      change: { user: UserRow; admins?: AdminsChange },
+      write: CommitOptions,
+    ): Promise<CommitResult> => {
       const key = keys.user(change.user.id);
       const admins = changeAdmins(change.admins);
       return commit(
         { etcd },
-        { compares: [modRevision(key, stored.modRevision), ...admins.compares], then: [put(key, userCodec.encode(change.user)), ...admins.then] },
+        {
+          compares: [modRevision(key, stored.modRevision), ...admins.compares],
+          then: [put(key, userCodec.encode(change.user)), ...admins.then],
+        },
         write,
       );
     },
@@ -149,18 +172,26 @@ export const createUsersStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'get'>) =>
      */
     saveCredentials: (
       stored: Stored<CredentialsRow>,
-      change: { credentials: CredentialsRow; session?: { row: SessionRow; lease: bigint; expected?: bigint }; user?: UserChange },
+      change: {
+        credentials: CredentialsRow;
+        session?: { row: SessionRow; lease: bigint; expected?: bigint };
+        user?: UserChange;
+      },
       write: CommitOptions,
     ): Promise<CommitResult> => {
       const key = keys.credentials(change.credentials.id);
-      const session = change.session ? [put(keys.session(change.session.row.id), sessionCodec.encode(change.session.row), change.session.lease)] : [];
+      const session = change.session
+        ? [put(keys.session(change.session.row.id), sessionCodec.encode(change.session.row), change.session.lease)]
+        : [];
       const user = changeUser(change.user);
       return commit(
         { etcd },
         {
           compares: [
             modRevision(key, stored.modRevision),
-            ...(change.session ? [modRevision(keys.session(change.session.row.id), change.session.expected ?? 0n)] : []),
+            ...(change.session
+              ? [modRevision(keys.session(change.session.row.id), change.session.expected ?? 0n)]
+              : []),
             ...user.compares,
           ],
           then: [put(key, credentialsCodec.encode(change.credentials)), ...session, ...user.then],
@@ -168,13 +199,20 @@ export const createUsersStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'get'>) =>
         write,
       );
     },
-    remove: (stored: Stored<UserRow>, change: { admins?: AdminsChange }, write: CommitOptions): Promise<CommitResult> => {
+    remove: (
+      stored: Stored<UserRow>,
+      change: { admins?: AdminsChange },
+      write: CommitOptions,
+    ): Promise<CommitResult> => {
       const { id } = stored.value;
       const admins = changeAdmins(change.admins);
       const gone = [keys.user(id), keys.credentials(id), ...pointersOf(stored.value)];
       return commit(
         { etcd },
-        { compares: [modRevision(keys.user(id), stored.modRevision), ...admins.compares], then: [...gone.map(remove), ...admins.then] },
+        {
+          compares: [modRevision(keys.user(id), stored.modRevision), ...admins.compares],
+          then: [...gone.map(remove), ...admins.then],
+        },
         write,
       );
     },
@@ -183,14 +221,20 @@ export const createUsersStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'get'>) =>
 export type UsersStore = ReturnType<typeof createUsersStore>;
 
 /** The keys that lead to a user and that nobody else may have. */
-export const pointersOf = ({ userName, oidcSubject }: UserRow): string[] => [keys.userName(userName), ...(oidcSubject === null ? [] : [oidcKey(oidcSubject)])];
+export const pointersOf = ({ userName, oidcSubject }: UserRow): string[] => [
+  keys.userName(userName),
+  ...(oidcSubject === null ? [] : [oidcKey(oidcSubject)]),
+];
 
 /** A subject may be any text of any length. */
 const oidcKey = (subject: string): string => keys.oidcSubject(createHash('sha256').update(subject).digest('hex'));
 
 const changeAdmins = (change: AdminsChange | undefined): { compares: Compare[]; then: Op[] } => {
   if (!change) return { compares: [], then: [] };
-  if (change.ids.length === 0) throw new AppError('INTERNAL', { message: 'refusing a change that would leave the cluster without an administrator' });
+  if (change.ids.length === 0)
+    throw new AppError('INTERNAL', {
+      message: 'refusing a change that would leave the cluster without an administrator',
+    });
   return {
     compares: [modRevision(keys.admins, change.stored?.modRevision ?? 0n)],
     then: [put(keys.admins, adminsCodec.encode({ ...change.stored?.value, v: 1, ids: [...change.ids] }))],
@@ -207,12 +251,21 @@ const changeUser = (change: UserChange | undefined): { compares: Compare[]; then
   const gone = before.filter((key) => !after.includes(key));
   return {
     compares: [modRevision(keys.user(row.id), stored.modRevision), ...made.map(absent)],
-    then: [put(keys.user(row.id), userCodec.encode(row)), ...made.map((key) => put(key, idCodec.encode({ v: 1, id: row.id }))), ...gone.map(remove)],
+    then: [
+      put(keys.user(row.id), userCodec.encode(row)),
+      ...made.map((key) => put(key, idCodec.encode({ v: 1, id: row.id }))),
+      ...gone.map(remove),
+    ],
   };
 };
 
 const absent = (key: string): Compare => ({ kind: 'create-revision', key, equals: 0n });
 /** 0: the key does not exist. */
 const modRevision = (key: string, equals: bigint): Compare => ({ kind: 'mod-revision', key, equals });
-const put = (key: string, value: Uint8Array, lease?: bigint): Op => ({ kind: 'put', key, value, ...(lease ? { lease } : {}) });
+const put = (key: string, value: Uint8Array, lease?: bigint): Op => ({
+  kind: 'put',
+  key,
+  value,
+  ...(lease ? { lease } : {}),
+});
 const remove = (key: string): Op => ({ kind: 'delete', key });

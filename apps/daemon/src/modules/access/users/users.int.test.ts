@@ -1,8 +1,20 @@
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
-import { keys } from '../../../platform/store/keys';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { Actor } from '../../../platform/rpc/actor';
-import { callerAt, change, codeOf, createTestReplicas, HERE, HOST, NEVER, PASSWORD, type TestReplica, type TestReplicas, until } from '../testing/two-replicas';
+import { keys } from '../../../platform/store/keys';
+import {
+  callerAt,
+  change,
+  codeOf,
+  createTestReplicas,
+  HERE,
+  HOST,
+  NEVER,
+  PASSWORD,
+  type TestReplica,
+  type TestReplicas,
+  until,
+} from '../testing/two-replicas';
 
 let server: TestEtcd;
 let replicas: TestReplicas;
@@ -22,8 +34,10 @@ beforeEach(async () => {
 });
 afterEach(() => replicas.clear());
 
-const make = (userName: string, role: 'viewer' | 'operator' | 'admin' = 'viewer') => one.room.users.create({ userName, role }, change(ada));
-const signIn = (at: TestReplica, userName: string, password: string) => at.room.session.signIn({ userName, password }, HERE, NEVER);
+const make = (userName: string, role: 'viewer' | 'operator' | 'admin' = 'viewer') =>
+  one.room.users.create({ userName, role }, change(ada));
+const signIn = (at: TestReplica, userName: string, password: string) =>
+  at.room.session.signIn({ userName, password }, HERE, NEVER);
 
 describe('a user', () => {
   it('is made with a password that must be changed, and before that is told apart', async () => {
@@ -45,9 +59,16 @@ describe('a user', () => {
   });
 
   it('with a chosen password is answered without it', async () => {
-    const { password } = await one.room.users.create({ userName: 'bob', role: 'viewer', password: PASSWORD }, change(ada));
+    const { password } = await one.room.users.create(
+      { userName: 'bob', role: 'viewer', password: PASSWORD },
+      change(ada),
+    );
     expect(password).toBeNull();
-    expect(await codeOf(() => one.room.users.create({ userName: 'eve', role: 'viewer', password: 'eve eve eve eve' }, change(ada)))).toBe('PASSWORD_REFUSED');
+    expect(
+      await codeOf(() =>
+        one.room.users.create({ userName: 'eve', role: 'viewer', password: 'eve eve eve eve' }, change(ada)),
+      ),
+    ).toBe('PASSWORD_REFUSED');
   });
 
   it('has a name of its own, also when two are made at once; a repeated request makes none anew', async () => {
@@ -57,7 +78,11 @@ describe('a user', () => {
     const eve = { userName: 'eve', role: 'admin' as const };
     const first = await one.room.users.create(eve, change(ada, { key: 'k' }));
     expect(await two.room.users.create(eve, change(ada, { key: 'k', isRepeat: true }))).toEqual(first);
-    expect((await one.room.users.list({ limit: 9 })).users.map(({ userName }) => userName)).toEqual(['ada', 'bob', 'eve']);
+    expect((await one.room.users.list({ limit: 9 })).users.map(({ userName }) => userName)).toEqual([
+      'ada',
+      'bob',
+      'eve',
+    ]);
   });
 
   it('is shown in pages, by name', async () => {
@@ -74,7 +99,9 @@ describe('a user', () => {
       expect(await codeOf(() => one.room.users.list({ limit: 3, cursor }))).toBe('INVALID_INPUT');
     }
     for (const cursor of ['garbage', 'name.bo', '1.x']) {
-      expect(await codeOf(async () => one.room.sessions.list({ limit: 3, cursor, all: true }, ada))).toBe('INVALID_INPUT');
+      expect(await codeOf(async () => one.room.sessions.list({ limit: 3, cursor, all: true }, ada))).toBe(
+        'INVALID_INPUT',
+      );
       expect(await codeOf(async () => one.room.apiTokens.list({ limit: 3, cursor }, ada))).toBe('INVALID_INPUT');
     }
     expect((await one.room.users.list({ limit: 3, cursor: 'name.zz' })).users).toEqual([]);
@@ -85,10 +112,19 @@ describe('a user', () => {
     const changed = await one.room.users.update({ id: user.id, displayName: 'Bob', ifMatch: user.etag }, change(ada));
     expect(changed).toMatchObject({ displayName: 'Bob' });
     expect(changed.etag).not.toBe(user.etag);
-    expect(await codeOf(() => two.room.users.update({ id: user.id, role: 'admin', ifMatch: user.etag }, change(ada)))).toBe('STALE_EDIT');
-    expect(await codeOf(() => two.room.users.remove({ id: user.id, ifMatch: user.etag }, change(ada)))).toBe('STALE_EDIT');
+    expect(
+      await codeOf(() => two.room.users.update({ id: user.id, role: 'admin', ifMatch: user.etag }, change(ada))),
+    ).toBe('STALE_EDIT');
+    expect(await codeOf(() => two.room.users.remove({ id: user.id, ifMatch: user.etag }, change(ada)))).toBe(
+      'STALE_EDIT',
+    );
     await until(() => two.room.users.get(user.id).etag === changed.etag);
-    expect(await two.room.users.update({ id: user.id, displayName: 'Bob', ifMatch: user.etag }, change(ada, { isRepeat: true }))).toEqual(changed);
+    expect(
+      await two.room.users.update(
+        { id: user.id, displayName: 'Bob', ifMatch: user.etag },
+        change(ada, { isRepeat: true }),
+      ),
+    ).toEqual(changed);
   });
 
   it('does not look changed because somebody signed in', async () => {
@@ -110,7 +146,10 @@ describe('a user', () => {
   it('that is removed is out everywhere, and the name is free', async () => {
     const { user, password } = await make('bob', 'admin');
     const { cookie, answer } = await signIn(two, 'bob', password ?? '');
-    const made = await two.room.apiTokens.create({ name: 'bob’s', role: 'viewer', ttl: null }, change(callerAt(two, answer.accessToken)));
+    const made = await two.room.apiTokens.create(
+      { name: 'bob’s', role: 'viewer', ttl: null },
+      change(callerAt(two, answer.accessToken)),
+    );
     await until(() => one.room.authenticate.byBearer(made.plaintext, HERE));
     expect(await one.room.users.remove({ id: user.id }, change(ada))).toMatchObject({ userName: 'bob' });
     await until(() => two.room.authenticate.byCookie(cookie, HERE) === null);
@@ -125,8 +164,16 @@ describe('a user', () => {
   it('gets a new password from an administrator, shown once, and all sessions end', async () => {
     const { user, password } = await make('bob');
     const { cookie } = await signIn(two, 'bob', password ?? '');
-    const reset = await one.room.users.resetPassword({ id: user.id, disableTwoFactor: true }, change(HOST, { key: 'r' }));
-    expect(await two.room.users.resetPassword({ id: user.id, disableTwoFactor: true }, change(HOST, { key: 'r', isRepeat: true }))).toMatchObject({
+    const reset = await one.room.users.resetPassword(
+      { id: user.id, disableTwoFactor: true },
+      change(HOST, { key: 'r' }),
+    );
+    expect(
+      await two.room.users.resetPassword(
+        { id: user.id, disableTwoFactor: true },
+        change(HOST, { key: 'r', isRepeat: true }),
+      ),
+    ).toMatchObject({
       password: reset.password,
     });
     await until(() => two.room.authenticate.byCookie(cookie, HERE) === null);

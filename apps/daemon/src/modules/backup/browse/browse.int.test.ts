@@ -3,7 +3,6 @@ import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { compareKeys } from '@quorate/core/browse/key-order';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createSnapshotOpener } from '@quorate/etcd/open-snapshot';
 import { findEtcdTool, testPath } from '@quorate/etcd/testing/etcd-binary';
 import { etcdctl } from '@quorate/etcd/testing/etcdctl';
@@ -11,11 +10,12 @@ import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-e
 import { storedDeps } from '@quorate/etcd/testing/stored';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { formProblemOf } from '../../../main/records';
 import { keys } from '../../../platform/store/keys';
 import { credentialsCodec, userCodec } from '../../access/users/store';
 import { createBrowse } from './browse';
 import { createOpenedSnapshots, type OpenedSnapshots } from './opened-snapshots';
-import { formProblemOf } from '../../../main/records';
 
 const { signal } = new AbortController();
 const FIRST = 'quorate-20260101T000000Z.db';
@@ -93,7 +93,10 @@ beforeAll(async () => {
     ...storedDeps,
     logger: silentLogger,
   });
-  opened = createOpenedSnapshots({ open: opener.open, clock: systemClock, logger: silentLogger }, { idleMs: 300_000, max: 2 });
+  opened = createOpenedSnapshots(
+    { open: opener.open, clock: systemClock, logger: silentLogger },
+    { idleMs: 300_000, max: 2 },
+  );
   browse = createBrowse({
     formProblemOf,
     opened,
@@ -115,7 +118,8 @@ afterAll(async () => {
 });
 
 const diffWish = { name: FIRST, against: 'live', prefix: '', includeInternal: false, limit: 50 };
-const short = (differences: readonly { change: string; path: string }[]) => differences.map(({ change, path }) => `${change} ${path}`);
+const short = (differences: readonly { change: string; path: string }[]) =>
+  differences.map(({ change, path }) => `${change} ${path}`);
 
 describe('browsing a snapshot', () => {
   it('counts records by kind, with their sizes', async () => {
@@ -138,7 +142,8 @@ describe('browsing a snapshot', () => {
         snapshot: { name: THIRD, revision: '7' },
         kinds: [{ kind: 'events', family: 'events', records: 3, bytes: null, isInternal: false }],
       });
-      const records = async () => (await browse.kinds(THIRD, signal)).kinds.find(({ kind }) => kind === 'events')?.records;
+      const records = async () =>
+        (await browse.kinds(THIRD, signal)).kinds.find(({ kind }) => kind === 'events')?.records;
       await expect.poll(records, { timeout: 20_000 }).toBe(30);
       await browse.kinds(BROKEN, signal);
       await expect
@@ -170,21 +175,37 @@ describe('browsing a snapshot', () => {
 
   it('shows a record without its secrets, and with them when they are asked for', async () => {
     const wish = { name: FIRST, path: 'access/credentials/bob' };
-    expect((await browse.show(wish, { secrets: false, signal })).record).toMatchObject({ value: { id: 'bob', password: '[redacted]' }, isRedacted: true });
-    expect((await browse.show(wish, { secrets: true, signal })).record).toMatchObject({ value: { password: '$scrypt$one' } });
-    expect((await browse.show({ name: FIRST, path: 'schedules/nightly' }, { secrets: false, signal })).record.problem).toContain('nightly');
-    await expect(browse.show({ name: FIRST, path: 'access/users/cid' }, { secrets: false, signal })).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    expect((await browse.show(wish, { secrets: false, signal })).record).toMatchObject({
+      value: { id: 'bob', password: '[redacted]' },
+      isRedacted: true,
+    });
+    expect((await browse.show(wish, { secrets: true, signal })).record).toMatchObject({
+      value: { password: '$scrypt$one' },
+    });
+    expect(
+      (await browse.show({ name: FIRST, path: 'schedules/nightly' }, { secrets: false, signal })).record.problem,
+    ).toContain('nightly');
+    await expect(
+      browse.show({ name: FIRST, path: 'access/users/cid' }, { secrets: false, signal }),
+    ).rejects.toMatchObject({ code: 'NOT_FOUND' });
   });
 
   it('still shows what has lost its lease since', async () => {
     await browse.kinds(FIRST, signal);
     // Its lease is one of two seconds, in the throwaway etcd too.
-    await expect.poll(async () => (await etcd.client.get(keys.jobs.worker('w'))) === null, { timeout: 20_000 }).toBe(true);
-    expect((await browse.list({ name: FIRST, prefix: 'jobs/workers/', limit: 5 }, signal)).records).toMatchObject([{ path: 'jobs/workers/w', isLeased: true }]);
+    await expect
+      .poll(async () => (await etcd.client.get(keys.jobs.worker('w'))) === null, { timeout: 20_000 })
+      .toBe(true);
+    expect((await browse.list({ name: FIRST, prefix: 'jobs/workers/', limit: 5 }, signal)).records).toMatchObject([
+      { path: 'jobs/workers/w', isLeased: true },
+    ]);
   });
 
   it('says where a snapshot lies that is not here, and that there is none, and that one is broken', async () => {
-    await expect(browse.kinds(AWAY, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_NOT_LOCAL', data: { replicas: ['n2', 'n3'] } });
+    await expect(browse.kinds(AWAY, signal)).rejects.toMatchObject({
+      code: 'SNAPSHOT_NOT_LOCAL',
+      data: { replicas: ['n2', 'n3'] },
+    });
     await expect(browse.kinds('quorate-20200101T000000Z.db', signal)).rejects.toMatchObject({ code: 'NOT_FOUND' });
     await expect(browse.kinds(BROKEN, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
   });
@@ -193,7 +214,11 @@ describe('browsing a snapshot', () => {
 describe('comparing a snapshot', () => {
   it('with the live store tells what is new, gone and changed, without what the daemon keeps for itself', async () => {
     const { differences, before, after, nextCursor } = await browse.diff(diffWish, signal);
-    expect(short(differences)).toEqual(['changed access/credentials/bob', 'removed access/users/bob', 'added access/users/cid']);
+    expect(short(differences)).toEqual([
+      'changed access/credentials/bob',
+      'removed access/users/bob',
+      'added access/users/cid',
+    ]);
     expect([before.name, after.name, nextCursor]).toEqual([FIRST, 'live', null]);
     const all = await browse.diff({ ...diffWish, includeInternal: true, prefix: 'jobs/' }, signal);
     expect(short(all.differences)).toEqual(['added jobs/lanes/n1', 'removed jobs/workers/w']);
@@ -230,14 +255,18 @@ describe('comparing a snapshot', () => {
     const gone = await browse.compare({ name: FIRST, against: 'live', path: 'access/users/bob' }, signal);
     expect(gone.records.after).toBeNull();
     expect(gone.fields).toMatchObject([{ field: '', before: { displayName: 'Bob' } }]);
-    await expect(browse.compare({ name: FIRST, against: 'live', path: 'access/users/nobody' }, signal)).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    await expect(
+      browse.compare({ name: FIRST, against: 'live', path: 'access/users/nobody' }, signal),
+    ).rejects.toMatchObject({ code: 'NOT_FOUND' });
   });
 
   it('tells when the store has forgotten what it was compared with', async () => {
     const first = await browse.diff({ ...diffWish, limit: 1 }, signal);
     const { revision } = await put(keys.user('late'), user('late', 'Late'));
     await etcd.client.compact(revision);
-    await expect(browse.diff({ ...diffWish, cursor: first.nextCursor ?? '' }, signal)).rejects.toMatchObject({ code: 'STALE_EDIT' });
+    await expect(browse.diff({ ...diffWish, cursor: first.nextCursor ?? '' }, signal)).rejects.toMatchObject({
+      code: 'STALE_EDIT',
+    });
   });
 });
 

@@ -22,13 +22,22 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { KeyValue } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { countKinds } from '../../../platform/store/key-families';
+import type { RecordCheck } from '../../../platform/store/record-decoders';
 import { pathOf, walkRecords } from '../../../platform/store/walk-records';
 import { describeRecord, headOf, hiddenChange, readValue } from './describe-record';
 import { parseDiffCursor, writeDiffCursor } from './diff-cursor';
 import { diffSides } from './diff-sides';
 import type { SnapshotFile } from './opened-snapshots';
-import { LIVE, openedSide, type ReadableSide, readRecord, type SidesDeps, shownSide, withSide, withSides } from './sides';
-import type { RecordCheck } from '../../../platform/store/record-decoders';
+import {
+  LIVE,
+  openedSide,
+  type ReadableSide,
+  readRecord,
+  type SidesDeps,
+  shownSide,
+  withSide,
+  withSides,
+} from './sides';
 
 export type BrowseDeps = SidesDeps & {
   readonly clock: Clock;
@@ -36,7 +45,9 @@ export type BrowseDeps = SidesDeps & {
   /** Names of all snapshots that any replica has, newest first. */
   readonly names: (signal: AbortSignal) => Promise<readonly string[]>;
   /** What is known of a file without opening it: its records by kind; null: nothing. */
-  readonly counted: (file: string) => Promise<{ readonly revision: string; readonly kinds: Readonly<Record<string, number>> } | null>;
+  readonly counted: (
+    file: string,
+  ) => Promise<{ readonly revision: string; readonly kinds: Readonly<Record<string, number>> } | null>;
 };
 
 /** How long a list of kinds waits for their sizes, which a small snapshot has by then. */
@@ -72,7 +83,9 @@ export const createBrowse = (deps: BrowseDeps) => {
       withSide(deps, { name, signal }, async (side) => {
         const sizes = await Promise.race([sizesOf(side), deps.clock.sleep(SIZES_MS, signal).then(() => null)]);
         const counts = await countKinds(side.etcd, side.revision, signal);
-        const kinds = [...counts].map(([kind, records]) => shownKind(kind, { records, bytes: sizes?.get(kind)?.bytes ?? null }));
+        const kinds = [...counts].map(([kind, records]) =>
+          shownKind(kind, { records, bytes: sizes?.get(kind)?.bytes ?? null }),
+        );
         return { snapshot: shownSide(side), kinds };
       }),
 
@@ -80,20 +93,35 @@ export const createBrowse = (deps: BrowseDeps) => {
       withSide(deps, { name, signal }, (side) => listRecords(side, wish, { ...within, signal })),
 
     /** Throws NOT_FOUND when it is not there. */
-    show: ({ name, path }: { name: string; path: string }, options: { secrets: boolean; signal: AbortSignal }): Promise<ShowRecordOutput> =>
+    show: (
+      { name, path }: { name: string; path: string },
+      options: { secrets: boolean; signal: AbortSignal },
+    ): Promise<ShowRecordOutput> =>
       withSide(deps, { name, signal: options.signal }, async (side) => {
         const kv = await readRecord(side, path, options.signal);
-        if (kv === null) throw new AppError('NOT_FOUND', { message: `record ${path} does not exist in ${name}`, data: { name, path } });
+        if (kv === null)
+          throw new AppError('NOT_FOUND', {
+            message: `record ${path} does not exist in ${name}`,
+            data: { name, path },
+          });
         return { snapshot: shownSide(side), record: describeRecord(kv, options, deps.formProblemOf) };
       }),
 
-    diff: async ({ name, against, cursor, ...wish }: DiffSnapshotInput, signal: AbortSignal): Promise<DiffSnapshotOutput> => {
+    diff: async (
+      { name, against, cursor, ...wish }: DiffSnapshotInput,
+      signal: AbortSignal,
+    ): Promise<DiffSnapshotOutput> => {
       const askedAt = deps.clock.monotonic();
       const { after, liveRevision } = parseDiffCursor(cursor, against === LIVE);
       return withSides(deps, { names: [name, against], liveRevision, signal }, async ([before, other]) => {
         const sides = bothOf(before, other);
-        const { last, ...found } = await diffSides(sides, { ...wish, after }, { ...within, askedAt, signal }).catch(explainCompacted);
-        const nextCursor = last === null ? null : writeDiffCursor({ after: last, liveRevision: against === LIVE ? sides[1].revision : null });
+        const { last, ...found } = await diffSides(sides, { ...wish, after }, { ...within, askedAt, signal }).catch(
+          explainCompacted,
+        );
+        const nextCursor =
+          last === null
+            ? null
+            : writeDiffCursor({ after: last, liveRevision: against === LIVE ? sides[1].revision : null });
         return { before: shownSide(sides[0]), after: shownSide(sides[1]), ...found, nextCursor };
       });
     },
@@ -102,10 +130,20 @@ export const createBrowse = (deps: BrowseDeps) => {
     compare: ({ name, against, path }: CompareRecordInput, signal: AbortSignal): Promise<CompareRecordOutput> =>
       withSides(deps, { names: [name, against], signal }, async ([before, after]) => {
         const sides = bothOf(before, after);
-        const [one, other] = await Promise.all([readRecord(sides[0], path, signal), readRecord(sides[1], path, signal)]);
+        const [one, other] = await Promise.all([
+          readRecord(sides[0], path, signal),
+          readRecord(sides[1], path, signal),
+        ]);
         if (one === null && other === null)
-          throw new AppError('NOT_FOUND', { message: `record ${path} does not exist in ${name} or ${against}`, data: { path } });
-        return { before: shownSide(sides[0]), after: shownSide(sides[1]), ...compareRecords(one, other, deps.formProblemOf) };
+          throw new AppError('NOT_FOUND', {
+            message: `record ${path} does not exist in ${name} or ${against}`,
+            data: { path },
+          });
+        return {
+          before: shownSide(sides[0]),
+          after: shownSide(sides[1]),
+          ...compareRecords(one, other, deps.formProblemOf),
+        };
       }),
 
     lastSeen: (input: LastSeenInput, signal: AbortSignal): Promise<LastSeenOutput> => lastSeen(deps, input, signal),
@@ -128,13 +166,17 @@ const createOpenSoon = (deps: SidesDeps) => {
   };
 };
 
-const bothOf = (before: ReadableSide | undefined, after: ReadableSide | undefined): readonly [ReadableSide, ReadableSide] => [
-  openedSide(before),
-  openedSide(after),
-];
+const bothOf = (
+  before: ReadableSide | undefined,
+  after: ReadableSide | undefined,
+): readonly [ReadableSide, ReadableSide] => [openedSide(before), openedSide(after)];
 
 /** Secrets that differ are told by name, as redacted on both sides. */
-const compareRecords = (before: KeyValue | null, after: KeyValue | null, formProblemOf: RecordCheck): Pick<CompareRecordOutput, 'records' | 'fields'> => {
+const compareRecords = (
+  before: KeyValue | null,
+  after: KeyValue | null,
+  formProblemOf: RecordCheck,
+): Pick<CompareRecordOutput, 'records' | 'fields'> => {
   const shown = (kv: KeyValue | null) => kv && describeRecord(kv, { secrets: false }, formProblemOf);
   const records = { before: shown(before), after: shown(after) };
   const raw = (kv: KeyValue | null) => (kv === null ? undefined : readValue(kv.value).value);
@@ -190,7 +232,12 @@ const listRecords = async (
   const until = clock.monotonic() + SEARCH_MS;
   const records: RecordHead[] = [];
   let searched = 0;
-  const end = (nextCursor: string | null): ListRecordsOutput => ({ snapshot: shownSide(side), records, searched, nextCursor });
+  const end = (nextCursor: string | null): ListRecordsOutput => ({
+    snapshot: shownSide(side),
+    records,
+    searched,
+    nextCursor,
+  });
   for await (const page of walkRecords(side.etcd, { prefix, after: cursor, revision: side.revision }, signal)) {
     for (const kv of page) {
       const path = pathOf(kv.key);
@@ -229,7 +276,11 @@ const lastSeen = async (
   return { found: null, searched, nextName: null };
 };
 
-const lookInto = async (deps: SidesDeps, { name, path }: { readonly name: string; readonly path: string }, signal: AbortSignal) => {
+const lookInto = async (
+  deps: SidesDeps,
+  { name, path }: { readonly name: string; readonly path: string },
+  signal: AbortSignal,
+) => {
   const none = (outcome: Outcome) => ({ outcome, record: null });
   try {
     return await withSides(deps, { names: [name], signal }, async ([side]) => {

@@ -22,22 +22,35 @@ export const headOf = (kv: KeyValue): RecordHead => {
 };
 
 /** The record as it is shown; with `secrets` nothing is left out. */
-export const describeRecord = (kv: KeyValue, { secrets }: { readonly secrets: boolean }, formProblemOf: RecordCheck): SnapshotRecord => {
+export const describeRecord = (
+  kv: KeyValue,
+  { secrets }: { readonly secrets: boolean },
+  formProblemOf: RecordCheck,
+): SnapshotRecord => {
   const head = headOf(kv);
   const problem = formProblemOf(kv);
   const { form, value } = readValue(kv.value);
   if (secrets) return { ...head, form, value, problem, isRedacted: false };
   // Without its fields nobody can tell what of it is secret.
-  if (isHiddenKind(head.path) || (form !== 'json' && problem !== null)) return { ...head, form: 'hidden', value: REDACTED, problem, isRedacted: true };
+  if (isHiddenKind(head.path) || (form !== 'json' && problem !== null))
+    return { ...head, form: 'hidden', value: REDACTED, problem, isRedacted: true };
   const shown = asJson(redactRecord(head.path, value));
   return { ...head, form, value: shown, problem, isRedacted: JSON.stringify(shown) !== JSON.stringify(value) };
 };
 
 /** A field that differs, as it is shown: of a secret, that it differs. */
-export const hiddenChange = (path: string, { field, before, after }: FieldChange): { field: string; before?: Json; after?: Json } => {
+export const hiddenChange = (
+  path: string,
+  { field, before, after }: FieldChange,
+): { field: string; before?: Json; after?: Json } => {
   // A whole record that is no JSON, or none that is read.
-  const shown = (value: unknown) => (field === '' && typeof value === 'string' ? REDACTED : asJson(redactRecord(path, value, field)));
-  return { field, ...(before === undefined ? {} : { before: shown(before) }), ...(after === undefined ? {} : { after: shown(after) }) };
+  const shown = (value: unknown) =>
+    field === '' && typeof value === 'string' ? REDACTED : asJson(redactRecord(path, value, field));
+  return {
+    field,
+    ...(before === undefined ? {} : { before: shown(before) }),
+    ...(after === undefined ? {} : { after: shown(after) }),
+  };
 };
 
 /** The value in its simplest form; without secrets nothing is left out of it, so it is never shown as it is. */

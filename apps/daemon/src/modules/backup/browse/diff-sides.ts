@@ -13,7 +13,9 @@ export const COMPARE_MS = 2_000;
 /** When opening the snapshot took all of that: some 3.5 s with a million records. */
 const LEAST_MS = 500;
 
-export type DiffWish = Pick<DiffSnapshotInput, 'prefix' | 'change' | 'includeInternal' | 'limit'> & { readonly after: string | undefined };
+export type DiffWish = Pick<DiffSnapshotInput, 'prefix' | 'change' | 'includeInternal' | 'limit'> & {
+  readonly after: string | undefined;
+};
 /** `last`: the path to go on behind; null: all is compared. */
 export type SidesDiff = Pick<DiffSnapshotOutput, 'differences' | 'searched'> & { readonly last: string | null };
 
@@ -24,13 +26,23 @@ export type SidesDiff = Pick<DiffSnapshotOutput, 'differences' | 'searched'> & {
 export const diffSides = async (
   [before, after]: readonly [ReadableSide, ReadableSide],
   wish: DiffWish,
-  { clock, askedAt, signal }: { readonly clock: Pick<Clock, 'monotonic'>; readonly askedAt: number; readonly signal: AbortSignal },
+  {
+    clock,
+    askedAt,
+    signal,
+  }: { readonly clock: Pick<Clock, 'monotonic'>; readonly askedAt: number; readonly signal: AbortSignal },
 ): Promise<SidesDiff> => {
   const until = Math.max(askedAt + COMPARE_MS, clock.monotonic() + LEAST_MS);
   const differences: RecordDifference[] = [];
   let searched = 0;
   const walk = ({ etcd, revision }: ReadableSide) =>
-    readAhead(walkRecords(etcd, { prefix: wish.prefix, after: wish.after, revision, withoutBookkeeping: !wish.includeInternal }, signal));
+    readAhead(
+      walkRecords(
+        etcd,
+        { prefix: wish.prefix, after: wish.after, revision, withoutBookkeeping: !wish.includeInternal },
+        signal,
+      ),
+    );
   for await (const pairs of mergeSorted(walk(before), walk(after))) {
     for (const pair of pairs) {
       searched += 1;

@@ -1,8 +1,8 @@
 import { AppError } from '@quorate/core/errors/app-error';
-import { beforeEach, describe, expect, it } from 'vitest';
 import type { OpenSnapshot } from '@quorate/etcd/snapshot-api';
 import { silentLogger } from '@quorate/kit/logger';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { createOpenedSnapshots, type SnapshotFile } from './opened-snapshots';
 
 const { signal } = new AbortController();
@@ -22,7 +22,10 @@ const open: OpenSnapshot = async (file) => {
 };
 const make = () => {
   const clock = createFakeClock();
-  return { clock, opened: createOpenedSnapshots({ open, clock, logger: silentLogger }, { idleMs: 5 * MINUTE, max: 2 }) };
+  return {
+    clock,
+    opened: createOpenedSnapshots({ open, clock, logger: silentLogger }, { idleMs: 5 * MINUTE, max: 2 }),
+  };
 };
 const of = (...names: string[]): SnapshotFile[] => names.map((name) => ({ name, file: name }));
 const hold = (opened: ReturnType<typeof make>['opened'], ...names: string[]) => {
@@ -86,7 +89,9 @@ describe('open snapshots', () => {
   it('that cannot be opened are tried again by the next caller', async () => {
     const { opened } = make();
     failWith = new AppError('SNAPSHOT_CORRUPT', { message: 'no' });
-    await expect(opened.use(of('a'), async () => undefined, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
+    await expect(opened.use(of('a'), async () => undefined, signal)).rejects.toMatchObject({
+      code: 'SNAPSHOT_CORRUPT',
+    });
     failWith = null;
     await opened.use(of('a'), async () => undefined, signal);
     expect(log).toEqual(['open a', 'open a']);
@@ -108,7 +113,8 @@ describe('open snapshots', () => {
 
   it('that are being opened are given up at the end', async () => {
     const clock = createFakeClock();
-    const slow: OpenSnapshot = (_file, at) => new Promise((_, reject) => at.addEventListener('abort', () => reject(at.reason)));
+    const slow: OpenSnapshot = (_file, at) =>
+      new Promise((_, reject) => at.addEventListener('abort', () => reject(at.reason)));
     const opened = createOpenedSnapshots({ open: slow, clock, logger: silentLogger }, { idleMs: MINUTE, max: 2 });
     const waiting = opened.use(of('a'), async () => undefined, signal).catch((error: unknown) => error);
     await clock.settle();

@@ -9,12 +9,20 @@ import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 
 /** An open snapshot as its readers see it; `revision` is what everything is read at, because leases end in it as anywhere. */
-export type ReadableSnapshot = { readonly name: string; readonly client: OpenedSnapshot['client']; readonly revision: bigint };
+export type ReadableSnapshot = {
+  readonly name: string;
+  readonly client: OpenedSnapshot['client'];
+  readonly revision: bigint;
+};
 export type SnapshotFile = { readonly name: string; readonly file: string };
 
 export type OpenedSnapshots = {
   /** Opens what is not open yet and lends all of them to `act`; waits while others have all places. Throws what `OpenSnapshot` throws. */
-  readonly use: <T>(wanted: readonly SnapshotFile[], act: (snapshots: readonly ReadableSnapshot[]) => Promise<T>, signal: AbortSignal) => Promise<T>;
+  readonly use: <T>(
+    wanted: readonly SnapshotFile[],
+    act: (snapshots: readonly ReadableSnapshot[]) => Promise<T>,
+    signal: AbortSignal,
+  ) => Promise<T>;
   /** Whether it can be read at once. */
   readonly isOpen: (file: string) => boolean;
   /** Ends all of them, and whatever is being opened. Never throws. */
@@ -116,7 +124,8 @@ export const createOpenedSnapshots = (deps: Deps, { idleMs, max }: Options): Ope
 
   return {
     use: async (wanted, act, signal) => {
-      if (wanted.length > max) throw new AppError('INTERNAL', { message: `at most ${max} backups can be open for browsing at the same time` });
+      if (wanted.length > max)
+        throw new AppError('INTERNAL', { message: `at most ${max} backups can be open for browsing at the same time` });
       const held = await seizeWhenFree(wanted, signal);
       try {
         const snapshots = await raceAbort(Promise.all(held.map(({ opening }) => opening)), signal);
@@ -145,14 +154,18 @@ const openOne = async ({ open, logger, clock }: Deps, { name, file }: SnapshotFi
     const opened = await open(file, signal);
     try {
       const { revision } = await opened.client.status();
-      logger.info({ snapshot: name, revision: String(revision), durationMs: Math.round(clock.monotonic() - startedAt) }, 'opened a backup for browsing');
+      logger.info(
+        { snapshot: name, revision: String(revision), durationMs: Math.round(clock.monotonic() - startedAt) },
+        'opened a backup for browsing',
+      );
       return { opened, snapshot: { name, client: opened.client, revision } };
     } catch (error) {
       await opened.close();
       throw error;
     }
   } catch (error) {
-    if (!isAppError(error, 'CANCELLED')) logger.warn({ snapshot: name, err: toAppError(error) }, 'failed to open a backup for browsing');
+    if (!isAppError(error, 'CANCELLED'))
+      logger.warn({ snapshot: name, err: toAppError(error) }, 'failed to open a backup for browsing');
     throw error;
   }
 };

@@ -1,14 +1,21 @@
 import type { RecordHead, SnapshotRecord } from '@quorate/core/api/browse';
 import { AppError } from '@quorate/core/errors/app-error';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import type { Browse } from './browse';
 import { fakeServices } from '../../../api/testing/fake-services';
 import { asAdmin, type ServedPublic, servePublic } from '../../../api/testing/serve-public';
+import type { Browse } from './browse';
 
 const NAME = 'quorate-20260606T031500Z.db';
 const OTHER = 'quorate-20260607T031500Z.db';
 const side = (name: string) => ({ name, revision: '9' });
-const head: RecordHead = { path: 'access/setup', kind: 'access/setup', sizeBytes: 3, createRevision: '1', modRevision: '2', isLeased: false };
+const head: RecordHead = {
+  path: 'access/setup',
+  kind: 'access/setup',
+  sizeBytes: 3,
+  createRevision: '1',
+  modRevision: '2',
+  isLeased: false,
+};
 const record = (part: Partial<SnapshotRecord> = {}): SnapshotRecord => ({
   ...head,
   form: 'json',
@@ -28,12 +35,21 @@ const port: Browse = {
     asked.push(input);
     return { snapshot: side(input.name), records: [head], searched: 1, nextCursor: head.path };
   },
-  show: async ({ name }, { secrets }) => ({ snapshot: side(name), record: secrets ? record({ value: { sha256: 'ab' }, isRedacted: false }) : record() }),
+  show: async ({ name }, { secrets }) => ({
+    snapshot: side(name),
+    record: secrets ? record({ value: { sha256: 'ab' }, isRedacted: false }) : record(),
+  }),
   diff: async (input) => {
     asked.push(input);
     if (input.cursor === 'old') throw new AppError('STALE_EDIT', { message: 'forgotten' });
     const difference = { path: head.path, kind: head.kind, change: 'removed' as const, before: head, after: null };
-    return { before: side(input.name), after: side(input.against), differences: [difference], searched: 3, nextCursor: null };
+    return {
+      before: side(input.name),
+      after: side(input.against),
+      differences: [difference],
+      searched: 3,
+      nextCursor: null,
+    };
   },
   compare: async ({ name, against }) => ({
     before: side(name),
@@ -59,7 +75,9 @@ const get = (path: string) => fetch(`${served.url}/v1/backups/${path}`, { header
 
 describe('browsing snapshots over REST', () => {
   it('counts kinds, and lists records with defaults filled in', async () => {
-    expect(await (await get(`${NAME}/records/kinds`)).json()).toMatchObject({ kinds: [{ kind: 'access/setup', bytes: null }] });
+    expect(await (await get(`${NAME}/records/kinds`)).json()).toMatchObject({
+      kinds: [{ kind: 'access/setup', bytes: null }],
+    });
     expect(await (await get(`${NAME}/records`)).json()).toMatchObject({ records: [head], nextCursor: head.path });
     await get(`${NAME}/records?prefix=access%2F&text=x&limit=5&cursor=access%2Fa`);
     expect(asked).toEqual([
@@ -69,13 +87,18 @@ describe('browsing snapshots over REST', () => {
   });
 
   it('shows a record without secrets, and reveals them in answer to a change', async () => {
-    expect(await (await get(`${NAME}/records/value?path=access%2Fsetup`)).json()).toMatchObject({ record: { value: { sha256: '[redacted]' } } });
+    expect(await (await get(`${NAME}/records/value?path=access%2Fsetup`)).json()).toMatchObject({
+      record: { value: { sha256: '[redacted]' } },
+    });
     const revealed = await fetch(`${served.url}/v1/backups/${NAME}/records/reveal`, {
       method: 'POST',
       headers: { ...asAdmin, 'content-type': 'application/json' },
       body: JSON.stringify({ path: 'access/setup' }),
     });
-    expect([revealed.status, await revealed.json()]).toMatchObject([200, { record: { value: { sha256: 'ab' }, isRedacted: false } }]);
+    expect([revealed.status, await revealed.json()]).toMatchObject([
+      200,
+      { record: { value: { sha256: 'ab' }, isRedacted: false } },
+    ]);
   });
 
   it('compares with the live store unless told otherwise', async () => {
@@ -88,12 +111,17 @@ describe('browsing snapshots over REST', () => {
       { name: NAME, against: 'live', prefix: '', change: 'removed', includeInternal: true, limit: 50 },
       { name: NAME, against: OTHER, prefix: '', includeInternal: false, limit: 50 },
     ]);
-    expect(await (await get(`${NAME}/diff/record?path=access%2Fsetup`)).json()).toMatchObject({ fields: [{ field: '', before: 1 }] });
+    expect(await (await get(`${NAME}/diff/record?path=access%2Fsetup`)).json()).toMatchObject({
+      fields: [{ field: '', before: 1 }],
+    });
   });
 
   it('says what is in the way', async () => {
     const elsewhere = await get(`${NAME}/records/last-seen?path=a`);
-    expect([elsewhere.status, await elsewhere.json()]).toMatchObject([409, { code: 'SNAPSHOT_NOT_LOCAL', data: { replicas: ['n2'] } }]);
+    expect([elsewhere.status, await elsewhere.json()]).toMatchObject([
+      409,
+      { code: 'SNAPSHOT_NOT_LOCAL', data: { replicas: ['n2'] } },
+    ]);
     expect(asked).toEqual([{ name: NAME, path: 'a', limit: 5 }]);
     expect((await get(`${NAME}/diff?cursor=old`)).status).toBe(412);
     for (const path of [

@@ -68,7 +68,13 @@ const findLastSeen = operatorProcedure
 /** The first call opens the snapshot, which takes seconds for a large one; it stays open for five minutes behind the last. */
 const listRecordKinds = operatorProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/backups/{name}/records/kinds', status: 200, summary: 'Count the records in a cluster backup by kind', tag: 'backups' },
+    rest: {
+      method: 'GET',
+      path: '/v1/backups/{name}/records/kinds',
+      status: 200,
+      summary: 'Count the records in a cluster backup by kind',
+      tag: 'backups',
+    },
   })
   .input(ListRecordKindsInputSchema.strict())
   .output(ListRecordKindsOutputSchema)
@@ -77,7 +83,13 @@ const listRecordKinds = operatorProcedure
 /** In the order of their paths. */
 const listRecords = operatorProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/backups/{name}/records', status: 200, summary: 'List the records in a cluster backup', tag: 'backups' },
+    rest: {
+      method: 'GET',
+      path: '/v1/backups/{name}/records',
+      status: 200,
+      summary: 'List the records in a cluster backup',
+      tag: 'backups',
+    },
   })
   .input(ListRecordsInputSchema.strict())
   .output(ListRecordsOutputSchema)
@@ -95,7 +107,9 @@ const showRecord = operatorProcedure
   })
   .input(ShowRecordInputSchema.strict())
   .output(ShowRecordOutputSchema)
-  .query(({ ctx, input, signal }) => ctx.services.browse.show(input, { secrets: false, signal: signal ?? ctx.closing }));
+  .query(({ ctx, input, signal }) =>
+    ctx.services.browse.show(input, { secrets: false, signal: signal ?? ctx.closing }),
+  );
 
 /** Changes nothing, and is a mutation all the same: who has seen a secret stands in the audit log. */
 const revealRecord = adminProcedure

@@ -1,10 +1,10 @@
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Here } from '../../../platform/context';
+import type { WithBackupStores } from '../stores';
 import { type BrowseDeps, createBrowse } from './browse';
 import { createOpenedSnapshots } from './opened-snapshots';
 import { type FindSnapshot, type ReadableSide, withSide } from './sides';
-import type { WithBackupStores } from '../stores';
 
 /** A comparison needs two; each is an etcd with a copy of the data. */
 const OPEN_MAX = 2;
@@ -38,10 +38,12 @@ export const openBrowseRoom = (here: BrowseHere) => {
     return { file: null, elsewhere: copies.map(({ replica }) => replica) };
   };
   const sides = { opened, find, live: here.etcd };
-  const names = async (signal: AbortSignal) => [...new Set((await store.list(signal)).map(({ name }) => name))].toSorted().reverse();
+  const names = async (signal: AbortSignal) =>
+    [...new Set((await store.list(signal)).map(({ name }) => name))].toSorted().reverse();
   return {
     browse: createBrowse({ ...sides, clock, counted, names, formProblemOf: here.formProblemOf }),
     /** For whoever else looks into the same snapshots. Throws NOT_FOUND. */
-    withSnapshot: <T>(name: string, act: (side: ReadableSide) => Promise<T>, signal: AbortSignal): Promise<T> => withSide(sides, { name, signal }, act),
+    withSnapshot: <T>(name: string, act: (side: ReadableSide) => Promise<T>, signal: AbortSignal): Promise<T> =>
+      withSide(sides, { name, signal }, act),
   };
 };

@@ -7,7 +7,11 @@ import { keyOfPath } from '../../../platform/store/walk-records';
 import type { OpenedSnapshots, ReadableSnapshot, SnapshotFile } from './opened-snapshots';
 
 /** Where records are read, and as of when. */
-export type ReadableSide = { readonly name: string; readonly etcd: Pick<EtcdClient, 'range'>; readonly revision: bigint };
+export type ReadableSide = {
+  readonly name: string;
+  readonly etcd: Pick<EtcdClient, 'range'>;
+  readonly revision: bigint;
+};
 
 /** Where the file of a snapshot lies. */
 export type SnapshotPlace = {
@@ -18,7 +22,11 @@ export type SnapshotPlace = {
 };
 export type FindSnapshot = (name: string, signal: AbortSignal) => Promise<SnapshotPlace>;
 
-export type SidesDeps = { readonly opened: OpenedSnapshots; readonly find: FindSnapshot; readonly live: Pick<EtcdClient, 'range' | 'status'> };
+export type SidesDeps = {
+  readonly opened: OpenedSnapshots;
+  readonly find: FindSnapshot;
+  readonly live: Pick<EtcdClient, 'range' | 'status'>;
+};
 
 export const LIVE = 'live';
 
@@ -26,7 +34,8 @@ export const LIVE = 'live';
 export const fileOf = async (find: FindSnapshot, name: string, signal: AbortSignal): Promise<SnapshotFile> => {
   const { file, elsewhere } = await find(name, signal);
   if (file !== null) return { name, file };
-  if (elsewhere.length === 0) throw new AppError('NOT_FOUND', { message: `cluster backup ${name} does not exist`, data: { name } });
+  if (elsewhere.length === 0)
+    throw new AppError('NOT_FOUND', { message: `cluster backup ${name} does not exist`, data: { name } });
   throw new AppError('SNAPSHOT_NOT_LOCAL', {
     message: `this replica has no copy of backup ${name}; copies exist on: ${elsewhere.join(', ')}`,
     data: { name, replicas: elsewhere },
@@ -67,16 +76,26 @@ export const openedSide = (side: ReadableSide | undefined): ReadableSide => {
 const sideOf = ({ name, client, revision }: ReadableSnapshot): ReadableSide => ({ name, etcd: client, revision });
 
 /** A confirmed read names the revision; from then on this member has it, and answers alone. */
-const liveAsOf = async (live: SidesDeps['live'], revision: bigint | null, signal: AbortSignal): Promise<ReadableSide> => {
+const liveAsOf = async (
+  live: SidesDeps['live'],
+  revision: bigint | null,
+  signal: AbortSignal,
+): Promise<ReadableSide> => {
   if (revision !== null) return { name: LIVE, etcd: live, revision };
-  const now = await confirmedRead(live, () => live.range({ prefix: keyOfPath('ca'), limit: 1, keysOnly: true }, { signal }));
+  const now = await confirmedRead(live, () =>
+    live.range({ prefix: keyOfPath('ca'), limit: 1, keysOnly: true }, { signal }),
+  );
   return { name: LIVE, etcd: live, revision: now.revision };
 };
 
 export const shownSide = ({ name, revision }: ReadableSide): Side => ({ name, revision: String(revision) });
 
 /** One record; null: it is not there. */
-export const readRecord = async ({ etcd, revision }: ReadableSide, path: string, signal: AbortSignal): Promise<KeyValue | null> => {
+export const readRecord = async (
+  { etcd, revision }: ReadableSide,
+  path: string,
+  signal: AbortSignal,
+): Promise<KeyValue | null> => {
   const key = keyOfPath(path);
   const { kvs } = await etcd.range({ prefix: key, limit: 1, revision, serializable: true }, { signal });
   return kvs[0]?.key === key ? kvs[0] : null;

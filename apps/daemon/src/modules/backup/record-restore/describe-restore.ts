@@ -1,9 +1,19 @@
 import type { RecordRestore } from '@quorate/core/api/record-restore';
 import { redactRecord } from '@quorate/core/browse/redact';
-import { type RecordRestoreRow, UNDO_SECONDS } from './store';
 import type { RestoreUnit, Selection } from './plan-restore';
+import { type RecordRestoreRow, UNDO_SECONDS } from './store';
 
-export const toRecordRestore = ({ id, snapshot, selection, by, atMs, planned, written, undone, left }: RecordRestoreRow): RecordRestore => ({
+export const toRecordRestore = ({
+  id,
+  snapshot,
+  selection,
+  by,
+  atMs,
+  planned,
+  written,
+  undone,
+  left,
+}: RecordRestoreRow): RecordRestore => ({
   id,
   snapshot,
   selection,

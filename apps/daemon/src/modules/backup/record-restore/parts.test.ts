@@ -1,15 +1,20 @@
 import { describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { scheduleCodec } from '../../jobs/schedules/store';
-import { scheduleRow } from './testing/restorable-fixtures';
 import { packParts, partRecordOf } from './parts';
+import { scheduleRow } from './testing/restorable-fixtures';
 
 const unit = (name: string, { bytes = 10, writes = 1, admin = false } = {}) => ({
   name,
   judged: {
     action: 'create' as const,
     fields: [],
-    writes: Array.from({ length: writes }, (_, at) => ({ key: `${name}/${at}`, expected: 0n, value: new Uint8Array(bytes), before: null })),
+    writes: Array.from({ length: writes }, (_, at) => ({
+      key: `${name}/${at}`,
+      expected: 0n,
+      value: new Uint8Array(bytes),
+      before: null,
+    })),
     admin: admin ? { id: name, isAdmin: true } : null,
   },
 });
@@ -30,12 +35,9 @@ describe('what goes into one transaction', () => {
   });
 
   it('is at most so many bytes; a larger record stands alone', () => {
-    expect(packed(unit('a', { bytes: 300_000 }), unit('b', { bytes: 300_000 }), unit('c', { bytes: 900_000 }), unit('d'))).toEqual([
-      ['a'],
-      ['b'],
-      ['c'],
-      ['d'],
-    ]);
+    expect(
+      packed(unit('a', { bytes: 300_000 }), unit('b', { bytes: 300_000 }), unit('c', { bytes: 900_000 }), unit('d')),
+    ).toEqual([['a'], ['b'], ['c'], ['d']]);
   });
 
   it('is one record alone where an administrator is made', () => {
@@ -47,7 +49,12 @@ describe('what is left behind of a record', () => {
   it('is what was there before, and what people said when it was written', () => {
     const value = scheduleCodec.encode(scheduleRow('a', { edit: 'mine' }));
     const before = scheduleCodec.encode(scheduleRow('a'));
-    const judged = { action: 'change' as const, fields: [], writes: [{ key: keys.schedule('a'), expected: 4n, value, before }], admin: null };
+    const judged = {
+      action: 'change' as const,
+      fields: [],
+      writes: [{ key: keys.schedule('a'), expected: 4n, value, before }],
+      admin: null,
+    };
     expect(partRecordOf({ judged })).toEqual({
       keys: [{ path: 'schedules/a', before: Buffer.from(before).toString('base64') }],
       said: 'mine',

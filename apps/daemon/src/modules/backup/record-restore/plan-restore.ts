@@ -5,10 +5,10 @@ import { mergeSorted } from '@quorate/core/browse/merge';
 import { isKindBelow, refusalOfKind, restorablePrefixes } from '@quorate/core/browse/restorable';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
-import type { JudgeContext, Judged, JudgedWrite } from './judged-record';
 import { countKinds } from '../../../platform/store/key-families';
-import { judgeRecord } from './restorable-records';
 import { keyOfPath, pathOf, walkRecords } from '../../../platform/store/walk-records';
+import type { JudgeContext, Judged, JudgedWrite } from './judged-record';
+import { judgeRecord } from './restorable-records';
 
 /** Where records are read, and as of when. */
 export type ReadSide = { readonly name: string; readonly etcd: Pick<EtcdClient, 'range'>; readonly revision: bigint };
@@ -16,7 +16,12 @@ export type Sides = { readonly snapshot: ReadSide; readonly live: ReadSide };
 export type Selection = { readonly paths?: readonly string[] | undefined; readonly prefix?: string | undefined };
 
 /** A record that is written: what it is made from, and what it becomes. */
-export type RestoreUnit = { readonly path: string; readonly snapshot: KeyValue; readonly live: KeyValue | null; readonly judged: JudgedWrite };
+export type RestoreUnit = {
+  readonly path: string;
+  readonly snapshot: KeyValue;
+  readonly live: KeyValue | null;
+  readonly judged: JudgedWrite;
+};
 /** The plan, and what there is to write for it. */
 export type PlannedRestore = { readonly plan: RecordRestorePlan; readonly units: readonly RestoreUnit[] };
 
@@ -33,27 +38,55 @@ const UNITS_BYTES = 32 * 1024 * 1024;
 const REFUSED_MAX = 200;
 
 /** Throws INVALID_INPUT when it is too much for one plan. */
-export const planRestore = async (sides: Sides, selection: Selection, options: PlanOptions): Promise<PlannedRestore> => {
+export const planRestore = async (
+  sides: Sides,
+  selection: Selection,
+  options: PlanOptions,
+): Promise<PlannedRestore> => {
   const { snapshot, live } = sides;
   const { prefix } = selection;
   const reader = (side: ReadSide) => (key: string) => readKey(side, key, options.signal);
-  const context: JudgeContext = { nowMs: options.nowMs, mark: options.mark, inSnapshot: reader(snapshot), inLive: reader(live) };
+  const context: JudgeContext = {
+    nowMs: options.nowMs,
+    mark: options.mark,
+    inSnapshot: reader(snapshot),
+    inLive: reader(live),
+  };
   const tally = createTally(prefix === undefined);
   const room = createRoom(live, options);
   let onlyLive = 0;
-  for await (const found of prefix === undefined ? namedPairs(sides, selection.paths ?? [], options.signal) : pairsBelow(sides, prefix, options.signal)) {
-    if (found.snapshot === null && found.isNamed) tally.add(found, { action: 'refused', reason: 'is not in the backup' });
+  for await (const found of prefix === undefined
+    ? namedPairs(sides, selection.paths ?? [], options.signal)
+    : pairsBelow(sides, prefix, options.signal)) {
+    if (found.snapshot === null && found.isNamed)
+      tally.add(found, { action: 'refused', reason: 'is not in the backup' });
     else if (found.snapshot === null) onlyLive += 1;
-    else tally.add(found, await room.judge(found.path, await judgeRecord({ snapshot: found.snapshot, live: found.live }, context)));
+    else
+      tally.add(
+        found,
+        await room.judge(found.path, await judgeRecord({ snapshot: found.snapshot, live: found.live }, context)),
+      );
   }
   const refusedKinds = prefix === undefined ? [] : await refusedBelow(snapshot, prefix, options.signal);
   const shown = ({ name, revision }: ReadSide) => ({ name, revision: String(revision) });
-  return { plan: { snapshot: shown(snapshot), live: shown(live), ...tally.shown(), refusedKinds, onlyLive }, units: tally.units };
+  return {
+    plan: { snapshot: shown(snapshot), live: shown(live), ...tally.shown(), refusedKinds, onlyLive },
+    units: tally.units,
+  };
 };
 
-type Found = { readonly path: string; readonly snapshot: KeyValue | null; readonly live: KeyValue | null; readonly isNamed: boolean };
+type Found = {
+  readonly path: string;
+  readonly snapshot: KeyValue | null;
+  readonly live: KeyValue | null;
+  readonly isNamed: boolean;
+};
 
-async function* namedPairs({ snapshot, live }: Sides, paths: readonly string[], signal: AbortSignal): AsyncGenerator<Found, void, void> {
+async function* namedPairs(
+  { snapshot, live }: Sides,
+  paths: readonly string[],
+  signal: AbortSignal,
+): AsyncGenerator<Found, void, void> {
   for (const path of new Set(paths)) {
     const key = keyOfPath(path);
     const [one, other] = await Promise.all([readKey(snapshot, key, signal), readKey(live, key, signal)]);
@@ -61,11 +94,16 @@ async function* namedPairs({ snapshot, live }: Sides, paths: readonly string[], 
   }
 }
 
-async function* pairsBelow({ snapshot, live }: Sides, prefix: string, signal: AbortSignal): AsyncGenerator<Found, void, void> {
+async function* pairsBelow(
+  { snapshot, live }: Sides,
+  prefix: string,
+  signal: AbortSignal,
+): AsyncGenerator<Found, void, void> {
   for (const part of restorablePrefixes(prefix)) {
     const walk = ({ etcd, revision }: ReadSide) => walkRecords(etcd, { prefix: part, revision }, signal);
     for await (const pairs of mergeSorted(walk(snapshot), walk(live)))
-      for (const { key, before, after } of pairs) yield { path: pathOf(key), snapshot: before, live: after, isNamed: false };
+      for (const { key, before, after } of pairs)
+        yield { path: pathOf(key), snapshot: before, live: after, isNamed: false };
   }
 }
 
@@ -94,7 +132,8 @@ const createTally = (areAllShown: boolean) => {
     add: (found: Found, judged: Judged): void => {
       counts[judged.action] += 1;
       if (judged.action === 'create' || judged.action === 'change') keep(found, judged);
-      const isShown = areAllShown || (judged.action !== 'equal' && (judged.action !== 'refused' || counts.refused <= REFUSED_MAX));
+      const isShown =
+        areAllShown || (judged.action !== 'equal' && (judged.action !== 'refused' || counts.refused <= REFUSED_MAX));
       if (isShown) records.push(plannedRecord(found, judged));
     },
   };
@@ -133,7 +172,11 @@ const createRoom = (live: ReadSide, { limits, signal }: PlanOptions) => {
 };
 
 /** Kinds that are never put back, as far as the prefix reaches them. */
-const refusedBelow = async ({ etcd, revision }: ReadSide, prefix: string, signal: AbortSignal): Promise<RecordRestorePlan['refusedKinds']> => {
+const refusedBelow = async (
+  { etcd, revision }: ReadSide,
+  prefix: string,
+  signal: AbortSignal,
+): Promise<RecordRestorePlan['refusedKinds']> => {
   const below: RecordRestorePlan['refusedKinds'] = [];
   for (const [kind, all] of await countKinds(etcd, revision, signal)) {
     const reason = refusalOfKind(kind);
@@ -145,5 +188,16 @@ const refusedBelow = async ({ etcd, revision }: ReadSide, prefix: string, signal
   return below;
 };
 
-const countBelow = async ({ etcd, revision }: Pick<ReadSide, 'etcd' | 'revision'>, prefix: string, signal: AbortSignal): Promise<number> =>
-  Number((await etcd.range({ prefix: keyOfPath(prefix), limit: 1, keysOnly: true, revision, serializable: true }, { signal })).count);
+const countBelow = async (
+  { etcd, revision }: Pick<ReadSide, 'etcd' | 'revision'>,
+  prefix: string,
+  signal: AbortSignal,
+): Promise<number> =>
+  Number(
+    (
+      await etcd.range(
+        { prefix: keyOfPath(prefix), limit: 1, keysOnly: true, revision, serializable: true },
+        { signal },
+      )
+    ).count,
+  );

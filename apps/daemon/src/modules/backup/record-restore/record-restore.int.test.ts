@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { RecordRestorePlan } from '@quorate/core/api/record-restore';
 import type { JobCaller } from '@quorate/core/jobs/job-access';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { EtcdClient, Op } from '@quorate/etcd/api';
 import { createSnapshotOpener } from '@quorate/etcd/open-snapshot';
 import { findEtcdTool, testPath } from '@quorate/etcd/testing/etcd-binary';
@@ -12,17 +11,18 @@ import { etcdctl } from '@quorate/etcd/testing/etcdctl';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
-import { queueIdOfName } from '../../jobs/store/queues-store';
-import { queueCodec } from '../../jobs/store/records';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
-import { createRecordRestoresStore } from './store';
-import { createSchedulesStore, scheduleCodec } from '../../jobs/schedules/store';
-import { credentialsRow, queueRow, scheduleRow, userRow } from './testing/restorable-fixtures';
 import type { AuditedChange } from '../../../platform/store/txn';
 import { adminsCodec, createUsersStore, credentialsCodec, userCodec } from '../../access/users/store';
+import { createSchedulesStore, scheduleCodec } from '../../jobs/schedules/store';
+import { queueIdOfName } from '../../jobs/store/queues-store';
+import { queueCodec } from '../../jobs/store/records';
 import { createOpenedSnapshots, type OpenedSnapshots } from '../browse/opened-snapshots';
 import { withSide } from '../browse/sides';
 import { createRecordRestore, type RecordRestoreDeps } from './record-restore';
+import { createRecordRestoresStore } from './store';
+import { credentialsRow, queueRow, scheduleRow, userRow } from './testing/restorable-fixtures';
 
 const { signal } = new AbortController();
 const NAME = 'quorate-20260101T000000Z.db';
@@ -36,14 +36,19 @@ let deps: RecordRestoreDeps;
 
 const putAll = async (rows: readonly (readonly [string, Uint8Array | string])[]) => {
   for (let at = 0; at < rows.length; at += 100) {
-    const then = rows.slice(at, at + 100).map(([key, value]): Op => ({ kind: 'put', key, value: typeof value === 'string' ? Buffer.from(value) : value }));
+    const then = rows
+      .slice(at, at + 100)
+      .map(([key, value]): Op => ({ kind: 'put', key, value: typeof value === 'string' ? Buffer.from(value) : value }));
     await etcd.client.txn({ compares: [], then });
   }
 };
 const put = (key: string, value: Uint8Array | string) => putAll([[key, value]]);
-const schedule = (name: string, part: Parameters<typeof scheduleRow>[1] = {}) => [keys.schedule(name), scheduleCodec.encode(scheduleRow(name, part))] as const;
-const user = (id: string, part: Parameters<typeof userRow>[1] = {}) => [keys.user(id), userCodec.encode(userRow(id, part))] as const;
-const clear = (prefix: string) => etcd.client.txn({ compares: [], then: [{ kind: 'delete', key: prefix, through: `${prefix}\u{10ffff}` }] });
+const schedule = (name: string, part: Parameters<typeof scheduleRow>[1] = {}) =>
+  [keys.schedule(name), scheduleCodec.encode(scheduleRow(name, part))] as const;
+const user = (id: string, part: Parameters<typeof userRow>[1] = {}) =>
+  [keys.user(id), userCodec.encode(userRow(id, part))] as const;
+const clear = (prefix: string) =>
+  etcd.client.txn({ compares: [], then: [{ kind: 'delete', key: prefix, through: `${prefix}\u{10ffff}` }] });
 const read = async (prefix: string): Promise<ReadonlyMap<string, string>> =>
   new Map((await etcd.client.range({ prefix })).kvs.map(({ key, value }) => [key, Buffer.from(value).toString()]));
 
@@ -60,9 +65,16 @@ const changeOf = (key: string, part: Partial<AuditedChange<JobCaller>> = {}) => 
   return { change, noted: () => Object.assign({}, ...notes) as { target?: string; before?: unknown; after?: unknown } };
 };
 const room = (part: Partial<RecordRestoreDeps> = {}) => createRecordRestore({ ...deps, ...part });
-const applied = async (plan: RecordRestorePlan, wish: { paths?: string[]; prefix?: string }, key: string, part: Partial<RecordRestoreDeps> = {}) =>
-  room(part).apply({ name: NAME, ...wish, revision: plan.live.revision }, changeOf(key).change);
-const depsFor = (client: EtcdClient): Partial<RecordRestoreDeps> => ({ live: client, store: createRecordRestoresStore(client) });
+const applied = async (
+  plan: RecordRestorePlan,
+  wish: { paths?: string[]; prefix?: string },
+  key: string,
+  part: Partial<RecordRestoreDeps> = {},
+) => room(part).apply({ name: NAME, ...wish, revision: plan.live.revision }, changeOf(key).change);
+const depsFor = (client: EtcdClient): Partial<RecordRestoreDeps> => ({
+  live: client,
+  store: createRecordRestoresStore(client),
+});
 
 const BEFORE = [
   schedule('nightly'),
@@ -95,7 +107,10 @@ beforeAll(async () => {
     keys: { open: () => Promise.reject(new Error('nothing is encrypted here')) },
     logger: silentLogger,
   });
-  opened = createOpenedSnapshots({ open: opener.open, clock: systemClock, logger: silentLogger }, { idleMs: 300_000, max: 2 });
+  opened = createOpenedSnapshots(
+    { open: opener.open, clock: systemClock, logger: silentLogger },
+    { idleMs: 300_000, max: 2 },
+  );
   const find = async (name: string) => ({ file: join(directory, name), elsewhere: [] });
   events = [];
   deps = {
@@ -116,14 +131,22 @@ afterAll(async () => {
 
 describe('schedules', () => {
   it("are restored, and their restore is undone, only with the scope of the schedule's old and new job kind", async () => {
-    const changeWith = (scopes: JobCaller['scopes']) => changeOf(`scopes ${scopes}`, { actor: { name: 'ci', role: 'admin', scopes } }).change;
+    const changeWith = (scopes: JobCaller['scopes']) =>
+      changeOf(`scopes ${scopes}`, { actor: { name: 'ci', role: 'admin', scopes } }).change;
     const job = { ...scheduleRow('same').job, kind: 'vm.backup' };
     await putAll([schedule('same', { job, edit: 'e9' })]);
     const paths = ['schedules/same'];
     const input = { name: NAME, paths, revision: (await room().plan({ name: NAME, paths }, signal)).live.revision };
-    await expect(room().apply(input, changeWith(['backups', 'jobs']))).rejects.toMatchObject({ data: { neededScope: 'vms' } });
-    await expect(room().apply(input, changeWith(['backups', 'vms']))).rejects.toMatchObject({ data: { neededScope: 'jobs' } });
-    const { restore } = await room({ recordEvent: () => undefined }).apply(input, changeWith(['backups', 'jobs', 'vms']));
+    await expect(room().apply(input, changeWith(['backups', 'jobs']))).rejects.toMatchObject({
+      data: { neededScope: 'vms' },
+    });
+    await expect(room().apply(input, changeWith(['backups', 'vms']))).rejects.toMatchObject({
+      data: { neededScope: 'jobs' },
+    });
+    const { restore } = await room({ recordEvent: () => undefined }).apply(
+      input,
+      changeWith(['backups', 'jobs', 'vms']),
+    );
     const undo = room().undo({ id: restore?.id ?? '', skipChanged: true }, changeWith(['backups', 'jobs']));
     await expect(undo).rejects.toMatchObject({ data: { neededScope: 'vms' } });
     await putAll([schedule('same')]);
@@ -149,9 +172,24 @@ describe('schedules', () => {
     expect((await store.find('nightly', signal))?.stored?.value).toMatchObject({ isPaused: false });
     expect((await store.find('weekly', signal))?.stored?.value).toMatchObject({ createdBy: 'ada', last: null });
     expect(await store.find('new', signal)).not.toBeNull();
-    expect((await room().plan({ name: NAME, prefix: 'schedules/' }, signal)).counts).toEqual({ create: 0, change: 0, equal: 3, refused: 0 });
-    expect(events.at(-1)).toMatchObject({ type: 'records.restored', subject: NAME, detail: expect.stringContaining('schedules/* by ada: 2 of 2') });
-    expect((await room().list(signal)).restores[0]).toMatchObject({ id: restore?.id, selection: 'schedules/*', by: 'ada', written: 2, undone: 0 });
+    expect((await room().plan({ name: NAME, prefix: 'schedules/' }, signal)).counts).toEqual({
+      create: 0,
+      change: 0,
+      equal: 3,
+      refused: 0,
+    });
+    expect(events.at(-1)).toMatchObject({
+      type: 'records.restored',
+      subject: NAME,
+      detail: expect.stringContaining('schedules/* by ada: 2 of 2'),
+    });
+    expect((await room().list(signal)).restores[0]).toMatchObject({
+      id: restore?.id,
+      selection: 'schedules/*',
+      by: 'ada',
+      written: 2,
+      undone: 0,
+    });
 
     // A tick of the schedule is no change of a person: it stands in the way of nothing.
     const ticked = (await store.find('weekly', signal))?.stored;
@@ -163,7 +201,9 @@ describe('schedules', () => {
     expect((await store.find('nightly', signal))?.stored?.value).toMatchObject({ isPaused: true });
     expect(events.at(-1)).toMatchObject({ type: 'records.restore-undone' });
     expect((await read(keys.recordUndos(restore?.id ?? ''))).size).toBe(0);
-    expect(await room().undo({ id: restore?.id ?? '', skipChanged: false }, changeOf('k3').change)).toMatchObject({ restore: { undone: 2 } });
+    expect(await room().undo({ id: restore?.id ?? '', skipChanged: false }, changeOf('k3').change)).toMatchObject({
+      restore: { undone: 2 },
+    });
   });
 
   it('that somebody changed since the plan are not overwritten, and nothing else is written either', async () => {
@@ -171,11 +211,17 @@ describe('schedules', () => {
     const plan = await room().plan({ name: NAME, prefix: 'schedules/' }, signal);
     await putAll([schedule('nightly', { edit: 'manual' })]);
     const before = await read(keys.schedules);
-    await expect(applied(plan, { prefix: 'schedules/' }, 'k4')).rejects.toMatchObject({ code: 'STALE_EDIT', data: { paths: ['schedules/nightly'] } });
+    await expect(applied(plan, { prefix: 'schedules/' }, 'k4')).rejects.toMatchObject({
+      code: 'STALE_EDIT',
+      data: { paths: ['schedules/nightly'] },
+    });
     expect(await read(keys.schedules)).toEqual(before);
     // One record alone, the same.
     await expect(applied(plan, { paths: ['schedules/nightly'] }, 'k5')).rejects.toMatchObject({ code: 'STALE_EDIT' });
-    expect((await applied(plan, { paths: ['schedules/weekly'] }, 'k6')).restore).toMatchObject({ written: 1, selection: 'schedules/weekly' });
+    expect((await applied(plan, { paths: ['schedules/weekly'] }, 'k6')).restore).toMatchObject({
+      written: 1,
+      selection: 'schedules/weekly',
+    });
   });
 
   it('that only ticked since the plan are put back as they stand now', async () => {
@@ -184,7 +230,10 @@ describe('schedules', () => {
     const plan = await room().plan({ name: NAME, paths: ['schedules/nightly'] }, signal);
     await putAll([schedule('nightly', { isPaused: true, edit: 'p', doneMs: 6, missedTicks: 8 })]);
     await applied(plan, { paths: ['schedules/nightly'] }, 'k7');
-    expect(JSON.parse([...(await read(keys.schedule('nightly'))).values()][0] ?? '')).toMatchObject({ isPaused: false, missedTicks: 8 });
+    expect(JSON.parse([...(await read(keys.schedule('nightly'))).values()][0] ?? '')).toMatchObject({
+      isPaused: false,
+      missedTicks: 8,
+    });
   });
 
   it('that somebody changed since they were put back stay as they are when it is undone', async () => {
@@ -199,7 +248,10 @@ describe('schedules', () => {
     });
     expect((await read(keys.schedules)).size).toBe(3);
     const undone = await room().undo({ id, skipChanged: true }, changeOf('k10').change);
-    expect(undone).toMatchObject({ skipped: ['schedules/weekly'], restore: { written: 3, undone: 2, undoUntil: null } });
+    expect(undone).toMatchObject({
+      skipped: ['schedules/weekly'],
+      restore: { written: 3, undone: 2, undoUntil: null },
+    });
     expect([...(await read(keys.schedules)).keys()]).toEqual([keys.schedule('weekly')]);
   });
 
@@ -207,7 +259,11 @@ describe('schedules', () => {
     await clear(keys.schedules);
     const plan = await room({ limits: { schedules: 2 } }).plan({ name: NAME, prefix: 'schedules/' }, signal);
     expect(plan.counts).toMatchObject({ create: 2, refused: 1 });
-    expect(plan.records.at(-1)).toMatchObject({ path: 'schedules/weekly', action: 'refused', reason: expect.stringContaining('the limit of 2 records') });
+    expect(plan.records.at(-1)).toMatchObject({
+      path: 'schedules/weekly',
+      action: 'refused',
+      reason: expect.stringContaining('the limit of 2 records'),
+    });
   });
 });
 
@@ -222,10 +278,17 @@ describe('users', () => {
     const plan = await room().plan({ name: NAME, paths: ['access/users/bob'] }, signal);
     expect(plan.records).toMatchObject([{ action: 'create', path: 'access/users/bob', liveRevision: null }]);
     const { change, noted } = changeOf('u1');
-    const { restore } = await room().apply({ name: NAME, paths: ['access/users/bob'], revision: plan.live.revision }, change);
+    const { restore } = await room().apply(
+      { name: NAME, paths: ['access/users/bob'], revision: plan.live.revision },
+      change,
+    );
     const back = await store().byName('name-bob', signal);
     expect(back?.user.value).toMatchObject({ displayName: 'Bob', role: 'admin' });
-    expect(back?.credentials.value).toMatchObject({ mustChangePassword: true, epoch: 4, secondFactor: { recovery: [] } });
+    expect(back?.credentials.value).toMatchObject({
+      mustChangePassword: true,
+      epoch: 4,
+      secondFactor: { recovery: [] },
+    });
     expect((await store().admins(signal))?.value.ids).toEqual(['ada', 'bob']);
     expect(noted()).toMatchObject({ target: `${NAME} access/users/bob`, before: null, after: { displayName: 'Bob' } });
     expect(JSON.stringify(noted())).not.toContain('scrypt');
@@ -236,12 +299,18 @@ describe('users', () => {
   });
 
   it('never leave the cluster without an administrator', async () => {
-    await putAll([user('ada', { role: 'viewer' }), user('cid', { role: 'admin' }), [keys.admins, adminsCodec.encode({ v: 1, ids: ['cid'] })]]);
+    await putAll([
+      user('ada', { role: 'viewer' }),
+      user('cid', { role: 'admin' }),
+      [keys.admins, adminsCodec.encode({ v: 1, ids: ['cid'] })],
+    ]);
     const back = await room().plan({ name: NAME, paths: ['access/users/ada'] }, signal);
     const { restore } = await applied(back, { paths: ['access/users/ada'] }, 'u3');
     expect((await store().admins(signal))?.value.ids).toEqual(['cid', 'ada']);
     await put(keys.admins, adminsCodec.encode({ v: 1, ids: ['ada'] }));
-    await expect(room().undo({ id: restore?.id ?? '', skipChanged: false }, changeOf('u4').change)).rejects.toMatchObject({ code: 'LAST_ADMIN' });
+    await expect(
+      room().undo({ id: restore?.id ?? '', skipChanged: false }, changeOf('u4').change),
+    ).rejects.toMatchObject({ code: 'LAST_ADMIN' });
     expect((await store().get('ada', signal))?.user.value.role).toBe('admin');
   });
 });
@@ -270,11 +339,21 @@ describe('queues', () => {
 
 describe('what belongs to the cluster', () => {
   it('is refused, one by one and below a prefix, and never written', async () => {
-    const paths = ['access/sessions/s1', 'events/e1', 'access/admins', 'access/credentials/ada', 'other:/registry/pods/a', 'schedules/never'];
+    const paths = [
+      'access/sessions/s1',
+      'events/e1',
+      'access/admins',
+      'access/credentials/ada',
+      'other:/registry/pods/a',
+      'schedules/never',
+    ];
     const plan = await room().plan({ name: NAME, paths }, signal);
     expect(plan.records.map(({ action }) => action)).toEqual(paths.map(() => 'refused'));
     expect(plan.records.at(-1)?.reason).toBe('is not in the backup');
-    await expect(applied(plan, { paths }, 'r1')).rejects.toMatchObject({ code: 'INVALID_INPUT', message: expect.stringContaining('access/sessions/s1') });
+    await expect(applied(plan, { paths }, 'r1')).rejects.toMatchObject({
+      code: 'INVALID_INPUT',
+      message: expect.stringContaining('access/sessions/s1'),
+    });
 
     const below = await room().plan({ name: NAME, prefix: 'access/' }, signal);
     expect(below.refusedKinds.map(({ kind, records }) => [kind, records])).toEqual([
@@ -283,8 +362,12 @@ describe('what belongs to the cluster', () => {
       ['access/sessions', 1],
       ['access/user-names', 2],
     ]);
-    expect((await room().plan({ name: NAME, prefix: 'other:/registry/' }, signal)).refusedKinds).toMatchObject([{ kind: 'other', records: 1 }]);
-    expect((await room().plan({ name: NAME, prefix: 'events/e' }, signal)).refusedKinds).toMatchObject([{ kind: 'events', records: 1 }]);
+    expect((await room().plan({ name: NAME, prefix: 'other:/registry/' }, signal)).refusedKinds).toMatchObject([
+      { kind: 'other', records: 1 },
+    ]);
+    expect((await room().plan({ name: NAME, prefix: 'events/e' }, signal)).refusedKinds).toMatchObject([
+      { kind: 'events', records: 1 },
+    ]);
     await expect(applied(below, { prefix: 'events/' }, 'r2')).rejects.toMatchObject({ code: 'INVALID_INPUT' });
   });
 
@@ -293,8 +376,12 @@ describe('what belongs to the cluster', () => {
     const plan = await room().plan({ name: NAME, paths }, signal);
     expect(plan.records).toMatchObject([{ action: 'equal' }]);
     expect(await applied(plan, { paths }, 'r3')).toEqual({ restore: null, counts: { equal: 1, refused: 0 } });
-    await expect(room().apply({ name: NAME, paths, revision: '999999999' }, changeOf('r4').change)).rejects.toMatchObject({ code: 'STALE_EDIT' });
-    await expect(room().undo({ id: 'f'.repeat(32), skipChanged: false }, changeOf('r5').change)).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    await expect(
+      room().apply({ name: NAME, paths, revision: '999999999' }, changeOf('r4').change),
+    ).rejects.toMatchObject({ code: 'STALE_EDIT' });
+    await expect(room().undo({ id: 'f'.repeat(32), skipChanged: false }, changeOf('r5').change)).rejects.toMatchObject({
+      code: 'NOT_FOUND',
+    });
   });
 });
 
@@ -303,9 +390,12 @@ describe('a thousand records', () => {
   const lost = async () => {
     const then: Op[] = [{ kind: 'delete', key: keys.user('m'), through: `${keys.user('m')}\u{10ffff}` }];
     await etcd.client.txn({ compares: [], then });
-    await putAll(Array.from({ length: MANY }, (_, at) => user(`m${String(at).padStart(4, '0')}`, { displayName: 'changed' })));
+    await putAll(
+      Array.from({ length: MANY }, (_, at) => user(`m${String(at).padStart(4, '0')}`, { displayName: 'changed' })),
+    );
   };
-  const changed = async () => [...(await read(keys.user('m'))).values()].filter((text) => text.includes('"changed"')).length;
+  const changed = async () =>
+    [...(await read(keys.user('m'))).values()].filter((text) => text.includes('"changed"')).length;
 
   it('are put back and undone, all of them', async () => {
     await lost();
@@ -327,7 +417,10 @@ describe('a thousand records', () => {
       parts += 1;
       if (parts === 3) cut.abort();
     };
-    const stopped = room({ failpoint }).apply({ name: NAME, prefix, revision: plan.live.revision }, { ...changeOf('m3').change, signal: cut.signal });
+    const stopped = room({ failpoint }).apply(
+      { name: NAME, prefix, revision: plan.live.revision },
+      { ...changeOf('m3').change, signal: cut.signal },
+    );
     await expect(stopped).rejects.toMatchObject({ data: { written: 300, planned: MANY } });
     expect(await changed()).toBe(700);
     const [head] = (await room().list(signal)).restores;
@@ -335,7 +428,9 @@ describe('a thousand records', () => {
     expect(events.at(-1)?.detail).toContain('300 of 1000');
 
     const again = { ...changeOf('m3').change, once: { ...changeOf('m3').change.once, isRepeat: true } };
-    expect(await room().apply({ name: NAME, prefix, revision: plan.live.revision }, again)).toMatchObject({ restore: { id: head?.id, written: MANY } });
+    expect(await room().apply({ name: NAME, prefix, revision: plan.live.revision }, again)).toMatchObject({
+      restore: { id: head?.id, written: MANY },
+    });
     expect(await changed()).toBe(0);
     await room().undo({ id: head?.id ?? '', skipChanged: false }, changeOf('m4').change);
     expect(await changed()).toBe(MANY);
@@ -350,7 +445,9 @@ describe('a thousand records', () => {
       parts += 1;
       if (parts === 4) etcd.kill();
     };
-    await expect(applied(plan, { prefix }, 'm5', { ...depsFor(client), failpoint })).rejects.toMatchObject({ data: { written: 400, planned: MANY } });
+    await expect(applied(plan, { prefix }, 'm5', { ...depsFor(client), failpoint })).rejects.toMatchObject({
+      data: { written: 400, planned: MANY },
+    });
     client.close();
     await etcd.restart();
     await expect.poll(() => changed(), { timeout: 30_000 }).toBe(600);

@@ -21,14 +21,14 @@ import type { EtcdClient } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
-import type { JudgeContext } from './judged-record';
-import type { RecordRestoreRow, RecordRestoresStore } from './store';
-import { requireJobPermissions } from './restorable-records';
 import type { AuditedChange } from '../../../platform/store/txn';
 import { keyOfPath } from '../../../platform/store/walk-records';
 import { applyUnits } from './apply-restore';
 import { auditedUnits, selectionText, toRecordRestore } from './describe-restore';
+import type { JudgeContext } from './judged-record';
 import { type PlannedRestore, planRestore, type ReadSide, type Selection, type Sides } from './plan-restore';
+import { requireJobPermissions } from './restorable-records';
+import type { RecordRestoreRow, RecordRestoresStore } from './store';
 import { undoParts } from './undo-restore';
 
 export type RecordRestoreDeps = {
@@ -47,10 +47,19 @@ export type RecordRestores = ReturnType<typeof createRecordRestore>;
 
 export const createRecordRestore = (deps: RecordRestoreDeps) => ({
   plan: async ({ name, ...selection }: PlanRecordRestoreInput, signal: AbortSignal): Promise<RecordRestorePlan> =>
-    (await planAt(deps, { name, selection, revision: null, context: { nowMs: deps.clock.now(), mark: () => 0n } }, signal)).plan,
+    (
+      await planAt(
+        deps,
+        { name, selection, revision: null, context: { nowMs: deps.clock.now(), mark: () => 0n } },
+        signal,
+      )
+    ).plan,
 
   /** Throws FORBIDDEN, and STALE_EDIT when something changed since the plan, or when the store has forgotten what it was like then. */
-  apply: async ({ name, revision, ...selection }: ApplyRecordRestoreInput, change: AuditedChange<JobCaller>): Promise<ApplyRecordRestoreOutput> => {
+  apply: async (
+    { name, revision, ...selection }: ApplyRecordRestoreInput,
+    change: AuditedChange<JobCaller>,
+  ): Promise<ApplyRecordRestoreOutput> => {
     const { once, audit, signal } = change;
     const context = contextOf(deps, change);
     const target = selectionText(selection);
@@ -65,24 +74,42 @@ export const createRecordRestore = (deps: RecordRestoreDeps) => ({
       return { restore: null, counts };
     }
     if (stored !== null && stored.value.undone > 0)
-      throw new AppError('CONFLICT', { message: 'a previous attempt of this restore request has already been undone', hint: 'Create a new restore plan.' });
+      throw new AppError('CONFLICT', {
+        message: 'a previous attempt of this restore request has already been undone',
+        hint: 'Create a new restore plan.',
+      });
     audit.change(auditedUnits(units));
-    const row = stored?.value ?? { ...newRow({ id, snapshot: name, selection: target, by: change.actor.name }), atMs: context.nowMs, planned: units.length };
+    const row = stored?.value ?? {
+      ...newRow({ id, snapshot: name, selection: target, by: change.actor.name }),
+      atMs: context.nowMs,
+      planned: units.length,
+    };
     const tell = (words: string) =>
-      deps.recordEvent({ type: 'records.restored', subject: name, detail: `Restore of ${target} by ${change.actor.name}: ${words}` });
+      deps.recordEvent({
+        type: 'records.restored',
+        subject: name,
+        detail: `Restore of ${target} by ${change.actor.name}: ${words}`,
+      });
     try {
       const restore = await applyUnits(deps, units, { stored, row, context, signal });
-      if (restore.written !== stored?.value.written) tell(`${restore.written} of ${pluralize(restore.planned, 'record')} restored`);
+      if (restore.written !== stored?.value.written)
+        tell(`${restore.written} of ${pluralize(restore.planned, 'record')} restored`);
       return { restore, counts };
     } catch (error) {
       const { written } = toAppError(error).data;
-      if (typeof written === 'number') tell(`stopped with the error ${toAppError(error).code} after ${written} of ${pluralize(row.planned, 'record')}`);
+      if (typeof written === 'number')
+        tell(
+          `stopped with the error ${toAppError(error).code} after ${written} of ${pluralize(row.planned, 'record')}`,
+        );
       throw error;
     }
   },
 
   /** Throws NOT_FOUND, FORBIDDEN, STALE_EDIT. One that is undone already stays so. */
-  undo: async ({ id, skipChanged }: UndoRecordRestoreInput, change: AuditedChange<JobCaller>): Promise<UndoRecordRestoreOutput> => {
+  undo: async (
+    { id, skipChanged }: UndoRecordRestoreInput,
+    change: AuditedChange<JobCaller>,
+  ): Promise<UndoRecordRestoreOutput> => {
     const { audit, actor, signal } = change;
     const stored = await deps.store.find(id, signal);
     if (stored === null)
@@ -93,7 +120,13 @@ export const createRecordRestore = (deps: RecordRestoreDeps) => ({
     const { snapshot, selection, undone } = stored.value;
     audit.change({ target: `${snapshot} ${selection}`, before: { written: stored.value.written, undone } });
     if (stored.value.left === 0) return { restore: toRecordRestore(stored.value), skipped: [] };
-    const { row, skipped } = await undoParts(deps.store, { stored, skipChanged, caller: actor, context: contextOf(deps, change), signal });
+    const { row, skipped } = await undoParts(deps.store, {
+      stored,
+      skipChanged,
+      caller: actor,
+      context: contextOf(deps, change),
+      signal,
+    });
     audit.change({ after: { written: row.written, undone: row.undone, skipped: skipped.length } });
     const left = skipped.length === 0 ? '' : `, ${skipped.length} skipped`;
     deps.recordEvent({
@@ -118,12 +151,18 @@ type Asked = {
 };
 
 /** The same question with the same revision has the same answer, whatever was written since. */
-const planAt = ({ withSnapshot, live, limits }: RecordRestoreDeps, asked: Asked, signal: AbortSignal): Promise<PlannedRestore> =>
+const planAt = (
+  { withSnapshot, live, limits }: RecordRestoreDeps,
+  asked: Asked,
+  signal: AbortSignal,
+): Promise<PlannedRestore> =>
   withSnapshot(
     asked.name,
     async (snapshot) => {
       // Confirmed, so that this member has seen whatever the caller has.
-      const now = await confirmedRead(live, () => live.range({ prefix: keyOfPath('ca'), limit: 1, keysOnly: true }, { signal }));
+      const now = await confirmedRead(live, () =>
+        live.range({ prefix: keyOfPath('ca'), limit: 1, keysOnly: true }, { signal }),
+      );
       const sides: Sides = { snapshot, live: { name: 'live', etcd: live, revision: asked.revision ?? now.revision } };
       return planRestore(sides, asked.selection, { ...asked.context, limits, signal }).catch(explainRevision);
     },
@@ -134,7 +173,8 @@ const explainRevision = (error: unknown): never => {
   const reason = isAppError(error) ? error.data.etcd : null;
   if (reason === 'compacted' || reason === 'future-revision')
     throw new AppError('STALE_EDIT', {
-      message: 'this restore plan is no longer valid, because it is more than one hour old or was created for a different database',
+      message:
+        'this restore plan is no longer valid, because it is more than one hour old or was created for a different database',
       hint: 'Create a new restore plan.',
       cause: error,
     });
@@ -155,5 +195,7 @@ const requireSomething = ({ counts, records, refusedKinds }: RecordRestorePlan):
   const record = records.find(({ action }) => action === 'refused');
   const [kind] = refusedKinds;
   const why = record === undefined ? kind && `${kind.kind} ${kind.reason}` : `${record.path} ${record.reason}`;
-  throw new AppError('INVALID_INPUT', { message: `none of the selected records can be restored: ${why ?? 'the backup contains no matching record'}` });
+  throw new AppError('INVALID_INPUT', {
+    message: `none of the selected records can be restored: ${why ?? 'the backup contains no matching record'}`,
+  });
 };

@@ -3,11 +3,11 @@
  * the revision it has now. One that a person changed is a conflict.
  */
 import type { KeyValue } from '@quorate/etcd/api';
-import type { JudgeContext } from './judged-record';
-import type { RecordRestoresStore } from './store';
-import { judgeRecord, saidIn } from './restorable-records';
 import { keyOfPath } from '../../../platform/store/walk-records';
+import type { JudgeContext } from './judged-record';
 import type { RestoreUnit } from './plan-restore';
+import { judgeRecord, saidIn } from './restorable-records';
+import type { RecordRestoresStore } from './store';
 
 export type Refreshed = {
   /** As they are to be written now. */
@@ -16,9 +16,16 @@ export type Refreshed = {
   readonly changed: readonly string[];
 };
 
-export type RefreshDeps = { readonly store: Pick<RecordRestoresStore, 'read'>; readonly context: Pick<JudgeContext, 'nowMs' | 'mark'> };
+export type RefreshDeps = {
+  readonly store: Pick<RecordRestoresStore, 'read'>;
+  readonly context: Pick<JudgeContext, 'nowMs' | 'mark'>;
+};
 
-export const refreshUnits = async ({ store, context }: RefreshDeps, units: readonly RestoreUnit[], signal: AbortSignal): Promise<Refreshed> => {
+export const refreshUnits = async (
+  { store, context }: RefreshDeps,
+  units: readonly RestoreUnit[],
+  signal: AbortSignal,
+): Promise<Refreshed> => {
   const keys = units.flatMap(({ judged }) => judged.writes.map(({ key }) => key));
   const now = await store.read(keys, signal);
   const fresh: RestoreUnit[] = [];
@@ -32,12 +39,22 @@ export const refreshUnits = async ({ store, context }: RefreshDeps, units: reado
 };
 
 /** Null: somebody changed it. */
-const refresh = async (unit: RestoreUnit, now: ReadonlyMap<string, KeyValue>, context: RefreshDeps['context']): Promise<RestoreUnit | null> => {
+const refresh = async (
+  unit: RestoreUnit,
+  now: ReadonlyMap<string, KeyValue>,
+  context: RefreshDeps['context'],
+): Promise<RestoreUnit | null> => {
   const { snapshot, live, judged } = unit;
   const moved = judged.writes.filter(({ key, expected }) => (now.get(key)?.modRevision ?? 0n) !== expected);
   if (moved.length === 0) return unit;
   const current = now.get(keyOfPath(unit.path));
-  if (moved.some(({ key }) => key !== keyOfPath(unit.path)) || live === null || current === undefined || saidIn(current) !== saidIn(live)) return null;
+  if (
+    moved.some(({ key }) => key !== keyOfPath(unit.path)) ||
+    live === null ||
+    current === undefined ||
+    saidIn(current) !== saidIn(live)
+  )
+    return null;
   const none = async () => null;
   const again = await judgeRecord({ snapshot, live: current }, { ...context, inSnapshot: none, inLive: none });
   return again.action === 'change' ? { ...unit, live: current, judged: again } : null;

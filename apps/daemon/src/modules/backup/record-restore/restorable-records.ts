@@ -10,14 +10,14 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { effectiveQueue } from '@quorate/core/jobs/built-in-kinds';
 import { type JobCaller, requireChangeKind, requireControlQueue } from '@quorate/core/jobs/job-access';
 import type { KeyValue } from '@quorate/etcd/api';
+import { keys } from '../../../platform/store/keys';
+import { readable } from '../../../platform/store/records';
+import { pathOf } from '../../../platform/store/walk-records';
+import { type ScheduleRow, scheduleCodec } from '../../jobs/schedules/store';
 import { queueIdOfName } from '../../jobs/store/queues-store';
 import { queueCodec } from '../../jobs/store/records';
 import type { JudgeContext, Judged, KeyWrite, RecordPair } from './judged-record';
-import { keys } from '../../../platform/store/keys';
-import { readable } from '../../../platform/store/records';
 import { judgeUser } from './restorable-users';
-import { type ScheduleRow, scheduleCodec } from '../../jobs/schedules/store';
-import { pathOf } from '../../../platform/store/walk-records';
 
 export const judgeRecord = async (pair: RecordPair, context: JudgeContext): Promise<Judged> => {
   const kind = kindOf(pathOf(pair.snapshot.key));
@@ -58,7 +58,14 @@ const SAID: Readonly<Record<RestorableKind, (kv: KeyValue) => string>> = {
 export const undoneRecord = (kv: KeyValue, mark: bigint): Uint8Array | null => {
   if (kindOf(pathOf(kv.key)) !== 'jobs/queues') return null;
   const { name } = queueCodec.decode(kv).value;
-  return queueCodec.encode({ v: 1, name, isPaused: false, replicaLimit: null, clusterLimit: null, mark: mark.toString(16) });
+  return queueCodec.encode({
+    v: 1,
+    name,
+    isPaused: false,
+    replicaLimit: null,
+    clusterLimit: null,
+    mark: mark.toString(16),
+  });
 };
 
 /**
@@ -84,7 +91,13 @@ const refused = (reason: string): Judged => ({ action: 'refused', reason });
 type Judge = (pair: RecordPair, context: JudgeContext) => Judged | Promise<Judged>;
 
 /** What people say about a schedule. */
-const saidOf = ({ timing, job, missed, overlap, isPaused }: ScheduleRow) => ({ timing, job, missed, overlap, isPaused });
+const saidOf = ({ timing, job, missed, overlap, isPaused }: ScheduleRow) => ({
+  timing,
+  job,
+  missed,
+  overlap,
+  isPaused,
+});
 
 /** Ticks between then and now are not made up for: a schedule that comes back goes on from now. */
 const judgeSchedule: Judge = ({ snapshot, live }, { nowMs, mark }) => {
@@ -110,17 +123,27 @@ const judgeSchedule: Judge = ({ snapshot, live }, { nowMs, mark }) => {
 /** Pause and limits. The records of classes hold nothing that people said. */
 const judgeQueue: Judge = ({ snapshot, live }, { mark }) => {
   const { value: wanted } = queueCodec.decode(snapshot);
-  if (wanted.kind !== undefined || wanted.replica !== undefined) return refused('is created automatically with the first job of its kind');
-  if (keys.jobs.queue(queueIdOfName(wanted.name)) !== snapshot.key) return refused('contains a name that does not match its key');
+  if (wanted.kind !== undefined || wanted.replica !== undefined)
+    return refused('is created automatically with the first job of its kind');
+  if (keys.jobs.queue(queueIdOfName(wanted.name)) !== snapshot.key)
+    return refused('contains a name that does not match its key');
   const rules = { isPaused: wanted.isPaused, replicaLimit: wanted.replicaLimit, clusterLimit: wanted.clusterLimit };
   const old = live && readable(queueCodec, live);
-  const fields = changedFields(live, old && { isPaused: old.isPaused, replicaLimit: old.replicaLimit, clusterLimit: old.clusterLimit }, rules);
+  const fields = changedFields(
+    live,
+    old && { isPaused: old.isPaused, replicaLimit: old.replicaLimit, clusterLimit: old.clusterLimit },
+    rules,
+  );
   if (fields === null) return { action: 'equal' };
   const value = queueCodec.encode({ v: 1, name: wanted.name, ...rules, mark: mark(pathOf(snapshot.key)).toString(16) });
   return written({ snapshot, live }, { fields, value });
 };
 
-const JUDGES: Readonly<Record<RestorableKind, Judge>> = { schedules: judgeSchedule, 'jobs/queues': judgeQueue, 'access/users': judgeUser };
+const JUDGES: Readonly<Record<RestorableKind, Judge>> = {
+  schedules: judgeSchedule,
+  'jobs/queues': judgeQueue,
+  'access/users': judgeUser,
+};
 
 /** Null: nothing changes. A live record that cannot be read is replaced as a whole. */
 const changedFields = (live: KeyValue | null, old: unknown, wanted: unknown): readonly string[] | null => {
@@ -129,7 +152,10 @@ const changedFields = (live: KeyValue | null, old: unknown, wanted: unknown): re
   return fields.length === 0 ? null : fields;
 };
 
-const written = ({ snapshot, live }: RecordPair, { fields, value }: { readonly fields: readonly string[]; readonly value: Uint8Array }): Judged => ({
+const written = (
+  { snapshot, live }: RecordPair,
+  { fields, value }: { readonly fields: readonly string[]; readonly value: Uint8Array },
+): Judged => ({
   action: live === null ? 'create' : 'change',
   fields,
   writes: [{ key: snapshot.key, expected: live?.modRevision ?? 0n, value, before: live?.value ?? null }],

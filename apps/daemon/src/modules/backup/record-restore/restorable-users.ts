@@ -4,13 +4,21 @@
  */
 import { compareFields } from '@quorate/core/browse/compare-fields';
 import type { KeyValue } from '@quorate/etcd/api';
-import type { JudgeContext, Judged, KeyWrite, RecordPair } from './judged-record';
 import { keys } from '../../../platform/store/keys';
-import { type CredentialsRow, credentialsCodec, idCodec, pointersOf, type UserRow, userCodec } from '../../access/users/store';
+import {
+  type CredentialsRow,
+  credentialsCodec,
+  idCodec,
+  pointersOf,
+  type UserRow,
+  userCodec,
+} from '../../access/users/store';
+import type { JudgeContext, Judged, KeyWrite, RecordPair } from './judged-record';
 
 export const judgeUser = async ({ snapshot, live }: RecordPair, context: JudgeContext): Promise<Judged> => {
   const { value: wanted } = userCodec.decode(snapshot);
-  if (keys.user(wanted.id) !== snapshot.key) return { action: 'refused', reason: 'contains a user ID that does not match its key' };
+  if (keys.user(wanted.id) !== snapshot.key)
+    return { action: 'refused', reason: 'contains a user ID that does not match its key' };
   return live === null ? comeBack(wanted, context) : change(wanted, live);
 };
 
@@ -38,7 +46,10 @@ const comeBack = async (wanted: UserRow, { inSnapshot, inLive }: JudgeContext): 
   const pointers = pointersOf(wanted);
   for (const key of [keys.credentials(wanted.id), ...pointers])
     if ((await inLive(key)) !== null)
-      return { action: 'refused', reason: `has a username (${wanted.userName}) or SSO identity that now belongs to another user` };
+      return {
+        action: 'refused',
+        reason: `has a username (${wanted.userName}) or SSO identity that now belongs to another user`,
+      };
   const made = (key: string, value: Uint8Array): KeyWrite => ({ key, expected: 0n, value, before: null });
   return {
     action: 'create',

@@ -1,9 +1,9 @@
 import type { RecordRestore, RecordRestorePlan } from '@quorate/core/api/record-restore';
 import { AppError } from '@quorate/core/errors/app-error';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import type { RecordRestores } from './record-restore';
 import { fakeServices } from '../../../api/testing/fake-services';
 import { asAdmin, type ServedPublic, servePublic } from '../../../api/testing/serve-public';
+import type { RecordRestores } from './record-restore';
 
 const NAME = 'quorate-20260606T031500Z.db';
 const ID = 'a'.repeat(32);
@@ -11,7 +11,17 @@ const plan: RecordRestorePlan = {
   snapshot: { name: NAME, revision: '9' },
   live: { name: 'live', revision: '12' },
   counts: { create: 1, change: 0, equal: 0, refused: 0 },
-  records: [{ path: 'schedules/a', kind: 'schedules', action: 'create', reason: null, fields: [], snapshotRevision: '3', liveRevision: null }],
+  records: [
+    {
+      path: 'schedules/a',
+      kind: 'schedules',
+      action: 'create',
+      reason: null,
+      fields: [],
+      snapshotRevision: '3',
+      liveRevision: null,
+    },
+  ],
   refusedKinds: [],
   onlyLive: 0,
 };
@@ -37,7 +47,11 @@ const port: RecordRestores = {
   apply: async (input, { actor, once }) => {
     asked.push({ ...input, by: actor.name });
     seeds.push(once.seed('x').toString('hex'));
-    if (input.revision === '1') throw new AppError('STALE_EDIT', { message: 'schedules/a changed', data: { restoreId: ID, written: 3, planned: 9 } });
+    if (input.revision === '1')
+      throw new AppError('STALE_EDIT', {
+        message: 'schedules/a changed',
+        data: { restoreId: ID, written: 3, planned: 9 },
+      });
     return { restore, counts: { equal: 0, refused: 0 } };
   },
   undo: async (input) => {
@@ -57,7 +71,11 @@ beforeEach(() => {
   seeds = [];
 });
 const post = (path: string, body: unknown) =>
-  fetch(`${served.url}/v1/${path}`, { method: 'POST', headers: { ...asAdmin, 'content-type': 'application/json' }, body: JSON.stringify(body) });
+  fetch(`${served.url}/v1/${path}`, {
+    method: 'POST',
+    headers: { ...asAdmin, 'content-type': 'application/json' },
+    body: JSON.stringify(body),
+  });
 
 describe('putting records back over REST', () => {
   it('plans by paths or by prefix, never by both or neither', async () => {
@@ -83,13 +101,19 @@ describe('putting records back over REST', () => {
 
   it('says how far it came when it was stopped', async () => {
     const stopped = await post(`backups/${NAME}/records/restore`, { prefix: 'schedules/', revision: '1' });
-    expect([stopped.status, await stopped.json()]).toMatchObject([412, { code: 'STALE_EDIT', data: { restoreId: ID, written: 3, planned: 9 } }]);
+    expect([stopped.status, await stopped.json()]).toMatchObject([
+      412,
+      { code: 'STALE_EDIT', data: { restoreId: ID, written: 3, planned: 9 } },
+    ]);
   });
 
   it('lists and undoes', async () => {
     const listed = await fetch(`${served.url}/v1/record-restores`, { headers: asAdmin });
     expect(await listed.json()).toEqual({ restores: [restore] });
-    expect(await (await post(`record-restores/${ID}/undo`, {})).json()).toMatchObject({ restore: { undone: 1 }, skipped: [] });
+    expect(await (await post(`record-restores/${ID}/undo`, {})).json()).toMatchObject({
+      restore: { undone: 1 },
+      skipped: [],
+    });
     await post(`record-restores/${ID}/undo`, { skipChanged: true });
     expect(asked).toEqual([
       { id: ID, skipChanged: false },

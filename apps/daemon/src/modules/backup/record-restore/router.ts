@@ -52,7 +52,13 @@ const start = adminProcedure
 
 const undo = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/record-restores/{id}/undo', status: 200, summary: 'Undo a restore of individual records', tag: 'backups' },
+    rest: {
+      method: 'POST',
+      path: '/v1/record-restores/{id}/undo',
+      status: 200,
+      summary: 'Undo a restore of individual records',
+      tag: 'backups',
+    },
   })
   .input(UndoRecordRestoreInputSchema)
   .output(UndoRecordRestoreOutputSchema)
@@ -60,7 +66,13 @@ const undo = adminProcedure
 
 const list = operatorProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/record-restores', status: 200, summary: 'List the record restores of the last 24 hours', tag: 'backups' },
+    rest: {
+      method: 'GET',
+      path: '/v1/record-restores',
+      status: 200,
+      summary: 'List the record restores of the last 24 hours',
+      tag: 'backups',
+    },
   })
   .output(ListRecordRestoresOutputSchema)
   .query(({ ctx, signal }) => ctx.services.recordRestore.list(signal ?? ctx.closing));

@@ -1,6 +1,6 @@
 import type { Here } from '../../../platform/context';
-import { createRecordRestoresStore } from './store';
 import { createRecordRestore, type RecordRestoreDeps, type RecordRestores } from './record-restore';
+import { createRecordRestoresStore } from './store';
 
 /** Opens the room. `withSnapshot` lends snapshots that somebody else has open. */
 export const openRecordRestoreRoom = (

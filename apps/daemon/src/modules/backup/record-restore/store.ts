@@ -3,14 +3,14 @@
  * how far the whole is. So whenever it is cut off, exactly what was written can be undone. An undo takes the parts away in the same manner.
  */
 import { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
+import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
-import type { AdminShift, KeyWrite } from './judged-record';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, type Stored } from '../../../platform/store/records';
 import { type CommitOptions, type CommitResult, commit, grantLease } from '../../../platform/store/txn';
 import { adminsCodec } from '../../access/users/store';
+import type { AdminShift, KeyWrite } from './judged-record';
 
 const RecordRestoreRowSchema = z.object({
   v: z.literal(1),
@@ -43,7 +43,11 @@ const PartRowSchema = z.object({
   ),
 });
 export type PartRecord = z.infer<typeof PartRowSchema>['records'][number];
-export type StoredPart = { readonly key: string; readonly modRevision: bigint; readonly records: readonly PartRecord[] };
+export type StoredPart = {
+  readonly key: string;
+  readonly modRevision: bigint;
+  readonly records: readonly PartRecord[];
+};
 
 /** `stored`: the restore as it was read, null for its first part; `row`: as it is after this part. `part`: one more, or one that is done with. */
 export type PartWrite = {
@@ -73,7 +77,9 @@ type RestoresEtcd = Pick<EtcdClient, 'txn' | 'status' | 'get' | 'range' | 'lease
 
 export const createRecordRestoresStore = (etcd: RestoresEtcd) => {
   const list = async (signal: AbortSignal): Promise<readonly StoredRestore[]> => {
-    const { kvs } = await confirmedRead(etcd, () => etcd.range({ prefix: keys.recordRestores, limit: KEPT * 10 }, { signal }));
+    const { kvs } = await confirmedRead(etcd, () =>
+      etcd.range({ prefix: keys.recordRestores, limit: KEPT * 10 }, { signal }),
+    );
     return kvs.flatMap(decoded).toSorted((one, other) => other.value.atMs - one.value.atMs);
   };
   return {
@@ -86,9 +92,17 @@ export const createRecordRestoresStore = (etcd: RestoresEtcd) => {
     /** Forgets the oldest, so that there is room for one more. */
     makeRoom: async (signal: AbortSignal): Promise<void> => {
       for (const { value, modRevision } of (await list(signal)).slice(KEPT - 1)) {
-        const parts: Op = { kind: 'delete', key: keys.recordUndos(value.id), through: `${keys.recordUndos(value.id)}${LAST}` };
+        const parts: Op = {
+          kind: 'delete',
+          key: keys.recordUndos(value.id),
+          through: `${keys.recordUndos(value.id)}${LAST}`,
+        };
         const key = keys.recordRestore(value.id);
-        await commit({ etcd }, { compares: [sameAs(key, modRevision)], then: [{ kind: 'delete', key }, parts] }, { signal });
+        await commit(
+          { etcd },
+          { compares: [sameAs(key, modRevision)], then: [{ kind: 'delete', key }, parts] },
+          { signal },
+        );
       }
     },
     /** For all that one restore leaves behind. */
@@ -99,7 +113,8 @@ export const createRecordRestoresStore = (etcd: RestoresEtcd) => {
       for (let from: string | null = prefix; from !== null; ) {
         const range: Parameters<RestoresEtcd['range']>[0] = { prefix, from, limit: PART_PAGE };
         const page = await confirmedRead(etcd, () => etcd.range(range, { signal }));
-        for (const kv of page.kvs) yield { key: kv.key, modRevision: kv.modRevision, records: partCodec.decode(kv).value.records };
+        for (const kv of page.kvs)
+          yield { key: kv.key, modRevision: kv.modRevision, records: partCodec.decode(kv).value.records };
         const last = page.kvs.at(-1);
         from = page.more && last ? `${last.key}\0` : null;
       }
@@ -121,11 +136,17 @@ export const createRecordRestoresStore = (etcd: RestoresEtcd) => {
       return commitWithAdmins(
         etcd,
         {
-          compares: [sameAs(own, stored?.modRevision ?? 0n), ...compares, ...writes.map(({ key, expected }) => sameAs(key, expected))],
+          compares: [
+            sameAs(own, stored?.modRevision ?? 0n),
+            ...compares,
+            ...writes.map(({ key, expected }) => sameAs(key, expected)),
+          ],
           then: [
             { kind: 'put', key: own, value: rowCodec.encode(row), lease },
             op,
-            ...writes.map(({ key, value }): Op => (value === null ? { kind: 'delete', key } : { kind: 'put', key, value })),
+            ...writes.map(
+              ({ key, value }): Op => (value === null ? { kind: 'delete', key } : { kind: 'put', key, value }),
+            ),
           ],
           shifts,
         },
@@ -136,24 +157,45 @@ export const createRecordRestoresStore = (etcd: RestoresEtcd) => {
 };
 export type RecordRestoresStore = ReturnType<typeof createRecordRestoresStore>;
 
-const partStep = (part: PartWrite['part'], { row, lease }: Pick<PartWrite, 'row' | 'lease'>): { readonly compares: readonly Compare[]; readonly op: Op } => {
+const partStep = (
+  part: PartWrite['part'],
+  { row, lease }: Pick<PartWrite, 'row' | 'lease'>,
+): { readonly compares: readonly Compare[]; readonly op: Op } => {
   if ('key' in part) return { compares: [sameAs(part.key, part.modRevision)], op: { kind: 'delete', key: part.key } };
   const value = partCodec.encode({ v: 1, records: [...part] });
   return { compares: [], op: { kind: 'put', key: keys.recordUndo(row.id, row.parts), value, lease } };
 };
 
-type AdminTxn = { readonly compares: readonly Compare[]; readonly then: readonly Op[]; readonly shifts: readonly AdminShift[] };
+type AdminTxn = {
+  readonly compares: readonly Compare[];
+  readonly then: readonly Op[];
+  readonly shifts: readonly AdminShift[];
+};
 
 /** The list of administrators is not set back: it changes by those that the records are about. Others may change it meanwhile, so it is read each time. */
-const commitWithAdmins = async (etcd: RestoresEtcd, { compares, then, shifts }: AdminTxn, write: CommitOptions): Promise<CommitResult> => {
+const commitWithAdmins = async (
+  etcd: RestoresEtcd,
+  { compares, then, shifts }: AdminTxn,
+  write: CommitOptions,
+): Promise<CommitResult> => {
   if (shifts.length === 0) return commit({ etcd }, { compares, then }, write);
   for (let tries = 0; ; tries += 1) {
     const kv = await confirmedRead(etcd, () => etcd.get(keys.admins, write.signal ? { signal: write.signal } : {}));
-    if (kv === null) throw new AppError('SETUP_NEEDED', { message: 'the initial setup must be completed before users can be restored' });
+    if (kv === null)
+      throw new AppError('SETUP_NEEDED', {
+        message: 'the initial setup must be completed before users can be restored',
+      });
     const ids = shiftAdmins(adminsCodec.decode(kv).value.ids, shifts);
-    if (ids.length === 0) throw new AppError('LAST_ADMIN', { message: 'this operation would remove the last administrator who can sign in' });
+    if (ids.length === 0)
+      throw new AppError('LAST_ADMIN', {
+        message: 'this operation would remove the last administrator who can sign in',
+      });
     const op: Op = { kind: 'put', key: keys.admins, value: adminsCodec.encode({ v: 1, ids }) };
-    const all = { compares: [...compares, sameAs(keys.admins, kv.modRevision)], then: [...then, op], reads: [keys.admins] };
+    const all = {
+      compares: [...compares, sameAs(keys.admins, kv.modRevision)],
+      then: [...then, op],
+      reads: [keys.admins],
+    };
     const result = await commit({ etcd }, all, write);
     if (result.ok || tries >= TRIES || result.reads[0]?.modRevision === kv.modRevision) return result;
   }

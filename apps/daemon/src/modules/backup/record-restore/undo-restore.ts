@@ -3,12 +3,12 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import type { JobCaller } from '@quorate/core/jobs/job-access';
 import type { KeyValue } from '@quorate/etcd/api';
-import type { AdminShift, KeyWrite } from './judged-record';
-import type { PartRecord, RecordRestoreRow, RecordRestoresStore, StoredPart, StoredRestore } from './store';
-import { judgeRecord, requireJobPermissions, saidIn, undoneRecord } from './restorable-records';
 import { keyOfPath } from '../../../platform/store/walk-records';
+import type { AdminShift, KeyWrite } from './judged-record';
 import { recordAs } from './parts';
 import type { RefreshDeps } from './refresh';
+import { judgeRecord, requireJobPermissions, saidIn, undoneRecord } from './restorable-records';
+import type { PartRecord, RecordRestoreRow, RecordRestoresStore, StoredPart, StoredRestore } from './store';
 
 export type Undoing = {
   readonly stored: StoredRestore;
@@ -22,7 +22,10 @@ type Store = Pick<RecordRestoresStore, 'parts' | 'read' | 'write'>;
 const TRIES = 5;
 
 /** The restore as it is then, and the paths that were left alone. Throws STALE_EDIT when there are such and they may not be left alone. */
-export const undoParts = async (store: Store, undoing: Undoing): Promise<{ readonly row: RecordRestoreRow; readonly skipped: readonly string[] }> => {
+export const undoParts = async (
+  store: Store,
+  undoing: Undoing,
+): Promise<{ readonly row: RecordRestoreRow; readonly skipped: readonly string[] }> => {
   const { skipChanged, signal } = undoing;
   const id = undoing.stored.value.id;
   // This pass also checks the caller's permissions for all parts before the first part is written.
@@ -39,19 +42,34 @@ export const undoParts = async (store: Store, undoing: Undoing): Promise<{ reado
   return { row: stored.value, skipped };
 };
 
-const undoPart = async (store: Store, part: StoredPart, undoing: Undoing): Promise<{ stored: StoredRestore; skipped: readonly string[] }> => {
+const undoPart = async (
+  store: Store,
+  part: StoredPart,
+  undoing: Undoing,
+): Promise<{ stored: StoredRestore; skipped: readonly string[] }> => {
   const { stored, signal } = undoing;
   for (let tries = 0; tries < TRIES; tries += 1) {
     const { writes, shifts, undone, skipped } = await lookAt(store, part, undoing);
     if (skipped.length > 0 && !undoing.skipChanged) throw changedAfter(skipped);
-    const row = { ...stored.value, undone: stored.value.undone + undone, left: stored.value.left - part.records.length };
+    const row = {
+      ...stored.value,
+      undone: stored.value.undone + undone,
+      left: stored.value.left - part.records.length,
+    };
     const result = await store.write({ stored, row, lease: stored.lease, part, writes, shifts }, signal);
     if (result.ok) return { stored: { ...stored, value: row, modRevision: result.revision }, skipped };
   }
-  throw new AppError('CONFLICT', { message: 'the selected records or this restore operation are being modified by another request' });
+  throw new AppError('CONFLICT', {
+    message: 'the selected records or this restore operation are being modified by another request',
+  });
 };
 
-type Looked = { readonly writes: readonly KeyWrite[]; readonly shifts: readonly AdminShift[]; readonly undone: number; readonly skipped: readonly string[] };
+type Looked = {
+  readonly writes: readonly KeyWrite[];
+  readonly shifts: readonly AdminShift[];
+  readonly undone: number;
+  readonly skipped: readonly string[];
+};
 
 /** What is to be written to undo a part, as its records are now. */
 const lookAt = async (store: Store, { records }: StoredPart, { caller, context, signal }: Undoing): Promise<Looked> => {
@@ -77,7 +95,11 @@ const lookAt = async (store: Store, { records }: StoredPart, { caller, context, 
 };
 
 /** What was made goes, with all that was made with it. What was changed gets back what people had said; where it stands now, it stays. */
-const writesBack = async ({ keys }: PartRecord, now: ReadonlyMap<string, KeyValue>, context: RefreshDeps['context']): Promise<readonly KeyWrite[]> => {
+const writesBack = async (
+  { keys }: PartRecord,
+  now: ReadonlyMap<string, KeyValue>,
+  context: RefreshDeps['context'],
+): Promise<readonly KeyWrite[]> => {
   const none = async () => null;
   const writes: KeyWrite[] = [];
   for (const { path, before } of keys) {
@@ -86,7 +108,9 @@ const writesBack = async ({ keys }: PartRecord, now: ReadonlyMap<string, KeyValu
     const at = { key, expected: live?.modRevision ?? 0n, before: live?.value ?? null };
     const value = before === null ? live && undoneRecord(live, context.mark(path)) : Buffer.from(before, 'base64');
     const judged =
-      before !== null && value && live ? await judgeRecord({ snapshot: recordAs(key, value), live }, { ...context, inSnapshot: none, inLive: none }) : null;
+      before !== null && value && live
+        ? await judgeRecord({ snapshot: recordAs(key, value), live }, { ...context, inSnapshot: none, inLive: none })
+        : null;
     if (judged?.action === 'change') writes.push(...judged.writes);
     // Also what no longer has a form that is known: then as it was, byte by byte.
     else if (judged?.action !== 'equal') writes.push({ ...at, value });

@@ -6,8 +6,22 @@ import { type AskedRecovery, openAskedJournal } from './asked';
 import { tellRecovery } from './tell';
 import { describeRecovery, undoRefusalOf } from './tell-status';
 
-const BY: AskedRecovery['by'] = { kind: 'session', name: 'ada', id: 'u1', role: 'admin', from: '192.0.2.1', requestId: 'r1' };
-const WISH = { memberName: 'n1', peerUrl: 'https://n1:2380', clusterToken: 't', fromGeneration: 1, toGeneration: 2, losses: ['writes of n2'] };
+const BY: AskedRecovery['by'] = {
+  kind: 'session',
+  name: 'ada',
+  id: 'u1',
+  role: 'admin',
+  from: '192.0.2.1',
+  requestId: 'r1',
+};
+const WISH = {
+  memberName: 'n1',
+  peerUrl: 'https://n1:2380',
+  clusterToken: 't',
+  fromGeneration: 1,
+  toGeneration: 2,
+  losses: ['writes of n2'],
+};
 
 let dataDir: string;
 let points: string[];
@@ -17,7 +31,12 @@ beforeEach(async () => {
 });
 afterEach(() => rm(dataDir, { recursive: true, force: true }));
 
-const open = () => openAskedJournal({ dataDir, clock: { now: () => Date.UTC(2026, 10, 21) }, failpoint: (name) => void points.push(name) });
+const open = () =>
+  openAskedJournal({
+    dataDir,
+    clock: { now: () => Date.UTC(2026, 10, 21) },
+    failpoint: (name) => void points.push(name),
+  });
 
 describe('what was asked of a replica', () => {
   it('is on disk before anything follows from it, with every step of it', async () => {
@@ -27,7 +46,11 @@ describe('what was asked of a replica', () => {
     await Promise.all([journal.note('one'), journal.note('two')]);
     expect((await open()).current()).toMatchObject({
       outcome: 'open',
-      steps: [{ text: 'ada requested recovery as a single-replica cluster on this host' }, { text: 'one' }, { text: 'two' }],
+      steps: [
+        { text: 'ada requested recovery as a single-replica cluster on this host' },
+        { text: 'one' },
+        { text: 'two' },
+      ],
     });
     await journal.end('failed', 'no room');
     expect((await open()).current()).toMatchObject({ outcome: 'failed', problem: 'no room', isTold: false });
@@ -83,7 +106,11 @@ describe('what the next generation is told', () => {
         target: 'n1',
         after: JSON.stringify({ generation: 2, losses: ['writes of n2'] }),
       }),
-      { type: 'cluster.recovered', subject: 'n1', detail: 'Recovered by ada as generation 2. Possible data loss: writes of n2' },
+      {
+        type: 'cluster.recovered',
+        subject: 'n1',
+        detail: 'Recovered by ada as generation 2. Possible data loss: writes of n2',
+      },
     ]);
     expect(await tell()).toEqual([]);
   });
@@ -106,7 +133,11 @@ describe('what the next generation is told', () => {
 
   it('is told by the next start where it could not be written', async () => {
     await (await open()).keep({ kind: 'recover', by: BY, wish: WISH });
-    const failing = { selfName: 'n1', appendAudit: () => Promise.reject(new Error('no quorum')), recordEvent: () => undefined };
+    const failing = {
+      selfName: 'n1',
+      appendAudit: () => Promise.reject(new Error('no quorum')),
+      recordEvent: () => undefined,
+    };
     await expect(tellRecovery({ journal: await open(), ...failing })).rejects.toThrow('no quorum');
     expect(await tell()).toHaveLength(2);
   });
@@ -131,6 +162,12 @@ describe('whether it can be taken back', () => {
     await journal.begin({ kind: 'recover', by: BY, wish: WISH });
     const asked = journal.current();
     if (asked === null) throw new Error('it was asked for');
-    expect(await describeRecovery(dataDir, asked)).toMatchObject({ by: 'ada', outcome: 'open', phase: null, verification: null, losses: ['writes of n2'] });
+    expect(await describeRecovery(dataDir, asked)).toMatchObject({
+      by: 'ada',
+      outcome: 'open',
+      phase: null,
+      verification: null,
+      losses: ['writes of n2'],
+    });
   });
 });

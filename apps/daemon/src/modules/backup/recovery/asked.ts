@@ -5,10 +5,10 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import type { Failpoint } from '@quorate/kit/failpoint';
+import { z } from 'zod';
 import { recoveryDirOf } from './recovery-state';
 
 const MAX_STEPS = 100;
@@ -88,9 +88,20 @@ export const openAskedJournal = async ({ dataDir, clock, failpoint }: Deps): Pro
         `${by.name} requested ${kind === 'recover' ? 'recovery as a single-replica cluster on this host' : 'a rollback to the data from before the recovery'}`,
       ),
     ];
-    return { v: 1 as const, kind, by, askedAtMs: clock.now(), wish, problem: null, isTold: false, isPast: false, steps };
+    return {
+      v: 1 as const,
+      kind,
+      by,
+      askedAtMs: clock.now(),
+      wish,
+      problem: null,
+      isTold: false,
+      isPast: false,
+      steps,
+    };
   };
-  const change = (part: (before: AskedRecovery) => Partial<AskedRecovery>) => write((before) => before && { ...before, ...part(before) });
+  const change = (part: (before: AskedRecovery) => Partial<AskedRecovery>) =>
+    write((before) => before && { ...before, ...part(before) });
 
   return {
     current: () => asked,
@@ -109,7 +120,10 @@ export const openAskedJournal = async ({ dataDir, clock, failpoint }: Deps): Pro
       failpoint('recover:ended');
     },
     told: () => change(() => ({ isTold: true })),
-    outlived: () => write((before) => (before === null || before.outcome === 'open' || before.isPast ? null : { ...before, isPast: true })),
+    outlived: () =>
+      write((before) =>
+        before === null || before.outcome === 'open' || before.isPast ? null : { ...before, isPast: true },
+      ),
   };
 };
 

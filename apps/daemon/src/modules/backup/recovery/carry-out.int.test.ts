@@ -2,11 +2,11 @@
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startPrivateEtcd } from '@quorate/etcd/private-etcd';
 import { findEtcdTool, testPath } from '@quorate/etcd/testing/etcd-binary';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type AskedJournal, openAskedJournal } from './asked';
 import { prepareAsked, settleAsked } from './carry-out';
 import type { RecoverDeps } from './recover-member';
@@ -14,13 +14,30 @@ import { readRecoveryState, refuseUnfinishedRecovery } from './recovery-state';
 import { undoRefusalOf } from './tell-status';
 
 const BY = { kind: 'session', name: 'ada', id: 'u1', role: 'admin', from: '192.0.2.1', requestId: 'r1' } as const;
-const WISH = { memberName: 'm0', peerUrl: 'https://127.0.108.1:2380', clusterToken: 'recovered', fromGeneration: 1, toGeneration: 2, losses: [] };
+const WISH = {
+  memberName: 'm0',
+  peerUrl: 'https://127.0.108.1:2380',
+  clusterToken: 'recovered',
+  fromGeneration: 1,
+  toGeneration: 2,
+  losses: [],
+};
 
 let root: string;
 let survivorDir: string;
 let dataDir: string;
-const serving = async <T>(etcdDir: string, act: (client: Awaited<ReturnType<typeof startPrivateEtcd>>['client']) => Promise<T>): Promise<T> => {
-  const options = { binary: findEtcdTool('etcd'), path: testPath(), dataDir: etcdDir, directory: root, name: 'm0', logger: silentLogger };
+const serving = async <T>(
+  etcdDir: string,
+  act: (client: Awaited<ReturnType<typeof startPrivateEtcd>>['client']) => Promise<T>,
+): Promise<T> => {
+  const options = {
+    binary: findEtcdTool('etcd'),
+    path: testPath(),
+    dataDir: etcdDir,
+    directory: root,
+    name: 'm0',
+    logger: silentLogger,
+  };
   const { client, stop } = await startPrivateEtcd(options, new AbortController().signal);
   try {
     return await act(client);
@@ -79,8 +96,10 @@ const start = async (hands = deps()): Promise<AskedJournal> => {
   await settleAsked(journal, { dataDir, hands: async () => hands });
   return journal;
 };
-const generation = async (): Promise<unknown> => JSON.parse(await readFile(join(dataDir, 'identity.json'), 'utf8')).generation;
-const keysServed = () => serving(join(dataDir, 'etcd'), async (client) => Number((await client.range({ prefix: 'known/' })).count));
+const generation = async (): Promise<unknown> =>
+  JSON.parse(await readFile(join(dataDir, 'identity.json'), 'utf8')).generation;
+const keysServed = () =>
+  serving(join(dataDir, 'etcd'), async (client) => Number((await client.range({ prefix: 'known/' })).count));
 const canUndo = async () => undoRefusalOf({ dataDir, journal: await open(), voters: () => 1, generation: 2 });
 
 describe('a recovery that was asked of a running replica', () => {
@@ -166,7 +185,10 @@ describe('taking it back', () => {
     await rm(join(dataDir, 'set-aside', folder ?? ''), { recursive: true });
     expect(await canUndo()).toMatch(/no longer on this host/);
     await asked('undo');
-    expect((await start()).current()).toMatchObject({ outcome: 'failed', problem: expect.stringContaining('set-aside') });
+    expect((await start()).current()).toMatchObject({
+      outcome: 'failed',
+      problem: expect.stringContaining('set-aside'),
+    });
     expect([await generation(), await keysServed()]).toEqual([2, 20]);
   });
 });

@@ -23,14 +23,18 @@ export const prepareAsked = async ({ journal, hands }: CarryDeps): Promise<boole
  * At the start of a replica, before anything looks at its data: goes on with what was asked, to its end. What was begun by a command is left to the
  * command: throws RECOVERY_UNFINISHED. `hands` are made only when they are needed.
  */
-export const settleAsked = async (journal: AskedJournal, on: { readonly dataDir: string; readonly hands: () => Promise<RecoverDeps> }): Promise<void> => {
+export const settleAsked = async (
+  journal: AskedJournal,
+  on: { readonly dataDir: string; readonly hands: () => Promise<RecoverDeps> },
+): Promise<void> => {
   const asked = journal.current();
   if (asked?.outcome !== 'open') return refuseUnfinishedRecovery(on.dataDir);
   const before = await readRecoveryState(on.dataDir);
   // A kill between the last step and the note of it: nothing is begun twice.
   if (before?.toGeneration === asked.wish.toGeneration) {
     if (before.phase === 'done' && asked.kind === 'recover') return journal.end('done', null);
-    if (before.phase === 'undone') return asked.kind === 'undo' ? journal.end('done', null) : journal.end('failed', 'the recovery was undone');
+    if (before.phase === 'undone')
+      return asked.kind === 'undo' ? journal.end('done', null) : journal.end('failed', 'the recovery was undone');
   }
   const hands = await on.hands();
   if (asked.kind === 'recover' && (before?.phase === 'undoing' || before?.phase === 'returning')) {
@@ -42,7 +46,9 @@ export const settleAsked = async (journal: AskedJournal, on: { readonly dataDir:
     else await recoverMember(hands, asked.wish);
   } catch (thrown) {
     if (hands.signal.aborted || (await hasMoved(on.dataDir))) throw thrown;
-    return asked.kind === 'undo' ? journal.end('failed', toAppError(thrown).message) : giveUp({ journal, hands }, thrown);
+    return asked.kind === 'undo'
+      ? journal.end('failed', toAppError(thrown).message)
+      : giveUp({ journal, hands }, thrown);
   }
   await journal.end('done', null);
 };
@@ -57,7 +63,10 @@ const hasMoved = async (dataDir: string): Promise<boolean> => {
 const giveUp = async ({ journal, hands }: CarryDeps, thrown: unknown): Promise<void> => {
   const state = await readRecoveryState(hands.paths.dataDir);
   if (state?.phase === 'begun' || state?.phase === 'proven') await undoRecovery(hands);
-  await journal.end('failed', thrown instanceof AppError ? `${thrown.message}. ${thrown.hint}` : errorChain(thrown).join(': '));
+  await journal.end(
+    'failed',
+    thrown instanceof AppError ? `${thrown.message}. ${thrown.hint}` : errorChain(thrown).join(': '),
+  );
 };
 
 const openOf = (journal: AskedJournal): AskedRecovery => {

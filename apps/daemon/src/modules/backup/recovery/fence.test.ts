@@ -18,7 +18,10 @@ beforeEach(async () => {
 afterEach(() => rm(dataDir, { recursive: true, force: true }));
 
 /** Generations by URL; what is not named does not answer. */
-const refuse = (answers: Record<string, number | Partial<GenerationAnswer>>, part: Partial<FenceDeps> = {}): Promise<Others> =>
+const refuse = (
+  answers: Record<string, number | Partial<GenerationAnswer>>,
+  part: Partial<FenceDeps> = {},
+): Promise<Others> =>
   refuseOldGeneration(
     {
       client: {
@@ -48,12 +51,18 @@ describe('a replica that was removed while it was away', () => {
   const left = { clusterId: CLUSTER, generation: 1, hasQuorum: true, hasLeft: true };
 
   it('hears so from a quorum, also when others do not answer', async () => {
-    await expect(refuse({ [TWO]: left })).rejects.toMatchObject({ code: 'MEMBER_REMOVED', data: { permanent: true, url: TWO } });
+    await expect(refuse({ [TWO]: left })).rejects.toMatchObject({
+      code: 'MEMBER_REMOVED',
+      data: { permanent: true, url: TWO },
+    });
   });
 
   it('believes nobody without a quorum, and nobody while it has one itself', async () => {
     await refuse({ [ONE]: 1, [TWO]: { ...left, hasQuorum: false } });
-    await refuse({ [TWO]: left }, { life: { lives: () => true, livedAt: () => false, outlived: () => [], addOutlived: async () => undefined } });
+    await refuse(
+      { [TWO]: left },
+      { life: { lives: () => true, livedAt: () => false, outlived: () => [], addOutlived: async () => undefined } },
+    );
   });
 
   it('is no former member while it joins: a join that was undone is begun anew', async () => {
@@ -62,7 +71,10 @@ describe('a replica that was removed while it was away', () => {
 
   it('knows which certificates have ended before it trusts anybody', async () => {
     const heard: string[] = [];
-    await refuse({ [ONE]: { clusterId: CLUSTER, generation: 1, ended: 'AAAA' } }, { hearEnded: async (list) => void heard.push(list) });
+    await refuse(
+      { [ONE]: { clusterId: CLUSTER, generation: 1, ended: 'AAAA' } },
+      { hearEnded: async (list) => void heard.push(list) },
+    );
     expect(heard).toEqual(['AAAA']);
   });
 });
@@ -89,7 +101,9 @@ describe('a replica asks the others for their generation', () => {
     const isRestoring = ({ generation }: { readonly generation: number }) => generation === 2;
     await refuse({ [ONE]: 2, [TWO]: 1 }, { isRestoring });
     expect(await files()).toEqual([]);
-    await expect(refuse({ [ONE]: 2, [TWO]: 3 }, { isRestoring })).rejects.toMatchObject({ data: { newerGeneration: 3 } });
+    await expect(refuse({ [ONE]: 2, [TWO]: 3 }, { isRestoring })).rejects.toMatchObject({
+      data: { newerGeneration: 3 },
+    });
   });
 
   it('and hears whether the etcd of each of them runs; an older version does not tell, and counts as running', async () => {
@@ -109,7 +123,9 @@ describe('a replica that met a newer generation', () => {
   beforeEach(() => expect(refuse({ [TWO]: 2 })).rejects.toMatchObject({ code: 'GENERATION_FENCED' }));
 
   it('stays away although nobody answers any more', async () => {
-    await expect(refuse({}, { urls: [] })).rejects.toMatchObject({ message: expect.stringContaining('currently unreachable') });
+    await expect(refuse({}, { urls: [] })).rejects.toMatchObject({
+      message: expect.stringContaining('currently unreachable'),
+    });
     await expect(refuse({ [ONE]: 1 })).rejects.toMatchObject({ code: 'GENERATION_FENCED' });
   });
 
@@ -164,8 +180,12 @@ describe('a later generation beside a quorum that lived through its beginning', 
   it('does not stop one that was off at that moment, when another says that their quorum lived on', async () => {
     const { life } = living(() => false, false);
     const peer = { clusterId: CLUSTER, generation: 1, sinceMs: null, ageMs: null, hasQuorum: true, outlived: [] };
-    await expect(refuse({ [ONE]: peer, [TWO]: later() }, { life })).rejects.toMatchObject({ code: 'GENERATION_FENCED' });
-    expect(await refuse({ [ONE]: { ...peer, outlived: [{ generation: 3, sinceMs: SINCE }] }, [TWO]: later() }, { life })).toMatchObject({
+    await expect(refuse({ [ONE]: peer, [TWO]: later() }, { life })).rejects.toMatchObject({
+      code: 'GENERATION_FENCED',
+    });
+    expect(
+      await refuse({ [ONE]: { ...peer, outlived: [{ generation: 3, sinceMs: SINCE }] }, [TWO]: later() }, { life }),
+    ).toMatchObject({
       rival: { generation: 3 },
     });
   });
@@ -180,7 +200,9 @@ describe('a later generation beside a quorum that lived through its beginning', 
     const old = later({ sinceMs: null, ageMs: null });
     const { life } = living((atMs) => atMs >= NOW);
     expect(await refuse({ [TWO]: old }, { life })).toMatchObject({ rival: { generation: 3 } });
-    await expect(refuse({ [TWO]: old }, { life: living(() => false, false).life })).rejects.toMatchObject({ code: 'GENERATION_FENCED' });
+    await expect(refuse({ [TWO]: old }, { life: living(() => false, false).life })).rejects.toMatchObject({
+      code: 'GENERATION_FENCED',
+    });
   });
 
   it('frees one that was stopped for it before, although nobody of the later generation answers any more', async () => {

@@ -5,12 +5,17 @@
  */
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { type GenerationAnswer, GenerationAnswerSchema, hasOutlived, isSameGeneration } from '@quorate/core/recovery/generation';
+import {
+  type GenerationAnswer,
+  GenerationAnswerSchema,
+  hasOutlived,
+  isSameGeneration,
+} from '@quorate/core/recovery/generation';
 import { formatTime } from '@quorate/core/text/format';
-import { z } from 'zod';
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
+import { z } from 'zod';
 import type { QuorumLife } from './quorum-life';
 
 /** A replica that is there answers at once: no etcd is asked. */
@@ -63,7 +68,9 @@ type Later = GenerationAnswer & { readonly url: string };
 export const refuseOldGeneration = async (deps: FenceDeps, signal: AbortSignal): Promise<Others> => {
   const before = await readFence(deps.dataDir);
   const urls = new Set([...deps.urls, ...(before === null ? [] : [before.url])]);
-  const answers: Answer[] = await Promise.all([...urls].map(async (url) => ({ url, ...(await askGeneration(deps, url, signal)) })));
+  const answers: Answer[] = await Promise.all(
+    [...urls].map(async (url) => ({ url, ...(await askGeneration(deps, url, signal)) })),
+  );
   signal.throwIfAborted();
   const known = answers.filter((answer): answer is Later => answer.generation !== undefined);
   for (const { ended } of known) if (ended !== undefined) await deps.hearEnded(ended);
@@ -71,8 +78,17 @@ export const refuseOldGeneration = async (deps: FenceDeps, signal: AbortSignal):
   const newest = known
     .filter(({ generation, hasQuorum }) => generation > deps.generation && !deps.isRestoring({ generation, hasQuorum }))
     .toSorted((one, other) => other.generation - one.generation)[0];
-  const others = { areRunning: answers.every(({ generation, isEtcdRunning }) => generation !== undefined && isEtcdRunning !== false), rival: null };
-  const meeting = { generation: deps.generation, nowMs: deps.clock.now(), answers: known, livedAt: deps.life.livedAt, outlived: deps.life.outlived() };
+  const others = {
+    areRunning: answers.every(({ generation, isEtcdRunning }) => generation !== undefined && isEtcdRunning !== false),
+    rival: null,
+  };
+  const meeting = {
+    generation: deps.generation,
+    nowMs: deps.clock.now(),
+    answers: known,
+    livedAt: deps.life.livedAt,
+    outlived: deps.life.outlived(),
+  };
   if (newest !== undefined && hasOutlived(newest, meeting)) {
     await deps.life.addOutlived(newest);
     await removeFile(fenceFile(deps.dataDir));
@@ -80,8 +96,16 @@ export const refuseOldGeneration = async (deps: FenceDeps, signal: AbortSignal):
   }
   if (newest !== undefined) {
     const { url, generation, sinceMs, ageMs } = newest;
-    const fence: Fence = { v: 1, url, generation, sinceMs, metAtMs: meeting.nowMs, ...(ageMs === null ? {} : { beganAtMs: meeting.nowMs - ageMs }) };
-    if (before === null || !isSameGeneration(before, fence)) await writeFileAtomic(fenceFile(deps.dataDir), `${JSON.stringify(fence, null, 2)}\n`);
+    const fence: Fence = {
+      v: 1,
+      url,
+      generation,
+      sinceMs,
+      metAtMs: meeting.nowMs,
+      ...(ageMs === null ? {} : { beganAtMs: meeting.nowMs - ageMs }),
+    };
+    if (before === null || !isSameGeneration(before, fence))
+      await writeFileAtomic(fenceFile(deps.dataDir), `${JSON.stringify(fence, null, 2)}\n`);
     throw fenced(deps, fence, 'runs');
   }
   if (before === null) return others;
@@ -89,7 +113,13 @@ export const refuseOldGeneration = async (deps: FenceDeps, signal: AbortSignal):
   // What was newer was taken back ("quorated recover undo"), or this replica has become part of it, or it was nothing to stop for.
   const isOver = before.generation <= deps.generation || heard !== null;
   const { generation, sinceMs, beganAtMs = before.metAtMs } = before;
-  const met = { clusterId: deps.clusterId, generation, sinceMs, ageMs: Math.max(0, Math.round(meeting.nowMs - beganAtMs)), outlived: [] };
+  const met = {
+    clusterId: deps.clusterId,
+    generation,
+    sinceMs,
+    ageMs: Math.max(0, Math.round(meeting.nowMs - beganAtMs)),
+    outlived: [],
+  };
   if (isOver || hasOutlived(met, meeting)) {
     await removeFile(fenceFile(deps.dataDir));
     return others;
@@ -99,7 +129,9 @@ export const refuseOldGeneration = async (deps: FenceDeps, signal: AbortSignal):
 
 /** Its etcd cannot learn it any more: the others take no connection of it. Who has a quorum is no former member, whatever somebody says. */
 const refuseRemoved = (deps: FenceDeps, known: readonly Later[]): void => {
-  const told = known.find(({ generation, hasLeft, hasQuorum }) => generation === deps.generation && hasLeft === true && hasQuorum === true);
+  const told = known.find(
+    ({ generation, hasLeft, hasQuorum }) => generation === deps.generation && hasLeft === true && hasQuorum === true,
+  );
   if (told === undefined || !deps.isMember || deps.life.lives()) return;
   throw new AppError('MEMBER_REMOVED', {
     message: `replica ${deps.memberName} was removed from the cluster and its certificates were revoked (reported by ${told.url})`,

@@ -28,7 +28,12 @@ describe('what a survivor sees of the others', () => {
 
 describe('the plan of a survivor that runs', () => {
   it('has nobody in its way when all others are gone', () => {
-    expect(planFrom(makeGathered())).toMatchObject({ blockers: [], replicasToStop: [], missing: ['n2', 'n3', 'n4', 'n5'], confirmation: 'n1-g2' });
+    expect(planFrom(makeGathered())).toMatchObject({
+      blockers: [],
+      replicasToStop: [],
+      missing: ['n2', 'n3', 'n4', 'n5'],
+      confirmation: 'n1-g2',
+    });
   });
 
   it('counts those who stand aside as survivors, not as somebody in the way', () => {
@@ -39,13 +44,19 @@ describe('the plan of a survivor that runs', () => {
 
   it('is held back by one that answers and does not stand aside', () => {
     const { blockers } = planFrom(makeGathered([makeRunning('n2', { refusal: 'there is a quorum' })]));
-    expect(blockers).toEqual([expect.objectContaining({ text: expect.stringContaining('n2 is still responding at'), canAccept: false })]);
+    expect(blockers).toEqual([
+      expect.objectContaining({ text: expect.stringContaining('n2 is still responding at'), canAccept: false }),
+    ]);
   });
 
   it('says that another one has the newer log, also when that one would stand aside', () => {
-    const { blockers, freshest } = planFrom(makeGathered([makeRunning('n2', { report: makeReport('n2', { lastIndex: '140' }) })]));
+    const { blockers, freshest } = planFrom(
+      makeGathered([makeRunning('n2', { report: makeReport('n2', { lastIndex: '140' }) })]),
+    );
     expect(freshest).toBe('n2');
-    expect(blockers).toEqual([expect.objectContaining({ text: expect.stringContaining('n2 has a more recent Raft log'), canAccept: true })]);
+    expect(blockers).toEqual([
+      expect.objectContaining({ text: expect.stringContaining('n2 has a more recent Raft log'), canAccept: true }),
+    ]);
   });
 });
 
@@ -58,7 +69,9 @@ describe('who wants to apply it', () => {
     expect(() => refuseBlocked(plan, { confirm: 'n1-g3', acceptLoss: false })).toThrow(
       expect.objectContaining({ code: 'CONFIRMATION_REQUIRED', hint: expect.stringContaining('"n1-g2"') }),
     );
-    expect(() => refuseBlocked(plan, { confirm: '', acceptLoss: false })).toThrow(expect.objectContaining({ message: 'this operation requires confirmation' }));
+    expect(() => refuseBlocked(plan, { confirm: '', acceptLoss: false })).toThrow(
+      expect.objectContaining({ message: 'this operation requires confirmation' }),
+    );
   });
 
   it('accepts what would be lost, or is told how', () => {

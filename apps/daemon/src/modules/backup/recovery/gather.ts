@@ -7,11 +7,18 @@ import type { SurvivorReport } from '@quorate/core/recovery/survivor-report';
 /** A member beside this one. */
 export type Other = Omit<Survivor, 'isSelf'> & { readonly replicaUrl: string | null };
 
-export type Gathered = { readonly own: SurvivorReport; readonly others: readonly Other[]; readonly usedGeneration: number };
+export type Gathered = {
+  readonly own: SurvivorReport;
+  readonly others: readonly Other[];
+  readonly usedGeneration: number;
+};
 
 /** Whether it runs, and would stop for this one. */
 const standsAside = (own: SurvivorReport) => (other: Other) =>
-  other.report !== null && other.refusal === null && other.report.generation === own.generation && other.report.clusterId === own.clusterId;
+  other.report !== null &&
+  other.refusal === null &&
+  other.report.generation === own.generation &&
+  other.report.clusterId === own.clusterId;
 
 /** Those that run, and are asked to stop. */
 export const whoStandsAside = ({ own, others }: Gathered): Other[] => others.filter(standsAside(own));
@@ -54,7 +61,10 @@ export const planFrom = (gathered: Gathered): RecoveryPlanOutput => {
 };
 
 /** Throws RECOVERY_REFUSED for what is in the way and was not accepted, CONFIRMATION_REQUIRED. */
-export const refuseBlocked = (plan: RecoveryPlanOutput, { confirm, acceptLoss }: { readonly confirm: string; readonly acceptLoss: boolean }): void => {
+export const refuseBlocked = (
+  plan: RecoveryPlanOutput,
+  { confirm, acceptLoss }: { readonly confirm: string; readonly acceptLoss: boolean },
+): void => {
   const blockers = plan.blockers.filter(({ canAccept }) => !(canAccept && acceptLoss));
   if (blockers.length > 0)
     throw new AppError('RECOVERY_REFUSED', {
@@ -69,7 +79,10 @@ export const refuseBlocked = (plan: RecoveryPlanOutput, { confirm, acceptLoss }:
 export const refuseUnconfirmed = (typed: string, word: string): void => {
   if (typed.trim() === word) return;
   throw new AppError('CONFIRMATION_REQUIRED', {
-    message: typed === '' ? 'this operation requires confirmation' : `${JSON.stringify(typed)} is not the expected confirmation text`,
+    message:
+      typed === ''
+        ? 'this operation requires confirmation'
+        : `${JSON.stringify(typed)} is not the expected confirmation text`,
     hint: `Review the consequences, then send "confirm": ${JSON.stringify(word)}.`,
     data: { confirmation: word },
   });

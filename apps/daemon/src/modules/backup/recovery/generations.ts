@@ -4,11 +4,11 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { HealthView } from '@quorate/core/health/evaluate';
 import type { KnownMember } from '@quorate/core/join/known-member';
 import type { GenerationAnswer } from '@quorate/core/recovery/generation';
-import { z } from 'zod';
-import type { Here } from '../../../platform/context';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { runLoop } from '@quorate/kit/loop';
+import { z } from 'zod';
+import type { Here } from '../../../platform/context';
 import { type FenceDeps, type Others, refuseOldGeneration } from './fence';
 import { openQuorumLife, type QuorumLife } from './quorum-life';
 
@@ -19,7 +19,16 @@ const RIVAL_MS = 30_000;
 
 type GenerationsHere = Pick<
   Here,
-  'client' | 'clusterId' | 'generation' | 'generationSinceMs' | 'logger' | 'observer' | 'otherReplicaUrls' | 'paths' | 'self' | 'signal'
+  | 'client'
+  | 'clusterId'
+  | 'generation'
+  | 'generationSinceMs'
+  | 'logger'
+  | 'observer'
+  | 'otherReplicaUrls'
+  | 'paths'
+  | 'self'
+  | 'signal'
 > & {
   readonly remembered: readonly KnownMember[];
   readonly isEtcdRunning: () => boolean;
@@ -34,7 +43,11 @@ export type Generations = {
   readonly refuseFenced: (signal: AbortSignal) => Promise<Others>;
   /** While the replica runs: rejects with GENERATION_FENCED or MEMBER_REMOVED once it turns out to be left behind, with STOPPING when it stops. */
   readonly untilFenced: () => Promise<never>;
-  readonly describe: (asking: { readonly name: string; readonly generation: number; readonly goesOn: boolean }) => GenerationAnswer;
+  readonly describe: (asking: {
+    readonly name: string;
+    readonly generation: number;
+    readonly goesOn: boolean;
+  }) => GenerationAnswer;
   readonly rivals: () => HealthView['rivals'];
 };
 
@@ -42,7 +55,8 @@ export const openGenerations = async (here: GenerationsHere): Promise<Generation
   const { clusterId, ended, generation, generationSinceMs } = here;
   const life = await openQuorumLife({ dataDir: here.paths.dataDir, clock: systemClock }, { clusterId, generation });
   const met = new Map<string, { readonly name: string; readonly generation: number; readonly atMs: number }>();
-  const meet = (name: string, other: number) => met.set(name, { name, generation: other, atMs: systemClock.monotonic() });
+  const meet = (name: string, other: number) =>
+    met.set(name, { name, generation: other, atMs: systemClock.monotonic() });
   const refuseFenced = async (signal: AbortSignal): Promise<Others> => {
     const others = await refuseOldGeneration(await fenceDeps(here, life), signal);
     if (others.rival !== null) meet(others.rival.url, others.rival.generation);
@@ -61,7 +75,11 @@ export const openGenerations = async (here: GenerationsHere): Promise<Generation
             reject(error);
           }
         };
-        signal.addEventListener('abort', () => reject(new AppError('STOPPING', { message: 'this replica is stopping' })), { once: true });
+        signal.addEventListener(
+          'abort',
+          () => reject(new AppError('STOPPING', { message: 'this replica is stopping' })),
+          { once: true },
+        );
         void followQuorum(here, life);
         // Who answers the observer is of this generation: its certificate says so.
         runLoop({ name: 'generation', everyMs: ASK_EVERY_MS, calm: here.observer.calm, signal, logger, run: ask });
@@ -84,12 +102,15 @@ export const openGenerations = async (here: GenerationsHere): Promise<Generation
       };
     },
     rivals: () =>
-      [...met.values()].filter(({ atMs }) => systemClock.monotonic() - atMs < RIVAL_MS).map((rival) => ({ name: rival.name, generation: rival.generation })),
+      [...met.values()]
+        .filter(({ atMs }) => systemClock.monotonic() - atMs < RIVAL_MS)
+        .map((rival) => ({ name: rival.name, generation: rival.generation })),
   };
 };
 
 const followQuorum = async ({ observer, signal }: GenerationsHere, life: QuorumLife): Promise<void> => {
-  for await (const { quorum, leaderId } of observer.feed.watch(signal)) life.note(quorum.hasQuorum && leaderId !== null);
+  for await (const { quorum, leaderId } of observer.feed.watch(signal))
+    life.note(quorum.hasQuorum && leaderId !== null);
   await life.save();
 };
 
@@ -105,10 +126,16 @@ const fenceDeps = async (here: GenerationsHere, life: QuorumLife): Promise<Fence
     clusterId: here.clusterId,
     generation: here.generation,
     memberName: here.self().name,
-    urls: here.otherReplicaUrls(isKnown ? [] : here.remembered.flatMap(({ replicaUrl }) => (replicaUrl === null ? [] : [replicaUrl]))),
-    isRestoring: (later) => later.generation === restoring?.generation && !(restoring.isGivenUp && later.hasQuorum === true),
+    urls: here.otherReplicaUrls(
+      isKnown ? [] : here.remembered.flatMap(({ replicaUrl }) => (replicaUrl === null ? [] : [replicaUrl])),
+    ),
+    isRestoring: (later) =>
+      later.generation === restoring?.generation && !(restoring.isGivenUp && later.hasQuorum === true),
     // A standby takes no part in a restore: that it saw a quorum when one began means nothing once that has gone.
-    life: here.observer.feed.get().servedBy.role === 'standby' && !life.lives() ? { ...life, livedAt: () => false, outlived: () => [] } : life,
+    life:
+      here.observer.feed.get().servedBy.role === 'standby' && !life.lives()
+        ? { ...life, livedAt: () => false, outlived: () => [] }
+        : life,
     hearEnded: here.ended.hear,
     isMember: await here.isMember(),
   };
@@ -118,7 +145,9 @@ const fenceDeps = async (here: GenerationsHere, life: QuorumLife): Promise<Fence
 const RestoreSchema = z.object({ phase: z.string(), operation: z.object({ toGeneration: z.number() }) });
 
 /** Where a restore of the whole cluster leads that is not done on this replica: under way, or given up. Null: there is none. */
-const generationOfRestore = async (dataDir: string): Promise<{ readonly generation: number; readonly isGivenUp: boolean } | null> => {
+const generationOfRestore = async (
+  dataDir: string,
+): Promise<{ readonly generation: number; readonly isGivenUp: boolean } | null> => {
   const text = await readFileIfExists(join(dataDir, 'restore.json'));
   if (text === null) return null;
   try {

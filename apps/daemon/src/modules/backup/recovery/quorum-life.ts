@@ -4,9 +4,9 @@
  */
 import { join } from 'node:path';
 import { type GenerationMark, GenerationMarkSchema, isSameGeneration } from '@quorate/core/recovery/generation';
-import { z } from 'zod';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
+import { z } from 'zod';
 
 const SpanSchema = z.object({ fromMs: z.number().int(), toMs: z.number().int() });
 const LifeSchema = z.object({
@@ -63,11 +63,14 @@ export const openQuorumLife = async (
       const nowMs = clock.now();
       const last = spans.at(-1);
       const isOn = last !== undefined && nowMs >= last.toMs && nowMs - last.toMs <= GAP_MS;
-      spans = isOn ? [...spans.slice(0, -1), { ...last, toMs: nowMs }] : [...spans, { fromMs: nowMs, toMs: nowMs }].slice(-KEPT_SPANS);
+      spans = isOn
+        ? [...spans.slice(0, -1), { ...last, toMs: nowMs }]
+        : [...spans, { fromMs: nowMs, toMs: nowMs }].slice(-KEPT_SPANS);
       isSaved = false;
     },
     lives: () => lives,
-    livedAt: (atMs) => (lives && atMs >= clock.now()) || spans.some(({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs),
+    livedAt: (atMs) =>
+      (lives && atMs >= clock.now()) || spans.some(({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs),
     outlived: () => outlived,
     addOutlived: async ({ generation, sinceMs }) => {
       if (outlived.some((one) => isSameGeneration(one, { generation, sinceMs }))) return;

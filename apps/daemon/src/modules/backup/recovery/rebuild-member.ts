@@ -49,7 +49,10 @@ export type RebuildInput = {
 export const rebuiltMemberDir = (workDir: string): string => join(workDir, 'rebuilt', 'member');
 
 /** Throws NO_SPACE, DATA_DIR_CORRUPT, ETCD_START_FAILED, RECOVERY_REFUSED (what was made is not what was replayed). */
-export const rebuildMember = async (deps: RebuildDeps, input: RebuildInput): Promise<{ proof: Proof; firstRevision: string }> => {
+export const rebuildMember = async (
+  deps: RebuildDeps,
+  input: RebuildInput,
+): Promise<{ proof: Proof; firstRevision: string }> => {
   const copy = join(input.workDir, 'copy');
   const rebuilt = join(input.workDir, 'rebuilt');
   // What a killed run left: its etcd goes before its files do.
@@ -59,16 +62,28 @@ export const rebuildMember = async (deps: RebuildDeps, input: RebuildInput): Pro
   const bytes = await bytesBelow(join(input.etcdDir, 'member'));
   await refuseWithoutRoom(input.workDir, bytes);
   await mkdir(copy, { mode: 0o700 });
-  await cp(join(input.etcdDir, 'member'), join(copy, 'member'), { recursive: true, mode: constants.COPYFILE_FICLONE, preserveTimestamps: true });
+  await cp(join(input.etcdDir, 'member'), join(copy, 'member'), {
+    recursive: true,
+    mode: constants.COPYFILE_FICLONE,
+    preserveTimestamps: true,
+  });
   deps.report(`copied ${mebibytes(bytes)} MiB of etcd data`);
   deps.failpoint('recover:copied');
   const { lastIndex } = await commitWalTail(copy);
   const replayed = await serve(deps, { ...input, dataDir: copy, forceNewCluster: true });
-  deps.report(`replayed the write-ahead log up to index ${lastIndex}: revision ${replayed.revision}, ${replayed.keys} keys`);
+  deps.report(
+    `replayed the write-ahead log up to index ${lastIndex}: revision ${replayed.revision}, ${replayed.keys} keys`,
+  );
   deps.failpoint('recover:replayed');
   const bumpRevision = revisionBump({ reached: input.reached, snapshot: replayed.revision });
   const firstRevision = String(BigInt(replayed.revision) + bumpRevision);
-  const target = { ...input, file: join(copy, 'member', 'snap', 'db'), dataDir: rebuilt, bumpRevision, skipHashCheck: true };
+  const target = {
+    ...input,
+    file: join(copy, 'member', 'snap', 'db'),
+    dataDir: rebuilt,
+    bumpRevision,
+    skipHashCheck: true,
+  };
   await restoreSnapshot({ binary: deps.etcdutl, path: deps.searchPath }, target, deps.signal);
   deps.failpoint('recover:restored');
   compare(await serve(deps, { ...input, dataDir: rebuilt, forceNewCluster: false }), replayed, firstRevision);
@@ -79,7 +94,10 @@ export const rebuildMember = async (deps: RebuildDeps, input: RebuildInput): Pro
 };
 
 /** What etcd serves of these data, alone. It ends in good order: everything it applied is in the database file then. */
-const serve = async (deps: RebuildDeps, on: RebuildInput & { readonly dataDir: string; readonly forceNewCluster: boolean }): Promise<Proof> => {
+const serve = async (
+  deps: RebuildDeps,
+  on: RebuildInput & { readonly dataDir: string; readonly forceNewCluster: boolean },
+): Promise<Proof> => {
   const { dataDir, workDir: directory, name, forceNewCluster } = on;
   const etcd = await startPrivateEtcd(
     { binary: deps.etcd, path: deps.searchPath, dataDir, directory, name, logger: silentLogger, forceNewCluster },
@@ -125,7 +143,8 @@ const bytesBelow = async (directory: string): Promise<number> => {
 
 /** etcd syncs what it writes; what etcdutl wrote, and the directories, are made durable here before the state says that they are. */
 const syncTree = async (directory: string): Promise<void> => {
-  for (const entry of await readdir(directory, { recursive: true, withFileTypes: true })) await syncDirectory(join(entry.parentPath, entry.name));
+  for (const entry of await readdir(directory, { recursive: true, withFileTypes: true }))
+    await syncDirectory(join(entry.parentPath, entry.name));
   await syncDirectory(directory);
 };
 

@@ -1,7 +1,6 @@
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startPrivateEtcd } from '@quorate/etcd/private-etcd';
 import { findEtcdTool, testPath } from '@quorate/etcd/testing/etcd-binary';
 import { freeze, thaw } from '@quorate/etcd/testing/freeze';
@@ -9,13 +8,21 @@ import { startTestCluster, type TestCluster } from '@quorate/etcd/testing/test-c
 import { readWal, type WalFacts } from '@quorate/etcd/wal';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type RecoverDeps, recoverMember, undoRecovery } from './recover-member';
 import { readRecoveryState, refuseUnfinishedRecovery } from './recovery-state';
 import { reportSurvivor } from './survivor';
 
 const NEVER = new AbortController().signal;
 const put = (key: string) => ({ compares: [], then: [{ kind: 'put' as const, key, value: Buffer.from('x') }] });
-const WISH = { memberName: 'm0', peerUrl: 'https://127.0.87.31:2380', clusterToken: 'test-recovered', fromGeneration: 1, toGeneration: 2, losses: ['perhaps'] };
+const WISH = {
+  memberName: 'm0',
+  peerUrl: 'https://127.0.87.31:2380',
+  clusterToken: 'test-recovered',
+  fromGeneration: 1,
+  toGeneration: 2,
+  losses: ['perhaps'],
+};
 
 let root: string;
 let survivorDir: string;
@@ -73,10 +80,18 @@ beforeEach(async () => {
   await writeFile(join(dataDir, 'identity.json'), JSON.stringify({ generation: 1 }));
 });
 
-const generation = async (): Promise<unknown> => JSON.parse(await readFile(join(dataDir, 'identity.json'), 'utf8')).generation;
+const generation = async (): Promise<unknown> =>
+  JSON.parse(await readFile(join(dataDir, 'identity.json'), 'utf8')).generation;
 /** What the data in place serve. */
 const serve = async () => {
-  const options = { binary: findEtcdTool('etcd'), path: testPath(), dataDir: join(dataDir, 'etcd'), directory: dataDir, name: 'm0', logger: silentLogger };
+  const options = {
+    binary: findEtcdTool('etcd'),
+    path: testPath(),
+    dataDir: join(dataDir, 'etcd'),
+    directory: dataDir,
+    name: 'm0',
+    logger: silentLogger,
+  };
   const { client, stop } = await startPrivateEtcd(options, NEVER);
   try {
     return {
@@ -101,7 +116,9 @@ describe('a survivor that goes on alone', () => {
     expect(served).toMatchObject({ known: 30, tail: true, members: [{ name: 'm0', peerUrls: [WISH.peerUrl] }] });
     expect(served.clusterId).not.toBe(facts.clusterId);
     expect(served.revision).toBe(BigInt(state.proof?.revision ?? 0) + 1_000_000_000n);
-    expect(await readdir(join(dataDir, 'set-aside', state.folder ?? ''))).toEqual(expect.arrayContaining(['identity.json', 'member', 'pki']));
+    expect(await readdir(join(dataDir, 'set-aside', state.folder ?? ''))).toEqual(
+      expect.arrayContaining(['identity.json', 'member', 'pki']),
+    );
     expect(await readdir(join(dataDir, 'recovery'))).toEqual(['state.json']);
     expect(says.join('\n')).toMatch(/replayed the write-ahead log up to index \d+: revision \d+, 31 keys/);
   });
@@ -117,20 +134,32 @@ describe('a survivor that goes on alone', () => {
     expect(await serve()).toMatchObject({ known: 30, tail: true });
   });
 
-  it.each(['begun', 'proven', 'clearing', 'installed'])('and died after "%s": can be taken back, and is as it was', { tags: ['extended'] }, async (step) => {
-    await expect(recoverMember(deps(`recover:${step}`), WISH)).rejects.toThrow(Killed);
-    await undoRecovery(deps());
-    await refuseUnfinishedRecovery(dataDir);
-    expect(await generation()).toBe(1);
-    expect(await readFile(join(dataDir, 'pki', 'peer.crt'), 'utf8')).toBe('old');
-    expect(await readWal(join(dataDir, 'etcd'))).toMatchObject({ memberId: facts.memberId, lastIndex: facts.lastIndex, commitIndex: facts.commitIndex });
-  });
+  it.each(['begun', 'proven', 'clearing', 'installed'])(
+    'and died after "%s": can be taken back, and is as it was',
+    { tags: ['extended'] },
+    async (step) => {
+      await expect(recoverMember(deps(`recover:${step}`), WISH)).rejects.toThrow(Killed);
+      await undoRecovery(deps());
+      await refuseUnfinishedRecovery(dataDir);
+      expect(await generation()).toBe(1);
+      expect(await readFile(join(dataDir, 'pki', 'peer.crt'), 'utf8')).toBe('old');
+      expect(await readWal(join(dataDir, 'etcd'))).toMatchObject({
+        memberId: facts.memberId,
+        lastIndex: facts.lastIndex,
+        commitIndex: facts.commitIndex,
+      });
+    },
+  );
 
-  it('whose undo dies after every step: does not start, and is taken back by the same command', { tags: ['extended'] }, async () => {
+  it('whose undo dies after every step: does not start, and is taken back by the same command', {
+    tags: ['extended'],
+  }, async () => {
     await recoverMember(deps(), WISH);
     for (const step of ['undoing', 'returning', 'returned']) {
       await expect(undoRecovery(deps(`recover:${step}`)), step).rejects.toThrow(Killed);
-      await expect(refuseUnfinishedRecovery(dataDir)).rejects.toMatchObject({ message: expect.stringContaining('undo') });
+      await expect(refuseUnfinishedRecovery(dataDir)).rejects.toMatchObject({
+        message: expect.stringContaining('undo'),
+      });
       await expect(recoverMember(deps(), WISH)).rejects.toMatchObject({ code: 'RECOVERY_UNFINISHED' });
     }
     const undone = await undoRecovery(deps());
@@ -152,20 +181,33 @@ describe('a survivor that goes on alone', () => {
   it('whose old data are gone cannot be taken back, and stays as it is', { tags: ['extended'] }, async () => {
     const { folder } = await recoverMember(deps(), WISH);
     await rm(join(dataDir, 'set-aside', folder ?? ''), { recursive: true });
-    await expect(undoRecovery(deps())).rejects.toMatchObject({ code: 'NOT_FOUND', message: expect.stringContaining(`set-aside/${folder}`) });
+    await expect(undoRecovery(deps())).rejects.toMatchObject({
+      code: 'NOT_FOUND',
+      message: expect.stringContaining(`set-aside/${folder}`),
+    });
     expect(await generation()).toBe(2);
   });
 
   it('whose database etcdutl refuses keeps its data where they are', { tags: ['extended'] }, async () => {
-    await expect(recoverMember(deps(null, { etcdutl: '/bin/false' }), WISH)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
-    expect(await readWal(join(dataDir, 'etcd'))).toMatchObject({ memberId: facts.memberId, commitIndex: facts.commitIndex });
+    await expect(recoverMember(deps(null, { etcdutl: '/bin/false' }), WISH)).rejects.toMatchObject({
+      code: 'SNAPSHOT_CORRUPT',
+    });
+    expect(await readWal(join(dataDir, 'etcd'))).toMatchObject({
+      memberId: facts.memberId,
+      commitIndex: facts.commitIndex,
+    });
     await undoRecovery(deps());
     expect(await generation()).toBe(1);
   });
 });
 
 describe('the report of a survivor', () => {
-  const sources = () => ({ wal: facts, hasCaKey: true, members: [{ id: 'a', name: 'm0', role: 'voter' as const }], nowMs: 5 });
+  const sources = () => ({
+    wal: facts,
+    hasCaKey: true,
+    members: [{ id: 'a', name: 'm0', role: 'voter' as const }],
+    nowMs: 5,
+  });
 
   it('tells what its log says, as the others print it', () => {
     const identity = { clusterId: '0123456789abcdef', memberName: 'm0', generation: 1 };
@@ -178,7 +220,9 @@ describe('the report of a survivor', () => {
   });
 
   it('needs to know whose data these are', () => {
-    expect(() => reportSurvivor({ ...sources(), identity: null })).toThrow(expect.objectContaining({ code: 'DATA_DIR_CORRUPT' }));
+    expect(() => reportSurvivor({ ...sources(), identity: null })).toThrow(
+      expect.objectContaining({ code: 'DATA_DIR_CORRUPT' }),
+    );
   });
 });
 

@@ -52,7 +52,10 @@ export const undoRecovery = async (deps: RecoverDeps): Promise<RecoveryState> =>
   const { dataDir, etcdDir } = deps.paths;
   const found = await readRecoveryState(dataDir);
   if (found === null || found.phase === 'undone')
-    throw new AppError('NOT_FOUND', { message: 'no recovery has been performed on this host', hint: 'There is nothing to undo.' });
+    throw new AppError('NOT_FOUND', {
+      message: 'no recovery has been performed on this host',
+      hint: 'There is nothing to undo.',
+    });
   await reapOrphan(etcdDir);
   const returning = await beginUndo(deps, found);
   if (returning.folder !== null) await putBack(itemsOf(deps), returning.folder);
@@ -73,7 +76,11 @@ const beginUndo = async (deps: RecoverDeps, found: RecoveryState): Promise<Recov
     });
   let state = found;
   if (state.phase === 'done') {
-    state = await writeRecoveryState(dataDir, { ...state, phase: 'undoing', undoneFolder: folderFor(deps, state.toGeneration) });
+    state = await writeRecoveryState(dataDir, {
+      ...state,
+      phase: 'undoing',
+      undoneFolder: folderFor(deps, state.toGeneration),
+    });
     deps.failpoint('recover:undoing');
   }
   if (state.undoneFolder !== null) await setAside(itemsOf(deps), state.undoneFolder);
@@ -91,7 +98,11 @@ const memberDirOf = (deps: RecoverDeps): string => join(deps.paths.etcdDir, 'mem
 /** What differs between the generations, who else belongs to them included. CA and cluster key stay: they are the cluster's. */
 const itemsOf = (deps: RecoverDeps): { dataDir: string; items: string[] } => ({
   dataDir: deps.paths.dataDir,
-  items: [...['identity.json', 'members.json'].map((file) => join(deps.paths.dataDir, file)), memberDirOf(deps), deps.paths.pkiDir],
+  items: [
+    ...['identity.json', 'members.json'].map((file) => join(deps.paths.dataDir, file)),
+    memberDirOf(deps),
+    deps.paths.pkiDir,
+  ],
 });
 
 const begin = async (deps: RecoverDeps, wish: RecoverWish): Promise<RecoveryState> => {
@@ -135,10 +146,20 @@ const refuseOtherVolume = async (dataDir: string, etcdDir: string): Promise<void
   });
 };
 
-const rebuild = async (deps: RecoverDeps, { state, clusterToken }: { state: RecoveryState; clusterToken: string }): Promise<RecoveryState> => {
+const rebuild = async (
+  deps: RecoverDeps,
+  { state, clusterToken }: { state: RecoveryState; clusterToken: string },
+): Promise<RecoveryState> => {
   const { memberName: name, peerUrl } = state;
   const reached = highest([deps.reached ?? 0n, BigInt(state.firstRevision ?? 0)]);
-  const made = await rebuildMember(deps, { etcdDir: deps.paths.etcdDir, workDir: workDirOf(deps), name, peerUrl, clusterToken, reached });
+  const made = await rebuildMember(deps, {
+    etcdDir: deps.paths.etcdDir,
+    workDir: workDirOf(deps),
+    name,
+    peerUrl,
+    clusterToken,
+    reached,
+  });
   const proven = await writeRecoveryState(deps.paths.dataDir, { ...state, phase: 'proven', ...made });
   deps.failpoint('recover:proven');
   return proven;

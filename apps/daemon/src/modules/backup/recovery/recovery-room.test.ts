@@ -10,7 +10,14 @@ import type { RecoverDeps } from './recover-member';
 import { createRecoveryRoom, type RecoveryRoomDeps } from './recovery-room';
 import { makeGathered, makeReport, makeRunning } from './testing/made-up-survivors';
 
-const BY: AskedRecovery['by'] = { kind: 'session', name: 'ada', id: 'u1', role: 'admin', from: '192.0.2.1', requestId: 'r1' };
+const BY: AskedRecovery['by'] = {
+  kind: 'session',
+  name: 'ada',
+  id: 'u1',
+  role: 'admin',
+  from: '192.0.2.1',
+  requestId: 'r1',
+};
 const NEVER = new AbortController().signal;
 const YES = { confirm: 'n1-g2', acceptLoss: false };
 
@@ -72,24 +79,41 @@ describe('who may go on alone', () => {
   it.each([
     ['a replica that sees a quorum', { lost: lostFor(null) }, /the cluster has quorum/],
     ['one that has missed it for a moment only', { lost: lostFor(7_400) }, /only 7 s ago/],
-    ['one on which something else is under way', { obstacle: () => 'restore 5f is in progress on this replica' }, /restore 5f/],
+    [
+      'one on which something else is under way',
+      { obstacle: () => 'restore 5f is in progress on this replica' },
+      /restore 5f/,
+    ],
     ['one that a majority just answered', { confirmsReads: async () => true }, /confirmed a read/],
   ] as const)('is not %s', async (_title, part, why) => {
     const { room, journal } = await open(part);
-    await expect(room.apply(YES, BY, NEVER)).rejects.toMatchObject({ code: 'RECOVERY_REFUSED', message: expect.stringMatching(why) });
+    await expect(room.apply(YES, BY, NEVER)).rejects.toMatchObject({
+      code: 'RECOVERY_REFUSED',
+      message: expect.stringMatching(why),
+    });
     expect([journal.current(), did]).toEqual([null, []]);
   });
 
   it('is not one without etcdutl: nothing is stopped for it', async () => {
-    const { room } = await open({ hands: () => Promise.reject(new AppError('ETCD_NOT_FOUND', { message: 'no etcdutl' })) }, [makeRunning('n2')]);
+    const { room } = await open(
+      { hands: () => Promise.reject(new AppError('ETCD_NOT_FOUND', { message: 'no etcdutl' })) },
+      [makeRunning('n2')],
+    );
     await expect(room.apply(YES, BY, NEVER)).rejects.toMatchObject({ code: 'ETCD_NOT_FOUND' });
     expect(did).toEqual([]);
   });
 
   it('is not who does not type the word', async () => {
     const { room } = await open();
-    await expect(room.apply({ confirm: 'n1', acceptLoss: true }, BY, NEVER)).rejects.toMatchObject({ code: 'CONFIRMATION_REQUIRED' });
-    expect(await room.status()).toMatchObject({ refusal: null, recovery: null, lostForMs: 25_000, undoConfirmation: null });
+    await expect(room.apply({ confirm: 'n1', acceptLoss: true }, BY, NEVER)).rejects.toMatchObject({
+      code: 'CONFIRMATION_REQUIRED',
+    });
+    expect(await room.status()).toMatchObject({
+      refusal: null,
+      recovery: null,
+      lostForMs: 25_000,
+      undoConfirmation: null,
+    });
   });
 });
 
@@ -103,7 +127,9 @@ describe('a recovery that was asked for', () => {
     expect(room.isSwitching()).toBe(true);
     await expect(room.apply(YES, BY, NEVER)).rejects.toMatchObject({ message: expect.stringContaining('in progress') });
     expect(await room.view()).toMatchObject({ refusal: 'the replica is running its own recovery' });
-    await expect.poll(() => did, { timeout: 20_000 }).toEqual(['stand-aside https://n2:8443', 'stopped', 'release https://n2:8443', 'restarted']);
+    await expect
+      .poll(() => did, { timeout: 20_000 })
+      .toEqual(['stand-aside https://n2:8443', 'stopped', 'release https://n2:8443', 'restarted']);
     expect(journal.current()).toMatchObject({ outcome: 'failed', problem: expect.stringContaining('ENOENT') });
     expect(await room.status()).toMatchObject({ refusal: null, recovery: { outcome: 'failed', phase: null } });
   });
@@ -112,37 +138,53 @@ describe('a recovery that was asked for', () => {
     const order: RecoveryRoomDeps['order'] = async (url, { order: what }) => {
       did.push(`${what} ${url}`);
       if (what === 'stand-aside' && url.includes('n3'))
-        throw new AppError('RECOVERY_REFUSED', { message: 'the cluster has quorum: a majority of voters just confirmed a read' });
+        throw new AppError('RECOVERY_REFUSED', {
+          message: 'the cluster has quorum: a majority of voters just confirmed a read',
+        });
       return { report: makeReport('n2'), refusal: null };
     };
     const { room, journal } = await open({ order }, [makeRunning('n2'), makeRunning('n3')]);
     await expect(room.apply({ ...YES, acceptLoss: true }, BY, NEVER)).rejects.toMatchObject({
       code: 'RECOVERY_REFUSED',
-      message: 'n3 did not stop its etcd for the recovery: the cluster has quorum: a majority of voters just confirmed a read',
+      message:
+        'n3 did not stop its etcd for the recovery: the cluster has quorum: a majority of voters just confirmed a read',
     });
-    expect(did.filter((line) => line.startsWith('release'))).toEqual(['release https://n2:8443', 'release https://n3:8443']);
+    expect(did.filter((line) => line.startsWith('release'))).toEqual([
+      'release https://n2:8443',
+      'release https://n3:8443',
+    ]);
     expect(journal.current()).toBeNull();
   });
 
   it('does not begin when what another holds, once it has stopped, turns out to be newer', async () => {
-    const order: RecoveryRoomDeps['order'] = async () => ({ report: makeReport('n2', { lastIndex: '101' }), refusal: null });
+    const order: RecoveryRoomDeps['order'] = async () => ({
+      report: makeReport('n2', { lastIndex: '101' }),
+      refusal: null,
+    });
     const { room } = await open({ order }, [makeRunning('n2')]);
     await expect(room.apply(YES, BY, NEVER)).rejects.toMatchObject({
-      message: expect.stringContaining('its Raft log is newer (index 101) than the log on the recovering replica (index 100)'),
+      message: expect.stringContaining(
+        'its Raft log is newer (index 101) than the log on the recovering replica (index 100)',
+      ),
     });
   });
 
   it('is not begun by one that stands aside for another', async () => {
     const { room } = await open();
     await room.obey({ order: 'stand-aside', report: makeReport('n2'), acceptLoss: false }, { memberName: 'n2' }, NEVER);
-    await expect(room.apply(YES, BY, NEVER)).rejects.toMatchObject({ message: 'this replica has stopped its etcd so that n2 can recover the cluster' });
+    await expect(room.apply(YES, BY, NEVER)).rejects.toMatchObject({
+      message: 'this replica has stopped its etcd so that n2 can recover the cluster',
+    });
   });
 });
 
 describe('taking it back', () => {
   it('is refused where there is nothing to take back, or the cluster has grown', async () => {
     const { room } = await open();
-    await expect(room.undo({ confirm: 'n1-g2' }, BY)).rejects.toMatchObject({ code: 'RECOVERY_REFUSED', message: 'there is no recovery to undo' });
+    await expect(room.undo({ confirm: 'n1-g2' }, BY)).rejects.toMatchObject({
+      code: 'RECOVERY_REFUSED',
+      message: 'there is no recovery to undo',
+    });
     expect(did).toEqual([]);
   });
 });

@@ -11,7 +11,15 @@ import type { PeerRecovery, RecoveryOrder } from '@quorate/core/recovery/wire';
 import type { Clock } from '@quorate/kit/clock';
 import type { AskedJournal, Asker } from './asked';
 import { prepareAsked } from './carry-out';
-import { type Gathered, listMembers, type Other, planFrom, refuseBlocked, refuseUnconfirmed, whoStandsAside } from './gather';
+import {
+  type Gathered,
+  listMembers,
+  type Other,
+  planFrom,
+  refuseBlocked,
+  refuseUnconfirmed,
+  whoStandsAside,
+} from './gather';
 import type { LostClock } from './lost-clock';
 import type { RecoverDeps } from './recover-member';
 import { createStandAside, type StandAside, type StandAsideDeps } from './stand-aside';
@@ -53,11 +61,16 @@ export type RecoveryRoom = StandAside & {
 export const createRecoveryRoom = (deps: RecoveryRoomDeps): RecoveryRoom => {
   let isAsking = false;
   const isOpen = (): boolean => isAsking || deps.journal.current()?.outcome === 'open';
-  const aside = createStandAside({ ...deps, refusal: () => (isOpen() ? 'the replica is running its own recovery' : lossRefusal(deps)) });
+  const aside = createStandAside({
+    ...deps,
+    refusal: () => (isOpen() ? 'the replica is running its own recovery' : lossRefusal(deps)),
+  });
   const refusal = (): string | null => {
     const standsFor = aside.standsFor();
     if (isOpen()) return 'a recovery is already in progress on this replica';
-    return standsFor === null ? lossRefusal(deps) : `this replica has stopped its etcd so that ${standsFor} can recover the cluster`;
+    return standsFor === null
+      ? lossRefusal(deps)
+      : `this replica has stopped its etcd so that ${standsFor} can recover the cluster`;
   };
   const status = () => statusOf(deps, refusal());
   return {
@@ -84,7 +97,8 @@ export const createRecoveryRoom = (deps: RecoveryRoomDeps): RecoveryRoom => {
   };
 };
 
-const refused = (message: string, hint?: string): AppError => new AppError('RECOVERY_REFUSED', { message, ...(hint === undefined ? {} : { hint }) });
+const refused = (message: string, hint?: string): AppError =>
+  new AppError('RECOVERY_REFUSED', { message, ...(hint === undefined ? {} : { hint }) });
 
 /** Why this replica cannot say that the quorum is lost for good. */
 const lossRefusal = ({ obstacle, lost, neededMs }: RecoveryRoomDeps): string | null => {
@@ -102,7 +116,8 @@ const apply = async (deps: RecoveryRoomDeps, wish: Wish, signal: AbortSignal): P
   const gathered = await deps.gather(signal);
   const plan = planFrom(gathered);
   refuseBlocked(plan, wish);
-  if (await deps.confirmsReads(signal)) throw refused('a majority of voters just confirmed a read, so the cluster has quorum and no recovery is needed');
+  if (await deps.confirmsReads(signal))
+    throw refused('a majority of voters just confirmed a read, so the cluster has quorum and no recovery is needed');
   const hands = await deps.hands();
   const others = whoStandsAside(gathered);
   await askAside(deps, { others, gathered, acceptLoss: wish.acceptLoss }, signal);
@@ -113,14 +128,19 @@ const apply = async (deps: RecoveryRoomDeps, wish: Wish, signal: AbortSignal): P
   for (const { name, id } of others) await deps.journal.note(`${name || id} has stopped its etcd for the recovery`);
   void carryOn(deps, { others, hands }).catch((thrown: unknown) => {
     // The next start goes on with it.
-    if (!deps.signal.aborted) deps.logger.warn({ err: thrown }, 'the recovery did not complete; it will resume the next time quorated starts');
+    if (!deps.signal.aborted)
+      deps.logger.warn({ err: thrown }, 'the recovery did not complete; it will resume the next time quorated starts');
   });
 };
 
 /** All or none. What they hold now, with their etcd stopped, decides once more. */
 const askAside = async (
   deps: RecoveryRoomDeps,
-  { others, gathered, acceptLoss }: { readonly others: readonly Other[]; readonly gathered: Gathered; readonly acceptLoss: boolean },
+  {
+    others,
+    gathered,
+    acceptLoss,
+  }: { readonly others: readonly Other[]; readonly gathered: Gathered; readonly acceptLoss: boolean },
   signal: AbortSignal,
 ): Promise<void> => {
   const { own } = gathered;
@@ -128,7 +148,9 @@ const askAside = async (
     others.map(async ({ name, replicaUrl }) => {
       const { report } = await deps.order(replicaUrl ?? '', { order: 'stand-aside', report: own, acceptLoss }, signal);
       if (!acceptLoss && compareLogs(report, own) > 0)
-        throw refused(`its Raft log is newer (index ${report.lastIndex}) than the log on the recovering replica (index ${own.lastIndex})`);
+        throw refused(
+          `its Raft log is newer (index ${report.lastIndex}) than the log on the recovering replica (index ${own.lastIndex})`,
+        );
       return name;
     }),
   );
@@ -144,19 +166,30 @@ const askAside = async (
 
 /** Never throws: whoever does not hear of it starts again by itself. */
 const release = async (deps: RecoveryRoomDeps, others: readonly Other[]): Promise<void> => {
-  await Promise.all(others.map(({ replicaUrl }) => deps.order(replicaUrl ?? '', { order: 'release' }, deps.signal).catch(() => undefined)));
+  await Promise.all(
+    others.map(({ replicaUrl }) =>
+      deps.order(replicaUrl ?? '', { order: 'release' }, deps.signal).catch(() => undefined),
+    ),
+  );
 };
 
 /** Up to the restart; the rest is done before the next start looks at the data. */
-const carryOn = async (deps: RecoveryRoomDeps, { others, hands }: { readonly others: readonly Other[]; readonly hands: RecoverDeps }): Promise<void> => {
+const carryOn = async (
+  deps: RecoveryRoomDeps,
+  { others, hands }: { readonly others: readonly Other[]; readonly hands: RecoverDeps },
+): Promise<void> => {
   await deps.stopEtcd();
   await deps.journal.note('stopped etcd on this replica');
-  if (await prepareAsked({ journal: deps.journal, hands })) await deps.journal.note('restarting this replica to switch to the recovered data');
+  if (await prepareAsked({ journal: deps.journal, hands }))
+    await deps.journal.note('restarting this replica to switch to the recovered data');
   else await release(deps, others);
   deps.restartSoon();
 };
 
-const undo = async (deps: RecoveryRoomDeps, { confirm, by }: { readonly confirm: string; readonly by: Asker }): Promise<void> => {
+const undo = async (
+  deps: RecoveryRoomDeps,
+  { confirm, by }: { readonly confirm: string; readonly by: Asker },
+): Promise<void> => {
   const why = await undoRefusalOf(deps);
   const asked = deps.journal.current();
   if (why !== null || asked === null)

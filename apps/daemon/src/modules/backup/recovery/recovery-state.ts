@@ -2,8 +2,8 @@
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { RECOVERY_PHASES } from '@quorate/core/recovery/phases';
-import { z } from 'zod';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { z } from 'zod';
 
 /** What etcd served from the replayed copy, and again from the data that were made of it. */
 const ProofSchema = z.object({ revision: z.string(), keys: z.string() });
@@ -43,7 +43,11 @@ export const readRecoveryState = async (dataDir: string): Promise<RecoveryState 
   try {
     return RecoveryStateSchema.parse(JSON.parse(text));
   } catch (cause) {
-    throw new AppError('DATA_DIR_CORRUPT', { message: `cannot parse the recovery state file ${file}`, cause, data: { file } });
+    throw new AppError('DATA_DIR_CORRUPT', {
+      message: `cannot parse the recovery state file ${file}`,
+      cause,
+      data: { file },
+    });
   }
 };
 

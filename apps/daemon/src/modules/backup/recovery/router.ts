@@ -2,11 +2,17 @@
  * The procedures of going on with this one replica when the quorum is lost. `start` cannot be recorded while nothing can be written: the generation that
  * comes of it gets the audit entry.
  */
-import { ApplyRecoveryInputSchema, RecoveryPlanSchema, RecoveryReportSchema, RecoveryStatusSchema, UndoRecoveryInputSchema } from '@quorate/core/api/recovery';
+import {
+  ApplyRecoveryInputSchema,
+  RecoveryPlanSchema,
+  RecoveryReportSchema,
+  RecoveryStatusSchema,
+  UndoRecoveryInputSchema,
+} from '@quorate/core/api/recovery';
 import type { Actor } from '../../../platform/rpc/actor';
-import type { Asker } from './asked';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { Asker } from './asked';
 import type { RecoveryRoom } from './recovery-room';
 
 declare module '../../../platform/rpc/services' {
@@ -68,7 +74,9 @@ const start = adminProcedure
   })
   .input(ApplyRecoveryInputSchema.strict())
   .output(RecoveryStatusSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.recovery.apply(input, askerOf(ctx.actor, ctx.requestId), signal ?? ctx.closing));
+  .mutation(({ ctx, input, signal }) =>
+    ctx.services.recovery.apply(input, askerOf(ctx.actor, ctx.requestId), signal ?? ctx.closing),
+  );
 
 const undo = adminProcedure
   .meta({
@@ -86,6 +94,13 @@ const undo = adminProcedure
   .output(RecoveryStatusSchema)
   .mutation(({ ctx, input }) => ctx.services.recovery.undo(input, askerOf(ctx.actor, ctx.requestId)));
 
-const askerOf = ({ kind, name, id, role, from }: Actor, requestId: string): Asker => ({ kind, name, id, role, from, requestId });
+const askerOf = ({ kind, name, id, role, from }: Actor, requestId: string): Asker => ({
+  kind,
+  name,
+  id,
+  role,
+  from,
+  requestId,
+});
 
 export const recoveryRouter = t.router({ status, report, plan, start, undo });

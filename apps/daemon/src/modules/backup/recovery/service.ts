@@ -4,9 +4,10 @@ import type { KnownMember } from '@quorate/core/join/known-member';
 import type { OtherMember } from '@quorate/core/recovery/recovery-plan';
 import type { SurvivorReport } from '@quorate/core/recovery/survivor-report';
 import { PeerRecoverySchema } from '@quorate/core/recovery/wire';
-import type { Here } from '../../../platform/context';
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import { systemClock } from '@quorate/kit/clock';
+import type { Here } from '../../../platform/context';
+import type { WithClusterStores } from '../../cluster/stores';
 import type { AskedJournal } from './asked';
 import type { Gathered, Other } from './gather';
 import { createLostClock, type LostClock } from './lost-clock';
@@ -15,7 +16,6 @@ import type { RecoverDeps } from './recover-member';
 import { createRecoveryRoom, type RecoveryRoom } from './recovery-room';
 import { readRecoveryState } from './recovery-state';
 import { type TellDeps, tellRecovery } from './tell';
-import type { WithClusterStores } from '../../cluster/stores';
 
 /** Several elections, and the restart of a host that is quick: what is back sooner needs no recovery. */
 const LOST_MS = 20_000;
@@ -28,7 +28,10 @@ const ORDER_MS = 20_000;
 /** Until the answer, and its entry in the audit log, are on their way. */
 const RESTART_AFTER_MS = 500;
 
-type RecoveryHere = Pick<Here, 'ca' | 'client' | 'config' | 'events' | 'generation' | 'logger' | 'observer' | 'paths' | 'restart' | 'self' | 'signal'> &
+type RecoveryHere = Pick<
+  Here,
+  'ca' | 'client' | 'config' | 'events' | 'generation' | 'logger' | 'observer' | 'paths' | 'restart' | 'self' | 'signal'
+> &
   WithClusterStores & { readonly asked: AskedJournal };
 
 type Given = {
@@ -75,7 +78,15 @@ export const openRecoveryRoom = (here: RecoveryHere, given: Given): RecoveryRoom
         () => false,
       ),
     order: (url, order, signal) =>
-      client().call({ url, method: 'POST', path: '/v1/replica/recovery', body: order, schema: PeerRecoverySchema, signal, timeoutMs: ORDER_MS }),
+      client().call({
+        url,
+        method: 'POST',
+        path: '/v1/replica/recovery',
+        body: order,
+        schema: PeerRecoverySchema,
+        signal,
+        timeoutMs: ORDER_MS,
+      }),
     hands: () => given.hands((line) => void asked.note(line).catch(() => undefined)),
     stopEtcd: given.stopEtcd,
     restartSoon: () => here.restart('recovered', RESTART_AFTER_MS),
@@ -88,12 +99,16 @@ const followQuorum = async ({ observer, asked, logger, signal }: RecoveryHere, l
     lost.note(isLost);
     // What cannot be written now is written with the next picture.
     if (!isLost && quorum.voters > 1)
-      await asked.outlived().catch((error: unknown) => logger.warn({ err: error }, 'failed to mark the last recovery as complete'));
+      await asked
+        .outlived()
+        .catch((error: unknown) => logger.warn({ err: error }, 'failed to mark the last recovery as complete'));
   }
 };
 
 const onlyVoter = ({ observer }: RecoveryHere): string | null =>
-  observer.feed.get().quorum.voters === 1 ? 'recovery does not apply, because this replica is the only voter; check why its etcd is not running' : null;
+  observer.feed.get().quorum.voters === 1
+    ? 'recovery does not apply, because this replica is the only voter; check why its etcd is not running'
+    : null;
 
 const gather = async (here: RecoveryHere, { reportOwn, lookAt }: Given, wanted: AbortSignal): Promise<Gathered> => {
   const { memberId } = here.self();
@@ -104,13 +119,28 @@ const gather = async (here: RecoveryHere, { reportOwn, lookAt }: Given, wanted: 
   const ask = async (member: KnownMember): Promise<Other> => {
     const { id, name, role, replicaUrl: url } = member;
     const client = here.client();
-    const asked = { method: 'GET', path: '/v1/replica/recovery', schema: PeerRecoverySchema, signal, timeoutMs: PEER_MS } as const;
+    const asked = {
+      method: 'GET',
+      path: '/v1/replica/recovery',
+      schema: PeerRecoverySchema,
+      signal,
+      timeoutMs: PEER_MS,
+    } as const;
     const [seen, told] = await Promise.all([
       lookAt(member, { client, clusterId: here.ca().clusterId, signal }),
       url === null ? null : client.call({ url, ...asked }).catch(() => null),
     ]);
     const { answersAt, generation } = seen;
-    return { id, name, role, replicaUrl: url, report: told?.report ?? null, refusal: told?.refusal ?? null, answersAt: [...answersAt], generation };
+    return {
+      id,
+      name,
+      role,
+      replicaUrl: url,
+      report: told?.report ?? null,
+      refusal: told?.refusal ?? null,
+      answersAt: [...answersAt],
+      generation,
+    };
   };
   const others = here.observer.members().filter(({ id }) => id !== memberId);
   const [own, state, told] = await Promise.all([reportOwn(), readRecoveryState(dataDir), Promise.all(others.map(ask))]);
@@ -119,14 +149,23 @@ const gather = async (here: RecoveryHere, { reportOwn, lookAt }: Given, wanted: 
 
 /** Once this replica serves what came of it. What cannot be told now is told by the next start. */
 export const tellOfRecovery = async (here: RecoveryHere, appendAudit: TellDeps['appendAudit']): Promise<void> => {
-  await tellRecovery({ journal: here.asked, selfName: here.self().name, appendAudit, recordEvent: here.events.record }).catch((error: unknown) =>
+  await tellRecovery({
+    journal: here.asked,
+    selfName: here.self().name,
+    appendAudit,
+    recordEvent: here.events.record,
+  }).catch((error: unknown) =>
     here.logger.warn({ err: error }, 'failed to record the recovery in the event and audit logs'),
   );
 };
 
 /** For the findings: this cluster has gone on since then with one survivor; null: it has not. */
-export const recoveredSince = (asked: AskedJournal, generation: number): { readonly atMs: number; readonly fromGeneration: number } | null => {
+export const recoveredSince = (
+  asked: AskedJournal,
+  generation: number,
+): { readonly atMs: number; readonly fromGeneration: number } | null => {
   const found = asked.current();
-  if (found === null || found.kind !== 'recover' || found.outcome !== 'done' || found.wish.toGeneration !== generation) return null;
+  if (found === null || found.kind !== 'recover' || found.outcome !== 'done' || found.wish.toGeneration !== generation)
+    return null;
   return { atMs: found.askedAtMs, fromGeneration: found.wish.fromGeneration };
 };

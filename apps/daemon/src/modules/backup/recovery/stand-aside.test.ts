@@ -25,7 +25,11 @@ const survivor = (part: Partial<StandAsideDeps> = {}) => {
     ...part,
   });
   const ask = (memberName = 'n1', order = {}) =>
-    aside.obey({ order: 'stand-aside', report: makeReport(memberName), acceptLoss: false, ...order }, { memberName }, NEVER);
+    aside.obey(
+      { order: 'stand-aside', report: makeReport(memberName), acceptLoss: false, ...order },
+      { memberName },
+      NEVER,
+    );
   return { aside, ask, did, forget: () => wake() };
 };
 
@@ -41,7 +45,10 @@ describe('a survivor that another one goes on without', () => {
 
   it('does not while it sees a quorum, or while a majority confirms a read', async () => {
     const seeing = survivor({ refusal: () => 'the cluster has quorum, so no recovery is needed' });
-    await expect(seeing.ask()).rejects.toMatchObject({ code: 'RECOVERY_REFUSED', message: expect.stringContaining('the cluster has quorum') });
+    await expect(seeing.ask()).rejects.toMatchObject({
+      code: 'RECOVERY_REFUSED',
+      message: expect.stringContaining('the cluster has quorum'),
+    });
     expect(await seeing.aside.view()).toMatchObject({ refusal: expect.stringContaining('the cluster has quorum') });
     const reading = survivor({ confirmsReads: async () => true });
     await expect(reading.ask()).rejects.toMatchObject({ message: expect.stringContaining('confirmed a read') });
@@ -51,7 +58,9 @@ describe('a survivor that another one goes on without', () => {
   it('does not for one with an older log, unless that loss was accepted', async () => {
     const newer = survivor({ reportOwn: async () => makeReport('n2', { lastIndex: '101' }) });
     await expect(newer.ask()).rejects.toMatchObject({
-      message: expect.stringContaining('its Raft log is newer (index 101) than the log on the recovering replica (index 100)'),
+      message: expect.stringContaining(
+        'its Raft log is newer (index 101) than the log on the recovering replica (index 100)',
+      ),
     });
     await newer.ask('n1', { acceptLoss: true });
     expect(newer.did).toEqual(['stopped']);
@@ -67,7 +76,9 @@ describe('a survivor that another one goes on without', () => {
   it('stands aside for one alone, and starts again when that one lets it go', async () => {
     const { aside, ask, did } = survivor();
     await ask('n1');
-    await expect(ask('n3')).rejects.toMatchObject({ message: expect.stringContaining('already stopped its etcd for a recovery on n1') });
+    await expect(ask('n3')).rejects.toMatchObject({
+      message: expect.stringContaining('already stopped its etcd for a recovery on n1'),
+    });
     await aside.obey({ order: 'release' }, { memberName: 'n3' }, NEVER);
     expect(did).toEqual(['stopped']);
     await aside.obey({ order: 'release' }, { memberName: 'n1' }, NEVER);

@@ -28,25 +28,41 @@ export type StandAside = {
   /** For whom; null: for nobody. */
   readonly standsFor: () => string | null;
   readonly view: () => Promise<PeerRecovery>;
-  readonly obey: (order: RecoveryOrder, from: { readonly memberName: string }, signal: AbortSignal) => Promise<PeerRecovery>;
+  readonly obey: (
+    order: RecoveryOrder,
+    from: { readonly memberName: string },
+    signal: AbortSignal,
+  ) => Promise<PeerRecovery>;
 };
 
 export const createStandAside = (deps: StandAsideDeps): StandAside => {
   let standsFor: string | null = null;
 
   const refusalFor = (name: string): string | null =>
-    standsFor === null || standsFor === name ? deps.refusal() : `the replica has already stopped its etcd for a recovery on ${standsFor}`;
+    standsFor === null || standsFor === name
+      ? deps.refusal()
+      : `the replica has already stopped its etcd for a recovery on ${standsFor}`;
 
-  const step = async ({ report, acceptLoss }: Extract<RecoveryOrder, { order: 'stand-aside' }>, name: string, signal: AbortSignal): Promise<void> => {
+  const step = async (
+    { report, acceptLoss }: Extract<RecoveryOrder, { order: 'stand-aside' }>,
+    name: string,
+    signal: AbortSignal,
+  ): Promise<void> => {
     if (standsFor === name) return;
     const refused = (message: string) => new AppError('RECOVERY_REFUSED', { message });
-    const refusal = refusalFor(name) ?? ((await deps.confirmsReads(signal)) ? 'the cluster has quorum: a majority of voters just confirmed a read' : null);
+    const refusal =
+      refusalFor(name) ??
+      ((await deps.confirmsReads(signal))
+        ? 'the cluster has quorum: a majority of voters just confirmed a read'
+        : null);
     if (refusal !== null) throw refused(refusal);
     const own = await deps.reportOwn();
     if (own.clusterId !== report.clusterId || own.generation !== report.generation)
       throw refused('the recovery request is from a different cluster or cluster generation');
     if (!acceptLoss && compareLogs(own, report) > 0)
-      throw refused(`its Raft log is newer (index ${own.lastIndex}) than the log on the recovering replica (index ${report.lastIndex})`);
+      throw refused(
+        `its Raft log is newer (index ${own.lastIndex}) than the log on the recovering replica (index ${report.lastIndex})`,
+      );
     standsFor = name;
     deps.logger.warn({ recoveringReplica: name }, 'stopping etcd because another replica is recovering the cluster');
     await deps.stopEtcd();

@@ -25,17 +25,24 @@ export const describeRecovery = async (dataDir: string, asked: AskedRecovery): P
   };
 };
 
-type UndoDeps = { readonly dataDir: string; readonly journal: Pick<AskedJournal, 'current'>; readonly voters: () => number; readonly generation: number };
+type UndoDeps = {
+  readonly dataDir: string;
+  readonly journal: Pick<AskedJournal, 'current'>;
+  readonly voters: () => number;
+  readonly generation: number;
+};
 
 /** Why the newest recovery cannot be taken back from here; null: it can. Root on the host may do more: `quorated recover undo`. */
 export const undoRefusalOf = async ({ dataDir, journal, voters, generation }: UndoDeps): Promise<string | null> => {
   const asked = journal.current();
   if (asked === null || asked.kind === 'undo' || asked.outcome === 'failed') return 'there is no recovery to undo';
   if (asked.outcome === 'open') return 'the recovery is still in progress';
-  if (asked.wish.toGeneration !== generation) return 'the cluster has been restored or recovered again since this recovery';
+  if (asked.wish.toGeneration !== generation)
+    return 'the cluster has been restored or recovered again since this recovery';
   const state = await readRecoveryState(dataDir);
   if (state?.phase !== 'done' || state.folder === null || !(await holdsSetAside(dataDir, state.folder)))
     return 'the data from before the recovery is no longer on this host';
-  if (voters() > 1) return 'other replicas have joined since the recovery, and their data would be lost; remove those replicas first';
+  if (voters() > 1)
+    return 'other replicas have joined since the recovery, and their data would be lost; remove those replicas first';
   return null;
 };

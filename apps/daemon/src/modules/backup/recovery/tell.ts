@@ -49,7 +49,10 @@ const entryOf = ({ kind, by, wish }: AskedRecovery, target: string): Entry => {
     target,
     input: JSON.stringify({ confirm: `${wish.memberName}-g${wish.toGeneration}` }),
     before: JSON.stringify({ generation: kind === 'recover' ? wish.fromGeneration : wish.toGeneration }),
-    after: JSON.stringify({ generation: kind === 'recover' ? wish.toGeneration : wish.fromGeneration, ...(kind === 'recover' ? { losses: wish.losses } : {}) }),
+    after: JSON.stringify({
+      generation: kind === 'recover' ? wish.toGeneration : wish.fromGeneration,
+      ...(kind === 'recover' ? { losses: wish.losses } : {}),
+    }),
     result: 'done',
     code: null,
   };

@@ -32,7 +32,11 @@ const operation = (part: Partial<RestoreOperation> = {}): RestoreOperation => ({
   asker: null,
   beganAtMs: 1,
   source: { name: 's', sha256: 'ab'.repeat(32), sizeBytes: 1, revision: null, keys: null },
-  voters: ['n0', 'n1', 'n2'].map((name) => ({ name, peerUrl: `https://${name}:2380`, replicaUrl: `https://${name}:8443` })),
+  voters: ['n0', 'n1', 'n2'].map((name) => ({
+    name,
+    peerUrl: `https://${name}:2380`,
+    replicaUrl: `https://${name}:8443`,
+  })),
   clusterToken: 'token',
   fromGeneration: 1,
   toGeneration: 2,

@@ -23,7 +23,10 @@ export const settleAtBoot = async (deps: BootDeps): Promise<void> => {
   if (record === null) return;
   if (record.phase === 'committed') return goForward(deps, record);
   if (record.phase === 'returning') return goBack(deps, record);
-  if (record.phase === 'failed') return deps.journal.advance(record.operation.id, 'switched', { text: 'trying again to start etcd with the restored data' });
+  if (record.phase === 'failed')
+    return deps.journal.advance(record.operation.id, 'switched', {
+      text: 'trying again to start etcd with the restored data',
+    });
   if (record.phase !== 'preparing') return;
   const { id } = record.operation;
   await deps.journal.advance(id, 'aborted', {
@@ -38,7 +41,9 @@ const goForward = async (deps: BootDeps, { operation }: RestoreRecord): Promise<
   await swapForward(deps.etcdDir, operation, deps.failpoint);
   await deps.setGeneration(operation.toGeneration, operation.beganAtMs);
   deps.failpoint('restore:identity');
-  await deps.journal.advance(operation.id, 'switched', { text: `switched to the restored data (generation ${operation.toGeneration})` });
+  await deps.journal.advance(operation.id, 'switched', {
+    text: `switched to the restored data (generation ${operation.toGeneration})`,
+  });
   deps.report(`${operation.kind} ${operation.id}: switched to the restored data`);
 };
 

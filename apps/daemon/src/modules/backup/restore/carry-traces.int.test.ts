@@ -2,7 +2,6 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createChainCheck, GENESIS } from '@quorate/core/audit/chain';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { readNewestFirst } from '@quorate/etcd/database-file';
 import { databaseFileOf } from '@quorate/etcd/etcd-data';
@@ -10,10 +9,11 @@ import { restoreSnapshot } from '@quorate/etcd/etcdutl';
 import { findEtcdTool, testPath } from '@quorate/etcd/testing/etcd-binary';
 import { etcdctl } from '@quorate/etcd/testing/etcdctl';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type AuditDraft, createAuditStore, sha256Hex } from '../../../platform/audit/store';
-import { isTrace } from './carry-traces';
 import { createEventsStore } from '../../../platform/events/store';
 import { keys } from '../../../platform/store/keys';
+import { isTrace } from './carry-traces';
 import { createRestoreStore, type Restored } from './store';
 
 const ID = '00112233445566aa';
@@ -21,11 +21,15 @@ const ID = '00112233445566aa';
 let before: TestEtcd;
 let after: TestEtcd;
 beforeAll(async () => {
-  [before, after] = await Promise.all([startTestEtcd({ address: '127.0.101.20' }), startTestEtcd({ address: '127.0.101.21' })]);
+  [before, after] = await Promise.all([
+    startTestEtcd({ address: '127.0.101.20' }),
+    startTestEtcd({ address: '127.0.101.21' }),
+  ]);
 });
 afterAll(() => Promise.all([before?.stop(), after?.stop()]));
 beforeEach(async () => {
-  for (const { client } of [before, after]) await client.txn({ compares: [], then: [{ kind: 'delete', key: keys.root, through: `${keys.root}\u{10ffff}` }] });
+  for (const { client } of [before, after])
+    await client.txn({ compares: [], then: [{ kind: 'delete', key: keys.root, through: `${keys.root}\u{10ffff}` }] });
 });
 
 const draft = (target: string): AuditDraft => ({
@@ -46,7 +50,15 @@ const append = async (client: EtcdClient, ...targets: readonly string[]) => {
   for (const target of targets) await createAuditStore(client).append(draft(target));
 };
 const happen = (client: EtcdClient, id: string) =>
-  createEventsStore(client).append({ v: 1, id: id.repeat(24), type: 'replica.started', event_src_id: 'n1', at: draft('').at, subject: 'n1', detail: id });
+  createEventsStore(client).append({
+    v: 1,
+    id: id.repeat(24),
+    type: 'replica.started',
+    event_src_id: 'n1',
+    at: draft('').at,
+    subject: 'n1',
+    detail: id,
+  });
 const row: Restored = {
   v: 1,
   id: ID,
@@ -68,12 +80,22 @@ const snapshot = async () => {
 const carry = async () => {
   // What etcd had applied is in its database when it has stopped.
   await before.restart();
-  return createRestoreStore(after.client).carry(ID, () => readNewestFirst(databaseFileOf(before.flags.dataDir), isTrace));
+  return createRestoreStore(after.client).carry(ID, () =>
+    readNewestFirst(databaseFileOf(before.flags.dataDir), isTrace),
+  );
 };
 const close = () =>
   createRestoreStore(after.client).close(row, {
     audit: draft('the restore'),
-    event: { v: 1, id: 'f'.repeat(24), type: 'cluster.restored', event_src_id: 'n1', at: draft('').at, subject: ID, detail: '' },
+    event: {
+      v: 1,
+      id: 'f'.repeat(24),
+      type: 'cluster.restored',
+      event_src_id: 'n1',
+      at: draft('').at,
+      subject: ID,
+      detail: '',
+    },
   });
 /** What the log tells, in order, once everything has its number; the chain has to be whole. */
 const log = async (client: EtcdClient): Promise<string[]> => {
@@ -86,7 +108,8 @@ const log = async (client: EtcdClient): Promise<string[]> => {
   expect(check.report()).toMatchObject({ ok: true, lastHash: (await audit.head())?.hash });
   return entries.map(({ target }) => target);
 };
-const events = async () => (await createEventsStore(after.client).page({ limit: 50 })).events.map(({ detail }) => detail).toSorted();
+const events = async () =>
+  (await createEventsStore(after.client).page({ limit: 50 })).events.map(({ detail }) => detail).toSorted();
 
 describe('events and audit log in restored data', () => {
   it('go on: entries keep number and hash, whoever carries them over how often', async () => {
@@ -100,7 +123,10 @@ describe('events and audit log in restored data', () => {
     const head = await audit.head();
     expect(await carry()).toEqual({ entries: 2, events: 1 });
     expect(await createAuditStore(after.client).head()).toEqual(head);
-    await Promise.all([carry(), createRestoreStore(after.client).carry(ID, () => readNewestFirst(databaseFileOf(before.flags.dataDir), isTrace))]);
+    await Promise.all([
+      carry(),
+      createRestoreStore(after.client).carry(ID, () => readNewestFirst(databaseFileOf(before.flags.dataDir), isTrace)),
+    ]);
     await close();
     expect(await log(after.client)).toEqual(['a', 'b', 'c', 'd', 'the restore', 'e']);
     expect(await events()).toEqual(['', '1', '2']);
@@ -113,8 +139,19 @@ describe('events and audit log in restored data', () => {
       const file = join(directory, 's.db');
       const dataDir = join(directory, 'etcd');
       etcdctl(before.flags, 'snapshot', 'save', file);
-      const member = { file, dataDir, name: 'n1', peerUrl: 'http://127.0.101.20:2380', clusterToken: 'restored', bumpRevision: 1_000n };
-      await restoreSnapshot({ binary: findEtcdTool('etcdutl'), path: testPath() }, member, new AbortController().signal);
+      const member = {
+        file,
+        dataDir,
+        name: 'n1',
+        peerUrl: 'http://127.0.101.20:2380',
+        clusterToken: 'restored',
+        bumpRevision: 1_000n,
+      };
+      await restoreSnapshot(
+        { binary: findEtcdTool('etcdutl'), path: testPath() },
+        member,
+        new AbortController().signal,
+      );
       const found: string[] = [];
       for await (const { key } of readNewestFirst(databaseFileOf(dataDir), isTrace)) found.push(key);
       expect(found).toContain(keys.auditEntry(1));

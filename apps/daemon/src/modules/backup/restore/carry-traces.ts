@@ -10,7 +10,14 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import type { Written } from '@quorate/etcd/database-file';
 import { systemClock } from '@quorate/kit/clock';
-import { type AuditDraft, anchorCodec, entryCodec, headCodec, owedCodec, sha256Hex } from '../../../platform/audit/store';
+import {
+  type AuditDraft,
+  anchorCodec,
+  entryCodec,
+  headCodec,
+  owedCodec,
+  sha256Hex,
+} from '../../../platform/audit/store';
 import { createEventsStore } from '../../../platform/events/store';
 import { keys } from '../../../platform/store/keys';
 import type { RecordsEtcd } from '../../../platform/store/records';
@@ -35,7 +42,10 @@ const ROUNDS = 200;
 const PAUSE_MS = 200;
 
 export const isTrace = (key: string): boolean =>
-  key.startsWith(keys.events) || key.startsWith(keys.audit) || key.startsWith(keys.auditOwed) || key === keys.auditAnchor;
+  key.startsWith(keys.events) ||
+  key.startsWith(keys.audit) ||
+  key.startsWith(keys.auditOwed) ||
+  key === keys.auditAnchor;
 
 /** Repeatable. Resolves to what was behind the newest entry that both have. Throws as a write does, RECORD_UNREADABLE, CONFLICT, DATA_DIR_CORRUPT. */
 export const carryTraces = async (etcd: Etcd, { read, unused }: Carrying, write: CommitOptions): Promise<Carried> => {
@@ -45,10 +55,15 @@ export const carryTraces = async (etcd: Etcd, { read, unused }: Carrying, write:
     const found = await findTraces(etcd, read(), write);
     const entries = found.items.filter(isEntry).length;
     first ??= { entries, events: found.items.length - entries };
-    if (guard === null ? await addMissing({ etcd, guard, write }, found) : await takeOver({ etcd, guard, write }, found)) return first;
+    if (
+      guard === null ? await addMissing({ etcd, guard, write }, found) : await takeOver({ etcd, guard, write }, found)
+    )
+      return first;
     await systemClock.sleep(PAUSE_MS, write.signal ?? new AbortController().signal);
   }
-  throw new AppError('CONFLICT', { message: 'failed to write events and audit log entries because of too many concurrent writes' });
+  throw new AppError('CONFLICT', {
+    message: 'failed to write events and audit log entries because of too many concurrent writes',
+  });
 };
 
 /** As it was stored. */
@@ -94,7 +109,13 @@ const findTraces = async (etcd: Etcd, written: AsyncIterable<Written>, write: Co
   }
   // What the log from before has forgotten on purpose is no loss.
   const from = Math.max(common + 1, anchor === null ? 0 : firstSeqOf(anchor));
-  return { items: items.reverse(), owed: owed.reverse(), anchor, onlyHere: await readEntries(etcd, { from, to: newest }, write), head };
+  return {
+    items: items.reverse(),
+    owed: owed.reverse(),
+    anchor,
+    onlyHere: await readEntries(etcd, { from, to: newest }, write),
+    head,
+  };
 };
 
 const isHere = async (etcd: Etcd, item: Item, write: CommitOptions): Promise<boolean> => {
@@ -102,10 +123,17 @@ const isHere = async (etcd: Etcd, item: Item, write: CommitOptions): Promise<boo
   return here !== null && entryOf(here).hash === entryOf(item).hash;
 };
 
-const readEntries = async (etcd: Etcd, { from, to }: { readonly from: number; readonly to: number }, write: CommitOptions): Promise<Item[]> => {
+const readEntries = async (
+  etcd: Etcd,
+  { from, to }: { readonly from: number; readonly to: number },
+  write: CommitOptions,
+): Promise<Item[]> => {
   const found: Item[] = [];
   for (let next = from; next <= to; ) {
-    const { kvs } = await etcd.range({ prefix: keys.audit, from: keys.auditEntry(next), limit: BATCH }, signalOf(write));
+    const { kvs } = await etcd.range(
+      { prefix: keys.audit, from: keys.auditEntry(next), limit: BATCH },
+      signalOf(write),
+    );
     found.push(...kvs.filter((kv) => seqOf(kv) <= to));
     const last = kvs.at(-1);
     next = last === undefined ? to + 1 : seqOf(last) + 1;
@@ -140,23 +168,44 @@ const takeOver = async (hold: Hold<Compare>, found: Found): Promise<boolean> => 
   let head = headCompare(found.head);
   for (const batch of batchesOf(items)) {
     const newest = batch.findLast(isEntry);
-    const puts = await Promise.all(batch.map((item) => (isEntry(item) ? { kind: 'put' as const, ...item } : events.toPutAgain(item, write))));
-    const done = await commit({ etcd }, { compares: [guard, head], then: [...(newest === undefined ? [] : [putHead(entryOf(newest))]), ...puts] }, write);
+    const puts = await Promise.all(
+      batch.map((item) => (isEntry(item) ? { kind: 'put' as const, ...item } : events.toPutAgain(item, write))),
+    );
+    const done = await commit(
+      { etcd },
+      { compares: [guard, head], then: [...(newest === undefined ? [] : [putHead(entryOf(newest))]), ...puts] },
+      write,
+    );
     if (!done.ok) return false;
     if (newest !== undefined) head = { kind: 'mod-revision', key: keys.auditHead, equals: done.revision };
   }
-  if (last !== undefined && !(await commit({ etcd }, { compares: [guard, head], then: await tidied(hold, found, last) }, write)).ok) return false;
+  if (
+    last !== undefined &&
+    !(await commit({ etcd }, { compares: [guard, head], then: await tidied(hold, found, last) }, write)).ok
+  )
+    return false;
   return owe(hold, owed.map(draftIn));
 };
 
 /** What does not belong to the log that was taken over. */
 const tidied = async ({ etcd, write }: Hold<Compare>, { anchor, items }: Found, last: Item): Promise<Op[]> => {
-  const behind: Op = { kind: 'delete', key: keys.auditEntry(seqOf(last) + 1), through: keys.auditEntry(Number.MAX_SAFE_INTEGER) };
+  const behind: Op = {
+    kind: 'delete',
+    key: keys.auditEntry(seqOf(last) + 1),
+    through: keys.auditEntry(Number.MAX_SAFE_INTEGER),
+  };
   const { kvs } = await etcd.range({ prefix: keys.auditOwed, limit: BATCH }, signalOf(write));
   const lacking = new Set(lackingIn(items, kvs).map(textOf));
-  const numbered = kvs.filter((kv) => !lacking.has(textOf(draftIn(kv)))).map(({ key }): Op => ({ kind: 'delete', key }));
+  const numbered = kvs
+    .filter((kv) => !lacking.has(textOf(draftIn(kv))))
+    .map(({ key }): Op => ({ kind: 'delete', key }));
   if (anchor === null) return [behind, ...numbered];
-  return [behind, ...numbered, { kind: 'put', ...anchor }, { kind: 'delete', key: keys.auditEntry(0), through: keys.auditEntry(firstSeqOf(anchor) - 1) }];
+  return [
+    behind,
+    ...numbered,
+    { kind: 'put', ...anchor },
+    { kind: 'delete', key: keys.auditEntry(0), through: keys.auditEntry(firstSeqOf(anchor) - 1) },
+  ];
 };
 
 /** What the log that is here lacks gets a number behind it. */
@@ -164,7 +213,10 @@ const addMissing = async (hold: Hold<null>, { items, owed, onlyHere }: Found): P
   const { etcd, write } = hold;
   const events = createEventsStore(etcd);
   for (const batch of batchesOf(items.filter((item) => !isEntry(item))))
-    await etcd.txn({ compares: [], then: await Promise.all(batch.map((item) => events.toPutAgain(item, write))) }, signalOf(write));
+    await etcd.txn(
+      { compares: [], then: await Promise.all(batch.map((item) => events.toPutAgain(item, write))) },
+      signalOf(write),
+    );
   return owe(hold, lackingIn(onlyHere, [...items.filter(isEntry), ...owed]));
 };
 
@@ -177,9 +229,15 @@ const owe = async ({ etcd, guard, write }: Hold<Compare | null>, drafts: readonl
     const text = textOf(draft);
     if (known.has(text)) continue;
     known.add(text);
-    const key = keys.auditOwedEntry(`${Date.parse(draft.at).toString(16).padStart(12, '0')}-${sha256Hex(text).slice(0, 16)}`);
+    const key = keys.auditOwedEntry(
+      `${Date.parse(draft.at).toString(16).padStart(12, '0')}-${sha256Hex(text).slice(0, 16)}`,
+    );
     const put: Op = { kind: 'put', key, value: new TextEncoder().encode(text) };
-    const { ok } = await commit({ etcd }, { compares: [{ kind: 'create-revision', key, equals: 0n }, ...(guard === null ? [] : [guard])], then: [put] }, write);
+    const { ok } = await commit(
+      { etcd },
+      { compares: [{ kind: 'create-revision', key, equals: 0n }, ...(guard === null ? [] : [guard])], then: [put] },
+      write,
+    );
     if (!ok) return false;
   }
   return true;
@@ -200,7 +258,13 @@ const draftIn = (item: Item): AuditDraft => {
 };
 const textOf = (draft: AuditDraft): string => new TextDecoder().decode(owedCodec.encode({ v: 1, ...draft }));
 
-const putHead = ({ seq, hash }: AuditEntry): Op => ({ kind: 'put', key: keys.auditHead, value: headCodec.encode({ v: 1, seq, hash }) });
+const putHead = ({ seq, hash }: AuditEntry): Op => ({
+  kind: 'put',
+  key: keys.auditHead,
+  value: headCodec.encode({ v: 1, seq, hash }),
+});
 
 const headCompare = (head: KeyValue | null): Compare =>
-  head === null ? { kind: 'create-revision', key: keys.auditHead, equals: 0n } : { kind: 'mod-revision', key: keys.auditHead, equals: head.modRevision };
+  head === null
+    ? { kind: 'create-revision', key: keys.auditHead, equals: 0n }
+    : { kind: 'mod-revision', key: keys.auditHead, equals: head.modRevision };

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RestorePhase } from '@quorate/core/restore/operation';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { coordinate } from './coordinate';
 import { openJournal } from './journal';
 import type { Participant } from './participant';
@@ -58,7 +58,12 @@ const run = async ({ decide, others = {}, lost = 0 }: Given) => {
         orders.push(`${name} ${order}`);
         unheard -= 1;
         if (unheard >= 0) throw new AppError('TIMEOUT', { message: 'no answer' });
-        return { name, id: RESTORE_ID, phase: others[name] ?? 'prepared', reason: others[name] === 'aborted' ? 'no space' : null };
+        return {
+          name,
+          id: RESTORE_ID,
+          phase: others[name] ?? 'prepared',
+          reason: others[name] === 'aborted' ? 'no space' : null,
+        };
       },
     },
     restoreOperation(),
@@ -88,7 +93,9 @@ describe('whoever was asked for a restore', () => {
   });
 
   it('does nothing more while etcd does not say whether its decision stands', async () => {
-    const { record, orders } = await run({ decide: () => Promise.reject(new AppError('NO_QUORUM', { message: 'no quorum' })) });
+    const { record, orders } = await run({
+      decide: () => Promise.reject(new AppError('NO_QUORUM', { message: 'no quorum' })),
+    });
     expect(record?.phase).toBe('prepared');
     expect(orders).toEqual(['n1 prepare', 'n2 prepare']);
   });

@@ -36,7 +36,11 @@ const TELL_TRIES = 3;
 const TELL_MS = 500;
 
 /** Runs an operation that this replica has taken on, up to its restart. Never throws: what comes of it is in the journal. */
-export const coordinate = async (deps: CoordinateDeps, operation: RestoreOperation, signal: AbortSignal): Promise<void> => {
+export const coordinate = async (
+  deps: CoordinateDeps,
+  operation: RestoreOperation,
+  signal: AbortSignal,
+): Promise<void> => {
   const others = operation.voters.filter(({ name }) => name !== deps.selfName);
   const preparing = new AbortController();
   const until = AbortSignal.any([signal, preparing.signal]);
@@ -49,7 +53,10 @@ export const coordinate = async (deps: CoordinateDeps, operation: RestoreOperati
     ]);
     await deps.journal.note(operation.id, 'all replicas are prepared');
     const own = deps.participant.progress(operation.id);
-    if (own.phase !== 'prepared') throw new AppError('RESTORE_REFUSED', { message: own.reason ?? `${deps.selfName} failed to prepare the restore` });
+    if (own.phase !== 'prepared')
+      throw new AppError('RESTORE_REFUSED', {
+        message: own.reason ?? `${deps.selfName} failed to prepare the restore`,
+      });
   } catch (thrown) {
     preparing.abort();
     if (signal.aborted) return;
@@ -57,16 +64,25 @@ export const coordinate = async (deps: CoordinateDeps, operation: RestoreOperati
   }
   const isDecided = await deps.register.decide(operation, signal).catch((error: unknown) => {
     // Perhaps it stands. Nothing is done here before that is known: `follow.ts` asks.
-    if (!signal.aborted) deps.logger.warn({ id: operation.id, chain: errorChain(error) }, 'could not confirm yet whether the restore was committed');
+    if (!signal.aborted)
+      deps.logger.warn(
+        { id: operation.id, chain: errorChain(error) },
+        'could not confirm yet whether the restore was committed',
+      );
     return null;
   });
   if (isDecided === null) return;
-  if (!isDecided) return giveUp(deps, { id: operation.id, others, reason: 'the restore was aborted during preparation' }, signal);
+  if (!isDecided)
+    return giveUp(deps, { id: operation.id, others, reason: 'the restore was aborted during preparation' }, signal);
   deps.failpoint('restore:decided');
-  await deps.journal.advance(operation.id, 'committed', { text: 'committed: all replicas will switch to the restored data' });
+  await deps.journal.advance(operation.id, 'committed', {
+    text: 'committed: all replicas will switch to the restored data',
+  });
   // One that is silent is not waited for: the others cannot serve the new data before this one changes over as well.
   const enough = new AbortController();
-  const told = tell(deps, { others, order: { order: 'commit', id: operation.id } }, signal).finally(() => enough.abort());
+  const told = tell(deps, { others, order: { order: 'commit', id: operation.id } }, signal).finally(() =>
+    enough.abort(),
+  );
   await Promise.race([told, deps.clock.sleep(TELL_MS, enough.signal).catch(() => undefined)]);
 };
 
@@ -82,14 +98,17 @@ type At = { readonly operation: RestoreOperation; readonly other: RestoreVoter }
 
 const prepareAt = async (deps: CoordinateDeps, { operation, other }: At, signal: AbortSignal): Promise<void> => {
   const { clock } = deps;
-  const refused = (message: string) => new AppError('RESTORE_REFUSED', { message: `${other.name}: ${message}`, data: { replica: other.name } });
+  const refused = (message: string) =>
+    new AppError('RESTORE_REFUSED', { message: `${other.name}: ${message}`, data: { replica: other.name } });
   const until = clock.monotonic() + PREPARE_MS;
   let last: RestoreProgress | null = null;
   let heardAtMs = clock.monotonic();
   while (last === null || last.phase === 'preparing') {
     // An order whose answer is lost may have been taken: the same one once more changes nothing.
     const asked: Promise<RestoreProgress> =
-      last === null ? deps.order(other.replicaUrl, { order: 'prepare', operation }, signal) : deps.ask(other.replicaUrl, operation.id, signal);
+      last === null
+        ? deps.order(other.replicaUrl, { order: 'prepare', operation }, signal)
+        : deps.ask(other.replicaUrl, operation.id, signal);
     const answer = await asked.catch((error: unknown) => {
       if (signal.aborted || (last === null && !isRetryableRestoreError(error))) throw error;
       return null;
@@ -103,7 +122,8 @@ const prepareAt = async (deps: CoordinateDeps, { operation, other }: At, signal:
     if (clock.monotonic() - heardAtMs > SILENT_MS) throw refused('the replica is not responding');
     await clock.sleep(LOOK_EVERY_MS, signal);
   }
-  if (last?.phase !== 'prepared') throw refused(last?.reason ?? `the replica is not prepared (restore phase: ${last?.phase ?? 'unknown'})`);
+  if (last?.phase !== 'prepared')
+    throw refused(last?.reason ?? `the replica is not prepared (restore phase: ${last?.phase ?? 'unknown'})`);
   await deps.journal.note(operation.id, `${other.name} is prepared`);
 };
 
@@ -122,7 +142,10 @@ const tell = async (
         );
         if (isTold || signal.aborted) return;
       }
-      deps.logger.warn({ replica: name, order: order.order }, 'failed to notify a replica about the restore; the replica will poll for the outcome');
+      deps.logger.warn(
+        { replica: name, order: order.order },
+        'failed to notify a replica about the restore; the replica will poll for the outcome',
+      );
     }),
   );
 };

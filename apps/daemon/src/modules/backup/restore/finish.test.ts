@@ -3,12 +3,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RestoreOperation } from '@quorate/core/restore/operation';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { silentLogger } from '@quorate/kit/logger';
-import type { Restored } from './store';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type FinishDeps, finishRestore, settleRestored } from './finish';
 import { openJournal } from './journal';
 import type { RestoreEnd } from './news';
+import type { Restored } from './store';
 import { RESTORE_ID, restoreOperation } from './testing/records';
 
 const SIGNAL = new AbortController().signal;
@@ -28,7 +28,10 @@ type Given = {
   readonly standing?: Restored;
 };
 
-const served = async (part: Partial<RestoreOperation>, { count = async () => ({ jobs: 3, access: 2 }), old = {}, standing }: Given = {}) => {
+const served = async (
+  part: Partial<RestoreOperation>,
+  { count = async () => ({ jobs: 3, access: 2 }), old = {}, standing }: Given = {},
+) => {
   const journal = await openJournal({ dataDir, clock, failpoint: () => undefined });
   await journal.begin(restoreOperation({ source, ...part }));
   await journal.advance(RESTORE_ID, 'switched', { text: 'switched' });
@@ -65,7 +68,10 @@ describe('the first start with restored data', () => {
   });
 
   it('leaves out what was written since, where there is more than the snapshot held', async () => {
-    const { deps, journal } = await served({}, { count: async () => ({ jobs: 5, access: 2, restored: 1 }), old: { jobs: 3 } });
+    const { deps, journal } = await served(
+      {},
+      { count: async () => ({ jobs: 5, access: 2, restored: 1 }), old: { jobs: 3 } },
+    );
     await settleRestored(deps, SIGNAL);
     expect(journal.current()?.counts).toEqual({ kinds: 2, records: 5, differences: [] });
   });
@@ -117,7 +123,9 @@ describe('the first start with restored data', () => {
     await mkdir(join(dataDir, `member.before-${RESTORE_ID}`, 'snap'), { recursive: true });
     await writeFile(join(dataDir, `member.before-${RESTORE_ID}`, 'snap', 'db'), '');
     await settleRestored(deps, SIGNAL);
-    expect(journal.current()?.steps.map(({ text }) => text)).toContain('preserved 2 audit log entries and 3 events recorded after the backup');
+    expect(journal.current()?.steps.map(({ text }) => text)).toContain(
+      'preserved 2 audit log entries and 3 events recorded after the backup',
+    );
   });
 
   it('is served also when that cannot be read, and says where it lies', async () => {
@@ -137,11 +145,19 @@ describe('the first start with restored data', () => {
 
   it('is over once it serves: what earlier ones left goes, what can be taken back stays', async () => {
     const { deps, journal, reported } = await served({});
-    for (const name of ['member', `member.before-${RESTORE_ID}`, 'member.before-ffeeddccbbaa9988', `restored-${RESTORE_ID}`])
+    for (const name of [
+      'member',
+      `member.before-${RESTORE_ID}`,
+      'member.before-ffeeddccbbaa9988',
+      `restored-${RESTORE_ID}`,
+    ])
       await mkdir(join(dataDir, name), { recursive: true });
     await finishRestore(deps);
     expect(journal.current()?.phase).toBe('done');
-    expect((await readdir(dataDir)).filter((name) => name !== 'restore.json').toSorted()).toEqual(['member', `member.before-${RESTORE_ID}`]);
+    expect((await readdir(dataDir)).filter((name) => name !== 'restore.json').toSorted()).toEqual([
+      'member',
+      `member.before-${RESTORE_ID}`,
+    ]);
     expect(reported).toEqual([`restore ${RESTORE_ID} completed`]);
   });
 

@@ -11,13 +11,13 @@ import { pluralize } from '@quorate/core/text/format';
 import { readNewestFirst } from '@quorate/etcd/database-file';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
-import { isTrace } from './carry-traces';
 import { OTHER_FAMILY } from '../../../platform/store/key-families';
-import type { RestoreStore } from './store';
+import { isTrace } from './carry-traces';
 import type { Journal } from './journal';
 import { endOf } from './news';
 import { isRetryableRestoreError } from './participant';
 import type { Register } from './register';
+import type { RestoreStore } from './store';
 import { asideOf, discardEarlier } from './swap';
 
 export type FinishDeps = {
@@ -43,7 +43,10 @@ export const settleRestored = async (deps: FinishDeps, signal: AbortSignal): Pro
   const counts = kind === 'restore' && !isDone ? await countRestored(deps, record, signal) : null;
   // Once the data are in use, what only this replica had heard of is added to them while it serves.
   if (!isDone) await carry(deps, id, signal);
-  const standing = await deps.register.close(endOf(record, { outcome, replica: deps.selfName, atMs: deps.clock.now(), counts }), signal);
+  const standing = await deps.register.close(
+    endOf(record, { outcome, replica: deps.selfName, atMs: deps.clock.now(), counts }),
+    signal,
+  );
   const told = standing?.counts ?? null;
   await deps.journal.told(id, { counts: told });
   if (isDone) await carry(deps, id, signal);
@@ -54,7 +57,11 @@ export const settleRestored = async (deps: FinishDeps, signal: AbortSignal): Pro
  * Events and audit entries of the time in between lie in the data that were set aside. Those that cannot be read keep nobody from serving: that is told, and
  * they stay there.
  */
-const carry = async ({ journal, store, etcdDir, logger }: FinishDeps, id: string, signal: AbortSignal): Promise<void> => {
+const carry = async (
+  { journal, store, etcdDir, logger }: FinishDeps,
+  id: string,
+  signal: AbortSignal,
+): Promise<void> => {
   const database = join(asideOf(etcdDir, id), 'snap', 'db');
   const isThere = await stat(database).then(
     () => true,
@@ -69,7 +76,10 @@ const carry = async ({ journal, store, etcdDir, logger }: FinishDeps, id: string
     );
   } catch (error) {
     if (signal.aborted || isRetryableRestoreError(error)) throw error;
-    logger.error({ id, database, chain: errorChain(error) }, 'failed to preserve the events and audit log entries recorded after the backup');
+    logger.error(
+      { id, database, chain: errorChain(error) },
+      'failed to preserve the events and audit log entries recorded after the backup',
+    );
     await journal.note(
       id,
       `failed to preserve the events and audit log entries recorded after the backup (${errorChain(error).join(': ')}); they remain in ${database}`,
@@ -78,24 +88,35 @@ const carry = async ({ journal, store, etcdDir, logger }: FinishDeps, id: string
 };
 
 /** Before anything is dropped or written. That it cannot be counted is no reason to keep the data from being served. */
-const countRestored = async ({ store, logger }: FinishDeps, { operation }: RestoreRecord, signal: AbortSignal): Promise<RestoreCounts | null> => {
+const countRestored = async (
+  { store, logger }: FinishDeps,
+  { operation }: RestoreRecord,
+  signal: AbortSignal,
+): Promise<RestoreCounts | null> => {
   try {
     const counts = await countAsOf(store, operation, signal);
-    if (counts !== null && counts.differences.length > 0) logger.warn({ id: operation.id, differences: counts.differences }, describeOdd);
+    if (counts !== null && counts.differences.length > 0)
+      logger.warn({ id: operation.id, differences: counts.differences }, describeOdd);
     return counts;
   } catch (error) {
-    if (!signal.aborted) logger.warn({ id: operation.id, chain: errorChain(error) }, 'failed to count the restored records');
+    if (!signal.aborted)
+      logger.warn({ id: operation.id, chain: errorChain(error) }, 'failed to count the restored records');
     return null;
   }
 };
 
 /** A worker may have written already that it is here: where there is another number than expected, only what is as old as the snapshot counts. */
-const countAsOf = async (store: FinishDeps['store'], { source }: RestoreRecord['operation'], signal: AbortSignal): Promise<RestoreCounts | null> => {
+const countAsOf = async (
+  store: FinishDeps['store'],
+  { source }: RestoreRecord['operation'],
+  signal: AbortSignal,
+): Promise<RestoreCounts | null> => {
   const now = await store.count(signal);
   const compared = compareCounts(source?.keys ?? null, now);
   if (compared === null || source?.revision == null) return compared;
   const old: Record<string, number> = { ...now };
-  for (const { kind } of compared.differences) if (kind !== OTHER_FAMILY) old[kind] = await store.countUpTo(kind, BigInt(source.revision), signal);
+  for (const { kind } of compared.differences)
+    if (kind !== OTHER_FAMILY) old[kind] = await store.countUpTo(kind, BigInt(source.revision), signal);
   return compareCounts(source.keys, Object.fromEntries(Object.entries(old).filter(([, count]) => count > 0)));
 };
 

@@ -3,13 +3,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RestorePhase } from '@quorate/core/restore/operation';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { silentLogger } from '@quorate/kit/logger';
 import { createFakeClock, type FakeClock } from '@quorate/kit/testing/fake-clock';
-import type { Restored } from './store';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createFollower } from './follow';
 import { type Journal, openJournal } from './journal';
 import { createParticipant } from './participant';
+import type { Restored } from './store';
 import { RESTORE_ID, restoreOperation } from './testing/records';
 
 const SIGNAL = new AbortController().signal;
@@ -33,7 +33,10 @@ type Given = {
 };
 
 /** A replica with this record, and what it can ask. */
-const replica = async (phase: RestorePhase, { selfName = 'n1', says, etcd: held = {}, isCoordinating = false, trouble }: Given) => {
+const replica = async (
+  phase: RestorePhase,
+  { selfName = 'n1', says, etcd: held = {}, isCoordinating = false, trouble }: Given,
+) => {
   const etcd: Etcd = { outcome: null, told: [], ...held };
   const journal: Journal = await openJournal({ dataDir, clock, failpoint: () => undefined });
   await journal.begin(restoreOperation());
@@ -92,7 +95,14 @@ const replica = async (phase: RestorePhase, { selfName = 'n1', says, etcd: held 
       },
     },
   });
-  return { journal, turn: () => turn(SIGNAL), phase: () => journal.current()?.phase, record: () => journal.current(), etcd, restarts };
+  return {
+    journal,
+    turn: () => turn(SIGNAL),
+    phase: () => journal.current()?.phase,
+    record: () => journal.current(),
+    etcd,
+    restarts,
+  };
 };
 
 describe('a prepared replica whose coordinator is gone', () => {
@@ -157,7 +167,11 @@ describe('a prepared replica whose coordinator is gone', () => {
 
 describe('the coordinator after a crash', () => {
   it('goes forward when its decision stands, although its own record does not say so', async () => {
-    const own = await replica('prepared', { selfName: 'n0', says: { n1: 'prepared', n2: 'prepared' }, etcd: { outcome: 'decided' } });
+    const own = await replica('prepared', {
+      selfName: 'n0',
+      says: { n1: 'prepared', n2: 'prepared' },
+      etcd: { outcome: 'decided' },
+    });
     await own.turn();
     expect(own.phase()).toBe('committed');
   });
@@ -169,7 +183,11 @@ describe('the coordinator after a crash', () => {
   });
 
   it('does not get in the way of its own run', async () => {
-    const own = await replica('prepared', { selfName: 'n0', says: { n1: 'prepared', n2: 'prepared' }, isCoordinating: true });
+    const own = await replica('prepared', {
+      selfName: 'n0',
+      says: { n1: 'prepared', n2: 'prepared' },
+      isCoordinating: true,
+    });
     await own.turn();
     expect([own.phase(), own.etcd.outcome]).toEqual(['prepared', null]);
   });
@@ -195,7 +213,10 @@ describe('what etcd cannot serve', () => {
     await own.turn();
     expect(own.record()).toMatchObject({ phase: 'failed', reason: 'etcd ended', failures: 1 });
     await own.turn();
-    expect(own.record()).toMatchObject({ phase: 'returning', reason: 'n1 failed to start with the restored data, n0 failed to start with the restored data' });
+    expect(own.record()).toMatchObject({
+      phase: 'returning',
+      reason: 'n1 failed to start with the restored data, n0 failed to start with the restored data',
+    });
   });
 
   it('is tried again while the others serve it, and then this replica needs their data', async () => {

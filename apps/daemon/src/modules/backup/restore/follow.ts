@@ -8,11 +8,11 @@ import type { RestoreOperation, RestoreRecord } from '@quorate/core/restore/oper
 import type { RestoreProgress } from '@quorate/core/restore/wire';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
-import type { RestoreOutcome } from './store';
 import type { Journal } from './journal';
 import { endOf } from './news';
 import type { Participant } from './participant';
 import type { Register } from './register';
+import type { RestoreOutcome } from './store';
 
 export type AskProgress = (replicaUrl: string, id: string, signal: AbortSignal) => Promise<RestoreProgress>;
 
@@ -25,7 +25,11 @@ export type FollowDeps = {
 };
 
 /** What every other voter says of an operation. Never throws. */
-export const hearOthers = (deps: Pick<FollowDeps, 'ask' | 'selfName'>, { id, voters }: RestoreOperation, signal: AbortSignal): Promise<readonly Heard[]> =>
+export const hearOthers = (
+  deps: Pick<FollowDeps, 'ask' | 'selfName'>,
+  { id, voters }: RestoreOperation,
+  signal: AbortSignal,
+): Promise<readonly Heard[]> =>
   Promise.all(
     voters
       .filter(({ name }) => name !== deps.selfName)
@@ -63,14 +67,24 @@ export const createFollower = (deps: FollowMoreDeps) => {
   let silentSinceMs: number | null = null;
 
   /** Nobody who answers knows: etcd does, or is told. */
-  const ask = async (record: RestoreRecord, decision: { readonly reason: string; readonly mayComeBack: boolean }, signal: AbortSignal): Promise<void> => {
+  const ask = async (
+    record: RestoreRecord,
+    decision: { readonly reason: string; readonly mayComeBack: boolean },
+    signal: AbortSignal,
+  ): Promise<void> => {
     if (!deps.hasQuorum()) return;
     const { id } = record.operation;
     silentSinceMs ??= deps.clock.monotonic();
     const isPatient = decision.mayComeBack && deps.clock.monotonic() - silentSinceMs < PATIENCE_MS;
-    const asked = isPatient ? deps.register.outcomeOf(id, signal) : giveUp(deps, { ...record, reason: decision.reason }, signal);
+    const asked = isPatient
+      ? deps.register.outcomeOf(id, signal)
+      : giveUp(deps, { ...record, reason: decision.reason }, signal);
     const stands = await asked.catch((error: unknown) => {
-      if (!signal.aborted) deps.logger.info({ id, chain: errorChain(error) }, 'failed to read the outcome of the restore from etcd; retrying');
+      if (!signal.aborted)
+        deps.logger.info(
+          { id, chain: errorChain(error) },
+          'failed to read the outcome of the restore from etcd; retrying',
+        );
       return null;
     });
     if (stands === 'decided') await goForward(id, 'the restore was committed');
@@ -122,8 +136,13 @@ export const giveUp = async (deps: Closing, record: RestoreRecord, signal: Abort
 
 type Closed = { readonly record: RestoreRecord; readonly outcome: 'aborted' | 'returned' };
 
-const closeAs = async ({ register, clock, selfName }: Closing, { record, outcome }: Closed, signal: AbortSignal): Promise<RestoreOutcome | null> =>
-  (await register.close(endOf(record, { outcome, replica: selfName, atMs: clock.now(), counts: null }), signal))?.outcome ?? null;
+const closeAs = async (
+  { register, clock, selfName }: Closing,
+  { record, outcome }: Closed,
+  signal: AbortSignal,
+): Promise<RestoreOutcome | null> =>
+  (await register.close(endOf(record, { outcome, replica: selfName, atMs: clock.now(), counts: null }), signal))
+    ?.outcome ?? null;
 
 /** What is decided and was taken back here was taken back by all. */
 const tellAborted = async (deps: FollowMoreDeps, record: RestoreRecord, signal: AbortSignal): Promise<void> => {

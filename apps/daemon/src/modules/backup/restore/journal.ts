@@ -29,7 +29,11 @@ export type Journal = {
   readonly told: (id: string, part: Partial<Pick<RestoreRecord, 'counts'>>) => Promise<void>;
 };
 
-type Step = { readonly text: string; readonly reason?: string /** Who gave it up by hand. */; readonly endedBy?: RestoreAsker };
+type Step = {
+  readonly text: string;
+  readonly reason?: string /** Who gave it up by hand. */;
+  readonly endedBy?: RestoreAsker;
+};
 
 type JournalDeps = { readonly dataDir: string; readonly clock: Pick<Clock, 'now'>; readonly failpoint: Failpoint };
 
@@ -51,7 +55,10 @@ export const openJournal = async ({ dataDir, clock, failpoint }: JournalDeps): P
   };
   const own = (id: string): RestoreRecord => {
     if (record?.operation.id === id) return record;
-    throw new AppError('CONFLICT', { message: `restore ${id} is not the current restore on this replica`, data: { id } });
+    throw new AppError('CONFLICT', {
+      message: `restore ${id} is not the current restore on this replica`,
+      data: { id },
+    });
   };
   const stepOf = (text: string) => ({ atMs: clock.now(), text });
 
@@ -83,7 +90,10 @@ export const openJournal = async ({ dataDir, clock, failpoint }: JournalDeps): P
     fail: async (id, reason) => {
       await write(() => {
         const before = own(id);
-        const steps = [...before.steps, stepOf(`etcd failed to start with the restored data on this replica: ${reason}`)].slice(-MAX_STEPS);
+        const steps = [
+          ...before.steps,
+          stepOf(`etcd failed to start with the restored data on this replica: ${reason}`),
+        ].slice(-MAX_STEPS);
         return { ...before, phase: 'failed', reason, failures: before.failures + 1, steps };
       });
       failpoint('restore:failed');

@@ -16,7 +16,8 @@ const own: RestoreReadiness = {
   underWay: null,
   undoable: null,
 };
-const judge = (part: Partial<RestoreReadiness>) => judgeReplica({ ...own, name: 'n1', ...part }, { own, sizeBytes: 10 ** 9 });
+const judge = (part: Partial<RestoreReadiness>) =>
+  judgeReplica({ ...own, name: 'n1', ...part }, { own, sizeBytes: 10 ** 9 });
 
 describe('a replica before a restore', () => {
   it('passes in one line when it has all that is needed', () => {

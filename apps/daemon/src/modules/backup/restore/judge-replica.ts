@@ -7,11 +7,16 @@ const SPACE_FACTOR = 3;
 const SPACE_MORE_BYTES = 300 * 1024 * 1024;
 
 /** What one replica says of itself, judged by the one that was asked. One line, or one for each thing that is wrong. Pure. */
-export const judgeReplica = (it: RestoreReadiness, { own, sizeBytes }: { readonly own: RestoreReadiness; readonly sizeBytes: number }): RestoreCheck[] => {
+export const judgeReplica = (
+  it: RestoreReadiness,
+  { own, sizeBytes }: { readonly own: RestoreReadiness; readonly sizeBytes: number },
+): RestoreCheck[] => {
   const needed = SPACE_FACTOR * sizeBytes + SPACE_MORE_BYTES;
   const { name } = it;
   const found: (Finding | null)[] = [
-    it.isLearner ? ['the replica is still a learner', 'Wait until the learner is promoted to a voter, or remove the learner.'] : null,
+    it.isLearner
+      ? ['the replica is still a learner', 'Wait until the learner is promoted to a voter, or remove the learner.']
+      : null,
     it.generation === own.generation
       ? null
       : [
@@ -20,7 +25,10 @@ export const judgeReplica = (it: RestoreReadiness, { own, sizeBytes }: { readonl
         ],
     it.caFingerprint === own.caFingerprint
       ? null
-      : ['the replica has a different CA certificate on disk', `Copy this cluster's ca/ca.crt to ${name} and restart the replica, or join the replica again.`],
+      : [
+          'the replica has a different CA certificate on disk',
+          `Copy this cluster's ca/ca.crt to ${name} and restart the replica, or join the replica again.`,
+        ],
     it.hasCaKey
       ? null
       : [
@@ -29,7 +37,10 @@ export const judgeReplica = (it: RestoreReadiness, { own, sizeBytes }: { readonl
         ],
     it.clusterKeyId !== null && it.clusterKeyId === own.clusterKeyId
       ? null
-      : ['the cluster key on the replica is missing or different', `Restart ${name}. The replica fetches the key from another voter at startup.`],
+      : [
+          'the cluster key on the replica is missing or different',
+          `Restart ${name}. The replica fetches the key from another voter at startup.`,
+        ],
     it.freeBytes >= needed
       ? null
       : [
@@ -38,14 +49,19 @@ export const judgeReplica = (it: RestoreReadiness, { own, sizeBytes }: { readonl
         ],
     it.versions.etcd === own.versions.etcd
       ? null
-      : [`the replica runs etcd ${it.versions.etcd}, but the coordinating replica runs ${own.versions.etcd}`, 'Upgrade all replicas to the same etcd version.'],
+      : [
+          `the replica runs etcd ${it.versions.etcd}, but the coordinating replica runs ${own.versions.etcd}`,
+          'Upgrade all replicas to the same etcd version.',
+        ],
     it.versions.quorate === own.versions.quorate
       ? null
       : [
           `the replica runs Quorate ${it.versions.quorate}, but the coordinating replica runs ${own.versions.quorate}`,
           'Upgrade all replicas to the same Quorate version.',
         ],
-    it.problem === null ? null : [it.problem, `Install etcdutl ${own.versions.etcd} in the same directory as etcd on ${name}.`],
+    it.problem === null
+      ? null
+      : [it.problem, `Install etcdutl ${own.versions.etcd} in the same directory as etcd on ${name}.`],
     it.underWay === null
       ? null
       : [
@@ -54,7 +70,8 @@ export const judgeReplica = (it: RestoreReadiness, { own, sizeBytes }: { readonl
         ],
   ];
   const wrong = found.filter((finding) => finding !== null);
-  if (wrong.length > 0) return wrong.map(([detail, fix]) => ({ check: 'replica', replica: name, outcome: 'failed', detail, fix }));
+  if (wrong.length > 0)
+    return wrong.map(([detail, fix]) => ({ check: 'replica', replica: name, outcome: 'failed', detail, fix }));
   return [
     {
       check: 'replica',

@@ -5,7 +5,12 @@ import type { RestoreCounts } from '@quorate/core/restore/counts';
 import type { RestoreAsker, RestoreOperation, RestoreRecord } from '@quorate/core/restore/operation';
 import type { Restored } from './store';
 
-type End = { readonly outcome: keyof typeof EVENTS; readonly replica: string; readonly atMs: number; readonly counts: RestoreCounts | null };
+type End = {
+  readonly outcome: keyof typeof EVENTS;
+  readonly replica: string;
+  readonly atMs: number;
+  readonly counts: RestoreCounts | null;
+};
 type Draft = Omit<AuditEntry, 'v' | 'seq' | 'prevHash' | 'hash'>;
 export type RestoreEnd = { readonly row: Restored; readonly audit: Draft; readonly event: Parameters<RecordEvent>[0] };
 
@@ -16,7 +21,9 @@ export const endOf = (record: RestoreRecord, end: End): RestoreEnd => {
   const { outcome, atMs, replica, counts } = end;
   const isGivenUp = outcome === 'aborted' || outcome === 'returned';
   const asker = (isGivenUp ? record.endedBy : null) ?? operation.asker ?? unknown(by);
-  const after = isGivenUp ? { id, outcome, reason } : { id, outcome, generation: toGeneration, ...(counts === null ? {} : { counts }) };
+  const after = isGivenUp
+    ? { id, outcome, reason }
+    : { id, outcome, generation: toGeneration, ...(counts === null ? {} : { counts }) };
   return {
     row: {
       v: 1,
@@ -37,7 +44,9 @@ export const endOf = (record: RestoreRecord, end: End): RestoreEnd => {
       replica,
       ...deedOf(record, outcome),
       target: source?.name ?? undoes ?? id,
-      input: JSON.stringify(source === null ? { id: undoes } : { name: source.name, sha256: source.sha256, revision: source.revision }),
+      input: JSON.stringify(
+        source === null ? { id: undoes } : { name: source.name, sha256: source.sha256, revision: source.revision },
+      ),
       before: null,
       after: JSON.stringify(after),
     },
@@ -53,16 +62,22 @@ const EVENTS = {
 } as const;
 
 /** By hand it is a deed of its own; otherwise it is what became of the one that was asked for. */
-const deedOf = ({ operation, endedBy }: RestoreRecord, outcome: End['outcome']): Pick<Draft, 'action' | 'result' | 'code'> => {
+const deedOf = (
+  { operation, endedBy }: RestoreRecord,
+  outcome: End['outcome'],
+): Pick<Draft, 'action' | 'result' | 'code'> => {
   if (outcome === 'aborted' && endedBy !== null) return { action: 'restore.abort', result: 'done', code: null };
   const action = operation.kind === 'undo' ? 'restore.undo' : 'restore.start';
-  return outcome === 'aborted' || outcome === 'returned' ? { action, result: 'failed', code: 'RESTORE_REFUSED' } : { action, result: 'done', code: null };
+  return outcome === 'aborted' || outcome === 'returned'
+    ? { action, result: 'failed', code: 'RESTORE_REFUSED' }
+    : { action, result: 'done', code: null };
 };
 
 const detailOf = ({ operation, reason }: RestoreRecord, outcome: End['outcome']): string => {
   const { kind, undoes, source, by, toGeneration } = operation;
   const what = kind === 'undo' ? `Undo of restore ${undoes ?? ''}` : `Restore from ${source?.name ?? ''}`;
-  if (outcome === 'aborted') return `${what}, requested by ${by}, was aborted without changing any data${reason ? `: ${reason}` : ''}`;
+  if (outcome === 'aborted')
+    return `${what}, requested by ${by}, was aborted without changing any data${reason ? `: ${reason}` : ''}`;
   if (outcome === 'returned')
     return `${what}, requested by ${by}, was rolled back to the previous data: ${reason ?? 'a majority of replicas could not start with the restored data'}`;
   return `${what}, requested by ${by}, completed as generation ${toGeneration}`;
@@ -94,4 +109,8 @@ export const recordOf = (row: Restored, of: Pick<RestoreOperation, 'voters' | 'f
   earlier: [],
 });
 
-const unknown = (name: string): RestoreAsker => ({ actor: { kind: 'anonymous', name, id: null, role: null }, from: '', requestId: '' });
+const unknown = (name: string): RestoreAsker => ({
+  actor: { kind: 'anonymous', name, id: null, role: null },
+  from: '',
+  requestId: '',
+});

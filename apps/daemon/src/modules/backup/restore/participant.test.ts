@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Manifest } from '@quorate/core/backup/manifest';
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterEach, beforeEach, expect, it } from 'vitest';
 import { silentLogger } from '@quorate/kit/logger';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
+import { afterEach, beforeEach, expect, it } from 'vitest';
 import { openJournal } from './journal';
 import { createParticipant } from './participant';
 import { restoreOperation } from './testing/records';
@@ -23,7 +23,15 @@ afterEach(() => rm(dir, { recursive: true, force: true }));
 /** Puts a file into the snapshots of this replica, which is said to be the one that is restored. */
 const keepCopy = async (content: string): Promise<void> => {
   const versions = { quorate: '0.2.1', etcd: '3.6.0' };
-  const told = { takenAtMs: 1, origin: 'scheduled', revision: null, keys: null, cluster: null, durationMs: 1, signature: null } as const;
+  const told = {
+    takenAtMs: 1,
+    origin: 'scheduled',
+    revision: null,
+    keys: null,
+    cluster: null,
+    durationMs: 1,
+    signature: null,
+  } as const;
   const manifest: Manifest = { v: 1, name: NAME, sizeBytes: WHOLE.length, sha256, versions, ...told };
   await writeFile(join(dir, NAME), content);
   await writeFile(join(dir, `${NAME}.json`), JSON.stringify(manifest));
@@ -55,7 +63,9 @@ const prepare = async () => {
     restartSoon: () => undefined,
     signal: new AbortController().signal,
   });
-  await participant.prepare(restoreOperation({ source: { name: NAME, sha256, sizeBytes: WHOLE.length, revision: '7', keys: null } }));
+  await participant.prepare(
+    restoreOperation({ source: { name: NAME, sha256, sizeBytes: WHOLE.length, revision: '7', keys: null } }),
+  );
   await participant.settled();
   expect(journal.current()?.phase).toBe('prepared');
   return { restoredFrom, fetched };

@@ -5,7 +5,13 @@ import { rm, stat } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
-import { isCommitted, isUnderWay, type RestoreAsker, type RestoreOperation, type RestoreSource } from '@quorate/core/restore/operation';
+import {
+  isCommitted,
+  isUnderWay,
+  type RestoreAsker,
+  type RestoreOperation,
+  type RestoreSource,
+} from '@quorate/core/restore/operation';
 import { revisionBump } from '@quorate/core/restore/revision-bump';
 import type { RestoreProgress } from '@quorate/core/restore/wire';
 import { syncDirectory } from '@quorate/kit/atomic-file';
@@ -36,7 +42,10 @@ export type ParticipantDeps = {
   readonly failpoint: Failpoint;
   readonly logger: Logger;
   /** The snapshot as the coordinator has it, from its replica listener. */
-  readonly fetch: (from: { readonly replicaUrl: string; readonly operationId: string }, signal: AbortSignal) => AsyncIterable<Uint8Array>;
+  readonly fetch: (
+    from: { readonly replicaUrl: string; readonly operationId: string },
+    signal: AbortSignal,
+  ) => AsyncIterable<Uint8Array>;
   /** Where this replica has a snapshot of this name itself, if it has one. */
   readonly fileOf: (name: string) => string;
   /** Of a file of this host. Reads it, unless it was read before and is the same still. */
@@ -58,7 +67,14 @@ const WRITTEN_BYTES = 2 * 1024 * 1024;
 
 /** What may pass by itself; everything else is an answer. */
 export const isRetryableRestoreError = (thrown: unknown): boolean => PASSING.has(toAppError(thrown).code);
-const PASSING: ReadonlySet<string> = new Set(['TIMEOUT', 'DAEMON_UNREACHABLE', 'STARTING', 'ETCD_UNAVAILABLE', 'NO_LEADER', 'INTERNAL'] satisfies ErrorCode[]);
+const PASSING: ReadonlySet<string> = new Set([
+  'TIMEOUT',
+  'DAEMON_UNREACHABLE',
+  'STARTING',
+  'ETCD_UNAVAILABLE',
+  'NO_LEADER',
+  'INTERNAL',
+] satisfies ErrorCode[]);
 
 export type Participant = ReturnType<typeof createParticipant>;
 
@@ -74,7 +90,10 @@ export const createParticipant = (deps: ParticipantDeps) => {
     await journal.begin(operation);
     preparing = makeReadyAtLast(deps, operation).catch(async (thrown: unknown) => {
       const error = toAppError(thrown);
-      deps.logger.warn({ id: operation.id, code: error.code, reason: error.message }, 'failed to prepare the restore on this replica');
+      deps.logger.warn(
+        { id: operation.id, code: error.code, reason: error.message },
+        'failed to prepare the restore on this replica',
+      );
       if (!deps.signal.aborted) await abort(operation.id, `${deps.selfName}: ${errorChain(error).join(': ')}`);
     });
   };
@@ -84,7 +103,10 @@ export const createParticipant = (deps: ParticipantDeps) => {
     const found = journal.current();
     if (found?.operation.id === id && isCommitted(found.phase)) return;
     if (found?.operation.id !== id || found.phase !== 'prepared')
-      throw new AppError('CONFLICT', { message: `replica ${deps.selfName} is not prepared for restore ${id}`, data: { id, phase: found?.phase ?? null } });
+      throw new AppError('CONFLICT', {
+        message: `replica ${deps.selfName} is not prepared for restore ${id}`,
+        data: { id, phase: found?.phase ?? null },
+      });
     await journal.advance(id, 'committed', { text: 'committed: this replica will switch to the restored data' });
     deps.restartSoon();
   };
@@ -93,13 +115,20 @@ export const createParticipant = (deps: ParticipantDeps) => {
   const abort = async (id: string, reason: string, endedBy?: RestoreAsker): Promise<void> => {
     const found = journal.current();
     if (found?.operation.id !== id || (found.phase !== 'preparing' && found.phase !== 'prepared')) return;
-    await journal.advance(id, 'aborted', { text: 'aborted without changing any data', reason, ...(endedBy ? { endedBy } : {}) });
+    await journal.advance(id, 'aborted', {
+      text: 'aborted without changing any data',
+      reason,
+      ...(endedBy ? { endedBy } : {}),
+    });
     await discardPrepared(deps.etcdDir, id);
   };
 
   /** Takes back what is done here already, because a majority gave it up: the next run puts the old data in place. */
   const turnBack = async (id: string, reason: string): Promise<void> => {
-    await journal.advance(id, 'returning', { text: 'rolling back because the other replicas aborted the restore', reason });
+    await journal.advance(id, 'returning', {
+      text: 'rolling back because the other replicas aborted the restore',
+      reason,
+    });
     deps.restartSoon();
   };
 
@@ -114,11 +143,16 @@ export const createParticipant = (deps: ParticipantDeps) => {
 
 const refuseUnfit = ({ journal, selfName, generation }: ParticipantDeps, operation: RestoreOperation): void => {
   const found = journal.current();
-  const refuse = (message: string, data: Record<string, unknown> = {}) => new AppError('RESTORE_REFUSED', { message: `${selfName}: ${message}`, data });
-  if (found !== null && isUnderWay(found)) throw refuse(`restore ${found.operation.id} has not finished on this replica`, { underWay: found.operation.id });
+  const refuse = (message: string, data: Record<string, unknown> = {}) =>
+    new AppError('RESTORE_REFUSED', { message: `${selfName}: ${message}`, data });
+  if (found !== null && isUnderWay(found))
+    throw refuse(`restore ${found.operation.id} has not finished on this replica`, { underWay: found.operation.id });
   if (operation.fromGeneration !== generation)
-    throw refuse(`this replica is at generation ${generation}, but the restore was planned for generation ${operation.fromGeneration}`);
-  if (!operation.voters.some(({ name }) => name === selfName)) throw refuse('this replica is not one of the voters that take part in the restore');
+    throw refuse(
+      `this replica is at generation ${generation}, but the restore was planned for generation ${operation.fromGeneration}`,
+    );
+  if (!operation.voters.some(({ name }) => name === selfName))
+    throw refuse('this replica is not one of the voters that take part in the restore');
 };
 
 const makeReadyAtLast = async (deps: ParticipantDeps, operation: RestoreOperation): Promise<void> => {
@@ -138,14 +172,22 @@ const makeReady = async (deps: ParticipantDeps, operation: RestoreOperation): Pr
   const { id, source } = operation;
   if (operation.kind === 'undo') {
     if (operation.undoes === null || !(await hasAside(etcdDir, operation.undoes)))
-      throw new AppError('RESTORE_REFUSED', { message: `the data from before restore ${operation.undoes ?? ''} is no longer on this replica` });
+      throw new AppError('RESTORE_REFUSED', {
+        message: `the data from before restore ${operation.undoes ?? ''} is no longer on this replica`,
+      });
     return journal.advance(id, 'prepared', { text: 'prepared: the data from before the restore is available' });
   }
-  if (source === null) throw new AppError('RESTORE_REFUSED', { message: 'the restore request does not specify a backup' });
+  if (source === null)
+    throw new AppError('RESTORE_REFUSED', { message: 'the restore request does not specify a backup' });
   await discardPrepared(etcdDir, id);
   const self = operation.voters.find(({ name }) => name === deps.selfName);
   const initialCluster = operation.voters.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',');
-  const target = { dataDir: restoredOf(etcdDir, id), name: deps.selfName, peerUrl: self?.peerUrl ?? '', initialCluster };
+  const target = {
+    dataDir: restoredOf(etcdDir, id),
+    name: deps.selfName,
+    peerUrl: self?.peerUrl ?? '',
+    initialCluster,
+  };
   const bumpRevision = revisionBump({ reached: operation.reachedRevision ?? null, snapshot: source.revision });
   const makeFrom = async (file: string): Promise<void> => {
     failpoint('restore:received');
@@ -155,10 +197,16 @@ const makeReady = async (deps: ParticipantDeps, operation: RestoreOperation): Pr
   // Before it ever comes to the disk.
   await rm(receivedOf(etcdDir, id), { force: true });
   await syncDirectory(etcdDir);
-  await journal.advance(id, 'prepared', { text: 'prepared: restored the backup to a staging directory and verified that etcd starts with it' });
+  await journal.advance(id, 'prepared', {
+    text: 'prepared: restored the backup to a staging directory and verified that etcd starts with it',
+  });
 };
 
-type Making = { readonly operation: RestoreOperation; readonly source: RestoreSource; readonly makeFrom: (file: string) => Promise<void> };
+type Making = {
+  readonly operation: RestoreOperation;
+  readonly source: RestoreSource;
+  readonly makeFrom: (file: string) => Promise<void>;
+};
 
 /** Most replicas have a copy of their own. Whoever has none, or a damaged one, is sent that of the coordinator. */
 const makeFromCopy = async (deps: ParticipantDeps, { operation, source, makeFrom }: Making): Promise<void> => {
@@ -177,7 +225,10 @@ const makeFromCopy = async (deps: ParticipantDeps, { operation, source, makeFrom
     );
     if (error === null) return;
     if (!isAppError(error, 'SNAPSHOT_CORRUPT')) throw error;
-    deps.logger.warn({ file: own, chain: errorChain(error) }, 'the local copy of the backup is corrupt; downloading the backup from the coordinating replica');
+    deps.logger.warn(
+      { file: own, chain: errorChain(error) },
+      'the local copy of the backup is corrupt; downloading the backup from the coordinating replica',
+    );
     await discardPrepared(deps.etcdDir, operation.id);
   }
   const file = receivedOf(deps.etcdDir, operation.id);
@@ -187,7 +238,10 @@ const makeFromCopy = async (deps: ParticipantDeps, { operation, source, makeFrom
 };
 
 const changed = ({ name }: RestoreSource, sha256: string, file: string): AppError =>
-  new AppError('SNAPSHOT_CORRUPT', { message: `backup ${name} differs from the file in the restore plan: its SHA-256 is ${sha256}`, data: { file } });
+  new AppError('SNAPSHOT_CORRUPT', {
+    message: `backup ${name} differs from the file in the restore plan: its SHA-256 is ${sha256}`,
+    data: { file },
+  });
 
 async function* summed(body: AsyncIterable<Uint8Array>, hash: Hash): AsyncGenerator<Uint8Array> {
   for await (const piece of body) {
@@ -197,10 +251,16 @@ async function* summed(body: AsyncIterable<Uint8Array>, hash: Hash): AsyncGenera
 }
 
 /** Not flushed: whoever is interrupted before it is restored gives the operation up. */
-const receive = async (deps: ParticipantDeps, { id, coordinator, voters }: RestoreOperation, file: string): Promise<string> => {
+const receive = async (
+  deps: ParticipantDeps,
+  { id, coordinator, voters }: RestoreOperation,
+  file: string,
+): Promise<string> => {
   const from = voters.find(({ name }) => name === coordinator);
   const body = deps.fetch({ replicaUrl: from?.replicaUrl ?? '', operationId: id }, deps.signal);
   const hash = createHash('sha256');
-  await pipeline(summed(body, hash), createWriteStream(file, { mode: 0o600, highWaterMark: WRITTEN_BYTES }), { signal: deps.signal });
+  await pipeline(summed(body, hash), createWriteStream(file, { mode: 0o600, highWaterMark: WRITTEN_BYTES }), {
+    signal: deps.signal,
+  });
   return hash.digest('hex');
 };

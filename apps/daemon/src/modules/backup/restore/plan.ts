@@ -14,8 +14,8 @@ import { formatTime } from '@quorate/core/text/format';
 import { isTooNew } from '@quorate/etcd/snapshot-version';
 import type { StoredSnapshot } from '@quorate/etcd/stored-snapshot';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
-import type { RestoreStore } from './store';
 import { judgeReplica } from './judge-replica';
+import type { RestoreStore } from './store';
 
 export type PlanDeps = {
   readonly members: () => readonly Member[];
@@ -24,7 +24,10 @@ export type PlanDeps = {
   readonly selfName: string;
   readonly fileOf: (name: string) => string;
   /** Reads the file: its size, its SHA-256, and what is wrong with it. Throws NOT_FOUND. */
-  readonly inspect: (file: string, signal: AbortSignal) => Promise<Pick<StoredSnapshot, 'sizeBytes' | 'sha256' | 'problem' | 'encoding'>>;
+  readonly inspect: (
+    file: string,
+    signal: AbortSignal,
+  ) => Promise<Pick<StoredSnapshot, 'sizeBytes' | 'sha256' | 'problem' | 'encoding'>>;
   /** The minor version of etcd whose data it holds; null: 3.5, or it does not show before it is restored. */
   readonly formOf: (file: string) => Promise<string | null>;
   /** Of the copy on this replica; null: not yet. */
@@ -34,7 +37,12 @@ export type PlanDeps = {
   readonly store: Pick<RestoreStore, 'kindsSince' | 'revision'>;
 };
 
-export type Planned = { readonly plan: RestorePlan; readonly source: RestoreSource; readonly voters: readonly RestoreVoter[]; readonly generation: number };
+export type Planned = {
+  readonly plan: RestorePlan;
+  readonly source: RestoreSource;
+  readonly voters: readonly RestoreVoter[];
+  readonly generation: number;
+};
 
 /** Throws NOT_FOUND when there is no such snapshot on this replica. */
 export const planRestore = async (deps: PlanDeps, name: string, signal: AbortSignal): Promise<Planned> => {
@@ -103,11 +111,17 @@ export const readManifest = async (file: string): Promise<Manifest | null> => {
 
 /** Those who have to take part. */
 export const votersOf = (members: readonly Member[]): RestoreVoter[] =>
-  members.filter(({ role }) => role === 'voter').map(({ name, peerUrls, replicaUrl }) => ({ name, peerUrl: peerUrls[0] ?? '', replicaUrl: replicaUrl ?? '' }));
+  members
+    .filter(({ role }) => role === 'voter')
+    .map(({ name, peerUrls, replicaUrl }) => ({ name, peerUrl: peerUrls[0] ?? '', replicaUrl: replicaUrl ?? '' }));
 
 type Verdict = Omit<RestoreCheck, 'check' | 'replica'>;
 const line = (check: string, verdict: Verdict): RestoreCheck => ({ check, replica: null, ...verdict });
-const wrong = (replica: string, detail: string, fix: string): RestoreCheck => ({ check: 'replica', replica, ...failed(detail, fix) });
+const wrong = (replica: string, detail: string, fix: string): RestoreCheck => ({
+  check: 'replica',
+  replica,
+  ...failed(detail, fix),
+});
 const passed = (detail: string): Verdict => ({ outcome: 'passed', detail, fix: null });
 const failed = (detail: string, fix: string): Verdict => ({ outcome: 'failed', detail, fix });
 
@@ -120,20 +134,32 @@ const checkFile = ({
 }: Evidence & { readonly found: { readonly problem: string | null; readonly sha256: string } }): RestoreCheck[] => {
   if (found.problem !== null) return [line('file', failed(found.problem, ANOTHER))];
   if (manifest !== null && manifest.sha256 !== found.sha256)
-    return [line('file', failed("the snapshot is intact, but its SHA-256 does not match the backup's manifest", ANOTHER))];
+    return [
+      line('file', failed("the snapshot is intact, but its SHA-256 does not match the backup's manifest", ANOTHER)),
+    ];
   const whole = line('file', passed("the snapshot's embedded SHA-256 checksum is valid"));
-  const notYet = 'the backup has not been verified yet; every replica will run a test restore before any data is changed';
+  const notYet =
+    'the backup has not been verified yet; every replica will run a test restore before any data is changed';
   if (verification === null)
     return [
       whole,
-      line('verified', { outcome: 'warning', detail: notYet, fix: 'To find out how long the restore will take, verify the backup before you start.' }),
+      line('verified', {
+        outcome: 'warning',
+        detail: notYet,
+        fix: 'To find out how long the restore will take, verify the backup before you start.',
+      }),
     ];
-  if (isVerified(verification)) return [whole, line('verified', passed(`the backup was verified by ${verification.by} on ${formatTime(verification.atMs)}`))];
+  if (isVerified(verification))
+    return [
+      whole,
+      line('verified', passed(`the backup was verified by ${verification.by} on ${formatTime(verification.atMs)}`)),
+    ];
   const broken = verification.checks.find(({ outcome }) => outcome === 'failed');
   return [whole, line('verified', failed(broken?.detail ?? 'the test restore of the backup failed', ANOTHER))];
 };
 
-const ANOTHER = 'Use another copy of this backup, or a different backup. "quorate backup list" shows which backups are verified.';
+const ANOTHER =
+  'Use another copy of this backup, or a different backup. "quorate backup list" shows which backups are verified.';
 
 const checkForm = (form: string | null, { versions }: RestoreReadiness): RestoreCheck[] =>
   isTooNew(form, versions.etcd)
@@ -159,10 +185,17 @@ const checkCa = (own: RestoreReadiness, { manifest, verification }: Evidence): R
         'Inspect the snapshot with "quorate backup browse", or restore it to a standalone etcd with "etcdutl snapshot restore".',
       ),
     );
-  if (fingerprint === null) return line('ca', failed('the CA of the backup is unknown', 'Verify the backup first with "quorate backup verify".'));
+  if (fingerprint === null)
+    return line(
+      'ca',
+      failed('the CA of the backup is unknown', 'Verify the backup first with "quorate backup verify".'),
+    );
   if (fingerprint === own.caFingerprint) return line('ca', passed("the backup contains this cluster's CA"));
   if (own.formerCas.includes(fingerprint))
-    return line('ca', passed('the backup contains a previous CA of this cluster, which will be replaced by the current CA'));
+    return line(
+      'ca',
+      passed('the backup contains a previous CA of this cluster, which will be replaced by the current CA'),
+    );
   return line(
     'ca',
     failed(
@@ -184,19 +217,41 @@ const checkCluster = (deps: PlanDeps): RestoreCheck[] => [
       ),
   deps.joins() === 0
     ? line('joins', passed('no replica is joining'))
-    : line('joins', failed('a replica is still joining the cluster', 'Wait until the learner is promoted to a voter, or remove the learner.')),
+    : line(
+        'joins',
+        failed(
+          'a replica is still joining the cluster',
+          'Wait until the learner is promoted to a voter, or remove the learner.',
+        ),
+      ),
 ];
 
 type One = { readonly member: Member; readonly own: RestoreReadiness; readonly sizeBytes: number };
 
-const checkMember = async (deps: PlanDeps, { member, own, sizeBytes }: One, signal: AbortSignal): Promise<RestoreCheck[]> => {
+const checkMember = async (
+  deps: PlanDeps,
+  { member, own, sizeBytes }: One,
+  signal: AbortSignal,
+): Promise<RestoreCheck[]> => {
   const { name, role, replicaUrl } = member;
   // It takes no part: it finds the cluster in a later generation, and asks to be let in again.
   if (role === 'standby')
-    return name === deps.selfName ? [wrong(name, 'a standby replica cannot coordinate a restore', 'Send the restore request to a voter.')] : [];
-  if (role !== 'voter') return [wrong(name, 'the replica is still a learner', 'Wait until the learner is promoted to a voter, or remove the learner.')];
+    return name === deps.selfName
+      ? [wrong(name, 'a standby replica cannot coordinate a restore', 'Send the restore request to a voter.')]
+      : [];
+  if (role !== 'voter')
+    return [
+      wrong(
+        name,
+        'the replica is still a learner',
+        'Wait until the learner is promoted to a voter, or remove the learner.',
+      ),
+    ];
   if (name === deps.selfName) return judgeReplica(own, { own, sizeBytes });
-  if (replicaUrl === null) return [wrong(name, "the replica's address is unknown", `Start ${name}. Every voter must take part in the restore.`)];
+  if (replicaUrl === null)
+    return [
+      wrong(name, "the replica's address is unknown", `Start ${name}. Every voter must take part in the restore.`),
+    ];
   return deps.readinessOf(replicaUrl, signal).then(
     (readiness) => judgeReplica(readiness, { own, sizeBytes }),
     (error: unknown) => [

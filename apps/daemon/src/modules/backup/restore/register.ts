@@ -6,8 +6,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { RestoreOperation } from '@quorate/core/restore/operation';
 import type { Clock } from '@quorate/kit/clock';
-import type { Restored, RestoreNews, RestoreOutcome, RestoreStore } from './store';
 import type { RestoreEnd } from './news';
+import type { Restored, RestoreNews, RestoreOutcome, RestoreStore } from './store';
 
 export type RegisterDeps = {
   readonly store: Pick<RestoreStore, 'standing' | 'ask' | 'decide' | 'close'>;
@@ -19,7 +19,10 @@ export type Register = {
   /** The newest operation; null: none is known. Throws while etcd cannot say. */
   readonly standing: (signal: AbortSignal) => Promise<Restored | null>;
   /** Null: from now on it is asked for. Else what stands: the same one, or another that may still take place and is not `over`. Throws while etcd cannot say. */
-  readonly ask: (row: Restored, options: { readonly over: string | null; readonly signal: AbortSignal }) => Promise<Restored | null>;
+  readonly ask: (
+    row: Restored,
+    options: { readonly over: string | null; readonly signal: AbortSignal },
+  ) => Promise<Restored | null>;
   /** What stands for this one; null: nothing is decided yet. Throws while etcd cannot say. */
   readonly outcomeOf: (id: string, signal: AbortSignal) => Promise<Exclude<RestoreOutcome, 'asked'> | null>;
   /** True: it takes place. False: it was given up before. Throws while etcd cannot say; it may have been decided then. */

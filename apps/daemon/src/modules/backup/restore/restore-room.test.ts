@@ -3,16 +3,20 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Member } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
-import type { Restored } from './store';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { openJournal } from './journal';
 import { type Click, createRestoreRoom, type RestoreRoom, type RoomDeps } from './restore-room';
+import type { Restored } from './store';
 import { RESTORE_ID, restoreOperation } from './testing/records';
 
 const NAME = 'quorate-20260606T031500Z.db';
-const by = { actor: { kind: 'session' as const, name: 'ada', id: 'u1', role: 'admin' }, from: '192.0.2.7', requestId: 'r1' };
+const by = {
+  actor: { kind: 'session' as const, name: 'ada', id: 'u1', role: 'admin' },
+  from: '192.0.2.7',
+  requestId: 'r1',
+};
 const click = (digit = 'a'): Click => ({ id: digit.repeat(16), by });
 let directory: string;
 let run: AbortController;
@@ -35,7 +39,8 @@ beforeEach(() => {
 });
 afterEach(() => run.abort());
 
-const member = (name: string) => ({ name, role: 'voter', replicaUrl: name, peerUrls: [`https://${name}:2380`] }) as unknown as Member;
+const member = (name: string) =>
+  ({ name, role: 'voter', replicaUrl: name, peerUrls: [`https://${name}:2380`] }) as unknown as Member;
 const at = (url: string): RestoreRoom => {
   const room = rooms.get(url);
   if (room === undefined) throw new AppError('TIMEOUT', { message: `${url} is not responding` });
@@ -44,7 +49,11 @@ const at = (url: string): RestoreRoom => {
 
 /** What etcd holds is one for all; files and processes are left out, so nothing is ever prepared to its end. */
 const open = async (selfName: string, part: Partial<RoomDeps> = {}): Promise<RestoreRoom> => {
-  const journal = await openJournal({ dataDir: await mkdtemp(join(directory, selfName)), clock: systemClock, failpoint: () => undefined });
+  const journal = await openJournal({
+    dataDir: await mkdtemp(join(directory, selfName)),
+    clock: systemClock,
+    failpoint: () => undefined,
+  });
   const never = () => new Promise<never>(() => undefined);
   const host = {
     name: selfName,
@@ -100,7 +109,11 @@ const open = async (selfName: string, part: Partial<RoomDeps> = {}): Promise<Res
     register: {
       standing: async () => standing,
       ask: async (row, { over }) => {
-        if (standing !== null && (standing.id === row.id || (standing.id !== over && ['asked', 'decided'].includes(standing.outcome)))) return standing;
+        if (
+          standing !== null &&
+          (standing.id === row.id || (standing.id !== over && ['asked', 'decided'].includes(standing.outcome)))
+        )
+          return standing;
         standing = row;
         return null;
       },
@@ -127,7 +140,13 @@ describe('one click', () => {
     const answers = await Promise.all([apply(first), apply(first), apply(second)]);
     expect(new Set(answers.map(({ id }) => id))).toEqual(new Set([click().id]));
     expect(standing).toMatchObject({ outcome: 'asked', coordinator: 'n0' });
-    await vi.waitFor(async () => expect((await second.status(signal)).restore).toMatchObject({ id: click().id, coordinator: 'n0', phase: 'preparing' }));
+    await vi.waitFor(async () =>
+      expect((await second.status(signal)).restore).toMatchObject({
+        id: click().id,
+        coordinator: 'n0',
+        phase: 'preparing',
+      }),
+    );
     expect(await apply(second)).toEqual({ id: click().id });
   });
 
@@ -138,16 +157,27 @@ describe('one click', () => {
     rooms.delete('n0');
     expect(await apply(other)).toEqual({ id: click().id });
     expect((await other.status(signal)).restore).toMatchObject({ id: click().id, phase: 'preparing' });
-    await expect(apply(other, click('b'))).rejects.toMatchObject({ code: 'RESTORE_REFUSED', data: { underWay: click().id } });
+    await expect(apply(other, click('b'))).rejects.toMatchObject({
+      code: 'RESTORE_REFUSED',
+      data: { underWay: click().id },
+    });
     standing = standing && { ...standing, atMs: standing.atMs - 20_000 };
-    expect(await other.status(signal)).toMatchObject({ restore: null, refused: { id: click().id, reason: 'the coordinating replica n0 is not responding' } });
+    expect(await other.status(signal)).toMatchObject({
+      restore: null,
+      refused: { id: click().id, reason: 'the coordinating replica n0 is not responding' },
+    });
     await expect(apply(other)).rejects.toMatchObject({ message: 'the coordinating replica n0 is not responding' });
   });
 
   it('that was refused is refused again, and told for an hour', async () => {
     const room = await open('n0');
-    await expect(apply(room)).rejects.toMatchObject({ code: 'RESTORE_REFUSED', message: expect.stringContaining('n1: the replica is not responding') });
-    await expect(apply(await open('n1'))).rejects.toMatchObject({ message: expect.stringContaining('n1: the replica is not responding') });
+    await expect(apply(room)).rejects.toMatchObject({
+      code: 'RESTORE_REFUSED',
+      message: expect.stringContaining('n1: the replica is not responding'),
+    });
+    await expect(apply(await open('n1'))).rejects.toMatchObject({
+      message: expect.stringContaining('n1: the replica is not responding'),
+    });
     expect((await room.status(signal)).refused?.reason).toContain('is not responding');
     hours = 2;
     expect((await room.status(signal)).refused).toBeNull();
@@ -158,7 +188,9 @@ describe('one click', () => {
     await vi.waitFor(() => expect(standing?.outcome).toBe('asked'));
     const again = await open('n0');
     await open('n1');
-    expect((await again.status(signal)).refused?.reason).toBe('the coordinating replica n0 was interrupted before any data was changed');
+    expect((await again.status(signal)).refused?.reason).toBe(
+      'the coordinating replica n0 was interrupted before any data was changed',
+    );
     expect(await apply(again, click('b'))).toEqual({ id: click('b').id });
   });
 
@@ -182,7 +214,11 @@ it('a restore that is given up already may be given up once more', async () => {
 
 describe('why a run ends that never served what was restored', () => {
   const placed = async () => {
-    const journal = await openJournal({ dataDir: await mkdtemp(join(directory, 'placed')), clock: systemClock, failpoint: () => undefined });
+    const journal = await openJournal({
+      dataDir: await mkdtemp(join(directory, 'placed')),
+      clock: systemClock,
+      failpoint: () => undefined,
+    });
     await journal.begin(restoreOperation());
     await journal.advance(RESTORE_ID, 'switched', { text: 'switched' });
     return { journal, room: await open('n0', { journal }) };
@@ -191,14 +227,18 @@ describe('why a run ends that never served what was restored', () => {
   it('is told to the others first', async () => {
     const { journal, room } = await placed();
     const ended = room.verdictOn(new AppError('ETCD_START_FAILED', { message: 'etcd exited with status 1' }), signal);
-    await vi.waitFor(() => expect(journal.current()).toMatchObject({ phase: 'failed', reason: 'etcd exited with status 1' }));
+    await vi.waitFor(() =>
+      expect(journal.current()).toMatchObject({ phase: 'failed', reason: 'etcd exited with status 1' }),
+    );
     run.abort();
     expect(await ended).toMatchObject({ code: 'ETCD_START_FAILED' });
   });
 
   it('is no matter of the restore where the cluster went on without this replica', async () => {
     const { journal, room } = await placed();
-    expect((await room.verdictOn(new AppError('GENERATION_FENCED', { message: 'outdated generation' }), signal)).code).toBe('GENERATION_FENCED');
+    expect(
+      (await room.verdictOn(new AppError('GENERATION_FENCED', { message: 'outdated generation' }), signal)).code,
+    ).toBe('GENERATION_FENCED');
     expect(journal.current()?.phase).toBe('switched');
   });
 });

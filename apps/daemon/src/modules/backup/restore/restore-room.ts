@@ -4,16 +4,23 @@
  */
 import type { RestorePlan, RestoreStatus, RestoreStatusOutput } from '@quorate/core/api/restore';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
-import { isCommitted, isUnderWay, type RestoreAsker, type RestoreOperation, type RestorePhase, type RestoreRecord } from '@quorate/core/restore/operation';
+import {
+  isCommitted,
+  isUnderWay,
+  type RestoreAsker,
+  type RestoreOperation,
+  type RestorePhase,
+  type RestoreRecord,
+} from '@quorate/core/restore/operation';
 import type { AskedRestore, RestoreOrder, RestoreProgress, RestoreReadiness } from '@quorate/core/restore/wire';
 import { createFeed, type Feed } from '@quorate/kit/feed';
-import { isOpen, type Restored } from './store';
 import { type CoordinateDeps, coordinate } from './coordinate';
 import { createFollower, type FollowMoreDeps, giveUp, hearOthers } from './follow';
 import { endOf, recordOf } from './news';
 import { createParticipant, type Participant, type ParticipantDeps } from './participant';
 import { type PlanDeps, planRestore, votersOf } from './plan';
 import { nextGeneration, reachedNow } from './reached';
+import { isOpen, type Restored } from './store';
 import { hasAside } from './swap';
 import { isChangingPlaces } from './under-way';
 
@@ -45,7 +52,13 @@ const NEWS_MS = 3_600_000;
 export const createRestoreRoom = (deps: RoomDeps) => {
   const { journal } = deps;
   const participant = createParticipant(deps);
-  const own: Own = { ...deps, participant, deciding: new Set(), taking: new Map(), alone: createFeed<string | null>(null) };
+  const own: Own = {
+    ...deps,
+    participant,
+    deciding: new Set(),
+    taking: new Map(),
+    alone: createFeed<string | null>(null),
+  };
   const follow = createFollower({ ...own, isCoordinating: (id) => own.deciding.has(id), leftAlone: own.alone.set });
   return {
     readiness: () => readinessOf(deps),
@@ -61,8 +74,13 @@ export const createRestoreRoom = (deps: RoomDeps) => {
       const url = await deps.elsewhere(name, signal);
       return url === null ? (await planHere(deps, name, signal)).plan : deps.planAt(url, name, signal);
     },
-    planHere: async (name: string, signal: AbortSignal): Promise<RestorePlan> => (await planHere(deps, name, signal)).plan,
-    apply: async (input: { readonly name: string; readonly confirm: string }, click: Click, signal: AbortSignal): Promise<{ id: string }> => {
+    planHere: async (name: string, signal: AbortSignal): Promise<RestorePlan> =>
+      (await planHere(deps, name, signal)).plan,
+    apply: async (
+      input: { readonly name: string; readonly confirm: string },
+      click: Click,
+      signal: AbortSignal,
+    ): Promise<{ id: string }> => {
       confirmed(input.confirm, input.name, 'backup name');
       if (isKnown(journal.current(), click.id)) return { id: click.id };
       const url = await deps.elsewhere(input.name, signal);
@@ -77,7 +95,10 @@ export const createRestoreRoom = (deps: RoomDeps) => {
       const isOver = asked?.phase === 'aborted';
       const isNews = isOver && deps.clock.now() - asked.operation.beganAtMs < NEWS_MS;
       const record = isOver ? journal.current() : (asked ?? journal.current());
-      return { restore: record === null ? null : await describe(own, record, signal), refused: isNews ? refusedOf(asked) : null };
+      return {
+        restore: record === null ? null : await describe(own, record, signal),
+        refused: isNews ? refusedOf(asked) : null,
+      };
     },
     /** One turn of asking what became of it. */
     follow,
@@ -98,7 +119,10 @@ export const createRestoreRoom = (deps: RoomDeps) => {
       if (signal.aborted || (record?.phase !== 'switched' && record?.phase !== 'failed')) return error;
       // The cluster went on without this replica: that is no matter of these data.
       if (error.code === 'GENERATION_FENCED' || error.code === 'MEMBER_REMOVED') return error;
-      deps.logger.warn({ chain: errorChain(error) }, 'failed to start with the restored data; waiting for the other replicas to decide whether to roll back');
+      deps.logger.warn(
+        { chain: errorChain(error) },
+        'failed to start with the restored data; waiting for the other replicas to decide whether to roll back',
+      );
       if (record.phase === 'switched') await journal.fail(record.operation.id, errorChain(error).join(': '));
       for await (const reason of own.alone.watch(signal))
         if (reason !== null)
@@ -129,12 +153,18 @@ const readinessOf = async (deps: RoomDeps): Promise<RestoreReadiness> => {
   return { ...(await deps.host()), underWay, undoable: canUndo ? record.operation.id : null };
 };
 
-const planHere = (deps: RoomDeps, name: string, signal: AbortSignal) => planRestore({ ...deps, own: () => readinessOf(deps) }, name, signal);
+const planHere = (deps: RoomDeps, name: string, signal: AbortSignal) =>
+  planRestore({ ...deps, own: () => readinessOf(deps) }, name, signal);
 
 /** What the coordinator of an operation orders; nobody else may. */
-const obey = async ({ participant, journal }: Own, order: RestoreOrder, from: { readonly memberName: string }): Promise<RestoreProgress> => {
+const obey = async (
+  { participant, journal }: Own,
+  order: RestoreOrder,
+  from: { readonly memberName: string },
+): Promise<RestoreProgress> => {
   const id = order.order === 'prepare' ? order.operation.id : order.id;
-  const coordinator = order.order === 'prepare' ? order.operation.coordinator : journal.current()?.operation.coordinator;
+  const coordinator =
+    order.order === 'prepare' ? order.operation.coordinator : journal.current()?.operation.coordinator;
   if (coordinator !== from.memberName)
     throw new AppError('FORBIDDEN', {
       message: `replica ${from.memberName} is not the coordinator of restore ${id}`,
@@ -148,13 +178,21 @@ const obey = async ({ participant, journal }: Own, order: RestoreOrder, from: { 
 
 const fileFor = ({ journal, selfName, fileOf }: RoomDeps, id: string): string => {
   const record = journal.current();
-  if (record?.operation.id === id && record.operation.coordinator === selfName && record.operation.source !== null && isUnderWay(record))
+  if (
+    record?.operation.id === id &&
+    record.operation.coordinator === selfName &&
+    record.operation.source !== null &&
+    isUnderWay(record)
+  )
     return fileOf(record.operation.source.name);
   throw new AppError('NOT_FOUND', { message: `restore ${id} is not in progress on this replica` });
 };
 
 type Wish = { readonly snapshot: string; readonly plan: () => Promise<Planned> };
-type Planned = Omit<RestoreOperation, 'id' | 'coordinator' | 'by' | 'asker' | 'beganAtMs' | 'fromGeneration' | 'toGeneration'>;
+type Planned = Omit<
+  RestoreOperation,
+  'id' | 'coordinator' | 'by' | 'asker' | 'beganAtMs' | 'fromGeneration' | 'toGeneration'
+>;
 
 const restore = (own: Own, name: string, click: Click): Promise<{ id: string }> =>
   takeOn(own, click, {
@@ -163,19 +201,35 @@ const restore = (own: Own, name: string, click: Click): Promise<{ id: string }> 
       const { plan, source, voters } = await planHere(own, name, own.signal);
       const failed = plan.checks.filter(({ outcome }) => outcome === 'failed');
       const [first] = failed;
-      if (first !== undefined) throw new AppError('RESTORE_REFUSED', { message: `${first.replica ?? first.check}: ${first.detail}`, data: { checks: failed } });
+      if (first !== undefined)
+        throw new AppError('RESTORE_REFUSED', {
+          message: `${first.replica ?? first.check}: ${first.detail}`,
+          data: { checks: failed },
+        });
       const clusterToken = `${own.clusterToken.slice(0, 200)}-restored-${click.id}`;
-      return { kind: 'restore', undoes: null, source, voters: [...voters], clusterToken, ...(await reachedNow(own, voters, own.signal)) };
+      return {
+        kind: 'restore',
+        undoes: null,
+        source,
+        voters: [...voters],
+        clusterToken,
+        ...(await reachedNow(own, voters, own.signal)),
+      };
     },
   });
 
-const undo = async (own: Own, { id, confirm }: { readonly id: string; readonly confirm: string }, click: Click): Promise<{ id: string }> => {
+const undo = async (
+  own: Own,
+  { id, confirm }: { readonly id: string; readonly confirm: string },
+  click: Click,
+): Promise<{ id: string }> => {
   confirmed(confirm, id, 'restore ID');
   return takeOn(own, click, {
     snapshot: '',
     plan: async () => {
       const record = own.journal.current();
-      if (record?.operation.id === id && (await undoable(own, record))) return { ...record.operation, kind: 'undo', undoes: id, source: null };
+      if (record?.operation.id === id && (await undoable(own, record)))
+        return { ...record.operation, kind: 'undo', undoes: id, source: null };
       throw new AppError('RESTORE_REFUSED', {
         message: `replica ${own.selfName} cannot undo restore ${id}: the previous data is no longer available, or the restore never finished`,
       });
@@ -218,12 +272,23 @@ const begin = async (own: Own, { id, by }: Click, { snapshot, plan }: Wish): Pro
     const planned = await plan().catch((error: unknown) => refuse(own, row, error));
     const toGeneration = await nextGeneration(own, planned.voters, signal);
     // This replica may have stood still meanwhile, and the others have gone on without it.
-    if ((await own.register.outcomeOf(id, signal)) !== null) throw new AppError('RESTORE_REFUSED', { message: 'the restore was aborted during planning' });
-    const about = { id, coordinator: selfName, by: name, asker: by, beganAtMs, fromGeneration: generation, toGeneration };
+    if ((await own.register.outcomeOf(id, signal)) !== null)
+      throw new AppError('RESTORE_REFUSED', { message: 'the restore was aborted during planning' });
+    const about = {
+      id,
+      coordinator: selfName,
+      by: name,
+      asker: by,
+      beganAtMs,
+      fromGeneration: generation,
+      toGeneration,
+    };
     const operation = { ...planned, ...about };
     await own.participant.prepare(operation).catch((error: unknown) => refuse(own, row, error));
     void coordinate(own, operation, signal)
-      .catch((error: unknown) => own.logger.error({ id, chain: errorChain(error) }, 'failed to save the progress of the restore'))
+      .catch((error: unknown) =>
+        own.logger.error({ id, chain: errorChain(error) }, 'failed to save the progress of the restore'),
+      )
       .then(() => {
         own.deciding.delete(id);
         const record = journal.current();
@@ -237,7 +302,8 @@ const begin = async (own: Own, { id, by }: Click, { snapshot, plan }: Wish): Pro
 };
 
 /** It is known here what came, or comes, of that click. */
-const isKnown = (record: RestoreRecord | null, id: string): boolean => record !== null && (record.operation.id === id || record.earlier.includes(id));
+const isKnown = (record: RestoreRecord | null, id: string): boolean =>
+  record !== null && (record.operation.id === id || record.earlier.includes(id));
 
 /** Also while it is only being asked whether it may begin. */
 const isAtIt = ({ deciding, taking }: Own, id: string): boolean => deciding.has(id) || taking.has(id);
@@ -245,7 +311,9 @@ const isAtIt = ({ deciding, taking }: Own, id: string): boolean => deciding.has(
 /** Whether this replica is to begin it. False: another one is at it, or it has taken place. Throws RESTORE_REFUSED when it, or another one, is in the way. */
 const isMine = async (own: Own, row: Restored): Promise<boolean> => {
   for (let over: string | null = null; ; ) {
-    const found: Restored | null = await own.register.ask(row, { over, signal: own.signal }).catch((error: unknown) => withWayOn(row, error));
+    const found: Restored | null = await own.register
+      .ask(row, { over, signal: own.signal })
+      .catch((error: unknown) => withWayOn(row, error));
     if (found === null) return true;
     // What an earlier run of this replica was asked for is not being answered by the click that is answered now.
     const standing: Restored = await settleAsked(own, found, own.deciding.has(found.id));
@@ -294,7 +362,8 @@ const settleAsked = async (own: Own, row: Restored, isOwnWork = isAtIt(own, row.
   const { coordinator, id } = row;
   if (row.outcome !== 'asked' || (coordinator === own.selfName && isOwnWork)) return row;
   const says = coordinator === own.selfName ? own.participant.progress(id).phase : await askCoordinator(own, row);
-  if (says === null) return closeAsked(own, row, `the coordinating replica ${coordinator} was interrupted before any data was changed`);
+  if (says === null)
+    return closeAsked(own, row, `the coordinating replica ${coordinator} was interrupted before any data was changed`);
   if (says !== 'silent' || own.clock.now() - row.atMs < PATIENCE_MS) return row;
   return closeAsked(own, row, `the coordinating replica ${coordinator} is not responding`);
 };
@@ -312,17 +381,24 @@ const askCoordinator = async (own: Own, { coordinator, id }: Restored): Promise<
 const isForgotten = async (own: Own, row: Restored): Promise<boolean> => {
   if (row.outcome !== 'decided') return false;
   const { operation } = recordOf(row, { voters: votersOf(own.members()), fromGeneration: own.generation });
-  const heard = [own.participant.progress(row.id).phase ?? 'unknown', ...(await hearOthers(own, operation, own.signal)).map(({ says }) => says)];
+  const heard = [
+    own.participant.progress(row.id).phase ?? 'unknown',
+    ...(await hearOthers(own, operation, own.signal)).map(({ says }) => says),
+  ];
   return heard.every((says) => says === 'unknown' || says === 'aborted');
 };
 
 /** An operation that the journal of this replica does not tell of: it was asked for, and prepared nowhere yet, or never. Null: there is none. */
 const askedFor = async (own: Own, signal: AbortSignal): Promise<RestoreRecord | null> => {
   if (!own.hasQuorum()) return null;
-  const found = await own.register.standing(AbortSignal.any([signal, AbortSignal.timeout(STANDING_MS)])).catch(() => null);
+  const found = await own.register
+    .standing(AbortSignal.any([signal, AbortSignal.timeout(STANDING_MS)]))
+    .catch(() => null);
   if (found === null || isKnown(own.journal.current(), found.id)) return null;
   const row = await settleAsked(own, found).catch(() => found);
-  return row.outcome === 'asked' || row.outcome === 'aborted' ? recordOf(row, { voters: votersOf(own.members()), fromGeneration: own.generation }) : null;
+  return row.outcome === 'asked' || row.outcome === 'aborted'
+    ? recordOf(row, { voters: votersOf(own.members()), fromGeneration: own.generation })
+    : null;
 };
 
 const refusedOf = ({ operation, reason }: RestoreRecord): RestoreStatusOutput['refused'] => ({
@@ -334,26 +410,36 @@ const refusedOf = ({ operation, reason }: RestoreRecord): RestoreStatusOutput['r
 });
 
 /** Gives up what this replica is prepared for and nobody has decided. While etcd cannot say, those who answer must not have gone forward. */
-const abort = async (own: Own, { id, by }: { readonly id: string; readonly by: RestoreAsker }, signal: AbortSignal): Promise<void> => {
+const abort = async (
+  own: Own,
+  { id, by }: { readonly id: string; readonly by: RestoreAsker },
+  signal: AbortSignal,
+): Promise<void> => {
   const known = own.journal.current();
   const record = known?.operation.id === id ? known : await askedFor(own, signal);
-  if (record?.operation.id !== id) throw new AppError('NOT_FOUND', { message: `restore ${id} is not in progress on this replica` });
+  if (record?.operation.id !== id)
+    throw new AppError('NOT_FOUND', { message: `restore ${id} is not in progress on this replica` });
   if (record.phase === 'aborted' || record.phase === 'returning') return;
   const decided = (who: string) =>
     new AppError('RESTORE_REFUSED', {
       message: `restore ${id} is already committed (according to ${who}) and cannot be aborted; you can undo it after it finishes`,
     });
-  const forward = (await hearOthers(own, record.operation, signal)).find(({ says }) => says !== 'silent' && says !== 'unknown' && isCommitted(says));
+  const forward = (await hearOthers(own, record.operation, signal)).find(
+    ({ says }) => says !== 'silent' && says !== 'unknown' && isCommitted(says),
+  );
   if (forward !== undefined) throw decided(forward.name);
   if (record.phase !== 'preparing' && record.phase !== 'prepared') throw decided(own.selfName);
   const reason = `aborted by ${by.actor.name}`;
-  if (own.hasQuorum() && (await giveUp(own, { ...record, reason, endedBy: by }, signal)) === 'decided') throw decided('the record in etcd');
+  if (own.hasQuorum() && (await giveUp(own, { ...record, reason, endedBy: by }, signal)) === 'decided')
+    throw decided('the record in etcd');
   await own.participant.abort(id, reason, by);
 };
 
 /** It served, or should have, and what it replaced is still there. */
-const undoable = async ({ etcdDir }: Pick<RoomDeps, 'etcdDir'>, { phase, operation }: RestoreRecord): Promise<boolean> =>
-  (phase === 'done' || phase === 'switched') && (await hasAside(etcdDir, operation.id));
+const undoable = async (
+  { etcdDir }: Pick<RoomDeps, 'etcdDir'>,
+  { phase, operation }: RestoreRecord,
+): Promise<boolean> => (phase === 'done' || phase === 'switched') && (await hasAside(etcdDir, operation.id));
 
 const confirmed = (typed: string, word: string, what: string): void => {
   if (typed === word) return;
@@ -366,7 +452,11 @@ const confirmed = (typed: string, word: string, what: string): void => {
 const describe = async (deps: RoomDeps, record: RestoreRecord, signal: AbortSignal): Promise<RestoreStatus> => {
   const { operation, phase, reason, steps } = record;
   const heard = await hearOthers(deps, operation, signal);
-  const others = heard.map(({ name, says }) => ({ name, isReachable: says !== 'silent', phase: says === 'silent' || says === 'unknown' ? null : says }));
+  const others = heard.map(({ name, says }) => ({
+    name,
+    isReachable: says !== 'silent',
+    phase: says === 'silent' || says === 'unknown' ? null : says,
+  }));
   return {
     id: operation.id,
     kind: operation.kind,
@@ -382,6 +472,8 @@ const describe = async (deps: RoomDeps, record: RestoreRecord, signal: AbortSign
     canUndo: await undoable(deps, record),
     counts: record.counts,
     steps: steps.map(({ atMs, text }) => ({ at: new Date(atMs).toISOString(), text })),
-    replicas: [{ name: deps.selfName, isReachable: true, phase }, ...others].toSorted((one, other) => (one.name < other.name ? -1 : 1)),
+    replicas: [{ name: deps.selfName, isReachable: true, phase }, ...others].toSorted((one, other) =>
+      one.name < other.name ? -1 : 1,
+    ),
   };
 };

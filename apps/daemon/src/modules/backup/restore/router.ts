@@ -14,10 +14,9 @@ import {
 } from '@quorate/core/api/restore';
 import type { RestoreAsker } from '@quorate/core/restore/operation';
 import type { Actor } from '../../../platform/rpc/actor';
-import type { Click } from './restore-room';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, identityOf, viewerProcedure } from '../../../platform/rpc/procedures';
-import type { RestoreRoom } from './restore-room';
+import type { Click, RestoreRoom } from './restore-room';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
@@ -27,7 +26,11 @@ declare module '../../../platform/rpc/services' {
 
 type Asking = { readonly actor: Actor; readonly from: string; readonly requestId: string };
 
-const askerOf = ({ actor: { kind, name, id, role }, from, requestId }: Asking): RestoreAsker => ({ actor: { kind, name, id, role }, from, requestId });
+const askerOf = ({ actor: { kind, name, id, role }, from, requestId }: Asking): RestoreAsker => ({
+  actor: { kind, name, id, role },
+  from,
+  requestId,
+});
 
 /** The same request with the same key is the same operation, on whichever replica it arrives. */
 const clickOf = (ctx: Asking & { readonly idempotencyKey: string | null }, asked: object): Click => {
@@ -57,7 +60,13 @@ const plan = viewerProcedure
 
 const start = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/restore', status: 202, summary: 'Restore the whole cluster from a cluster backup', tag: 'backups' },
+    rest: {
+      method: 'POST',
+      path: '/v1/restore',
+      status: 202,
+      summary: 'Restore the whole cluster from a cluster backup',
+      tag: 'backups',
+    },
     record: 'never',
     writes: () => 0,
   })
@@ -67,7 +76,13 @@ const start = adminProcedure
 
 const undo = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/restore/{id}/undo', status: 202, summary: 'Undo a cluster restore', tag: 'backups' },
+    rest: {
+      method: 'POST',
+      path: '/v1/restore/{id}/undo',
+      status: 202,
+      summary: 'Undo a cluster restore',
+      tag: 'backups',
+    },
     record: 'never',
     writes: () => 0,
   })
@@ -77,7 +92,13 @@ const undo = adminProcedure
 
 const abort = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/restore/{id}/abort', status: 200, summary: 'Abort a cluster restore that has not been committed yet', tag: 'backups' },
+    rest: {
+      method: 'POST',
+      path: '/v1/restore/{id}/abort',
+      status: 200,
+      summary: 'Abort a cluster restore that has not been committed yet',
+      tag: 'backups',
+    },
     record: 'never',
     writes: () => 0,
   })
@@ -90,7 +111,13 @@ const abort = adminProcedure
 
 const status = viewerProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/restore', status: 200, summary: 'Get the progress of the latest cluster restore on each replica', tag: 'backups' },
+    rest: {
+      method: 'GET',
+      path: '/v1/restore',
+      status: 200,
+      summary: 'Get the progress of the latest cluster restore on each replica',
+      tag: 'backups',
+    },
   })
   .output(RestoreStatusOutputSchema)
   .query(({ ctx, signal }) => ctx.services.restore.status(signal ?? ctx.closing));

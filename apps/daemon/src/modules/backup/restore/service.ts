@@ -11,21 +11,21 @@ import { tryData } from '@quorate/etcd/private-etcd';
 import type { StreamSnapshot } from '@quorate/etcd/snapshot-api';
 import { formOfSnapshot, makeServable } from '@quorate/etcd/snapshot-version';
 import { inspectStored, restoreStored } from '@quorate/etcd/stored-snapshot';
-import type { Here } from '../../../platform/context';
 import { freeBytes } from '@quorate/host/disk';
 import { findEtcdutl } from '@quorate/host/executable';
 import { systemClock } from '@quorate/kit/clock';
 import { onceForEach } from '@quorate/kit/file-mark';
 import { runLoop } from '@quorate/kit/loop';
 import { readFormerCas } from '@quorate/pki/ca-trust';
-import { isOpen } from './store';
+import type { Here } from '../../../platform/context';
+import type { Upgrades } from '../../cluster/upgrade/service';
+import type { WithBackupStores } from '../stores';
 import { type BootDeps, settleAtBoot } from './boot';
 import { finishRestore, settleRestored } from './finish';
 import { type Journal, openJournal } from './journal';
 import { createRegister } from './register';
 import { createRestoreRoom, type RestoreRoom, type RoomDeps } from './restore-room';
-import type { WithBackupStores } from '../stores';
-import type { Upgrades } from '../../cluster/upgrade/service';
+import { isOpen } from './store';
 
 const FOLLOW_EVERY_MS = 1_000;
 const ASK_MS = 2_000;
@@ -103,14 +103,19 @@ export const openRestoreRoom = (here: RestoreHere, given: Given): RestoreRoom =>
     // It is looked at for the plan, for the restore, and before it is restored: hundreds of megabytes, which stay what they are.
     inspect: onceForEach((file, signal: AbortSignal) => inspectStored(file, snapshots.keys, signal)),
     formOf: formOfSnapshot,
-    verificationOf: async (name, signal) => (await backups.find(config.etcd.name, name, signal))?.record?.verification ?? null,
-    fetch: ({ replicaUrl, operationId }, signal) => client().stream({ url: replicaUrl, path: `/v1/replica/restore/${operationId}/file`, signal }),
+    verificationOf: async (name, signal) =>
+      (await backups.find(config.etcd.name, name, signal))?.record?.verification ?? null,
+    fetch: ({ replicaUrl, operationId }, signal) =>
+      client().stream({ url: replicaUrl, path: `/v1/replica/restore/${operationId}/file`, signal }),
     makeMember: async (member, signal) => {
       const etcdutl = { binary: await findEtcdutl(given.binary, searchPath), path: searchPath };
       const make = () => restoreStored({ ...snapshots, etcdutl }, member, signal);
       // Before anybody says that it is ready: afterwards all would stand still with data that none of them can serve.
       await makeServable({ ...member, binary: given.binary }, make);
-      await tryData({ binary: given.binary, path: searchPath, dataDir: member.dataDir, name: member.name, logger }, signal);
+      await tryData(
+        { binary: given.binary, path: searchPath, dataDir: member.dataDir, name: member.name, logger },
+        signal,
+      );
     },
     members: () => observer.feed.get().members,
     joins: () => observer.feed.get().joins.length,
@@ -118,17 +123,45 @@ export const openRestoreRoom = (here: RestoreHere, given: Given): RestoreRoom =>
     store,
     register: registerOf(here),
     host: () => describeHost(here, given),
-    readinessOf: (url, signal) => client().call({ url, method: 'GET', path: '/v1/replica/restore', schema: RestoreReadinessSchema, signal, ...call }),
-    ask: (url, id, signal) => client().call({ url, method: 'GET', path: `/v1/replica/restore/${id}`, schema: RestoreProgressSchema, signal, ...call }),
+    readinessOf: (url, signal) =>
+      client().call({
+        url,
+        method: 'GET',
+        path: '/v1/replica/restore',
+        schema: RestoreReadinessSchema,
+        signal,
+        ...call,
+      }),
+    ask: (url, id, signal) =>
+      client().call({
+        url,
+        method: 'GET',
+        path: `/v1/replica/restore/${id}`,
+        schema: RestoreProgressSchema,
+        signal,
+        ...call,
+      }),
     order: (url, order, signal) =>
-      client().call({ url, method: 'POST', path: '/v1/replica/restore', body: order, schema: RestoreProgressSchema, signal, ...call }),
+      client().call({
+        url,
+        method: 'POST',
+        path: '/v1/replica/restore',
+        body: order,
+        schema: RestoreProgressSchema,
+        signal,
+        ...call,
+      }),
     takeSafety: given.takeSafety,
     etcdTrouble: given.etcdTrouble,
     elsewhere: async (name, signal) => {
       if (await isThere(join(given.snapshotDir(), name))) return null;
       const having = (await backups.list(signal)).filter((found) => found.name === name).map(({ replica }) => replica);
       const { members } = observer.feed.get();
-      return members.find((member) => !member.isSelf && member.role === 'voter' && isUp(member) && having.includes(member.name))?.replicaUrl ?? null;
+      return (
+        members.find(
+          (member) => !member.isSelf && member.role === 'voter' && isUp(member) && having.includes(member.name),
+        )?.replicaUrl ?? null
+      );
     },
     planAt: (url, name, signal) =>
       client().call({
@@ -140,7 +173,15 @@ export const openRestoreRoom = (here: RestoreHere, given: Given): RestoreRoom =>
         timeoutMs: PLAN_MS,
       }),
     askAt: (url, body, signal) =>
-      client().call({ url, method: 'POST', path: '/v1/replica/restore/asked', body, schema: RestoreStartedOutputSchema, signal, timeoutMs: PLAN_MS }),
+      client().call({
+        url,
+        method: 'POST',
+        path: '/v1/replica/restore/asked',
+        body,
+        schema: RestoreStartedOutputSchema,
+        signal,
+        timeoutMs: PLAN_MS,
+      }),
   });
   runLoop({ name: 'restore', everyMs: FOLLOW_EVERY_MS, signal: here.signal, logger, run: room.follow });
   return room;
@@ -168,8 +209,10 @@ const describeHost = async (here: RestoreHere, given: Given) => ({
 });
 
 const obstacleHere = async (here: RestoreHere, { binary, isUpgrading }: Given): Promise<string | null> => {
-  if (here.isReplacingCa()) return 'a CA rotation is in progress; wait for it to finish (see "quorate ca rotate status")';
-  if (await isUpgrading(here.signal).catch(() => false)) return 'an upgrade is in progress; wait for it to finish, or pause it with "quorate upgrade pause"';
+  if (here.isReplacingCa())
+    return 'a CA rotation is in progress; wait for it to finish (see "quorate ca rotate status")';
+  if (await isUpgrading(here.signal).catch(() => false))
+    return 'an upgrade is in progress; wait for it to finish, or pause it with "quorate upgrade pause"';
   return findEtcdutl(binary, here.searchPath).then(
     () => null,
     () => 'etcdutl was not found next to the etcd binary or on PATH',
@@ -190,7 +233,10 @@ type Leaving = Pick<Here, 'etcd' | 'logger'> & {
  * All replicas leave their data at once: there is nobody to lead after this one, and what still asks etcd would wait in vain for a majority. So etcd is killed
  * first of all. Before that it writes to its file what it has taken: from there events and audit log are carried over.
  */
-export const leavePresentData = async ({ etcd, logger, stopAsking, streamSnapshot }: Leaving, killEtcd: () => Promise<void>): Promise<void> => {
+export const leavePresentData = async (
+  { etcd, logger, stopAsking, streamSnapshot }: Leaving,
+  killEtcd: () => Promise<void>,
+): Promise<void> => {
   stopAsking();
   // Nobody is told any more that something was written.
   etcd.close();
@@ -198,7 +244,9 @@ export const leavePresentData = async ({ etcd, logger, stopAsking, streamSnapsho
     // With that a snapshot begins.
     for await (const _ of streamSnapshot(AbortSignal.timeout(WRITE_DOWN_MS), createFooterSum())) return;
   };
-  await writeDown().catch((error: unknown) => logger.warn({ chain: errorChain(error) }, 'etcd may not have flushed its latest writes to disk'));
+  await writeDown().catch((error: unknown) =>
+    logger.warn({ chain: errorChain(error) }, 'etcd may not have flushed its latest writes to disk'),
+  );
   await killEtcd();
 };
 
@@ -220,7 +268,9 @@ const untilTurn =
   };
 
 type Finishing = Pick<Here, 'etcd'> &
-  Pick<RestoreHere, 'clock' | 'events' | 'journal' | 'logger' | 'paths' | 'self' | 'stores'> & { readonly report: (line: string) => void };
+  Pick<RestoreHere, 'clock' | 'events' | 'journal' | 'logger' | 'paths' | 'self' | 'stores'> & {
+    readonly report: (line: string) => void;
+  };
 
 const finishDeps = (here: Finishing) => ({
   journal: here.journal,
@@ -235,12 +285,16 @@ const finishDeps = (here: Finishing) => ({
 });
 
 /** Whether a restore has just put the data in place that are served now, and nobody has served them before. */
-export const isRestoredInPlace = async ({ journal, stores }: Pick<RestoreHere, 'journal' | 'stores'>, signal: AbortSignal): Promise<boolean> => {
+export const isRestoredInPlace = async (
+  { journal, stores }: Pick<RestoreHere, 'journal' | 'stores'>,
+  signal: AbortSignal,
+): Promise<boolean> => {
   const restore = journal.current();
   return restore?.phase === 'switched' && (await stores.restores.standing({ signal }))?.id !== restore.operation.id;
 };
 
 /** As soon as etcd serves what was restored, before this replica writes anything. */
-export const settleRestoredData = (here: Finishing, signal: AbortSignal): Promise<void> => settleRestored(finishDeps(here), signal);
+export const settleRestoredData = (here: Finishing, signal: AbortSignal): Promise<void> =>
+  settleRestored(finishDeps(here), signal);
 /** Once this replica serves. */
 export const endRestore = (here: Finishing): Promise<void> => finishRestore(finishDeps(here));

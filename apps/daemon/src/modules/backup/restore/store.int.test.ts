@@ -1,5 +1,5 @@
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type AuditDraft, createAuditStore } from '../../../platform/audit/store';
 import { createEventsStore } from '../../../platform/events/store';
 import { keys } from '../../../platform/store/keys';
@@ -60,7 +60,8 @@ const news = (replica = 'n1'): RestoreNews => ({
   },
 });
 const put = async (...names: readonly string[]) => {
-  for (const key of names) await server.client.txn({ compares: [], then: [{ kind: 'put', key, value: new TextEncoder().encode('{}') }] });
+  for (const key of names)
+    await server.client.txn({ compares: [], then: [{ kind: 'put', key, value: new TextEncoder().encode('{}') }] });
 };
 const has = async (key: string) => (await server.client.get(key)) !== null;
 const entries = async () => (await createAuditStore(server.client).range(1, 10)).entries;
@@ -107,7 +108,10 @@ describe('what becomes of a restore', () => {
 
   it('has one answer when all ask at the same moment', async () => {
     await open().ask(asked());
-    const [decided, closed] = await Promise.all([open().decide(ID, 5), open().close(row({ outcome: 'aborted' }), news())]);
+    const [decided, closed] = await Promise.all([
+      open().decide(ID, 5),
+      open().close(row({ outcome: 'aborted' }), news()),
+    ]);
     expect(closed?.outcome).toBe(decided);
     expect((await open().standing())?.outcome).toBe(decided);
   });
@@ -127,7 +131,9 @@ describe('the end of a restore', () => {
     const [entry, ...more] = await entries();
     expect(more).toEqual([]);
     expect(entry).toMatchObject({ seq: 1, action: 'restore.start', actor: draft.actor, replica: told[0]?.by });
-    expect((await events()).map(({ type, event_src_id }) => [type, event_src_id])).toEqual([['cluster.restored', told[0]?.by]]);
+    expect((await events()).map(({ type, event_src_id }) => [type, event_src_id])).toEqual([
+      ['cluster.restored', told[0]?.by],
+    ]);
   });
 
   it('gives what was counted to those who come later', async () => {
@@ -137,7 +143,14 @@ describe('the end of a restore', () => {
   });
 
   it('takes away what must not live again in restored data, and nothing else', async () => {
-    const gone = [keys.session('s1'), keys.join('j1'), keys.replica('a1'), keys.removal('a1'), keys.admission, keys.defragmenting];
+    const gone = [
+      keys.session('s1'),
+      keys.join('j1'),
+      keys.replica('a1'),
+      keys.removal('a1'),
+      keys.admission,
+      keys.defragmenting,
+    ];
     await put(...gone, keys.user('u1'), keys.joinToken('t1'));
     await open().close(row(), news());
     expect(await Promise.all(gone.map(has))).toEqual(gone.map(() => false));

@@ -2,17 +2,17 @@
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { RestoreCountsSchema } from '@quorate/core/restore/counts';
 import { RestoreAskerSchema } from '@quorate/core/restore/operation';
-import { z } from 'zod';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
-import { takeOut } from '../../cluster/supervisor/after-restore';
+import { z } from 'zod';
 import { type AuditDraft, createAuditStore } from '../../../platform/audit/store';
-import { type Carried, type Carrying, carryTraces } from './carry-traces';
 import { createEventsStore } from '../../../platform/events/store';
 import { countFamilies, familyOf } from '../../../platform/store/key-families';
 import { keys } from '../../../platform/store/keys';
 import { readingNear } from '../../../platform/store/near-reads';
 import { createCodec, type RecordsEtcd } from '../../../platform/store/records';
 import { type CommitOptions, commit } from '../../../platform/store/txn';
+import { takeOut } from '../../cluster/supervisor/after-restore';
+import { type Carried, type Carrying, carryTraces } from './carry-traces';
 
 export const RestoredSchema = z.object({
   v: z.literal(1),
@@ -49,7 +49,10 @@ const PAGE = 2_000;
 const codec = createCodec(RestoredSchema);
 
 /** What must not come back with old data. Data that an undo puts back are of the very replicas that serve them: little goes. */
-const DROPPED: Readonly<Partial<Record<RestoreOutcome, readonly Op[]>>> = { restored: takeOut('goes', 'ends'), undone: takeOut('ends') };
+const DROPPED: Readonly<Partial<Record<RestoreOutcome, readonly Op[]>>> = {
+  restored: takeOut('goes', 'ends'),
+  undone: takeOut('ends'),
+};
 
 /** What may still come of an operation. */
 const NEXT: Readonly<Record<RestoreOutcome, readonly RestoreOutcome[]>> = {
@@ -70,7 +73,11 @@ export const createRestoreStore = (etcd: Etcd) => {
     const kv = await etcd.get(keys.restored, write.signal ? { signal: write.signal } : {});
     return { row: kv === null ? null : read(kv.value), modRevision: kv?.modRevision ?? 0n };
   };
-  const unchanged = ({ modRevision }: Found): Compare => ({ kind: 'mod-revision', key: keys.restored, equals: modRevision });
+  const unchanged = ({ modRevision }: Found): Compare => ({
+    kind: 'mod-revision',
+    key: keys.restored,
+    equals: modRevision,
+  });
   return {
     /** The newest operation that these data know of. Throws when etcd cannot confirm it. */
     standing: async (write: CommitOptions = {}): Promise<Restored | null> => (await find(write)).row,
@@ -78,11 +85,15 @@ export const createRestoreStore = (etcd: Etcd) => {
      * Writes that an operation is asked for, unless it is known already, or another one is asked for or decided that is not the one that is `over`: that one
      * is answered. Null: it was written.
      */
-    ask: async (row: Restored, { over = null, ...write }: CommitOptions & { readonly over?: string | null } = {}): Promise<Restored | null> => {
+    ask: async (
+      row: Restored,
+      { over = null, ...write }: CommitOptions & { readonly over?: string | null } = {},
+    ): Promise<Restored | null> => {
       for (;;) {
         const found = await find(write);
         const standing = found.row;
-        if (standing !== null && (standing.id === row.id || (standing.id !== over && isOpen(standing.outcome)))) return standing;
+        if (standing !== null && (standing.id === row.id || (standing.id !== over && isOpen(standing.outcome))))
+          return standing;
         const put: Op = { kind: 'put', key: keys.restored, value: codec.encode(row) };
         if ((await commit({ etcd }, { compares: [unchanged(found)], then: [put] }, write)).ok) return null;
       }
@@ -93,7 +104,11 @@ export const createRestoreStore = (etcd: Etcd) => {
         const found = await find(write);
         if (found.row?.id !== id) return 'aborted';
         if (found.row.outcome !== 'asked') return found.row.outcome;
-        const put: Op = { kind: 'put', key: keys.restored, value: codec.encode({ ...found.row, outcome: 'decided', atMs }) };
+        const put: Op = {
+          kind: 'put',
+          key: keys.restored,
+          value: codec.encode({ ...found.row, outcome: 'decided', atMs }),
+        };
         if ((await commit({ etcd }, { compares: [unchanged(found)], then: [put] }, write)).ok) return 'decided';
       }
     },
@@ -113,8 +128,13 @@ export const createRestoreStore = (etcd: Etcd) => {
           await events.toPut(news.event, write),
           ...(DROPPED[row.outcome] ?? []),
         ];
-        const holds = ([kv = null]: readonly (KeyValue | null)[]): boolean => (kv?.modRevision ?? 0n) === found.modRevision;
-        const written = await audit.append(news.audit, { compares: [unchanged(found)], then, reads: [keys.restored], holds }, write);
+        const holds = ([kv = null]: readonly (KeyValue | null)[]): boolean =>
+          (kv?.modRevision ?? 0n) === found.modRevision;
+        const written = await audit.append(
+          news.audit,
+          { compares: [unchanged(found)], then, reads: [keys.restored], holds },
+          write,
+        );
         if (written.ok) return row;
       }
     },
@@ -129,15 +149,21 @@ export const createRestoreStore = (etcd: Etcd) => {
     /** The newest that this member has. */
     revision: async (signal: AbortSignal): Promise<bigint> => (await etcd.status({ signal })).revision,
     /** By kind, as this member has it now, without reading the records. */
-    count: async (signal: AbortSignal): Promise<Readonly<Record<string, number>>> => (await countFamilies(etcd, { signal })).keys,
+    count: async (signal: AbortSignal): Promise<Readonly<Record<string, number>>> =>
+      (await countFamilies(etcd, { signal })).keys,
     /** Of one kind, those that were there at a revision; what was made since is left out. Reads their keys. */
     countUpTo: async (kind: string, revision: bigint, signal: AbortSignal): Promise<number> => {
       const near = readingNear(etcd);
       let count = 0;
       for (let from: string | undefined; ; ) {
         const prefix = `${keys.root}${kind}`;
-        const page = await near.range({ prefix, limit: PAGE, keysOnly: true, serializable: true, ...(from === undefined ? {} : { from }) }, { signal });
-        count += page.kvs.filter(({ key, createRevision }) => familyOf(key) === kind && createRevision <= revision).length;
+        const page = await near.range(
+          { prefix, limit: PAGE, keysOnly: true, serializable: true, ...(from === undefined ? {} : { from }) },
+          { signal },
+        );
+        count += page.kvs.filter(
+          ({ key, createRevision }) => familyOf(key) === kind && createRevision <= revision,
+        ).length;
         const last = page.kvs.at(-1);
         if (!page.more || last === undefined) return count;
         from = `${last.key}\0`;
@@ -149,7 +175,11 @@ export const createRestoreStore = (etcd: Etcd) => {
 };
 export type RestoreStore = ReturnType<typeof createRestoreStore>;
 
-const kindsSince = async (etcd: Pick<EtcdClient, 'range'>, revision: bigint, signal: AbortSignal): Promise<Readonly<Record<string, KindSince>>> => {
+const kindsSince = async (
+  etcd: Pick<EtcdClient, 'range'>,
+  revision: bigint,
+  signal: AbortSignal,
+): Promise<Readonly<Record<string, KindSince>>> => {
   const kinds: Record<string, { total: number; created: number; changed: number }> = {};
   let from: string | undefined;
   let at: bigint | undefined;

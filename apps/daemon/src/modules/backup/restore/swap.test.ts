@@ -1,9 +1,9 @@
 import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { trialOf } from '@quorate/etcd/private-etcd';
 import { plainBeside } from '@quorate/etcd/stored-snapshot';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { asideOf, discardEarlier, discardPrepared, receivedOf, restoredOf } from './swap';
 
 const ID = '5f0c1d2e3a4b5c6d';

@@ -61,7 +61,8 @@ export const swapBack = async (etcdDir: string, operation: Operation): Promise<v
 export const discardPrepared = async (etcdDir: string, id: string): Promise<void> => {
   await rm(receivedOf(etcdDir, id), { force: true });
   await rm(plainBeside(restoredOf(etcdDir, id)), { force: true });
-  for (const directory of [trialOf(restoredOf(etcdDir, id)), restoredOf(etcdDir, id)]) await rm(directory, { recursive: true, force: true });
+  for (const directory of [trialOf(restoredOf(etcdDir, id)), restoredOf(etcdDir, id)])
+    await rm(directory, { recursive: true, force: true });
 };
 
 /** Removes what earlier operations left; what this one set aside stays, so that it can be taken back. */

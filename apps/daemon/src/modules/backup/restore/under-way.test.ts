@@ -10,12 +10,16 @@ describe('since when the data are served', () => {
   ];
 
   it('is since the last step of what put them in place', () => {
-    expect((['switched', 'done'] as const).map((phase) => dataSince(restoreRecord({}, { phase, steps })))).toEqual([9, 9]);
+    expect((['switched', 'done'] as const).map((phase) => dataSince(restoreRecord({}, { phase, steps })))).toEqual([
+      9, 9,
+    ]);
   });
 
   it('is ever since, where nothing was put in place', () => {
     expect(dataSince(null)).toBe(0);
-    expect((['prepared', 'committed', 'aborted'] as const).map((phase) => dataSince(restoreRecord({}, { phase, steps })))).toEqual([0, 0, 0]);
+    expect(
+      (['prepared', 'committed', 'aborted'] as const).map((phase) => dataSince(restoreRecord({}, { phase, steps }))),
+    ).toEqual([0, 0, 0]);
     expect(dataSince(restoreRecord({}, { phase: 'done' }))).toBe(0);
   });
 });

@@ -10,7 +10,8 @@ export const dataSince = (record: RestoreRecord | null): number => {
 };
 
 /** This run ends because the data change places: nobody is there to hand leadership to. Pure. */
-export const isChangingPlaces = (record: RestoreRecord | null): boolean => record?.phase === 'committed' || record?.phase === 'returning';
+export const isChangingPlaces = (record: RestoreRecord | null): boolean =>
+  record?.phase === 'committed' || record?.phase === 'returning';
 
 /** What the picture of the cluster tells of an operation; null: it is over here, or there never was one. Pure. */
 export const restoreUnderWay = (record: RestoreRecord | null): UnderWay | null => {

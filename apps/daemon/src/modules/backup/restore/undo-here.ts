@@ -8,11 +8,22 @@ import type { RestoreAsker, RestoreOperation, RestoreRecord } from '@quorate/cor
 import type { Journal } from './journal';
 import { hasAside } from './swap';
 
-const ROOT: RestoreAsker = { actor: { kind: 'admin-socket', name: 'root', id: null, role: 'admin' }, from: 'this host', requestId: '' };
+const ROOT: RestoreAsker = {
+  actor: { kind: 'admin-socket', name: 'root', id: null, role: 'admin' },
+  from: 'this host',
+  requestId: '',
+};
 
 /** What would be done here. Throws NOT_FOUND when there is nothing to take back, RESTORE_REFUSED when it cannot be. */
-export const planUndoHere = async (record: RestoreRecord | null, on: { readonly etcdDir: string; readonly nowMs: number }): Promise<RestoreOperation> => {
-  if (record === null) throw new AppError('NOT_FOUND', { message: 'no restore has been performed on this host', hint: 'There is nothing to undo.' });
+export const planUndoHere = async (
+  record: RestoreRecord | null,
+  on: { readonly etcdDir: string; readonly nowMs: number },
+): Promise<RestoreOperation> => {
+  if (record === null)
+    throw new AppError('NOT_FOUND', {
+      message: 'no restore has been performed on this host',
+      hint: 'There is nothing to undo.',
+    });
   const { operation, phase } = record;
   const { id } = operation;
   if (phase === 'preparing' || phase === 'aborted' || phase === 'returning')

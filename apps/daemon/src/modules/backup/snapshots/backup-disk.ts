@@ -25,7 +25,10 @@ export type KnownDisk = {
  * @returns What to remember for the next check.
  * @throws AppError `BACKUP_DIR_UNUSABLE` if the disk is not mounted.
  */
-export const checkBackupDisk = async ({ dir, dataDir }: { readonly dir: string; readonly dataDir: string }, known: KnownDisk | null): Promise<KnownDisk> => {
+export const checkBackupDisk = async (
+  { dir, dataDir }: { readonly dir: string; readonly dataDir: string },
+  known: KnownDisk | null,
+): Promise<KnownDisk> => {
   const mountPoint = await mountPointOf(dir);
   if (known !== null && hasLostMount(known, mountPoint, isInside(dir, dataDir)) && !(await consumeAcceptFile(dir))) {
     const disk = known.mountPoint ?? dir;
@@ -43,7 +46,8 @@ export const checkBackupDisk = async ({ dir, dataDir }: { readonly dir: string; 
 };
 
 /** Whether `dir` is the mount point of the known disk or is located below it. */
-export const isBelowMountPoint = (dir: string, { mountPoint }: KnownDisk): boolean => mountPoint != null && (dir === mountPoint || isInside(dir, mountPoint));
+export const isBelowMountPoint = (dir: string, { mountPoint }: KnownDisk): boolean =>
+  mountPoint != null && (dir === mountPoint || isInside(dir, mountPoint));
 
 /** When a disk is unmounted, its directory falls back to a file system that is mounted further up. */
 const hasLostMount = (known: KnownDisk, current: string, isInDataDir: boolean): boolean => {

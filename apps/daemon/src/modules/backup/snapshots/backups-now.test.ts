@@ -2,8 +2,8 @@ import type { BackupState, CatalogueRecord } from '@quorate/core/backup/catalogu
 import type { Verification } from '@quorate/core/backup/verification';
 import { NO_BACKUPS } from '@quorate/core/health/backup-health';
 import { describe, expect, it } from 'vitest';
-import type { FoundSnapshot } from './store';
 import { brokenAmong, createBackupsNow, createBrokenSnapshots } from './backups-now';
+import type { FoundSnapshot } from './store';
 
 const retention = { newest: 7, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
 const stateOf = (replica: string, part: Partial<BackupState> = {}): BackupState => ({
@@ -34,7 +34,11 @@ describe('what a replica knows of backups', () => {
 
   it('names replicas whose backups fail, not those where something else went wrong', () => {
     const now = createBackupsNow({ now: () => 1_000 });
-    const states = [stateOf('n1', { lastFailure: noted, failuresInRow: 2 }), stateOf('n2', { lastFailure: noted }), stateOf('n3')];
+    const states = [
+      stateOf('n1', { lastFailure: noted, failuresInRow: 2 }),
+      stateOf('n2', { lastFailure: noted }),
+      stateOf('n3'),
+    ];
     now.looked({ ...unproven, states });
     expect(now.health().failing).toEqual([{ name: 'n1', failuresInRow: 2, ...noted }]);
   });
@@ -45,13 +49,20 @@ describe('what a replica knows of backups', () => {
     const well = { lastSuccessAtMs: 5, lastFailure: null, failuresInRow: 0 };
     now.looked({
       ...unproven,
-      states: [stateOf('n1', { offSite: { place: 's3:b', ...wrong } }), stateOf('n2', { ping: { toldAtMs: null, ...wrong } }), stateOf('n3')],
+      states: [
+        stateOf('n1', { offSite: { place: 's3:b', ...wrong } }),
+        stateOf('n2', { ping: { toldAtMs: null, ...wrong } }),
+        stateOf('n3'),
+      ],
     });
     expect(now.health().following).toEqual([
       { what: 'off-site', name: 'n1', place: 's3:b', failuresInRow: 3, message: 'full', atMs: 5 },
       { what: 'ping', name: 'n2', place: '', failuresInRow: 3, message: 'full', atMs: 5 },
     ]);
-    now.looked({ ...unproven, states: [stateOf('n1', { offSite: { place: 's3:b', ...well }, ping: { toldAtMs: 5, ...well } })] });
+    now.looked({
+      ...unproven,
+      states: [stateOf('n1', { offSite: { place: 's3:b', ...well }, ping: { toldAtMs: 5, ...well } })],
+    });
     expect(now.health().following).toEqual([]);
   });
 
@@ -59,8 +70,15 @@ describe('what a replica knows of backups', () => {
     const now = createBackupsNow({ now: () => 1_000 });
     expect(now.figures().isKitCurrent).toBeNull();
     const wantedRetention = { ...retention, newest: 3 };
-    now.looked({ ...unproven, states: [stateOf('n1', { wantedRetention: null }), stateOf('n2', { wantedRetention })], kit: 'older-key' });
-    expect(now.health()).toMatchObject({ heldRetention: { kept: retention, wanted: wantedRetention }, kit: 'older-key' });
+    now.looked({
+      ...unproven,
+      states: [stateOf('n1', { wantedRetention: null }), stateOf('n2', { wantedRetention })],
+      kit: 'older-key',
+    });
+    expect(now.health()).toMatchObject({
+      heldRetention: { kept: retention, wanted: wantedRetention },
+      kit: 'older-key',
+    });
     expect(now.figures().isKitCurrent).toBe(false);
   });
 
@@ -82,7 +100,14 @@ describe('what a replica knows of backups', () => {
     now.stuck('ping');
     now.taken({ sizeBytes: 9, durationMs: 3 });
     now.tracked(stateOf('n1', { lastSuccessAtMs: 77 }));
-    expect(now.figures()).toMatchObject({ failures: 2, offSiteFailures: 1, pingFailures: 2, lastSizeBytes: 9, lastDurationMs: 3, lastSuccessAtMs: 77 });
+    expect(now.figures()).toMatchObject({
+      failures: 2,
+      offSiteFailures: 1,
+      pingFailures: 2,
+      lastSizeBytes: 9,
+      lastDurationMs: 3,
+      lastSuccessAtMs: 77,
+    });
   });
 });
 
@@ -108,13 +133,17 @@ const copy = (replica: string, of: Verification | null, name = NAME): FoundSnaps
 describe('broken snapshots', () => {
   it('are the copies with a check that failed, and the first such check', () => {
     const found = [copy('a', verification('failed')), copy('b', null), { ...copy('c', null), record: null }];
-    expect(brokenAmong(found)).toEqual([{ replica: 'a', name: NAME, check: 'sha256', detail: 'another file', hasOther: false }]);
+    expect(brokenAmong(found)).toEqual([
+      { replica: 'a', name: NAME, check: 'sha256', detail: 'another file', hasOther: false },
+    ]);
   });
 
   it('are less bad when another copy of the same one is good', () => {
     const others = [copy('b', verification('passed'))];
     expect(brokenAmong([copy('a', verification('failed')), ...others])[0]?.hasOther).toBe(true);
-    expect(brokenAmong([copy('a', verification('failed'), 'quorate-20260607T031500Z.db'), ...others])[0]?.hasOther).toBe(false);
+    expect(
+      brokenAmong([copy('a', verification('failed'), 'quorate-20260607T031500Z.db'), ...others])[0]?.hasOther,
+    ).toBe(false);
   });
 
   it('are none before the first look, and as of the last one then', async () => {

@@ -80,7 +80,9 @@ export type BackupsNow = ReturnType<typeof createBackupsNow>;
 
 /** Of the replicas that keep more than the policy says the first stands for all: they heard the same. */
 const heldRetentionOf = (states: readonly BackupState[]): BackupHealth['heldRetention'] =>
-  states.flatMap(({ policy, wantedRetention }) => (wantedRetention == null ? [] : [{ kept: policy.retention, wanted: wantedRetention }]))[0] ?? null;
+  states.flatMap(({ policy, wantedRetention }) =>
+    wantedRetention == null ? [] : [{ kept: policy.retention, wanted: wantedRetention }],
+  )[0] ?? null;
 
 const followingOf = ({ replica, offSite, ping }: BackupState): BackupHealth['following'] =>
   [
@@ -90,10 +92,26 @@ const followingOf = ({ replica, offSite, ping }: BackupState): BackupHealth['fol
     const { lastFailure = null, failuresInRow = 0 } = going ?? {};
     return lastFailure === null
       ? []
-      : [{ what, name: replica, place, message: lastFailure.message, hint: lastFailure.hint, atMs: lastFailure.atMs, failuresInRow }];
+      : [
+          {
+            what,
+            name: replica,
+            place,
+            message: lastFailure.message,
+            hint: lastFailure.hint,
+            atMs: lastFailure.atMs,
+            failuresInRow,
+          },
+        ];
   });
 
-type BrokenSnapshot = { readonly replica: string; readonly name: string; readonly check: string; readonly detail: string; readonly hasOther: boolean };
+type BrokenSnapshot = {
+  readonly replica: string;
+  readonly name: string;
+  readonly check: string;
+  readonly detail: string;
+  readonly hasOther: boolean;
+};
 
 /** Which copies of snapshots failed their verification, anywhere in the cluster: what the health room asks each second, and the catalogue knows. */
 export const createBrokenSnapshots = (store: Pick<BackupsStore, 'known'>) => {
@@ -111,9 +129,15 @@ export const createBrokenSnapshots = (store: Pick<BackupsStore, 'known'>) => {
 export type BrokenSnapshots = ReturnType<typeof createBrokenSnapshots>;
 
 export const brokenAmong = (found: readonly FoundSnapshot[]): BrokenSnapshot[] => {
-  const good = new Set(found.flatMap(({ name, record }) => (record?.verification != null && isVerified(record.verification) ? [name] : [])));
+  const good = new Set(
+    found.flatMap(({ name, record }) =>
+      record?.verification != null && isVerified(record.verification) ? [name] : [],
+    ),
+  );
   return found.flatMap(({ replica, name, record }) => {
     const failed = record?.verification?.checks.find(({ outcome }) => outcome === 'failed');
-    return failed === undefined ? [] : [{ replica, name, check: failed.check, detail: failed.detail, hasOther: good.has(name) }];
+    return failed === undefined
+      ? []
+      : [{ replica, name, check: failed.check, detail: failed.detail, hasOther: good.has(name) }];
   });
 };

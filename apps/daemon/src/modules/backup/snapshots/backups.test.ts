@@ -3,17 +3,24 @@ import type { EnqueueJob } from '@quorate/core/api/jobs';
 import type { BackupState } from '@quorate/core/backup/catalogue';
 import { snapshotNameAt } from '@quorate/core/backup/snapshot-name';
 import { describe, expect, it } from 'vitest';
-import type { FoundSnapshot } from './store';
-import { makeCatalogueRecord } from './testing/backup-fixtures';
 import type { Change } from '../../../platform/store/txn';
 import { type BackupsDeps, createBackups } from './backups';
 import { chooseCopy, chooseFetcher, chooseTaker } from './choose-replica';
+import type { FoundSnapshot } from './store';
+import { makeCatalogueRecord } from './testing/backup-fixtures';
 
 const signal = new AbortController().signal;
-const changing: Change = { actor: { name: 'ada' }, once: { seed: (label) => Buffer.from(label), isRepeat: false }, signal };
+const changing: Change = {
+  actor: { name: 'ada' },
+  once: { seed: (label) => Buffer.from(label), isRepeat: false },
+  signal,
+};
 const name = (at: number): string => snapshotNameAt(Date.UTC(2026, 5, 6) + at * 1_000);
 
-const state = (replica: string, part: { readonly dir?: string; readonly enabled?: boolean; readonly freeBytes?: number } = {}): BackupState => ({
+const state = (
+  replica: string,
+  part: { readonly dir?: string; readonly enabled?: boolean; readonly freeBytes?: number } = {},
+): BackupState => ({
   v: 1,
   replica,
   policy: {
@@ -53,12 +60,16 @@ describe('the replica that takes a snapshot', () => {
 
   it('is none where none has a directory, or none of those is there', () => {
     expect(() => choose([state('n1', { dir: '' })])).toThrow('no replica has reported yet');
-    expect(() => choose([state('n3')], null, there('n1'))).toThrow('is reachable; replicas that can create backups: n3');
+    expect(() => choose([state('n3')], null, there('n1'))).toThrow(
+      'is reachable; replicas that can create backups: n3',
+    );
   });
 });
 
 describe('the copy that is verified', () => {
-  const copies = (...given: readonly (readonly [string, boolean, Snapshot['state']])[]): Pick<Snapshot, 'name' | 'copies'> => ({
+  const copies = (
+    ...given: readonly (readonly [string, boolean, Snapshot['state']])[]
+  ): Pick<Snapshot, 'name' | 'copies'> => ({
     name: name(1),
     copies: given.map(([replica, isReachable, verified]) => ({
       replica,
@@ -88,7 +99,11 @@ describe('the copy that is verified', () => {
       offSite: { place: 's3:b', lastSuccessAtMs: null, lastFailure: null, failuresInRow },
     });
     const choose = (states: readonly BackupState[], wished: string | null = null) =>
-      chooseFetcher(copies(['n1', true, 'verified'], ['s3:b', true, 'verified']), { states, replicas: there('n1', 'n2', 'n3'), wished });
+      chooseFetcher(copies(['n1', true, 'verified'], ['s3:b', true, 'verified']), {
+        states,
+        replicas: there('n1', 'n2', 'n3'),
+        wished,
+      });
 
     it('goes to a replica that is there and reaches it, or to the one that was asked for', () => {
       expect(choose([known('n2', 1), known('n3'), state('n1'), known('n4')])).toBe('n3');
@@ -98,9 +113,9 @@ describe('the copy that is verified', () => {
     it('goes nowhere when none has access, and when there is no such copy', () => {
       expect(() => choose([state('n1'), known('n4')])).toThrow('no reachable replica has access to s3:b');
       expect(() => choose([known('n2')], 'n1')).toThrow('n1 has no access to s3:b; replicas with access: n2');
-      expect(() => chooseFetcher(copies(['n1', true, 'verified']), { states: [known('n1')], replicas: there('n1'), wished: null })).toThrow(
-        'is not in the object store',
-      );
+      expect(() =>
+        chooseFetcher(copies(['n1', true, 'verified']), { states: [known('n1')], replicas: there('n1'), wished: null }),
+      ).toThrow('is not in the object store');
     });
   });
 });
@@ -118,7 +133,8 @@ const setUp = (found: readonly FoundSnapshot[], replicas = there('n1', 'n2')) =>
       wishDeletion: async ({ replica, name: gone }) => {
         wishes.push(replica);
         // Those that are there carry it out at once.
-        if (replicas.some((one) => one.name === replica && one.isReachable)) records = records.filter((one) => one.replica !== replica || one.name !== gone);
+        if (replicas.some((one) => one.name === replica && one.isReachable))
+          records = records.filter((one) => one.replica !== replica || one.name !== gone);
       },
       forget: async ({ replica, name: gone }) => {
         records = records.filter((one) => one.replica !== replica || one.name !== gone);
@@ -148,7 +164,13 @@ const found = (replica: string, at: number, sha = 'ab'): FoundSnapshot => ({
 
 describe('backups', () => {
   it('are listed page by page, never cut between two files of one name', async () => {
-    const { backups } = setUp([found('n1', 1), found('n1', 2), found('n2', 2, 'cd'), found('n1', 3), { ...found('n1', 4), record: null }]);
+    const { backups } = setUp([
+      found('n1', 1),
+      found('n1', 2),
+      found('n2', 2, 'cd'),
+      found('n1', 3),
+      { ...found('n1', 4), record: null },
+    ]);
     const first = await backups.list({ limit: 2 }, signal);
     expect([first.snapshots.map((one) => one.name), first.nextCursor]).toEqual([[name(3), name(2), name(2)], name(2)]);
     const rest = await backups.list({ limit: 2, cursor: name(2) }, signal);
@@ -159,22 +181,41 @@ describe('backups', () => {
     const { backups, jobs } = setUp([found('n1', 1)]);
     await backups.create({ replica: null }, changing);
     await backups.verify({ name: name(1), replica: null }, changing);
-    expect(jobs.map(({ job: wanted, key }) => [wanted.kind, wanted.payload, wanted.replica, Buffer.from(key, 'hex').toString()])).toEqual([
+    expect(
+      jobs.map(({ job: wanted, key }) => [
+        wanted.kind,
+        wanted.payload,
+        wanted.replica,
+        Buffer.from(key, 'hex').toString(),
+      ]),
+    ).toEqual([
       ['backup.snapshot', { origin: 'on-demand' }, 'n2', 'backup.snapshot'],
       ['backup.verify', { name: name(1) }, 'n1', 'backup.verify'],
     ]);
-    await expect(backups.verify({ name: name(9), replica: null }, changing)).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    await expect(backups.verify({ name: name(9), replica: null }, changing)).rejects.toMatchObject({
+      code: 'NOT_FOUND',
+    });
   });
 
   it('are deleted on all replicas; those that are away are waited for no longer than the others', async () => {
     const replicas = [...there('n1'), { name: 'n2', isReachable: false, isLeader: false }];
     const { backups, wishes } = setUp([found('n1', 1), found('n2', 1)], replicas);
-    expect(await backups.remove({ name: name(1), replica: null, force: false }, changing)).toEqual({ deleted: ['n1'], waiting: ['n2'] });
+    expect(await backups.remove({ name: name(1), replica: null, force: false }, changing)).toEqual({
+      deleted: ['n1'],
+      waiting: ['n2'],
+    });
     expect(wishes).toEqual(['n1', 'n2']);
-    await expect(backups.remove({ name: name(1), replica: 'n3', force: false }, changing)).rejects.toThrow('n3 has no copy');
+    await expect(backups.remove({ name: name(1), replica: 'n3', force: false }, changing)).rejects.toThrow(
+      'n3 has no copy',
+    );
     // Nobody waits for a host that is a member no more.
     const gone = setUp([found('old', 2)], replicas);
-    expect([await gone.backups.remove({ name: name(2), replica: null, force: false }, changing), gone.wishes]).toEqual([{ deleted: ['old'], waiting: [] }, []]);
-    await expect(backups.remove({ name: name(7), replica: null, force: false }, changing)).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    expect([await gone.backups.remove({ name: name(2), replica: null, force: false }, changing), gone.wishes]).toEqual([
+      { deleted: ['old'], waiting: [] },
+      [],
+    ]);
+    await expect(backups.remove({ name: name(7), replica: null, force: false }, changing)).rejects.toMatchObject({
+      code: 'NOT_FOUND',
+    });
   });
 });

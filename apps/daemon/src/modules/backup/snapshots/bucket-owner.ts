@@ -5,11 +5,11 @@
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
-import { z } from 'zod';
 import type { ObjectStore } from '@quorate/host/object-store';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import type { OutwardPass } from '@quorate/kit/outward-gate';
+import { z } from 'zod';
 import type { OutwardStore } from '../../cluster/suspension/store';
 import { type BucketPlace, parsed, text } from './bucket';
 
@@ -33,7 +33,10 @@ export type OwnerDeps = {
   readonly runsSinceMs: number;
   readonly clock: Pick<Clock, 'now'>;
   /** Another cluster of this identity writes there. `isOlder`: it runs for longer. */
-  readonly onRival: (rival: { readonly place: string; readonly what: string; readonly isOlder: boolean }, signal: AbortSignal) => Promise<void>;
+  readonly onRival: (
+    rival: { readonly place: string; readonly what: string; readonly isOlder: boolean },
+    signal: AbortSignal,
+  ) => Promise<void>;
 };
 
 /** Throws CONFLICT when somebody else writes there: then nothing may be changed in that place. */
@@ -46,7 +49,11 @@ export const renewOwnership = async (deps: OwnerDeps, pass: OutwardPass): Promis
   const leave = async (): Promise<void> => {
     const nonce = randomHex(8);
     await marks.addMark(own.place, nonce, { signal: pass });
-    await objects.putText(key, text({ v: 1, nonce, replica, runsSinceMs, atMs: clock.now() } satisfies z.output<typeof OwnerSchema>), pass);
+    await objects.putText(
+      key,
+      text({ v: 1, nonce, replica, runsSinceMs, atMs: clock.now() } satisfies z.output<typeof OwnerSchema>),
+      pass,
+    );
   };
   // One that cannot be read was cut off half-way: whoever else writes there leaves a whole one.
   if (owner === null || known.length === 0 || known.includes(owner.nonce)) return leave();

@@ -10,12 +10,12 @@ import { ManifestSchema } from '@quorate/core/backup/manifest';
 import type { Upload } from '@quorate/core/backup/off-site';
 import { manifestNameOf, snapshotTimeOf, verificationNameOf } from '@quorate/core/backup/snapshot-name';
 import { isVerified, VerificationSchema } from '@quorate/core/backup/verification';
-import type { z } from 'zod';
 import type { ObjectStore, StoredObject } from '@quorate/host/object-store';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import type { OutwardPass } from '@quorate/kit/outward-gate';
 import { createRateLimit } from '@quorate/kit/rate-limit';
+import type { z } from 'zod';
 import type { BackupsStore } from './store';
 
 /** What one lineage has there: as its copies are listed, and what every key of them begins with. */
@@ -38,12 +38,18 @@ export type BucketDeps = {
 const STALE_MS = 24 * 3_600_000;
 
 /** Brings one there: what is told of it first, so that what lies there can be told from what is foreign. Resolves to false when nobody wants it any more. */
-export const bringCopy = async (deps: BucketDeps, { name, sha256, sizeBytes }: Upload, pass: OutwardPass): Promise<boolean> => {
+export const bringCopy = async (
+  deps: BucketDeps,
+  { name, sha256, sizeBytes }: Upload,
+  pass: OutwardPass,
+): Promise<boolean> => {
   const { objects, store, dir, replica, logger } = deps;
   const { place, folder } = deps.own;
   const own = async (): Promise<CatalogueRecord | null> => {
     const record = (await store.find(replica, name, pass))?.record ?? null;
-    return record?.manifest.sha256 === sha256 && record.verification !== null && isVerified(record.verification) ? record : null;
+    return record?.manifest.sha256 === sha256 && record.verification !== null && isVerified(record.verification)
+      ? record
+      : null;
   };
   const record = await own();
   const isHere = (await stat(join(dir, name)).catch(() => null)) !== null;
@@ -53,14 +59,25 @@ export const bringCopy = async (deps: BucketDeps, { name, sha256, sizeBytes }: U
   await objects.putText(folder + manifestNameOf(name), text(record.manifest), pass);
   await objects.putText(folder + verificationNameOf(name), text(record.verification), pass);
   const startedAt = deps.clock.monotonic();
-  await objects.putFile(folder + name, { path: join(dir, name), sizeBytes, sha256 }, { pace: (bytes) => limit(bytes, pass), signal: pass });
+  await objects.putFile(
+    folder + name,
+    { path: join(dir, name), sizeBytes, sha256 },
+    { pace: (bytes) => limit(bytes, pass), signal: pass },
+  );
   if ((await own()) === null) {
     await removeFrom(objects, folder + name, pass);
     return false;
   }
   const { manifest, verification, currentAtMs } = record;
-  await store.change({ replica: place, name }, (before) => before ?? { v: 1, manifest, verification, copiedFrom: replica, currentAtMs }, { signal: pass });
-  logger.info({ name, place, bytes: sizeBytes, ms: Math.round(deps.clock.monotonic() - startedAt) }, 'uploaded a backup to the object store');
+  await store.change(
+    { replica: place, name },
+    (before) => before ?? { v: 1, manifest, verification, copiedFrom: replica, currentAtMs },
+    { signal: pass },
+  );
+  logger.info(
+    { name, place, bytes: sizeBytes, ms: Math.round(deps.clock.monotonic() - startedAt) },
+    'uploaded a backup to the object store',
+  );
   return true;
 };
 
@@ -97,7 +114,11 @@ export const lookIntoBucket = async (deps: BucketDeps, pass: OutwardPass): Promi
 };
 
 /** Reads only. Resolves to what lies in that folder itself. */
-const agree = async ({ objects, store, logger }: BucketDeps, at: BucketPlace, signal: AbortSignal): Promise<ReadonlyMap<string, StoredObject>> => {
+const agree = async (
+  { objects, store, logger }: BucketDeps,
+  at: BucketPlace,
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, StoredObject>> => {
   const { place, folder } = at;
   // Records first: what is brought in between is not missed.
   const records = new Map((await store.listOf(place, signal)).map(({ name, record }) => [name, record]));
@@ -122,11 +143,21 @@ const agree = async ({ objects, store, logger }: BucketDeps, at: BucketPlace, si
 type Lying = { readonly at: BucketPlace; readonly name: string; readonly object: StoredObject };
 
 /** Null: nothing that can be read says what it is. */
-const readCopy = async (objects: ObjectStore, { at, name, object }: Lying, signal: AbortSignal): Promise<CatalogueRecord | null> => {
+const readCopy = async (
+  objects: ObjectStore,
+  { at, name, object }: Lying,
+  signal: AbortSignal,
+): Promise<CatalogueRecord | null> => {
   const manifest = parsed(ManifestSchema, await objects.getText(at.folder + manifestNameOf(name), signal));
   if (manifest?.name !== name || manifest.sizeBytes !== object.sizeBytes) return null;
   const verification = parsed(VerificationSchema, await objects.getText(at.folder + verificationNameOf(name), signal));
-  return { v: 1, manifest, verification, copiedFrom: manifest.cluster?.replica ?? at.place, currentAtMs: manifest.takenAtMs };
+  return {
+    v: 1,
+    manifest,
+    verification,
+    copiedFrom: manifest.cluster?.replica ?? at.place,
+    currentAtMs: manifest.takenAtMs,
+  };
 };
 
 export const text = (value: unknown): string => `${JSON.stringify(value, null, 2)}\n`;

@@ -4,16 +4,16 @@ import { join } from 'node:path';
 import type { Manifest } from '@quorate/core/backup/manifest';
 import { manifestNameOf, snapshotNameAt, verificationNameOf } from '@quorate/core/backup/snapshot-name';
 import type { Verification } from '@quorate/core/backup/verification';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { describeStored, inspectSnapshotFile } from '@quorate/etcd/stored-snapshot';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { encoded, fileKey, keys, wholeSnapshot } from '@quorate/etcd/testing/stored';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
-import { createBackupsStore } from './store';
-import { makeCatalogueRecord, makeManifest } from './testing/backup-fixtures';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { snapshotsNow } from './backups';
 import { forgetGone, refreshCatalogue } from './catalogue';
+import { createBackupsStore } from './store';
+import { makeCatalogueRecord, makeManifest } from './testing/backup-fixtures';
 
 let server: TestEtcd;
 let dir: string;
@@ -34,17 +34,37 @@ const setUp = () => {
   replicas += 1;
   const replica = `n${replicas}`;
   const store = createBackupsStore(server.client);
-  const refresh = () => refreshCatalogue({ store, dir, inspect: inspectSnapshotFile, replica, clock: systemClock, logger: silentLogger }, signal);
-  const records = async () => (await store.listOf(replica, signal)).map(({ name, record }) => [name, record?.manifest.origin, record?.manifest.sizeBytes]);
+  const refresh = () =>
+    refreshCatalogue(
+      { store, dir, inspect: inspectSnapshotFile, replica, clock: systemClock, logger: silentLogger },
+      signal,
+    );
+  const records = async () =>
+    (await store.listOf(replica, signal)).map(({ name, record }) => [
+      name,
+      record?.manifest.origin,
+      record?.manifest.sizeBytes,
+    ]);
   return { replica, store, refresh, records };
 };
 /** Not of today: nobody writes it any more. */
 const put = async (name: string, content: string, manifest?: Partial<Manifest>): Promise<void> => {
   await writeFile(join(dir, name), content);
   await utimes(join(dir, name), 1, 1);
-  if (manifest !== undefined) await writeFile(join(dir, manifestNameOf(name)), JSON.stringify(makeManifest({ name, sizeBytes: content.length, ...manifest })));
+  if (manifest !== undefined)
+    await writeFile(
+      join(dir, manifestNameOf(name)),
+      JSON.stringify(makeManifest({ name, sizeBytes: content.length, ...manifest })),
+    );
 };
-const verification = (atMs: number): Verification => ({ v: 1, atMs, by: 'n1', checks: [], found: null, restoreMs: null });
+const verification = (atMs: number): Verification => ({
+  v: 1,
+  atMs,
+  by: 'n1',
+  checks: [],
+  found: null,
+  restoreMs: null,
+});
 
 describe('the records of a replica', () => {
   it('agree with its files: new ones appear with their manifest, those that are gone go', async () => {
@@ -68,7 +88,9 @@ describe('the records of a replica', () => {
     await put(snapshotNameAt(0), 'foreign');
     await refresh();
     // What others noted in them stays.
-    await store.change({ replica, name: NAME }, (record) => record && { ...record, keptUntilMs: 7, isOfCopy: true }, { signal });
+    await store.change({ replica, name: NAME }, (record) => record && { ...record, keptUntilMs: 7, isOfCopy: true }, {
+      signal,
+    });
     const before = await store.listOf(replica, signal);
     await refresh();
     expect(await store.listOf(replica, signal)).toEqual(before);
@@ -126,7 +148,9 @@ describe('the records of a replica', () => {
     await writeFile(join(dir, verificationNameOf(NAME)), JSON.stringify(verification(5)));
     await refresh();
     expect(await atMs()).toBe(5);
-    await store.change(at, (before) => before && { ...before, verification: verification(9), currentAtMs: 1e15 }, { signal });
+    await store.change(at, (before) => before && { ...before, verification: verification(9), currentAtMs: 1e15 }, {
+      signal,
+    });
     await refresh();
     expect([await atMs(), (await store.find(replica, NAME, signal))?.record?.currentAtMs]).toEqual([9, 1e15]);
     await put(NAME, 'x', { sha256: 'cd'.repeat(32) });
@@ -176,14 +200,27 @@ describe('a host that is a member no more', () => {
     const newer = snapshotNameAt(2_000);
     const replicas = () => [{ name: 'here', isReachable: true, isLeader: true }];
     const forget = async () => {
-      await forgetGone({ store, replicas }, await snapshotsNow({ store, replicas, view: () => ({ clusterId: 'c1', generation: 1 }) }, signal), signal);
-      return (await store.list(signal)).filter(({ replica }) => replica === 'here' || replica === 'gone').map(({ replica, name }) => `${replica} ${name}`);
+      await forgetGone(
+        { store, replicas },
+        await snapshotsNow({ store, replicas, view: () => ({ clusterId: 'c1', generation: 1 }) }, signal),
+        signal,
+      );
+      return (await store.list(signal))
+        .filter(({ replica }) => replica === 'here' || replica === 'gone')
+        .map(({ replica, name }) => `${replica} ${name}`);
     };
     const enter = (at: string, name: string, verified: boolean) => {
       const cluster = { clusterId: 'c1', generation: 1, caFingerprint: 'ff', memberId: 'a1', replica: at };
       const record = makeCatalogueRecord(
         { name, cluster },
-        verified ? { verification: { ...verification(1), found: { revision: '1', keys: {}, caFingerprint: null, dbSizeBytes: 1 } } } : {},
+        verified
+          ? {
+              verification: {
+                ...verification(1),
+                found: { revision: '1', keys: {}, caFingerprint: null, dbSizeBytes: 1 },
+              },
+            }
+          : {},
       );
       return store.change({ replica: at, name }, () => record, { signal });
     };

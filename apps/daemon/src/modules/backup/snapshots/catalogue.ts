@@ -12,10 +12,10 @@ import { snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
 import type { Verification } from '@quorate/core/backup/verification';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
-import type { BackupsStore, FoundSnapshot } from './store';
 import { goneTest } from './backups';
 import type { ReplicaNow } from './choose-replica';
 import { listSnapshots, readSnapshot, removeSnapshot, type SnapshotOnDisk } from './snapshot-dir';
+import type { BackupsStore, FoundSnapshot } from './store';
 
 type Inspected = { readonly sizeBytes: number; readonly sha256: string; readonly encoding?: SnapshotEncoding | null };
 
@@ -64,14 +64,19 @@ export const refreshCatalogue = async (deps: CatalogueDeps, signal: AbortSignal)
   const due = [...present].filter((name) => records.get(name)?.record == null || !agreed.has(name));
   const together = due.length > READ_AGAIN ? TOGETHER : 1;
   for (let at = 0; at < due.length; at += together) {
-    const failed = (await Promise.allSettled(due.slice(at, at + together).map(look))).find((one) => one.status === 'rejected');
+    const failed = (await Promise.allSettled(due.slice(at, at + together).map(look))).find(
+      (one) => one.status === 'rejected',
+    );
     if (failed !== undefined) throw failed.reason;
   }
   for (const { name } of records.values()) if (!present.has(name)) await dropRecord(deps, name, signal);
   return isDone;
 };
 
-const carryOutDeletions = async ({ store, dir, replica, logger }: CatalogueDeps, signal: AbortSignal): Promise<void> => {
+const carryOutDeletions = async (
+  { store, dir, replica, logger }: CatalogueDeps,
+  signal: AbortSignal,
+): Promise<void> => {
   const own = (await store.deletions(signal)).filter((wish) => wish.replica === replica);
   for (const { name, deletion } of own) {
     // Nothing but a snapshot of ours is ever deleted, whatever the wish says.
@@ -83,7 +88,11 @@ const carryOutDeletions = async ({ store, dir, replica, logger }: CatalogueDeps,
   }
 };
 
-const dropRecord = async ({ store, dir, replica, logger }: CatalogueDeps, name: string, signal: AbortSignal): Promise<void> => {
+const dropRecord = async (
+  { store, dir, replica, logger }: CatalogueDeps,
+  name: string,
+  signal: AbortSignal,
+): Promise<void> => {
   if ((await readSnapshot(dir, name)) !== null) return;
   await store.change({ replica, name }, () => null, { signal });
   logger.info({ name }, 'a backup file is missing from the backup directory');
@@ -105,14 +114,18 @@ const enter = async (deps: CatalogueDeps, { file, found }: Entering, signal: Abo
     return true;
   }
   const agreed = agreeing(known, { file, manifest, replica });
-  if (agreed !== undefined) await store.change(at, (before) => agreeing(before, { file, manifest, replica }), { signal });
+  if (agreed !== undefined)
+    await store.change(at, (before) => agreeing(before, { file, manifest, replica }), { signal });
   return true;
 };
 
 type Agreement = { readonly file: SnapshotOnDisk; readonly manifest: Manifest; readonly replica: string };
 
 /** The record as it should be; undefined: it is. What another part of this replica wrote meanwhile stays. */
-export const agreeing = (before: CatalogueRecord | null, { file, manifest, replica }: Agreement): CatalogueRecord | undefined => {
+export const agreeing = (
+  before: CatalogueRecord | null,
+  { file, manifest, replica }: Agreement,
+): CatalogueRecord | undefined => {
   const isSameFile = before?.manifest.sha256 === manifest.sha256;
   const verification = newer(file.verification, isSameFile ? (before?.verification ?? null) : null);
   const taker = manifest.cluster?.replica ?? null;
@@ -121,7 +134,12 @@ export const agreeing = (before: CatalogueRecord | null, { file, manifest, repli
     manifest,
     verification,
     // Whose copy it was pulled from is known only to a record that was kept; who took it stands in the manifest.
-    copiedFrom: isSameFile && before !== null ? before.copiedFrom : taker === null || taker === replica || manifest.origin === 'imported' ? null : taker,
+    copiedFrom:
+      isSameFile && before !== null
+        ? before.copiedFrom
+        : taker === null || taker === replica || manifest.origin === 'imported'
+          ? null
+          : taker,
     currentAtMs: Math.max(manifest.takenAtMs, isSameFile && before !== null ? before.currentAtMs : 0),
     ...(isSameFile && before?.keptUntilMs !== undefined ? { keptUntilMs: before.keptUntilMs } : {}),
     ...(isSameFile && before?.isOfCopy === true ? { isOfCopy: true } : {}),
@@ -132,22 +150,34 @@ export const agreeing = (before: CatalogueRecord | null, { file, manifest, repli
 const newer = (one: Verification | null, other: Verification | null): Verification | null =>
   one === null || (other !== null && other.atMs > one.atMs) ? other : one;
 
-type Forgetting = { readonly store: Pick<BackupsStore, 'list' | 'states' | 'forget' | 'forgetReplica'>; readonly replicas: () => readonly ReplicaNow[] };
+type Forgetting = {
+  readonly store: Pick<BackupsStore, 'list' | 'states' | 'forget' | 'forgetReplica'>;
+  readonly replicas: () => readonly ReplicaNow[];
+};
 
 /**
  * Forgets what hosts told that are members no more: how backups went there at once, what lies on their disks as soon as the cluster has something newer that
  * is verified. One that comes back enters its files anew.
  */
-export const forgetGone = async ({ store, replicas }: Forgetting, snapshots: readonly Snapshot[], signal: AbortSignal): Promise<void> => {
+export const forgetGone = async (
+  { store, replicas }: Forgetting,
+  snapshots: readonly Snapshot[],
+  signal: AbortSignal,
+): Promise<void> => {
   const isReplicaRemoved = goneTest(replicas());
-  for (const { replica } of await store.states(signal)) if (isReplicaRemoved(replica)) await store.forgetReplica(replica, { signal });
+  for (const { replica } of await store.states(signal))
+    if (isReplicaRemoved(replica)) await store.forgetReplica(replica, { signal });
   const newest = snapshots.find(({ isOfThisCluster, state }) => isOfThisCluster && state === 'verified')?.name;
   if (newest === undefined) return;
-  for (const { replica, name } of await store.list(signal)) if (isReplicaRemoved(replica) && name < newest) await store.forget({ replica, name }, { signal });
+  for (const { replica, name } of await store.list(signal))
+    if (isReplicaRemoved(replica) && name < newest) await store.forget({ replica, name }, { signal });
 };
 
 /** All that can be told of a file that came without a manifest. */
-export const foreignManifest = (file: Pick<SnapshotOnDisk, 'name'>, { sizeBytes, sha256, encoding }: Inspected): Manifest => ({
+export const foreignManifest = (
+  file: Pick<SnapshotOnDisk, 'name'>,
+  { sizeBytes, sha256, encoding }: Inspected,
+): Manifest => ({
   v: 1,
   name: file.name,
   takenAtMs: snapshotTimeOf(file.name) ?? 0,

@@ -4,9 +4,9 @@ import { parseJobId } from '@quorate/core/jobs/job-id';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { isEtcdFailure } from '@quorate/etcd/errors';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
-import { queueIdOfClass } from '../../jobs/store/queues-store';
 import { keys } from '../../../platform/store/keys';
 import { pathOf } from '../../../platform/store/walk-records';
+import { queueIdOfClass } from '../../jobs/store/queues-store';
 
 type ChangesEtcd = Pick<EtcdClient, 'range' | 'status' | 'watch'>;
 export type Changes = {
@@ -27,7 +27,9 @@ export const lookForChanges = async (
   { from, isInternal }: { readonly from: bigint; readonly isInternal: (key: string) => boolean },
   signal: AbortSignal,
 ): Promise<Changes> => {
-  const { revision: now } = await confirmedRead(etcd, () => etcd.range({ prefix: keys.ca, limit: 1, keysOnly: true }, { signal }));
+  const { revision: now } = await confirmedRead(etcd, () =>
+    etcd.range({ prefix: keys.ca, limit: 1, keysOnly: true }, { signal }),
+  );
   if (now < from) return { isChanged: false, upTo: now };
   if (now - from >= REVISIONS_MAX) return { isChanged: true, upTo: now };
   const stopping = new AbortController();

@@ -5,7 +5,12 @@ import { lineFor } from '@quorate/core/backup/off-site';
 import { isOffSite } from '@quorate/core/backup/off-site-place';
 import { AppError } from '@quorate/core/errors/app-error';
 
-export type ReplicaNow = { readonly name: string; readonly isReachable: boolean; readonly isLeader: boolean; readonly isStandby?: boolean };
+export type ReplicaNow = {
+  readonly name: string;
+  readonly isReachable: boolean;
+  readonly isLeader: boolean;
+  readonly isStandby?: boolean;
+};
 
 /**
  * The replica that was asked for; else one that has a directory and is there, a follower sooner than the leader, one with backups enabled sooner
@@ -44,7 +49,10 @@ export const chooseCopy = ({ name, copies: all }: Snapshot, wished: string | nul
   const having = copies.map(({ replica }) => replica).join(', ');
   if (wished !== null) {
     if (copies.some(({ replica }) => replica === wished)) return wished;
-    throw new AppError('NOT_FOUND', { message: `replica ${wished} has no copy of backup ${name}; copies exist on: ${having}`, data: { name } });
+    throw new AppError('NOT_FOUND', {
+      message: `replica ${wished} has no copy of backup ${name}; copies exist on: ${having}`,
+      data: { name },
+    });
   }
   const there = copies.filter(({ isReachable }) => isReachable);
   const best = there.find(({ verification }) => verification.state === 'not-yet') ?? there[0] ?? copies[0];
@@ -54,7 +62,15 @@ export const chooseCopy = ({ name, copies: all }: Snapshot, wished: string | nul
 /** The replica that brings it back: the one that was asked for, else the first that is there and knows the place where it lies. Throws NOT_FOUND, CONFLICT. */
 export const chooseFetcher = (
   { name, copies }: Pick<Snapshot, 'name' | 'copies'>,
-  { states, replicas, wished }: { readonly states: readonly BackupState[]; readonly replicas: readonly ReplicaNow[]; readonly wished: string | null },
+  {
+    states,
+    replicas,
+    wished,
+  }: {
+    readonly states: readonly BackupState[];
+    readonly replicas: readonly ReplicaNow[];
+    readonly wished: string | null;
+  },
 ): string => {
   const place = copies.find(({ replica }) => isOffSite(replica))?.replica;
   if (place === undefined)

@@ -27,14 +27,23 @@ export const createContinuousStore = (etcd: EtcdClient) => {
     },
     /** Over whatever stands there: what an earlier turn tells late is true all the same. */
     tell: async (row: ContinuousRow, signal: AbortSignal): Promise<void> => {
-      const compares = [{ kind: 'mod-revision' as const, key: keys.continuous, equals: (await get(signal))?.modRevision ?? 0n }];
-      await commit({ etcd }, { compares, then: [{ kind: 'put', key: keys.continuous, value: codec.encode(row) }] }, { signal });
+      const compares = [
+        { kind: 'mod-revision' as const, key: keys.continuous, equals: (await get(signal))?.modRevision ?? 0n },
+      ];
+      await commit(
+        { etcd },
+        { compares, then: [{ kind: 'put', key: keys.continuous, value: codec.encode(row) }] },
+        { signal },
+      );
     },
     /** Waits until it is this replica's. Throws the signal's reason, and as `commit` does. */
     turn: async (by: string, signal: AbortSignal): Promise<Held> => {
       for (;;) {
-        const { kvs, revision } = await confirmedRead(etcd, () => etcd.range({ prefix: keys.continuousTurn, limit: 1 }, { signal }));
-        if (kvs.length > 0) for await (const _ of etcd.watch({ prefix: keys.continuousTurn, fromRevision: revision + 1n, signal })) break;
+        const { kvs, revision } = await confirmedRead(etcd, () =>
+          etcd.range({ prefix: keys.continuousTurn, limit: 1 }, { signal }),
+        );
+        if (kvs.length > 0)
+          for await (const _ of etcd.watch({ prefix: keys.continuousTurn, fromRevision: revision + 1n, signal })) break;
         signal.throwIfAborted();
         const held = await holdKey(etcd, { key: keys.continuousTurn, ttlSeconds: TURN_SECONDS, by }, signal);
         if (held !== null) return held;
@@ -47,7 +56,8 @@ export const createContinuousStore = (etcd: EtcdClient) => {
     },
     /** The newest revision; without a quorum the newest that this member has, which may not be all. */
     newest: async (signal: AbortSignal): Promise<{ readonly revision: bigint; readonly isConfirmed: boolean }> => {
-      const read = (serializable: boolean) => etcd.range({ prefix: keys.ca, limit: 1, keysOnly: true, serializable }, { signal, timeoutMs: ASK_MS });
+      const read = (serializable: boolean) =>
+        etcd.range({ prefix: keys.ca, limit: 1, keysOnly: true, serializable }, { signal, timeoutMs: ASK_MS });
       const confirmed = await read(false).catch(() => null);
       return { revision: (confirmed ?? (await read(true))).revision, isConfirmed: confirmed !== null };
     },
@@ -63,7 +73,8 @@ export const createContinuousStore = (etcd: EtcdClient) => {
       }
     },
     /** Seconds; 0: it has ended. */
-    leaseLeft: async (lease: bigint, signal: AbortSignal): Promise<number> => (await etcd.leaseLeft(lease, { signal, timeoutMs: ASK_MS })) ?? 0,
+    leaseLeft: async (lease: bigint, signal: AbortSignal): Promise<number> =>
+      (await etcd.leaseLeft(lease, { signal, timeoutMs: ASK_MS })) ?? 0,
   };
 };
 export type ContinuousStore = ReturnType<typeof createContinuousStore>;
@@ -95,7 +106,9 @@ export const applyChanges = async (
       if (left === null) await etcd.leaseGrant(Math.max(LEASE_MIN_SECONDS, secondsLeft(lease)), { ...call, id: lease });
       else if (left < LEASE_MIN_SECONDS) await etcd.leaseKeepAliveOnce(lease, call);
     }
-    const then = batch.map(({ key, value, lease }): Op => (value === null ? { kind: 'delete', key } : { kind: 'put', key, value, lease }));
+    const then = batch.map(
+      ({ key, value, lease }): Op => (value === null ? { kind: 'delete', key } : { kind: 'put', key, value, lease }),
+    );
     if (then.length > 0) await etcd.txn({ compares: [], then }, call);
   };
   let batch: KeyChange[] = [];

@@ -3,7 +3,6 @@ import { Readable } from 'node:stream';
 import type { Snapshot } from '@quorate/core/api/backups';
 import { segmentName } from '@quorate/core/backup/continuous';
 import { snapshotNameAt } from '@quorate/core/backup/snapshot-name';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { Op } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { type ObjectStore, openObjectStore } from '@quorate/host/object-store';
@@ -13,11 +12,12 @@ import { silentLogger } from '@quorate/kit/logger';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { openPass } from '@quorate/kit/testing/open-pass';
 import { openClusterKey } from '@quorate/pki/seal';
-import { createContinuousStore } from './continuous-store';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
-import { makeManifest } from './testing/backup-fixtures';
 import { copyContinuously } from './continuous';
+import { createContinuousStore } from './continuous-store';
 import { listSegments, replaySegments } from './segments';
+import { makeManifest } from './testing/backup-fixtures';
 
 const signal = openPass(new AbortController().signal);
 const AT = { place: 's3:b@store', folder: 'c1/', changes: 'c1.changes/' };
@@ -32,9 +32,20 @@ let s3: TestStore;
 let objects: ObjectStore;
 let snapshots: Snapshot[];
 const stops: (() => Promise<unknown>)[] = [];
-const open = () => openObjectStore({ ...s3, bucket: 'backups', region: 'us-east-1', pathStyle: true, caPem: null, proxySettings: DIRECT });
+const open = () =>
+  openObjectStore({
+    ...s3,
+    bucket: 'backups',
+    region: 'us-east-1',
+    pathStyle: true,
+    caPem: null,
+    proxySettings: DIRECT,
+  });
 beforeAll(async () => {
-  [source, target] = await Promise.all([startTestEtcd({ address: '127.0.142.1' }), startTestEtcd({ address: '127.0.142.2' })]);
+  [source, target] = await Promise.all([
+    startTestEtcd({ address: '127.0.142.1' }),
+    startTestEtcd({ address: '127.0.142.2' }),
+  ]);
 });
 afterAll(() => Promise.all([source?.stop(), target?.stop()]));
 beforeEach(async () => {
@@ -50,13 +61,26 @@ afterEach(async () => {
 
 const row = () => createContinuousStore(source.client).find(signal);
 const write = async (...then: Op[]) => (await source.client.txn({ compares: [], then })).revision;
-const put = (name: string, value: string | Buffer = name, lease = 0n): Op => ({ kind: 'put', key: `/t/${name}`, value: Buffer.from(value), lease });
+const put = (name: string, value: string | Buffer = name, lease = 0n): Op => ({
+  kind: 'put',
+  key: `/t/${name}`,
+  value: Buffer.from(value),
+  lease,
+});
 const brought = (revision: bigint) =>
-  expect.poll(async () => (await listSegments(objects, AT.changes, signal)).some(({ last }) => last >= revision), SOON).toBe(true);
+  expect
+    .poll(async () => (await listSegments(objects, AT.changes, signal)).some(({ last }) => last >= revision), SOON)
+    .toBe(true);
 const held = async ({ client }: TestEtcd) =>
-  (await client.range({ prefix: '/t/' })).kvs.map((kv) => [kv.key, Buffer.from(kv.value).toString('base64'), kv.lease] as const);
+  (await client.range({ prefix: '/t/' })).kvs.map(
+    (kv) => [kv.key, Buffer.from(kv.value).toString('base64'), kv.lease] as const,
+  );
 const replay = async (after: string) =>
-  replaySegments({ objects, key, folder: AT.changes, generation: 1 }, { etcd: target.client, after: BigInt(after) }, signal);
+  replaySegments(
+    { objects, key, folder: AT.changes, generation: 1 },
+    { etcd: target.client, after: BigInt(after) },
+    signal,
+  );
 
 /** As far as the copy looks at one: it lies there with its manifest. */
 const takeSnapshot = async (): Promise<void> => {
@@ -66,12 +90,28 @@ const takeSnapshot = async (): Promise<void> => {
   await objects.putText(`${AT.folder}${name}.json`, JSON.stringify(makeManifest({ name, revision, cluster })), signal);
   await objects.putText(AT.folder + name, '', signal);
   const copies = [{ replica: AT.place, isReachable: true }];
-  snapshots.unshift({ name, revision, generation: 1, isOfThisCluster: true, takenAt: new Date().toISOString(), copies } as Snapshot);
+  snapshots.unshift({
+    name,
+    revision,
+    generation: 1,
+    isOfThisCluster: true,
+    takenAt: new Date().toISOString(),
+    copies,
+  } as Snapshot);
 };
 
 const start = (replica: string) => {
   const over = new AbortController();
-  const given = { open, takeSnapshot, clock, replica, generation: 1, logger: silentLogger, gate: { pass: openPass }, clusterKey: () => key };
+  const given = {
+    open,
+    takeSnapshot,
+    clock,
+    replica,
+    generation: 1,
+    logger: silentLogger,
+    gate: { pass: openPass },
+    clusterKey: () => key,
+  };
   const around = {
     place: async () => AT,
     claim: async () => undefined,
@@ -79,7 +119,10 @@ const start = (replica: string) => {
     onNews: () => undefined,
     elections: () => Readable.from([]),
   };
-  const end = copyContinuously({ ...given, ...around, store: createContinuousStore(source.client) }, openPass(over.signal)).catch((error: unknown) => error);
+  const end = copyContinuously(
+    { ...given, ...around, store: createContinuousStore(source.client) },
+    openPass(over.signal),
+  ).catch((error: unknown) => error);
   const stop = () => {
     over.abort();
     return end;
@@ -89,7 +132,9 @@ const start = (replica: string) => {
 };
 /** Resolves to the revision that it leads on from. */
 const based = async (count = 1): Promise<string> => {
-  await expect.poll(async () => snapshots.length === count && (await row())?.base === snapshots[0]?.name, SOON).toBe(true);
+  await expect
+    .poll(async () => snapshots.length === count && (await row())?.base === snapshots[0]?.name, SOON)
+    .toBe(true);
   return snapshots[0]?.revision ?? '';
 };
 
@@ -132,7 +177,10 @@ describe('the continuous copy', () => {
     for (const name of ['a', 'b', 'c']) await brought(revisions[revisions.push(await write(put(name))) - 1] ?? 0n);
     const second = (await listSegments(objects, AT.changes, signal)).find(({ last }) => last >= (revisions[1] ?? 0n));
     await spoil(AT.changes + (second ? segmentName(second) : ''));
-    expect(await replay(after)).toMatchObject({ upToRevision: String((second?.first ?? 0n) - 1n), stopped: expect.stringMatching(why) });
+    expect(await replay(after)).toMatchObject({
+      upToRevision: String((second?.first ?? 0n) - 1n),
+      stopped: expect.stringMatching(why),
+    });
     expect((await held(target)).map(([name]) => name)).toEqual(['/t/a']);
   });
 
@@ -144,7 +192,10 @@ describe('the continuous copy', () => {
     await brought(await write(put('after')));
     const from = { objects, key, folder: AT.changes, generation: 1, keepsKeys: true };
     const replayed = await replaySegments(from, { etcd: target.client, after: BigInt(after) }, signal);
-    expect(replayed).toMatchObject({ upToRevision: String(before), stopped: expect.stringContaining('a newer recovery kit') });
+    expect(replayed).toMatchObject({
+      upToRevision: String(before),
+      stopped: expect.stringContaining('a newer recovery kit'),
+    });
     expect(await target.client.get(keys.clusterKey)).toBeNull();
   });
 
@@ -174,7 +225,12 @@ describe('the continuous copy', () => {
       await write(put('lost'));
       await source.client.compact(await write(put('lost')));
     }
-    await expect.poll(async () => (await listSegments(objects, AT.changes, signal)).filter(({ last }) => last <= (afters[1] ?? 0n)), SOON).toEqual([]);
+    await expect
+      .poll(
+        async () => (await listSegments(objects, AT.changes, signal)).filter(({ last }) => last <= (afters[1] ?? 0n)),
+        SOON,
+      )
+      .toEqual([]);
     expect(await replay(String(afters[1]))).toMatchObject({ stopped: expect.stringContaining('no segment contains') });
     expect(await replay(String(afters[2]))).toMatchObject({ stopped: null });
     expect((await held(target)).map(([name]) => name)).toEqual(['/t/brought2', '/t/brought3']);

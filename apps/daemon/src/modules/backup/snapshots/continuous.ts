@@ -14,8 +14,8 @@ import { randomHex } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
 import type { OutwardGate, OutwardPass } from '@quorate/kit/outward-gate';
 import type { ClusterKey } from '@quorate/pki/seal';
-import { type ContinuousStore, isOfCopyItself, type Revision } from './continuous-store';
 import type { BucketPlace } from './bucket';
+import { type ContinuousStore, isOfCopyItself, type Revision } from './continuous-store';
 import { listLyingSnapshots, listSegments, sealSegment } from './segments';
 
 export type ContinuousDeps = {
@@ -91,7 +91,10 @@ export const copyContinuously = async (deps: ContinuousDeps, given: OutwardPass)
     running.push(ship(turn), tell(turn), prune(turn));
     await Promise.race(running);
   } catch (error) {
-    if (row !== null && !given.aborted) await store.tell({ ...row, atMs: clock.now(), problem: errorChain(error).join(': ') }, given).catch(() => undefined);
+    if (row !== null && !given.aborted)
+      await store
+        .tell({ ...row, atMs: clock.now(), problem: errorChain(error).join(': ') }, given)
+        .catch(() => undefined);
     deps.onNews();
     throw error;
   } finally {
@@ -117,12 +120,29 @@ const waitForTurn = async ({ store, replica, elections }: ContinuousDeps, signal
   }
 };
 
-const goOnFrom = async ({ store, replica, generation, clock }: ContinuousDeps, place: string, signal: AbortSignal): Promise<ContinuousRow> => {
+const goOnFrom = async (
+  { store, replica, generation, clock }: ContinuousDeps,
+  place: string,
+  signal: AbortSignal,
+): Promise<ContinuousRow> => {
   const found = await store.find(signal);
   if (found?.place === place && found.generation === generation) return { ...found, replica, lagMs: 0 };
   const now = String((await store.newest(signal)).revision);
   const atMs = clock.now();
-  return { v: 1, replica, place, generation, after: now, upTo: now, base: null, completeAtMs: null, sinceMs: atMs, lagMs: 0, atMs, problem: null };
+  return {
+    v: 1,
+    replica,
+    place,
+    generation,
+    after: now,
+    upTo: now,
+    base: null,
+    completeAtMs: null,
+    sinceMs: atMs,
+    lagMs: 0,
+    atMs,
+    problem: null,
+  };
 };
 
 const ship = async (turn: Turn): Promise<never> => {
@@ -132,7 +152,10 @@ const ship = async (turn: Turn): Promise<never> => {
       if (!isEtcdFailure(error, 'compacted')) throw error;
     });
     const now = String((await store.newest(pass)).revision);
-    logger.warn({ upTo: row.upTo, now }, 'etcd history was compacted before it was backed up; restarting continuous backup from a new base backup');
+    logger.warn(
+      { upTo: row.upTo, now },
+      'etcd history was compacted before it was backed up; restarting continuous backup from a new base backup',
+    );
     Object.assign(row, { after: now, upTo: now, base: null });
   }
 };
@@ -172,11 +195,15 @@ const follow = async (turn: Turn): Promise<void> => {
       const began = clock.monotonic();
       const { revision: newest, isConfirmed } = await store.newest(pass);
       while (seen < newest) if (!(await readOn())) return;
-      const isDue = clock.monotonic() - broughtAt > QUIET_MS || waiting.some(({ changes }) => !changes.every(isOfCopyItself));
+      const isDue =
+        clock.monotonic() - broughtAt > QUIET_MS || waiting.some(({ changes }) => !changes.every(isOfCopyItself));
       if (isDue) await bring(isConfirmed ? askedAtMs : null);
       if (isConfirmed) row.problem = null;
       if (isConfirmed && row.base !== null)
-        Object.assign(row, { completeAtMs: askedAtMs, lagMs: Math.max(row.lagMs, clock.now() - (row.completeAtMs ?? askedAtMs)) });
+        Object.assign(row, {
+          completeAtMs: askedAtMs,
+          lagMs: Math.max(row.lagMs, clock.now() - (row.completeAtMs ?? askedAtMs)),
+        });
       await clock.sleep(Math.max(0, began + EVERY_MS - clock.monotonic()), pass);
     }
   } finally {
@@ -184,7 +211,11 @@ const follow = async (turn: Turn): Promise<void> => {
   }
 };
 
-type Bringing = { readonly revisions: readonly Revision[]; readonly completeAtMs: number | null; readonly leaseEnds: Map<bigint, number> };
+type Bringing = {
+  readonly revisions: readonly Revision[];
+  readonly completeAtMs: number | null;
+  readonly leaseEnds: Map<bigint, number>;
+};
 
 const bringSegment = async (turn: Turn, { revisions, completeAtMs, leaseEnds }: Bringing): Promise<void> => {
   const { objects, store, clock, pass, generation } = turn;
@@ -199,14 +230,19 @@ const bringSegment = async (turn: Turn, { revisions, completeAtMs, leaseEnds }: 
   if (leaseEnds.size > LEASES_KEPT) leaseEnds.clear();
   const leases: Record<string, number> = {};
   let isAnswered = true;
-  for (const lease of new Set(revisions.flatMap(({ changes }) => changes.flatMap((one) => (one.value === null || one.lease === 0n ? [] : [one.lease]))))) {
+  for (const lease of new Set(
+    revisions.flatMap(({ changes }) =>
+      changes.flatMap((one) => (one.value === null || one.lease === 0n ? [] : [one.lease])),
+    ),
+  )) {
     if (isAnswered && !leaseEnds.has(lease)) {
       const left = await store.leaseLeft(lease, pass).catch(() => null);
       if (left === null) isAnswered = false;
       else leaseEnds.set(lease, clock.monotonic() + left * 1_000);
     }
     const end = leaseEnds.get(lease);
-    leases[String(lease)] = end === undefined ? UNKNOWN_LEASE_SECONDS : Math.max(0, Math.ceil((end - clock.monotonic()) / 1_000));
+    leases[String(lease)] =
+      end === undefined ? UNKNOWN_LEASE_SECONDS : Math.max(0, Math.ceil((end - clock.monotonic()) / 1_000));
   }
   const segment = { generation, first, last };
   const text = await sealSegment(key, segment, { revisions, completeAtMs, leases });
@@ -225,25 +261,38 @@ const tell = async (turn: Turn): Promise<void> => {
     if ((await turn.place(pass))?.place !== row.place) return false;
     const after = row.after;
     const usable = (await turn.snapshots(pass)).filter(
-      (one) => one.isOfThisCluster && one.generation === row.generation && one.state !== 'failed' && BigInt(one.revision ?? -1) >= BigInt(after),
+      (one) =>
+        one.isOfThisCluster &&
+        one.generation === row.generation &&
+        one.state !== 'failed' &&
+        BigInt(one.revision ?? -1) >= BigInt(after),
     );
     if (after !== row.after) return true;
     row.base = usable.find(({ copies }) => copies.some(({ replica }) => replica === row.place))?.name ?? null;
     // What is not complete since the record before counts too: an object may hang.
-    const telling = { ...row, atMs: clock.now(), lagMs: Math.max(row.lagMs, clock.now() - (row.completeAtMs ?? clock.now())) };
+    const telling = {
+      ...row,
+      atMs: clock.now(),
+      lagMs: Math.max(row.lagMs, clock.now() - (row.completeAtMs ?? clock.now())),
+    };
     row.lagMs = 0;
     toldAt = clock.monotonic();
     await store.tell(telling, pass);
     if (news !== `${telling.base} ${telling.problem}`) turn.onNews();
     news = `${telling.base} ${telling.problem}`;
     const newest = usable.find(({ copies }) => copies.some(({ isReachable }) => isReachable));
-    const isLong = newest && clock.now() - Date.parse(newest.takenAt) > LONG.ms && BigInt(row.upTo) - BigInt(newest.revision ?? 0) > LONG.revisions;
-    if ((newest !== undefined && !isLong) || (taken.after === after && clock.monotonic() - taken.at < TAKE_AGAIN_MS)) return true;
+    const isLong =
+      newest &&
+      clock.now() - Date.parse(newest.takenAt) > LONG.ms &&
+      BigInt(row.upTo) - BigInt(newest.revision ?? 0) > LONG.revisions;
+    if ((newest !== undefined && !isLong) || (taken.after === after && clock.monotonic() - taken.at < TAKE_AGAIN_MS))
+      return true;
     taken = { after, at: clock.monotonic() };
     // Beside the copy: one that fails, or takes long, does not hold that up.
     void turn.takeSnapshot(pass).catch((error: unknown) => {
       if (isOfElection(error)) taken = { after: '', at: 0 };
-      else if (!pass.aborted) turn.logger.warn({ err: error }, 'failed to create a new base backup for continuous backup');
+      else if (!pass.aborted)
+        turn.logger.warn({ err: error }, 'failed to create a new base backup for continuous backup');
     });
     return true;
   };
@@ -256,7 +305,8 @@ const tell = async (turn: Turn): Promise<void> => {
   }
 };
 
-const isOfElection = (error: unknown): boolean => isAppError(error, 'NO_LEADER') || isAppError(error, 'NO_QUORUM') || isAppError(error, 'TIMEOUT');
+const isOfElection = (error: unknown): boolean =>
+  isAppError(error, 'NO_LEADER') || isAppError(error, 'NO_QUORUM') || isAppError(error, 'TIMEOUT');
 
 /** Whenever there is another base. By what lies in the bucket, not by records; what fails is left for the next time. */
 const prune = async (turn: Turn): Promise<never> => {
@@ -270,9 +320,12 @@ const prune = async (turn: Turn): Promise<never> => {
         one?.cluster && one.revision ? [{ generation: one.cluster.generation, revision: BigInt(one.revision) }] : [],
       );
       if (known.length < lying.length) continue;
-      const superfluous = (await listSegments(objects, at.changes, pass)).filter(createSuperfluousTest(known, row.generation));
+      const superfluous = (await listSegments(objects, at.changes, pass)).filter(
+        createSuperfluousTest(known, row.generation),
+      );
       for (const segment of superfluous) await objects.remove(at.changes + segmentName(segment), pass);
-      if (superfluous.length > 0) logger.info({ segments: superfluous.length }, 'deleted old continuous backup segments');
+      if (superfluous.length > 0)
+        logger.info({ segments: superfluous.length }, 'deleted old continuous backup segments');
     } catch (error) {
       pass.throwIfAborted();
       logger.warn({ chain: errorChain(error) }, 'failed to delete old continuous backup segments');

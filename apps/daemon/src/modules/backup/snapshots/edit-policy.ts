@@ -2,7 +2,13 @@
  * What people ask of the policy of backups: look at it, see what another one would do, set it for the whole cluster, go back to the files. Its secrets are
  * sealed with the cluster key before they are written, and leave this room no more.
  */
-import type { BackupPolicy, BackupPolicyPreview, PreviewBackupPolicy, ResetBackupPolicy, SetBackupPolicy } from '@quorate/core/api/backup-policy';
+import type {
+  BackupPolicy,
+  BackupPolicyPreview,
+  PreviewBackupPolicy,
+  ResetBackupPolicy,
+  SetBackupPolicy,
+} from '@quorate/core/api/backup-policy';
 import type { BackupState } from '@quorate/core/backup/catalogue';
 import type { CatalogueView } from '@quorate/core/backup/merge-copies';
 import { planningPolicyOf } from '@quorate/core/backup/planning-policy';
@@ -12,12 +18,12 @@ import { type BackupConfig, type BackupPlace, BackupRulesSchema } from '@quorate
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import { type ClusterKey, isSealed } from '@quorate/pki/seal';
-import type { BackupPolicyStore, FoundBackupPolicy } from './policy-store';
-import type { BackupsStore } from './store';
 import type { Change } from '../../../platform/store/txn';
 import { statesNow } from './backups';
 import type { ReplicaNow } from './choose-replica';
 import type { SaidHere } from './policy-here';
+import type { BackupPolicyStore, FoundBackupPolicy } from './policy-store';
+import type { BackupsStore } from './store';
 
 /** `before` null: none was set, or none that could be read. */
 export type PolicyChanged = { readonly before: object | null; readonly after: BackupPolicy };
@@ -29,7 +35,12 @@ type PolicyDeps = {
   readonly view: () => Omit<CatalogueView, 'isReachable'>;
   readonly replicas: () => readonly ReplicaNow[];
   /** The replica that answers: what its configuration says, and the directory that it uses. */
-  readonly self: { readonly replica: string; readonly file: BackupConfig; readonly said: SaidHere; readonly dir: () => string };
+  readonly self: {
+    readonly replica: string;
+    readonly file: BackupConfig;
+    readonly said: SaidHere;
+    readonly dir: () => string;
+  };
   /** Why the replicas cannot use this directory, as far as it can be told here; null: they can. */
   readonly refusalOfDir: (dir: string) => string | null;
   readonly clusterKey: () => ClusterKey | null;
@@ -48,7 +59,8 @@ export const createPolicyEditor = (deps: PolicyDeps) => ({
       });
     return describePolicy(deps, found, signal);
   },
-  preview: (input: PreviewBackupPolicy, signal: AbortSignal): Promise<BackupPolicyPreview> => preview(deps, input, signal),
+  preview: (input: PreviewBackupPolicy, signal: AbortSignal): Promise<BackupPolicyPreview> =>
+    preview(deps, input, signal),
   /** Throws STALE_EDIT, INVALID_INPUT, CLUSTER_KEY_MISSING where there is a secret and nothing to seal it with. */
   set: (input: SetBackupPolicy, changing: Change): Promise<PolicyChanged> => setPolicy(deps, input, changing),
   /** Removes the record; when there is none nothing changes. Throws STALE_EDIT. */
@@ -67,12 +79,26 @@ const setPolicy = async (
   for (;;) {
     const found = await deps.policies.find(signal);
     const before = found?.row ?? null;
-    if (before?.edit === edit && once.isRepeat) return { before: null, after: await describePolicy(deps, found, signal) };
+    if (before?.edit === edit && once.isRepeat)
+      return { before: null, after: await describePolicy(deps, found, signal) };
     requireMatch(ifMatch, found);
     const place = placeAfter(deps, before?.place ?? {}, { dir, s3, ping_url });
-    const row = { ...before, v: 1, isBelowFiles: true, place, rules: rulesTextOf(rules), setBy: actor.name, setAtMs: deps.clock.now(), edit } as const;
+    const row = {
+      ...before,
+      v: 1,
+      isBelowFiles: true,
+      place,
+      rules: rulesTextOf(rules),
+      setBy: actor.name,
+      setAtMs: deps.clock.now(),
+      edit,
+    } as const;
     const result = await deps.policies.put(row, found?.modRevision ?? 0n, { signal });
-    if (result.ok) return { before: shownOf(deps, before), after: await describePolicy(deps, { modRevision: result.revision, row }, signal) };
+    if (result.ok)
+      return {
+        before: shownOf(deps, before),
+        after: await describePolicy(deps, { modRevision: result.revision, row }, signal),
+      };
   }
 };
 
@@ -85,7 +111,11 @@ const placeAfter = (deps: PolicyDeps, before: BackupPlace, { dir, s3, ping_url: 
   if (s3 === null) delete after.s3;
   if (pingUrl === null) delete after.ping_url;
   const refusal = dir == null ? null : deps.refusalOfDir(dir);
-  if (refusal !== null) throw new AppError('INVALID_INPUT', { message: `dir ${refusal}`, data: { issues: [{ path: 'dir', message: refusal }] } });
+  if (refusal !== null)
+    throw new AppError('INVALID_INPUT', {
+      message: `dir ${refusal}`,
+      data: { issues: [{ path: 'dir', message: refusal }] },
+    });
   if (dir != null) after.dir = dir;
   if (pingUrl != null) after.ping_url = seal(deps, pingUrl, 'ping');
   if (s3 == null) return after;
@@ -93,7 +123,10 @@ const placeAfter = (deps: PolicyDeps, before: BackupPlace, { dir, s3, ping_url: 
   const sealed = secret === undefined ? before.s3?.secret_access_key : seal(deps, secret, 's3');
   if (sealed === undefined) {
     const message = 'is required, because no secret access key is stored yet';
-    throw new AppError('INVALID_INPUT', { message: `s3.secret_access_key ${message}`, data: { issues: [{ path: 's3.secret_access_key', message }] } });
+    throw new AppError('INVALID_INPUT', {
+      message: `s3.secret_access_key ${message}`,
+      data: { issues: [{ path: 's3.secret_access_key', message }] },
+    });
   }
   return { ...after, s3: { ...rest, secret_access_key: sealed } };
 };
@@ -104,7 +137,8 @@ const seal = ({ clusterKey }: PolicyDeps, secret: string, use: 's3' | 'ping'): s
   const key = clusterKey();
   if (key !== null) return key.sealer.seal(secret, contextOf(use));
   throw new AppError('CLUSTER_KEY_MISSING', {
-    message: 'the backup policy was not changed, because this replica does not have the cluster key to encrypt its secrets',
+    message:
+      'the backup policy was not changed, because this replica does not have the cluster key to encrypt its secrets',
   });
 };
 
@@ -113,13 +147,20 @@ export const openSecret = (clusterKey: () => ClusterKey | null, text: string, us
   if (!isSealed(text)) return text;
   const key = clusterKey();
   if (key !== null) return key.sealer.open(text, contextOf(use)).toString('utf8');
-  throw new AppError('CLUSTER_KEY_MISSING', { message: 'cannot decrypt a backup setting, because this replica does not have the cluster key' });
+  throw new AppError('CLUSTER_KEY_MISSING', {
+    message: 'cannot decrypt a backup setting, because this replica does not have the cluster key',
+  });
 };
 
-const resetPolicy = async (deps: PolicyDeps, { ifMatch }: ResetBackupPolicy, { once, signal }: Change): Promise<PolicyChanged> => {
+const resetPolicy = async (
+  deps: PolicyDeps,
+  { ifMatch }: ResetBackupPolicy,
+  { once, signal }: Change,
+): Promise<PolicyChanged> => {
   for (;;) {
     const found = await deps.policies.find(signal);
-    if (found === null && (once.isRepeat || ifMatch === undefined)) return { before: null, after: await describePolicy(deps, null, signal) };
+    if (found === null && (once.isRepeat || ifMatch === undefined))
+      return { before: null, after: await describePolicy(deps, null, signal) };
     requireMatch(ifMatch, found);
     if (found === null || (await deps.policies.remove(found.modRevision, { signal })).ok)
       return { before: shownOf(deps, found?.row ?? null), after: await describePolicy(deps, null, signal) };
@@ -154,17 +195,24 @@ const hostOf = (clusterKey: () => ClusterKey | null, sealed: string): string => 
 const shownOf = (deps: PolicyDeps, row: FoundBackupPolicy['row']): object | null =>
   row === null ? null : { ...row.rules, ...placeShown(deps, row.place ?? {}) };
 
-const describePolicy = async (deps: PolicyDeps, found: FoundBackupPolicy | null, signal: AbortSignal): Promise<BackupPolicy> => {
+const describePolicy = async (
+  deps: PolicyDeps,
+  found: FoundBackupPolicy | null,
+  signal: AbortSignal,
+): Promise<BackupPolicy> => {
   const { replica: self, file, said } = deps.self;
   const states = await statesNow(deps, signal);
   const row = found?.row ?? null;
   const own = rulesTextOf(file);
   const files = [
     own,
-    ...states.flatMap(({ replica, policy, fileRules }) => (replica === self || policy.dir === '' || fileRules === undefined ? [] : [fileRules])),
+    ...states.flatMap(({ replica, policy, fileRules }) =>
+      replica === self || policy.dir === '' || fileRules === undefined ? [] : [fileRules],
+    ),
   ];
   const stateOf = (replica: string) => states.find((state) => state.replica === replica);
-  const dirOf = (replica: string): string => (replica === self ? deps.self.dir() : (stateOf(replica)?.policy.dir ?? ''));
+  const dirOf = (replica: string): string =>
+    replica === self ? deps.self.dir() : (stateOf(replica)?.policy.dir ?? '');
   const edit = row?.edit ?? null;
   return {
     source: row === null ? 'files' : 'cluster',
@@ -176,15 +224,27 @@ const describePolicy = async (deps: PolicyDeps, found: FoundBackupPolicy | null,
     replicas: deps.replicas().map(({ name, isReachable }) => {
       const dir = dirOf(name);
       const followed = stateOf(name)?.followedEdit ?? null;
-      const here = Object.entries((name === self ? said : stateOf(name)?.said) ?? {}).map(([key, source]) => ({ key, source }));
-      return { replica: name, dir: dir === '' ? null : dir, overrides: here, isFollowing: dir === '' || (isReachable && followed === edit) };
+      const here = Object.entries((name === self ? said : stateOf(name)?.said) ?? {}).map(([key, source]) => ({
+        key,
+        source,
+      }));
+      return {
+        replica: name,
+        dir: dir === '' ? null : dir,
+        overrides: here,
+        isFollowing: dir === '' || (isReachable && followed === edit),
+      };
     }),
     isUnconfirmed: states.some(({ wantedRetention }) => wantedRetention != null),
     etag: edit ?? NONE,
   };
 };
 
-const preview = async (deps: PolicyDeps, { files, ...rules }: PreviewBackupPolicy, signal: AbortSignal): Promise<BackupPolicyPreview> => {
+const preview = async (
+  deps: PolicyDeps,
+  { files, ...rules }: PreviewBackupPolicy,
+  signal: AbortSignal,
+): Promise<BackupPolicyPreview> => {
   const told = await deps.store.states(signal);
   const list = await deps.store.list(signal);
   const replicas = deps.replicas();
@@ -197,7 +257,10 @@ const preview = async (deps: PolicyDeps, { files, ...rules }: PreviewBackupPolic
     replicas,
     states: told.map((state) => ({ ...state, policy: under(state) })),
     entries: list.flatMap(({ replica, record }) => (record === null ? [] : [{ replica, record }])),
-    view: { ...deps.view(), isReachable: (replica) => replicas.some(({ name, isReachable }) => name === replica && isReachable) },
+    view: {
+      ...deps.view(),
+      isReachable: (replica) => replicas.some(({ name, isReachable }) => name === replica && isReachable),
+    },
   });
   return {
     removed: removed.map(({ name, from, isLast }) => ({ name, from: [...from], isLast })),

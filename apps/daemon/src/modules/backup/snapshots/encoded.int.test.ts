@@ -7,7 +7,6 @@ import type { EncodingWish } from '@quorate/core/backup/encoding';
 import type { Manifest } from '@quorate/core/backup/manifest';
 import { manifestNameOf } from '@quorate/core/backup/snapshot-name';
 import { isVerified, type Verification } from '@quorate/core/backup/verification';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { decodeSnapshotFile } from '@quorate/etcd/decode-snapshot';
 import { createSnapshotOpener } from '@quorate/etcd/open-snapshot';
 import { findEtcdTool, testPath } from '@quorate/etcd/testing/etcd-binary';
@@ -17,17 +16,18 @@ import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createClusterKey, type StoredClusterKey } from '@quorate/pki/cluster-key';
 import { createSnapshotKeys } from '@quorate/pki/snapshot-keys';
-import { createBackupsStore } from './store';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { formProblemOf } from '../../../main/records';
 import { createCaStore } from '../../cluster/certificates/ca-store';
-import { makeCatalogueRecord } from './testing/backup-fixtures';
 import { snapshotsNow } from './backups';
 import { pullCopies } from './pull-copies';
 import { isSignedBy } from './snapshot-dir';
+import { createBackupsStore } from './store';
 import { takeSnapshot } from './take-snapshot';
+import { makeCatalogueRecord } from './testing/backup-fixtures';
 import { takingFrom, upstreamStatus } from './testing/taking';
 import { openForPeer } from './transfers';
 import { verifySnapshot } from './verify-snapshot';
-import { formProblemOf } from '../../../main/records';
 
 const signal = new AbortController().signal;
 const now = createClusterKey();
@@ -55,10 +55,26 @@ const opener = (by = stored()) =>
     logger: silentLogger,
   });
 const verify = (file: string, by = stored()): Promise<Verification> =>
-  verifySnapshot({ formProblemOf, open: opener(by).openWhole, keys: by.keys, clock: systemClock, clusterKey: now.key, clusterId: 'c1', by: 'n1' }, file, {
-    signal,
-  });
-const taking = (encoding: EncodingWish, key: StoredClusterKey | null = now) => ({ ...takingFrom(etcd), clusterKey: () => key?.key ?? null, encoding });
+  verifySnapshot(
+    {
+      formProblemOf,
+      open: opener(by).openWhole,
+      keys: by.keys,
+      clock: systemClock,
+      clusterKey: now.key,
+      clusterId: 'c1',
+      by: 'n1',
+    },
+    file,
+    {
+      signal,
+    },
+  );
+const taking = (encoding: EncodingWish, key: StoredClusterKey | null = now) => ({
+  ...takingFrom(etcd),
+  clusterKey: () => key?.key ?? null,
+  encoding,
+});
 const dirOf = async (name: string): Promise<string> => {
   const dir = join(root, name);
   await mkdir(dir, { recursive: true });
@@ -66,7 +82,8 @@ const dirOf = async (name: string): Promise<string> => {
 };
 const take = (dir: string, encoding: EncodingWish, key: StoredClusterKey | null = now): Promise<Manifest> =>
   takeSnapshot(taking(encoding, key), { dir, origin: 'on-demand', bytesPerSecond: 0, signal });
-const failed = ({ checks }: Verification) => checks.filter(({ outcome }) => outcome === 'failed').map(({ check }) => check);
+const failed = ({ checks }: Verification) =>
+  checks.filter(({ outcome }) => outcome === 'failed').map(({ check }) => check);
 
 beforeAll(async () => {
   root = await mkdtemp(join(tmpdir(), 'quorate-encoded-'));
@@ -92,7 +109,11 @@ describe.each(WAYS)('a snapshot with compression $compression and encryption $en
     const bytes = await readFile(file);
     expect((await readdir(dir)).sort()).toEqual([manifest.name, manifestNameOf(manifest.name)]);
     expect((await stat(file)).mode & 0o777).toBe(0o600);
-    expect([manifest.sizeBytes, manifest.sha256, isSignedBy(manifest, now.key)]).toEqual([bytes.length, sha256(bytes).toString('hex'), true]);
+    expect([manifest.sizeBytes, manifest.sha256, isSignedBy(manifest, now.key)]).toEqual([
+      bytes.length,
+      sha256(bytes).toString('hex'),
+      true,
+    ]);
     expect(bytes.includes('the same again the same again')).toBe(isPlain);
 
     const verification = await verify(file);
@@ -119,7 +140,8 @@ describe.each(WAYS)('a snapshot with compression $compression and encryption $en
     }
     expect(upstreamStatus(plain).totalKey).toBeGreaterThanOrEqual(RECORDS);
     if (encoding.compression === 'gzip') expect(bytes.length).toBeLessThan((await stat(plain)).size / 5);
-    if (encoding.compression === 'gzip' && encoding.encryption === 'none') expect(gunzipSync(bytes).equals(await readFile(plain))).toBe(true);
+    if (encoding.compression === 'gzip' && encoding.encryption === 'none')
+      expect(gunzipSync(bytes).equals(await readFile(plain))).toBe(true);
 
     await expectCopied(dir, manifest);
   });
@@ -165,7 +187,16 @@ describe('an encoded snapshot that is not as it was taken', () => {
       const manifest = await readFile(join(dir, manifestNameOf(name)));
       const line = encoding.encryption === 'none' ? 10 : whole.indexOf('\n');
       // First bytes, the line or the head of gzip, its end, the middle, the last chunk, the last byte.
-      for (const at of [0, 3, line - 5, line, line + 1, Math.floor(whole.length / 2), whole.length - 20, whole.length - 1]) {
+      for (const at of [
+        0,
+        3,
+        line - 5,
+        line,
+        line + 1,
+        Math.floor(whole.length / 2),
+        whole.length - 20,
+        whole.length - 1,
+      ]) {
         const changed = Buffer.from(whole);
         changed[at] = (changed[at] ?? 0) ^ 4;
         await writeFile(file, changed);
@@ -202,7 +233,9 @@ describe('an encoded snapshot that is not as it was taken', () => {
 
   it('is not taken at all where it shall be encrypted and there is no key', async () => {
     const dir = await dirOf('none');
-    await expect(take(dir, { compression: 'none', encryption: 'cluster-key' }, null)).rejects.toMatchObject({ code: 'CLUSTER_KEY_MISSING' });
+    await expect(take(dir, { compression: 'none', encryption: 'cluster-key' }, null)).rejects.toMatchObject({
+      code: 'CLUSTER_KEY_MISSING',
+    });
     expect(await readdir(dir)).toEqual([]);
   });
 });

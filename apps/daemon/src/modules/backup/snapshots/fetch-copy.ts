@@ -21,7 +21,13 @@ export type Fetched = { readonly name: string; readonly bytes: number; readonly 
 export const fetchCopy = async (
   deps: FetchDeps,
   name: string,
-  { onProgress, signal }: { readonly onProgress: (at: { readonly bytes: number; readonly ofBytes: number }) => void; readonly signal: AbortSignal },
+  {
+    onProgress,
+    signal,
+  }: {
+    readonly onProgress: (at: { readonly bytes: number; readonly ofBytes: number }) => void;
+    readonly signal: AbortSignal;
+  },
 ): Promise<Fetched> => {
   const { store, places, replica, dir } = deps;
   const found = await findCopy(deps, name, signal);
@@ -44,14 +50,23 @@ export const fetchCopy = async (
     }
   };
   try {
-    await pullOne({ ...deps, snapshots: async () => [], fetch: counted }, { name, sha256, sizeBytes, from: place }, signal);
+    await pullOne(
+      { ...deps, snapshots: async () => [], fetch: counted },
+      { name, sha256, sizeBytes, from: place },
+      signal,
+    );
   } finally {
     objects.close();
   }
   const keptUntilMs = deps.clock.now() + FETCHED_MS;
-  await store.change({ replica, name }, (before) => (before === null ? undefined : { ...before, keptUntilMs }), { signal });
+  await store.change({ replica, name }, (before) => (before === null ? undefined : { ...before, keptUntilMs }), {
+    signal,
+  });
   if (!(await isHere()))
-    throw new AppError('CONFLICT', { message: `backup ${name} was deleted from this replica during the download`, hint: 'Fetch the backup again.' });
+    throw new AppError('CONFLICT', {
+      message: `backup ${name} was deleted from this replica during the download`,
+      hint: 'Fetch the backup again.',
+    });
   return { name, bytes: sizeBytes, isNew: true };
 };
 

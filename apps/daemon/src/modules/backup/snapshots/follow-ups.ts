@@ -12,10 +12,10 @@ import { systemClock } from '@quorate/kit/clock';
 import { runLoop } from '@quorate/kit/loop';
 import { sendOutgoing } from '@quorate/kit/outgoing-request';
 import type { OutwardPass } from '@quorate/kit/outward-gate';
-import { createContinuousStore } from './continuous-store';
 import { createSnapshotsLook } from './backups';
 import { renewOwnership } from './bucket-owner';
 import { type ContinuousDeps, copyContinuously } from './continuous';
+import { createContinuousStore } from './continuous-store';
 import { openSecret } from './edit-policy';
 import { type Fetched, fetchCopy } from './fetch-copy';
 import { type BackupHere, lineageNow, replicasNow } from './here';
@@ -30,7 +30,10 @@ const BACKOFF_MS = { baseMs: 5_000, maxMs: 300_000 };
 /** Long enough for another replica to be first. */
 const CONTINUOUS_AGAIN_MS = { baseMs: 2_000, maxMs: 15_000 };
 
-type Following = Pick<ContinuousDeps, 'takeSnapshot' | 'onNews'> & { readonly state: OwnState; readonly place: PlaceNow };
+type Following = Pick<ContinuousDeps, 'takeSnapshot' | 'onNews'> & {
+  readonly state: OwnState;
+  readonly place: PlaceNow;
+};
 
 /** What the state of a replica tells of: only what is set. */
 export const followingOf = ({ s3, ping_url: pingUrl }: Pick<BackupConfig, 's3' | 'ping_url'>) => ({
@@ -61,7 +64,18 @@ export const startFollowUps = (here: BackupHere, { state, place, ...given }: Fol
   if (pingUrl !== undefined) {
     const onFailed = () => here.backupsNow.stuck('ping');
     const url = () => openSecret(clusterKey, pingUrl, 'ping');
-    follow('backup success ping', createSuccessTeller({ store, state, clock, send: sendOutgoing, proxySettings: here.proxySettings, url, onFailed }));
+    follow(
+      'backup success ping',
+      createSuccessTeller({
+        store,
+        state,
+        clock,
+        send: sendOutgoing,
+        proxySettings: here.proxySettings,
+        url,
+        onFailed,
+      }),
+    );
   }
   const { s3 } = backup;
   if (s3 === undefined) return;
@@ -85,12 +99,17 @@ export const startFollowUps = (here: BackupHere, { state, place, ...given }: Fol
     signal,
     logger,
     run: async (at) => {
-      for await (const changed of store.changes(at)) if (changed.includes(here.self().name) || changed.includes(state.now().offSite?.place ?? '')) loop.wake();
+      for await (const changed of store.changes(at))
+        if (changed.includes(here.self().name) || changed.includes(state.now().offSite?.place ?? '')) loop.wake();
     },
   });
 };
 
-type Continuing = Pick<Following, 'takeSnapshot' | 'onNews'> & { readonly s3: S3Config; readonly owner: OffSiteDeps['owner']; readonly signal: AbortSignal };
+type Continuing = Pick<Following, 'takeSnapshot' | 'onNews'> & {
+  readonly s3: S3Config;
+  readonly owner: OffSiteDeps['owner'];
+  readonly signal: AbortSignal;
+};
 
 const startContinuous = (here: BackupHere, { s3, owner, signal, ...given }: Continuing): void => {
   const { clock, clusterKey, gate, generation } = here;
@@ -101,7 +120,12 @@ const startContinuous = (here: BackupHere, { s3, owner, signal, ...given }: Cont
     store: createContinuousStore(here.etcd),
     place: async (at) => {
       const { own, isContested } = await placesOf(here, s3, at);
-      return isContested ? null : { ...own, changes: changesFolderOf(own.folder, folderIn(s3, { clusterId: here.ca().clusterId, lineage: '' })) };
+      return isContested
+        ? null
+        : {
+            ...own,
+            changes: changesFolderOf(own.folder, folderIn(s3, { clusterId: here.ca().clusterId, lineage: '' })),
+          };
     },
     elections: async function* (at) {
       let led = true;
@@ -112,7 +136,11 @@ const startContinuous = (here: BackupHere, { s3, owner, signal, ...given }: Cont
       }
     },
     claim: (objects, own, pass) => renewOwnership({ ...owner, objects, own, replica, clock }, pass),
-    snapshots: createSnapshotsLook({ store: here.stores.backups, view: () => lineageNow(here), replicas: () => replicasNow(here) }),
+    snapshots: createSnapshotsLook({
+      store: here.stores.backups,
+      view: () => lineageNow(here),
+      replicas: () => replicasNow(here),
+    }),
   };
   runLoop({
     name: 'continuous backup',
@@ -123,13 +151,17 @@ const startContinuous = (here: BackupHere, { s3, owner, signal, ...given }: Cont
     run: async (at) => {
       await here.untilServing(at);
       // A standby would hear of changes by the long way.
-      if (here.observer.feed.get().servedBy.role === 'voter') await gate.during(at, (pass) => copyContinuously(deps, pass));
+      if (here.observer.feed.get().servedBy.role === 'voter')
+        await gate.during(at, (pass) => copyContinuously(deps, pass));
     },
   });
 };
 
 /** Absent: it is off on this replica, or has not begun. Throws as a read does. */
-export const continuousNow = async ({ backupPolicy, clock, etcd }: BackupHere, signal: AbortSignal): Promise<{ continuous?: ContinuousStatus }> => {
+export const continuousNow = async (
+  { backupPolicy, clock, etcd }: BackupHere,
+  signal: AbortSignal,
+): Promise<{ continuous?: ContinuousStatus }> => {
   const row = backupPolicy.now().s3?.continuous === true ? await createContinuousStore(etcd).find(signal) : null;
   return row === null ? {} : { continuous: continuousStatusOf(row, clock.now()) };
 };
@@ -146,7 +178,11 @@ export const createFetch =
       });
     const retention = { newest, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
     const { own, former } = await placesOf(here, s3, run.signal);
-    return fetchCopy({ ...bucketOf(here, s3), places: [own, ...former], store: here.stores.backups, retention, verify }, name, run);
+    return fetchCopy(
+      { ...bucketOf(here, s3), places: [own, ...former], store: here.stores.backups, retention, verify },
+      name,
+      run,
+    );
   };
 
 /** What backups of machines share with snapshots: their rules, and their bucket, with folders beside theirs. */
@@ -164,8 +200,18 @@ export const sharedWithMachines = (here: BackupHere) => {
       if (s3 === undefined) return null;
       const { own, former, isContested } = await placesOf(here, s3, signal);
       const root = folderIn(s3, { clusterId: here.ca().clusterId, lineage: '' });
-      const beside = ({ place, folder }: typeof own) => ({ place, folder: `${root.slice(0, -1)}.machines/${folder.slice(root.length)}` });
-      const owner = { marks: here.stores.outward, onRival: here.outward.meet, replica: here.self().name, clock: here.clock, runsSinceMs, own };
+      const beside = ({ place, folder }: typeof own) => ({
+        place,
+        folder: `${root.slice(0, -1)}.machines/${folder.slice(root.length)}`,
+      });
+      const owner = {
+        marks: here.stores.outward,
+        onRival: here.outward.meet,
+        replica: here.self().name,
+        clock: here.clock,
+        runsSinceMs,
+        own,
+      };
       const claim = async (objects: ObjectStore, pass: OutwardPass): Promise<void> => {
         if (isContested)
           throw new AppError('CONFLICT', {
@@ -199,9 +245,13 @@ const placesOf = async ({ ca, outward }: BackupHere, s3: S3Config, signal: Abort
 };
 
 /** Keys are read anew each time: they may have been changed. */
-export const openStore = async ({ clusterKey, proxySettings }: Pick<BackupHere, 'clusterKey' | 'proxySettings'>, s3: S3Config): Promise<ObjectStore> => {
+export const openStore = async (
+  { clusterKey, proxySettings }: Pick<BackupHere, 'clusterKey' | 'proxySettings'>,
+  s3: S3Config,
+): Promise<ObjectStore> => {
   const { secret_access_key: given, secret_access_key_path: path = '' } = s3;
-  const secret = given === undefined ? (await readKey('secret_access_key_path', path)).trim() : openSecret(clusterKey, given, 's3');
+  const secret =
+    given === undefined ? (await readKey('secret_access_key_path', path)).trim() : openSecret(clusterKey, given, 's3');
   return openObjectStore({
     endpoint: s3.endpoint,
     bucket: s3.bucket,

@@ -4,22 +4,22 @@ import { join } from 'node:path';
 import type { EnqueueJob } from '@quorate/core/api/jobs';
 import { isUp } from '@quorate/core/cluster/member';
 import type { OutwardRow } from '@quorate/core/outward/lineage';
-import type { ReplicaPaths } from '../../../config/paths';
 import { createSnapshotOpener, removeLeftOpen } from '@quorate/etcd/open-snapshot';
 import type { StreamSnapshot } from '@quorate/etcd/snapshot-api';
-import type { Here } from '../../../platform/context';
 import { freeBytes } from '@quorate/host/disk';
 import { findEtcdutl } from '@quorate/host/executable';
 import { type StoredClusterKey, separateKeys } from '@quorate/pki/cluster-key';
 import { readClusterKeyring } from '@quorate/pki/cluster-keyring';
 import { createSnapshotKeys, type SnapshotKeys } from '@quorate/pki/snapshot-keys';
+import type { ReplicaPaths } from '../../../config/paths';
+import type { Here } from '../../../platform/context';
+import type { RecordCheck } from '../../../platform/store/record-decoders';
+import type { WithClusterStores } from '../../cluster/stores';
+import type { WithBackupStores } from '../stores';
 import type { BackupsNow, BrokenSnapshots } from './backups-now';
 import type { OwnerDeps } from './bucket-owner';
 import type { ReplicaNow } from './choose-replica';
 import type { PolicyHere } from './policy-here';
-import type { WithBackupStores } from '../stores';
-import type { WithClusterStores } from '../../cluster/stores';
-import type { RecordCheck } from '../../../platform/store/record-decoders';
 
 /** The queue that the jobs of this room are in. */
 export const BACKUP_QUEUE = 'backup';
@@ -67,10 +67,19 @@ export type BackupHere = Pick<
 export const replicasNow = ({ observer }: Pick<Here, 'observer'>): readonly ReplicaNow[] =>
   observer.feed
     .get()
-    .members.map(({ name, phase, role, isSelf, isLeader }) => ({ name, isReachable: isSelf || isUp({ phase }), isLeader, isStandby: role === 'standby' }));
+    .members.map(({ name, phase, role, isSelf, isLeader }) => ({
+      name,
+      isReachable: isSelf || isUp({ phase }),
+      isLeader,
+      isStandby: role === 'standby',
+    }));
 
 /** The life of the cluster that goes on now. */
-export const lineageNow = ({ ca, generation, generationSinceMs }: Pick<Here, 'ca' | 'generation' | 'generationSinceMs'>) => ({
+export const lineageNow = ({
+  ca,
+  generation,
+  generationSinceMs,
+}: Pick<Here, 'ca' | 'generation' | 'generationSinceMs'>) => ({
   clusterId: ca().clusterId,
   generation,
   generationSinceMs: generationSinceMs ?? 0,
@@ -98,7 +107,10 @@ type Host = Pick<Here, 'logger' | 'searchPath'> & {
 const openedDir = ({ paths }: Pick<Host, 'paths'>): string => join(paths.dataDir, 'opened');
 
 /** What opens encrypted snapshots: the keys as they lie here when one is opened. `brought`: a key that is not on this host yet. */
-export const snapshotKeysHere = ({ clusterKeyFile }: Pick<ReplicaPaths, 'clusterKeyFile'>, brought: StoredClusterKey | null = null): SnapshotKeys =>
+export const snapshotKeysHere = (
+  { clusterKeyFile }: Pick<ReplicaPaths, 'clusterKeyFile'>,
+  brought: StoredClusterKey | null = null,
+): SnapshotKeys =>
   createSnapshotKeys(async () => {
     const ring = await readClusterKeyring(clusterKeyFile);
     return brought === null ? ring : { ...ring, former: [...ring.former, ...separateKeys(brought)] };
@@ -118,4 +130,5 @@ export const snapshotsHere = (host: Host, brought: StoredClusterKey | null = nul
 };
 
 /** Removes what a killed run had open. */
-export const removeOpened = (host: Pick<Here, 'logger' | 'paths'>): Promise<void> => removeLeftOpen({ directory: openedDir(host), logger: host.logger });
+export const removeOpened = (host: Pick<Here, 'logger' | 'paths'>): Promise<void> =>
+  removeLeftOpen({ directory: openedDir(host), logger: host.logger });

@@ -79,7 +79,10 @@ const startCopies = (here: BackupHere, { place, verify }: Keeping): Loop => {
   const { ready, signal, backup } = place;
   const store = here.stores.backups;
   const logger = here.logger.child({ component: 'backup' });
-  const look = createSnapshotsLook({ store, view: () => lineageNow(here), replicas: () => replicasNow(here) }, store.known);
+  const look = createSnapshotsLook(
+    { store, view: () => lineageNow(here), replicas: () => replicasNow(here) },
+    store.known,
+  );
   let known = 0;
   const deps = {
     store,

@@ -10,13 +10,13 @@ import { fileURLToPath } from 'node:url';
 import type { EncodingWish } from '@quorate/core/backup/encoding';
 import { ManifestSchema } from '@quorate/core/backup/manifest';
 import { manifestNameOf, snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
-import { build } from 'esbuild';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { inspectStored } from '@quorate/etcd/stored-snapshot';
 import { sourceOf } from '@quorate/etcd/testing/source-of';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { createClusterKey } from '@quorate/pki/cluster-key';
 import { createSnapshotKeys } from '@quorate/pki/snapshot-keys';
+import { build } from 'esbuild';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { removeLeftovers, removeSnapshot } from './snapshot-dir';
 
 const clusterKey = createClusterKey();
@@ -30,12 +30,21 @@ let script: string;
 const begin = async (address: string): Promise<void> => {
   etcd = await startTestEtcd({ address });
   const value = new Uint8Array(100_000).fill(7);
-  for (let i = 0; i < 60; i += 1) await etcd.client.txn({ compares: [], then: [{ kind: 'put', key: `/quorate/v1/things/${i}`, value }] });
+  for (let i = 0; i < 60; i += 1)
+    await etcd.client.txn({ compares: [], then: [{ kind: 'put', key: `/quorate/v1/things/${i}`, value }] });
   dir = await mkdtemp(join(tmpdir(), 'quorate-backup-'));
   script = join(await mkdtemp(join(tmpdir(), 'quorate-script-')), 'snapshot-loop.mjs');
   const js = "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);";
   const entryPoints = [join(here, 'testing/snapshot-loop.ts')];
-  await build({ entryPoints, outfile: script, bundle: true, platform: 'node', format: 'esm', target: 'node20', banner: { js } });
+  await build({
+    entryPoints,
+    outfile: script,
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    target: 'node20',
+    banner: { js },
+  });
 };
 const end = async (): Promise<void> => {
   await etcd.stop();
@@ -44,7 +53,10 @@ const end = async (): Promise<void> => {
 };
 
 /** Lets a process take snapshots, and kills it so many bytes into one of them. */
-const killWithin = async (share: number, encoding: EncodingWish = { compression: 'none', encryption: 'none' }): Promise<void> => {
+const killWithin = async (
+  share: number,
+  encoding: EncodingWish = { compression: 'none', encryption: 'none' },
+): Promise<void> => {
   const child = spawn(process.execPath, [script], { stdio: ['pipe', 'pipe', 'inherit'] });
   try {
     child.stdin.end(`${JSON.stringify({ dir, encoding, key: clusterKey.text, source: sourceOf(etcd.flags) })}\n`);
@@ -61,8 +73,10 @@ const killWithin = async (share: number, encoding: EncodingWish = { compression:
   }
 };
 
-const readManifest = async (name: string) => ManifestSchema.parse(JSON.parse(await readFile(join(dir, manifestNameOf(name)), 'utf8')));
-const isWhole = (bytes: Buffer): boolean => createHash('sha256').update(bytes.subarray(0, -32)).digest().equals(bytes.subarray(-32));
+const readManifest = async (name: string) =>
+  ManifestSchema.parse(JSON.parse(await readFile(join(dir, manifestNameOf(name)), 'utf8')));
+const isWhole = (bytes: Buffer): boolean =>
+  createHash('sha256').update(bytes.subarray(0, -32)).digest().equals(bytes.subarray(-32));
 
 /** Spread over the time that a snapshot takes, at other points in each run. */
 const KILLS = 5;
@@ -84,7 +98,8 @@ describe('a process that is killed while it takes snapshots', () => {
         const bytes = await readFile(join(dir, name));
         expect(isWhole(bytes), name).toBe(true);
         // The very last one may have been killed before it got its manifest; of one second, nobody knows which that was.
-        if (entries.includes(manifestNameOf(name))) expect((await readManifest(name)).sha256).toBe(createHash('sha256').update(bytes).digest('hex'));
+        if (entries.includes(manifestNameOf(name)))
+          expect((await readManifest(name)).sha256).toBe(createHash('sha256').update(bytes).digest('hex'));
         else expect(snapshotTimeOf(name)).toBe(Math.max(...names.map((one) => snapshotTimeOf(one) ?? 0)));
         await removeSnapshot(dir, name);
       }
@@ -96,7 +111,9 @@ describe('a process that is killed while it takes snapshots', () => {
     expect(await readdir(dir)).toEqual([]);
   });
 
-  it(`leaves whole files alone that are compressed and encrypted, at any of ${ENCODED_KILLS} points`, { timeout: 120_000 }, async () => {
+  it(`leaves whole files alone that are compressed and encrypted, at any of ${ENCODED_KILLS} points`, {
+    timeout: 120_000,
+  }, async () => {
     let unfinished = 0;
     for (let kill = 0; kill < ENCODED_KILLS; kill += 1) {
       await killWithin((kill + Math.random()) / ENCODED_KILLS, ENCODED);

@@ -3,8 +3,8 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { manifestNameOf, snapshotNameAt } from '@quorate/core/backup/snapshot-name';
-import { beforeEach, expect, it } from 'vitest';
 import { silentLogger } from '@quorate/kit/logger';
+import { beforeEach, expect, it } from 'vitest';
 import { moveSnapshots } from './move-snapshots';
 
 let root: string;

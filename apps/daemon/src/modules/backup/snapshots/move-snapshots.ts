@@ -9,7 +9,12 @@ import type { Logger } from '@quorate/kit/logger';
 import { listSnapshots, readSnapshot, removeSnapshot, roomIn, temporaryNameOf } from './snapshot-dir';
 import { placeSnapshot, writeSnapshotFile } from './write-snapshot';
 
-type Moving = { readonly from: string; readonly to: string; readonly replica: string; readonly logger: Pick<Logger, 'info' | 'warn'> };
+type Moving = {
+  readonly from: string;
+  readonly to: string;
+  readonly replica: string;
+  readonly logger: Pick<Logger, 'info' | 'warn'>;
+};
 
 /** Newest first. Throws DISK_FULL, BACKUP_DIR_UNUSABLE, and the signal's reason: then the rest is moved by the next call. */
 export const moveSnapshots = async ({ from, to, replica, logger }: Moving, signal: AbortSignal): Promise<void> => {
@@ -18,7 +23,8 @@ export const moveSnapshots = async ({ from, to, replica, logger }: Moving, signa
     signal.throwIfAborted();
     await roomIn(to, (await stat(join(from, name))).size);
     try {
-      if (await moveOne({ from, to, name, temporary: join(to, temporaryNameOf(name, replica)) })) await removeSnapshot(from, name);
+      if (await moveOne({ from, to, name, temporary: join(to, temporaryNameOf(name, replica)) }))
+        await removeSnapshot(from, name);
     } catch (error) {
       logger.warn({ name, from, to, chain: errorChain(error) }, 'failed to move a backup to the new backup directory');
     }

@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import type { BackupState, CatalogueRecord } from '@quorate/core/backup/catalogue';
 import { NEVER_FOLLOWED } from '@quorate/core/backup/follow-up';
 import { manifestNameOf, snapshotNameAt, verificationNameOf } from '@quorate/core/backup/snapshot-name';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { createTestCerts } from '@quorate/etcd/testing/test-certs';
 import { type ObjectStore, openObjectStore } from '@quorate/host/object-store';
@@ -14,15 +13,16 @@ import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { openPass } from '@quorate/kit/testing/open-pass';
-import { type BackupsStore, createBackupsStore } from './store';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createOutwardStore } from '../../cluster/suspension/store';
-import { makeCatalogueRecord, makeManifest } from './testing/backup-fixtures';
 import { snapshotsNow } from './backups';
 import { OWNER_FILE } from './bucket-owner';
 import type { ReplicaNow } from './choose-replica';
 import { fetchCopy } from './fetch-copy';
 import { createOffSiteTurn, type OffSiteDeps } from './off-site';
 import { createOwnState } from './own-state';
+import { type BackupsStore, createBackupsStore } from './store';
+import { makeCatalogueRecord, makeManifest } from './testing/backup-fixtures';
 
 const signal = openPass(new AbortController().signal);
 const BUCKET = 'backups';
@@ -80,7 +80,9 @@ const open = (part: Partial<Parameters<typeof openObjectStore>[0]> = {}): Promis
 /** Keys in the bucket, as the store itself lists them; without what tells whose it is. */
 const keysIn = async (prefix = ''): Promise<string[]> => {
   const objects = await open();
-  const found = (await objects.list(prefix, signal)).map(({ key }) => key).filter((key) => !key.endsWith(`/${OWNER_FILE}`));
+  const found = (await objects.list(prefix, signal))
+    .map(({ key }) => key)
+    .filter((key) => !key.endsWith(`/${OWNER_FILE}`));
   objects.close();
   return found.toSorted();
 };
@@ -89,9 +91,20 @@ const keysIn = async (prefix = ''): Promise<string[]> => {
 const replicaOf = async (name: string, given: Partial<OffSiteDeps> = {}) => {
   const store: BackupsStore = createBackupsStore(etcd.client);
   const dir = await mkdtemp(join(root, `${name}-`));
-  const policy: BackupState['policy'] = { enabled: true, intervalMs: 1, dir, retention, each: false, copies: true, targetAgeMs: 1 };
+  const policy: BackupState['policy'] = {
+    enabled: true,
+    intervalMs: 1,
+    dir,
+    retention,
+    each: false,
+    copies: true,
+    targetAgeMs: 1,
+  };
   const offSite = { ...NEVER_FOLLOWED, place: PLACE };
-  const state = createOwnState({ store, clock: systemClock, logger: silentLogger, onTold: () => undefined }, { replica: name, policy, offSite });
+  const state = createOwnState(
+    { store, clock: systemClock, logger: silentLogger, onTold: () => undefined },
+    { replica: name, policy, offSite },
+  );
   const replicas: ReplicaNow[] = ['n1', 'n2'].map((one) => ({ name: one, isReachable: true, isLeader: one === 'n1' }));
   let failures = 0;
   let turns = 0;
@@ -103,7 +116,11 @@ const replicaOf = async (name: string, given: Partial<OffSiteDeps> = {}) => {
     replicas: () => replicas,
     open: () => open(),
     places: async () => ({ own: OWN, former: [], earlier: `s3:${BUCKET}`, isContested: false }),
-    owner: { marks: createOutwardStore(etcd.client), runsSinceMs: 1_000, onRival: async (rival) => void rivals.push(rival) },
+    owner: {
+      marks: createOutwardStore(etcd.client),
+      runsSinceMs: 1_000,
+      onRival: async (rival) => void rivals.push(rival),
+    },
     dir,
     replica: name,
     bytesPerSecond: () => 0,
@@ -115,13 +132,32 @@ const replicaOf = async (name: string, given: Partial<OffSiteDeps> = {}) => {
   };
   const has = async (at: number, content: Buffer, part: Partial<CatalogueRecord> = {}): Promise<string> => {
     const file = nameOf(at);
-    const manifest = makeManifest({ name: file, sizeBytes: content.length, sha256: sha256(content), cluster: { ...CLUSTER, replica: 'n1' } });
+    const manifest = makeManifest({
+      name: file,
+      sizeBytes: content.length,
+      sha256: sha256(content),
+      cluster: { ...CLUSTER, replica: 'n1' },
+    });
     await writeFile(join(dir, file), content);
-    await store.change({ replica: name, name: file }, () => makeCatalogueRecord(manifest, { verification: proven(name), ...part }), { signal });
+    await store.change(
+      { replica: name, name: file },
+      () => makeCatalogueRecord(manifest, { verification: proven(name), ...part }),
+      { signal },
+    );
     return file;
   };
   const turn = createOffSiteTurn(deps);
-  return { name, store, state, dir, deps, has, rivals, failures: () => failures, turn: () => turn(signal).finally(() => (turns += 1)) };
+  return {
+    name,
+    store,
+    state,
+    dir,
+    deps,
+    has,
+    rivals,
+    failures: () => failures,
+    turn: () => turn(signal).finally(() => (turns += 1)),
+  };
 };
 type Replica = Awaited<ReturnType<typeof replicaOf>>;
 const placesOf = async (replica: Replica): Promise<string[][]> =>
@@ -133,16 +169,28 @@ describe('a snapshot that is verified', () => {
     const content = whole(20_000_000);
     const name = await replica.has(1, content);
     await replica.turn();
-    expect(await keysIn()).toEqual([name, manifestNameOf(name), verificationNameOf(name)].map((one) => `site/c1/${one}`));
+    expect(await keysIn()).toEqual(
+      [name, manifestNameOf(name), verificationNameOf(name)].map((one) => `site/c1/${one}`),
+    );
     const objects = await open();
     const pieces: Uint8Array[] = [];
     for await (const piece of objects.get(`site/c1/${name}`, signal)) pieces.push(piece);
     expect(sha256(Buffer.concat(pieces))).toBe(sha256(content));
-    expect(JSON.parse((await objects.getText(`site/c1/${manifestNameOf(name)}`, signal)) ?? '')).toMatchObject({ name, sha256: sha256(content) });
+    expect(JSON.parse((await objects.getText(`site/c1/${manifestNameOf(name)}`, signal)) ?? '')).toMatchObject({
+      name,
+      sha256: sha256(content),
+    });
     objects.close();
     const [snapshot] = await replica.deps.snapshots(signal);
-    expect(snapshot?.copies.at(-1)).toMatchObject({ replica: PLACE, copiedFrom: 'n1', isReachable: true, verification: { state: 'verified' } });
-    expect(await replica.store.state('n1', signal)).toMatchObject({ offSite: { place: PLACE, failuresInRow: 0, lastSuccessAtMs: expect.any(Number) } });
+    expect(snapshot?.copies.at(-1)).toMatchObject({
+      replica: PLACE,
+      copiedFrom: 'n1',
+      isReachable: true,
+      verification: { state: 'verified' },
+    });
+    expect(await replica.store.state('n1', signal)).toMatchObject({
+      offSite: { place: PLACE, failuresInRow: 0, lastSuccessAtMs: expect.any(Number) },
+    });
   });
 
   it('is brought by one of two replicas that have it, and waits while it is not verified', async () => {
@@ -187,7 +235,9 @@ describe('a file that is gone', { tags: ['extended'] }, () => {
     expect([replica.failures(), replica.state.now().offSite?.lastFailure]).toEqual([0, null]);
     const objects = await open();
     const file = { path: join(replica.dir, name), sizeBytes: 1_032, sha256: 'ab' };
-    await expect(objects.putFile('k', file, { pace: async () => undefined, signal })).rejects.toMatchObject({ code: 'BACKUP_DIR_UNUSABLE' });
+    await expect(objects.putFile('k', file, { pace: async () => undefined, signal })).rejects.toMatchObject({
+      code: 'BACKUP_DIR_UNUSABLE',
+    });
     objects.close();
   });
 });
@@ -196,7 +246,13 @@ describe('what lies there', () => {
   it('is pruned as on disk, and nothing foreign is touched', async () => {
     const replica = await replicaOf('n1');
     const objects = await open();
-    const foreign = ['notes.txt', 'site/notes.txt', `site/other/${nameOf(0)}`, 'site/c1/notes.txt', `site/c1/${nameOf(0)}`];
+    const foreign = [
+      'notes.txt',
+      'site/notes.txt',
+      `site/other/${nameOf(0)}`,
+      'site/c1/notes.txt',
+      `site/c1/${nameOf(0)}`,
+    ];
     for (const key of foreign) await objects.putText(key, 'of somebody else', signal);
     for (const at of [1, 2, 3]) await replica.has(at, whole(1_000 + at));
     await replica.turn();
@@ -204,7 +260,9 @@ describe('what lies there', () => {
     await replica.turn();
     await replica.turn();
     const left = await keysIn();
-    expect(left.filter((key) => !foreign.includes(key) && key.endsWith('.db'))).toEqual([5, 4, 3].map((at) => `site/c1/${nameOf(at)}`).toSorted());
+    expect(left.filter((key) => !foreign.includes(key) && key.endsWith('.db'))).toEqual(
+      [5, 4, 3].map((at) => `site/c1/${nameOf(at)}`).toSorted(),
+    );
     expect(left).toEqual(expect.arrayContaining(foreign));
     expect(left).toHaveLength(foreign.length + 9);
     expect((await replica.store.listOf(PLACE, signal)).map(({ name }) => name)).toEqual([3, 4, 5].map(nameOf));
@@ -215,7 +273,8 @@ describe('what lies there', () => {
     const replica = await replicaOf('n1');
     const name = await replica.has(1, whole(1_000));
     await replica.turn();
-    for (const one of [PLACE, 'n1']) await replica.store.wishDeletion({ replica: one, name }, { v: 1, by: 'ada', atMs: 1 }, { signal });
+    for (const one of [PLACE, 'n1'])
+      await replica.store.wishDeletion({ replica: one, name }, { v: 1, by: 'ada', atMs: 1 }, { signal });
     await replica.turn();
     expect(await keysIn()).toEqual([]);
     expect(await placesOf(replica)).toEqual([[name, 'n1']]);
@@ -231,7 +290,10 @@ describe('what lies there', () => {
     await before.store.change({ replica: PLACE, name }, () => null, { signal });
     const after = await replicaOf('n1');
     await after.turn();
-    expect((await after.store.find(PLACE, name, signal))?.record).toMatchObject({ copiedFrom: 'n1', verification: { by: 'n1' } });
+    expect((await after.store.find(PLACE, name, signal))?.record).toMatchObject({
+      copiedFrom: 'n1',
+      verification: { by: 'n1' },
+    });
     await after.store.forget({ replica: 'n1', name }, { signal });
     const objects = await open();
     await objects.remove(`site/c1/${name}`, signal);
@@ -249,7 +311,8 @@ describe('another cluster with the same identity', () => {
     const before = await replicaOf('n1');
     const old = [await before.has(1, whole(1_001)), await before.has(2, whole(1_002))];
     await before.turn();
-    for (const name of old) for (const replica of ['n1', PLACE]) await before.store.forget({ replica, name }, { signal });
+    for (const name of old)
+      for (const replica of ['n1', PLACE]) await before.store.forget({ replica, name }, { signal });
     const places = async () => ({ own: LATER, former: [OWN], earlier: `s3:${BUCKET}`, isContested: false });
     const after = await replicaOf('n1', { places });
     for (const at of [11, 12, 13, 14]) {
@@ -280,7 +343,10 @@ describe('another cluster with the same identity', () => {
       [2_000, 3_000].map(async (runsSinceMs) => {
         const rivals: boolean[] = [];
         const onRival = async ({ isOlder }: { readonly isOlder: boolean }) => void rivals.push(isOlder);
-        return { rivals, replica: await replicaOf('n1', { owner: { runsSinceMs, marks: knowing([...known]), onRival } }) };
+        return {
+          rivals,
+          replica: await replicaOf('n1', { owner: { runsSinceMs, marks: knowing([...known]), onRival } }),
+        };
       }),
     );
     const [original, clone] = clones;
@@ -312,7 +378,9 @@ describe('an object store that cannot be used', { tags: ['extended'] }, () => {
     await expect(replica.turn()).rejects.toMatchObject({ code });
     await expect(replica.turn()).rejects.toMatchObject({ code });
     expect(replica.failures()).toBe(2);
-    expect(await replica.store.state('n1', signal)).toMatchObject({ offSite: { failuresInRow: 2, lastFailure: { code } } });
+    expect(await replica.store.state('n1', signal)).toMatchObject({
+      offSite: { failuresInRow: 2, lastFailure: { code } },
+    });
     isMended = true;
     await replica.turn();
     expect(await replica.store.state('n1', signal)).toMatchObject({ offSite: { failuresInRow: 0, lastFailure: null } });
@@ -337,7 +405,10 @@ describe('an object store that cannot be used', { tags: ['extended'] }, () => {
     const replica = await replicaOf('n1');
     const name = await replica.has(1, whole(1_000));
     s3.refuse({ status: 403, code: 'QuotaExceeded' });
-    await expect(replica.turn()).rejects.toMatchObject({ code: 'OBJECT_STORE_FULL', message: expect.stringContaining('bucket backups on 127.0.105.3') });
+    await expect(replica.turn()).rejects.toMatchObject({
+      code: 'OBJECT_STORE_FULL',
+      message: expect.stringContaining('bucket backups on 127.0.105.3'),
+    });
     expect(replica.state.now()).toMatchObject({ lastFailure: null, failuresInRow: 0, offSite: { failuresInRow: 1 } });
     s3.refuse(null);
     await replica.turn();
@@ -371,7 +442,9 @@ describe('an object store that cannot be used', { tags: ['extended'] }, () => {
     const objects = await open();
     const file = { path: join(replica.dir, name), sizeBytes: content.length, sha256: sha256(content) };
     const pace = async (): Promise<void> => stopping.abort(new Error('enough'));
-    await expect(objects.putFile(`site/c1/${name}`, file, { pace, signal: openPass(stopping.signal) })).rejects.toThrow('enough');
+    await expect(objects.putFile(`site/c1/${name}`, file, { pace, signal: openPass(stopping.signal) })).rejects.toThrow(
+      'enough',
+    );
     objects.close();
     expect(await keysIn()).toEqual([]);
   });
@@ -400,7 +473,11 @@ describe('a copy that is fetched', { tags: ['extended'] }, () => {
     const name = await taker.has(1, content);
     await taker.turn();
     const { fetched, verified, seen } = await fetchTo(other, name);
-    expect([fetched, verified, seen.at(-1)]).toEqual([{ name, bytes: content.length, isNew: true }, [name], content.length]);
+    expect([fetched, verified, seen.at(-1)]).toEqual([
+      { name, bytes: content.length, isNew: true },
+      [name],
+      content.length,
+    ]);
     expect(sha256(await readFile(join(other.dir, name)))).toBe(sha256(content));
     const record = (await other.store.find('n2', name, signal))?.record;
     expect(record).toMatchObject({ copiedFrom: PLACE, verification: null });
@@ -417,7 +494,11 @@ describe('a copy that is fetched', { tags: ['extended'] }, () => {
     const swapped = join(root, 'swapped');
     const content = whole(1_000);
     await writeFile(swapped, content);
-    await objects.putFile(`site/c1/${name}`, { path: swapped, sizeBytes: content.length, sha256: sha256(content) }, { pace: async () => undefined, signal });
+    await objects.putFile(
+      `site/c1/${name}`,
+      { path: swapped, sizeBytes: content.length, sha256: sha256(content) },
+      { pace: async () => undefined, signal },
+    );
     await expect(fetchTo(other, name)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
     await objects.remove(`site/c1/${name}`, signal);
     await expect(fetchTo(other, name)).rejects.toMatchObject({ code: 'NOT_FOUND' });

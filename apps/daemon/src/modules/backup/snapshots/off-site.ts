@@ -6,11 +6,11 @@ import { lineFor, planOffSitePrune, planUploads, sharedRetention, type Upload } 
 import { errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { ObjectStore } from '@quorate/host/object-store';
 import type { OutwardPass } from '@quorate/kit/outward-gate';
-import type { BackupsStore } from './store';
 import { type BucketDeps, type BucketPlace, bringCopy, lookIntoBucket, removeCopies } from './bucket';
 import { type OwnerDeps, renewOwnership } from './bucket-owner';
 import type { ReplicaNow } from './choose-replica';
 import type { OwnState } from './own-state';
+import type { BackupsStore } from './store';
 
 /** Where the copies of this cluster lie: its own, and those that it has from before. */
 export type OffSitePlaces = {
@@ -86,9 +86,18 @@ export const createOffSiteTurn = (deps: OffSiteDeps) => {
   };
 };
 
-type Standing = { readonly places: OffSitePlaces; readonly isOld: boolean; readonly isOurs: boolean; readonly isFailing: boolean };
+type Standing = {
+  readonly places: OffSitePlaces;
+  readonly isOld: boolean;
+  readonly isOurs: boolean;
+  readonly isFailing: boolean;
+};
 
-const plan = async (deps: OffSiteDeps, { places, isOld, isOurs, isFailing }: Standing, signal: AbortSignal): Promise<Todo> => {
+const plan = async (
+  deps: OffSiteDeps,
+  { places, isOld, isOurs, isFailing }: Standing,
+  signal: AbortSignal,
+): Promise<Todo> => {
   const { store, replica } = deps;
   const { place } = places.own;
   const nowMs = deps.clock.now();
@@ -100,9 +109,18 @@ const plan = async (deps: OffSiteDeps, { places, isOld, isOurs, isFailing }: Sta
   const retention = sharedRetention(place, states);
   const isKeeper = line[0]?.replica === replica;
   return {
-    uploads: planUploads(snapshots, { self: replica, place, line, retention, unwanted: new Set(deletions.map(({ name }) => name)), nowMs }),
+    uploads: planUploads(snapshots, {
+      self: replica,
+      place,
+      line,
+      retention,
+      unwanted: new Set(deletions.map(({ name }) => name)),
+      nowMs,
+    }),
     wished: isKeeper
-      ? [places.own, ...places.former].flatMap((at) => deletions.flatMap((wish) => (wish.replica === at.place ? [{ at, name: wish.name }] : [])))
+      ? [places.own, ...places.former].flatMap((at) =>
+          deletions.flatMap((wish) => (wish.replica === at.place ? [{ at, name: wish.name }] : [])),
+        )
       : [],
     // What this lineage has brought, and nothing else.
     superfluous: isKeeper && isOurs ? planOffSitePrune(snapshots, { place, retention, nowMs }) : [],
@@ -112,7 +130,11 @@ const plan = async (deps: OffSiteDeps, { places, isOld, isOurs, isFailing }: Sta
 };
 
 /** Resolves to how many copies were brought. One that is broken does not keep the others. */
-const work = async (deps: OffSiteDeps, todo: Todo & { readonly places: OffSitePlaces }, signal: OutwardPass): Promise<number> => {
+const work = async (
+  deps: OffSiteDeps,
+  todo: Todo & { readonly places: OffSitePlaces },
+  signal: OutwardPass,
+): Promise<number> => {
   const { uploads, wished, superfluous, isLookDue, places } = todo;
   const { own, former } = places;
   const objects = await deps.open();
@@ -131,7 +153,10 @@ const work = async (deps: OffSiteDeps, todo: Todo & { readonly places: OffSitePl
         if (await bringCopy(bucket, upload, signal)) brought += 1;
       } catch (error) {
         if (!isAppError(error, 'SNAPSHOT_CORRUPT')) throw error;
-        deps.logger.warn({ name: upload.name, chain: errorChain(error) }, 'failed to upload a backup to the object store');
+        deps.logger.warn(
+          { name: upload.name, chain: errorChain(error) },
+          'failed to upload a backup to the object store',
+        );
         broken.push(error);
       }
     }
@@ -150,5 +175,6 @@ const work = async (deps: OffSiteDeps, todo: Todo & { readonly places: OffSitePl
 /** What was listed under the name that the place had before is found under the present one; once no replica goes by the former. */
 const forgetEarlier = async ({ store }: OffSiteDeps, earlier: string, signal: AbortSignal): Promise<void> => {
   if ((await store.states(signal)).some(({ offSite }) => offSite?.place === earlier)) return;
-  for (const { name } of await store.listOf(earlier, signal)) await store.forget({ replica: earlier, name }, { signal });
+  for (const { name } of await store.listOf(earlier, signal))
+    await store.forget({ replica: earlier, name }, { signal });
 };

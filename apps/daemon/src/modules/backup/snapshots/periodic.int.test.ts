@@ -3,17 +3,29 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { manifestNameOf, snapshotNameAt, snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
 import type { Verification } from '@quorate/core/backup/verification';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { createTakingReplica, HOUR_MS } from './testing/taking-replica';
 
 let etcd: TestEtcd;
 let dir: string;
 const { signal } = new AbortController();
-const put = (key: string) => etcd.client.txn({ compares: [], then: [{ kind: 'put', key, value: new TextEncoder().encode(`${performance.now()}`) }] });
-const snapshots = async (): Promise<string[]> => (await readdir(dir)).filter((name) => snapshotTimeOf(name) !== null).sort();
-const good: Verification = { v: 1, atMs: 0, by: 'n1', checks: [], found: { revision: '1', keys: {}, caFingerprint: null, dbSizeBytes: 1 }, restoreMs: 1 };
+const put = (key: string) =>
+  etcd.client.txn({
+    compares: [],
+    then: [{ kind: 'put', key, value: new TextEncoder().encode(`${performance.now()}`) }],
+  });
+const snapshots = async (): Promise<string[]> =>
+  (await readdir(dir)).filter((name) => snapshotTimeOf(name) !== null).sort();
+const good: Verification = {
+  v: 1,
+  atMs: 0,
+  by: 'n1',
+  checks: [],
+  found: { revision: '1', keys: {}, caFingerprint: null, dbSizeBytes: 1 },
+  restoreMs: 1,
+};
 
 beforeAll(async () => {
   etcd = await startTestEtcd({ address: '127.0.81.4' });
@@ -35,8 +47,14 @@ describe('periodic backups', () => {
     const replica = createTakingReplica(etcd, dir);
     await replica.turn(signal);
     const [first = ''] = await snapshots();
-    expect(await replica.store.find('n1', first, signal)).toMatchObject({ record: { manifest: { name: first, origin: 'scheduled' }, verification: null } });
-    expect(await replica.store.state('n1', signal)).toMatchObject({ failuresInRow: 0, lastFailure: null, lastSuccessAtMs: snapshotTimeOf(first) });
+    expect(await replica.store.find('n1', first, signal)).toMatchObject({
+      record: { manifest: { name: first, origin: 'scheduled' }, verification: null },
+    });
+    expect(await replica.store.state('n1', signal)).toMatchObject({
+      failuresInRow: 0,
+      lastFailure: null,
+      lastSuccessAtMs: snapshotTimeOf(first),
+    });
 
     await put(keys.ca);
     replica.pass(6 * HOUR_MS - 1);
@@ -67,11 +85,19 @@ describe('periodic backups', () => {
     const replica = createTakingReplica(etcd, dir);
     await replica.turn(signal);
     const [first = ''] = await snapshots();
-    for (const key of [`${keys.root}events/1`, keys.backupState('n2'), keys.jobs.lane('n1-e0'), keys.jobs.worker('n1-abc')]) await put(key);
+    for (const key of [
+      `${keys.root}events/1`,
+      keys.backupState('n2'),
+      keys.jobs.lane('n1-e0'),
+      keys.jobs.worker('n1-abc'),
+    ])
+      await put(key);
     replica.pass(6 * HOUR_MS);
     await replica.turn(signal);
     expect(await snapshots()).toEqual([first]);
-    expect((await replica.store.find('n1', first, signal))?.record?.currentAtMs).toBe((snapshotTimeOf(first) ?? 0) + 6 * HOUR_MS);
+    expect((await replica.store.find('n1', first, signal))?.record?.currentAtMs).toBe(
+      (snapshotTimeOf(first) ?? 0) + 6 * HOUR_MS,
+    );
 
     await put(keys.user('somebody'));
     replica.pass(6 * HOUR_MS);
@@ -83,8 +109,15 @@ describe('periodic backups', () => {
     const replica = createTakingReplica(etcd, dir);
     await replica.turn(signal);
     const [first = ''] = await snapshots();
-    const broken: Verification = { ...good, checks: [{ check: 'footer', outcome: 'failed', detail: 'a byte has changed' }] };
-    await replica.store.change({ replica: 'n1', name: first }, (record) => record && { ...record, verification: broken }, { signal });
+    const broken: Verification = {
+      ...good,
+      checks: [{ check: 'footer', outcome: 'failed', detail: 'a byte has changed' }],
+    };
+    await replica.store.change(
+      { replica: 'n1', name: first },
+      (record) => record && { ...record, verification: broken },
+      { signal },
+    );
     replica.pass(6 * HOUR_MS);
     await replica.turn(signal);
     const [, second = ''] = await snapshots();
@@ -118,7 +151,9 @@ describe('replicas that start together and find nothing', () => {
     }
     await Promise.all(replicas.map((replica) => replica.turn(signal)));
     await Promise.all(replicas.map((replica) => replica.turn(signal)));
-    const taken = await Promise.all(['n1', 'n2', 'n3'].map(async (name) => (await readdir(join(dir, name))).filter((one) => one.endsWith('.db'))));
+    const taken = await Promise.all(
+      ['n1', 'n2', 'n3'].map(async (name) => (await readdir(join(dir, name))).filter((one) => one.endsWith('.db'))),
+    );
     expect(taken.flat()).toHaveLength(1);
   });
 });
@@ -134,7 +169,11 @@ describe('after a restore', () => {
       before.pass(HOUR_MS);
     }
     const old = await snapshots();
-    const after = createTakingReplica(etcd, dir, { startMs: restoredAt, generationSinceMs: restoredAt, policy: fewest });
+    const after = createTakingReplica(etcd, dir, {
+      startMs: restoredAt,
+      generationSinceMs: restoredAt,
+      policy: fewest,
+    });
     await after.turn(signal);
     expect(await snapshots()).toEqual(old);
     after.pass(300_000);
@@ -152,7 +191,11 @@ describe('a backup that fails', () => {
     const replica = createTakingReplica(etcd, dir);
     await rename(dir, `${dir}-away`);
     await expect(replica.turn(signal)).rejects.toMatchObject({ code: 'BACKUP_DIR_UNUSABLE' });
-    expect(await replica.store.state('n1', signal)).toMatchObject({ failuresInRow: 1, lastFailure: { code: 'BACKUP_DIR_UNUSABLE' }, freeBytes: null });
+    expect(await replica.store.state('n1', signal)).toMatchObject({
+      failuresInRow: 1,
+      lastFailure: { code: 'BACKUP_DIR_UNUSABLE' },
+      freeBytes: null,
+    });
     await replica.turn(signal);
     replica.pass(60_000);
     await expect(replica.turn(signal)).rejects.toMatchObject({ code: 'BACKUP_DIR_UNUSABLE' });
@@ -177,7 +220,13 @@ describe('pruning', () => {
 
   it('keeps the newest, with what is told of them, and never touches a foreign file', async () => {
     const names = [await old(3), await old(2), await old(1)];
-    const foreign = ['notes.txt', 'other-20260606T031500Z.db', `${names[0]}.bak`, 'quorate-20260606T031500Z.db.gz', 'quorate-x.db'];
+    const foreign = [
+      'notes.txt',
+      'other-20260606T031500Z.db',
+      `${names[0]}.bak`,
+      'quorate-20260606T031500Z.db.gz',
+      'quorate-x.db',
+    ];
     for (const name of foreign) await writeFile(join(dir, name), '');
     await mkdir(join(dir, 'sub'));
     const replica = createTakingReplica(etcd, dir, { policy: plain });
@@ -189,7 +238,11 @@ describe('pruning', () => {
   it('holds the newest that is verified, whatever its age', async () => {
     const replica = createTakingReplica(etcd, dir, { policy: plain });
     const { name: first } = await replica.taker.take({ origin: 'on-demand', signal });
-    await replica.store.change({ replica: 'n1', name: first }, (record) => record && { ...record, verification: good }, { signal });
+    await replica.store.change(
+      { replica: 'n1', name: first },
+      (record) => record && { ...record, verification: good },
+      { signal },
+    );
     for (let i = 0; i < 3; i += 1) {
       replica.pass(HOUR_MS);
       await replica.taker.take({ origin: 'on-demand', signal });
@@ -209,7 +262,10 @@ describe('pruning', () => {
       await replica.taker.take({ origin: 'on-demand', signal });
       replica.pass(HOUR_MS);
     }
-    expect(await replica.store.state('n1', signal)).toMatchObject({ failuresInRow: 0, lastFailure: { message: expect.any(String) } });
+    expect(await replica.store.state('n1', signal)).toMatchObject({
+      failuresInRow: 0,
+      lastFailure: { message: expect.any(String) },
+    });
     expect(await snapshots()).toHaveLength(3);
   });
 });

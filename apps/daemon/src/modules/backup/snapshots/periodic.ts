@@ -5,13 +5,13 @@ import { isVerified } from '@quorate/core/backup/verification';
 import { errorChain } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
-import type { BackupsStore } from './store';
-import { type Changes, createBookkeepingTest, lookForChanges } from './changes-since';
 import type { Held } from '../../../platform/store/held-key';
+import { type Changes, createBookkeepingTest, lookForChanges } from './changes-since';
 import type { ReplicaNow } from './choose-replica';
 import { BACKUP_QUEUE } from './here';
 import type { OwnState } from './own-state';
 import { listSnapshots } from './snapshot-dir';
+import type { BackupsStore } from './store';
 import type { BackupTaker } from './take-snapshot';
 
 export type PeriodicDeps = {
@@ -23,7 +23,11 @@ export type PeriodicDeps = {
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   readonly replicas: () => readonly ReplicaNow[];
   /** Of this cluster, now: older generations and other clusters tell nothing. */
-  readonly cluster: () => { readonly clusterId: string; readonly generation: number /** 0: it is the first. */; readonly generationSinceMs: number };
+  readonly cluster: () => {
+    readonly clusterId: string;
+    readonly generation: number /** 0: it is the first. */;
+    readonly generationSinceMs: number;
+  };
 };
 
 type Found = { readonly replica: string; readonly name: string; readonly record: CatalogueRecord };
@@ -52,7 +56,14 @@ export const createPeriodicTurn = (deps: PeriodicDeps) => {
     const ownSuccess = lastSuccessAtMs === null || lastSuccessAtMs < generationSinceMs ? [] : [lastSuccessAtMs];
     const takenAtMs = [...counted.map(({ record }) => record.currentAtMs), ...ownSuccess];
     const sinceMs = generationSinceMs === 0 ? startedMs : Math.max(startedMs, generationSinceMs + SETTLED_MS);
-    const plan = planBackup({ nowMs: clock.now(), own: state.now(), states: known.states, replicas: deps.replicas(), takenAtMs, sinceMs });
+    const plan = planBackup({
+      nowMs: clock.now(),
+      own: state.now(),
+      states: known.states,
+      replicas: deps.replicas(),
+      takenAtMs,
+      sinceMs,
+    });
     return { newest: newestOf(own), plan };
   };
 
@@ -77,13 +88,20 @@ export const createPeriodicTurn = (deps: PeriodicDeps) => {
  * One for the cluster is begun by one replica at a time, also where all of them look at an empty catalogue in the same moment. Without a quorum nobody can
  * give the turn: then two snapshots are better than none.
  */
-const inTurn = async ({ store, state, clock, logger }: PeriodicDeps, act: () => Promise<void>, signal: AbortSignal): Promise<void> => {
+const inTurn = async (
+  { store, state, clock, logger }: PeriodicDeps,
+  act: () => Promise<void>,
+  signal: AbortSignal,
+): Promise<void> => {
   let held: Held | null;
   try {
     held = await store.turn({ ttlSeconds: TURN.ttlSeconds, by: `${state.now().replica} ${clock.now()}` }, signal);
   } catch (error) {
     signal.throwIfAborted();
-    logger.warn({ chain: errorChain(error) }, 'failed to acquire the cluster-wide backup lock; creating the backup on this replica anyway');
+    logger.warn(
+      { chain: errorChain(error) },
+      'failed to acquire the cluster-wide backup lock; creating the backup on this replica anyway',
+    );
     return act();
   }
   if (held === null) return state.tell(signal);
@@ -112,14 +130,18 @@ const readKnown = async ({ store, cluster }: PeriodicDeps, signal: AbortSignal):
   const states = await store.states(signal);
   const found = list.flatMap(({ replica, name, record }): Found[] => {
     const of = record?.manifest.cluster;
-    return record !== null && of?.clusterId === clusterId && of.generation === generation ? [{ replica, name, record }] : [];
+    return record !== null && of?.clusterId === clusterId && of.generation === generation
+      ? [{ replica, name, record }]
+      : [];
   });
   return { states, found };
 };
 
 /** By what is in it: a name is only as good as the clock that it was made by. */
 const newestOf = (own: readonly Found[]): Found | null =>
-  own.toSorted((one, other) => Number((revisionOf(other) ?? 0n) - (revisionOf(one) ?? 0n)) || (one.name < other.name ? 1 : -1))[0] ?? null;
+  own.toSorted(
+    (one, other) => Number((revisionOf(other) ?? 0n) - (revisionOf(one) ?? 0n)) || (one.name < other.name ? 1 : -1),
+  )[0] ?? null;
 
 const revisionOf = (newest: Found | null): bigint | null => {
   const revision = newest?.record.manifest.revision;
@@ -127,11 +149,19 @@ const revisionOf = (newest: Found | null): bigint | null => {
 };
 
 /** Says of the newest snapshot that it is as good as a new one. False: it is not, because its file is gone or did not stand the test. */
-const stamp = async ({ store, state, clock, logger }: PeriodicDeps, { replica, name, record }: Found, signal: AbortSignal): Promise<boolean> => {
+const stamp = async (
+  { store, state, clock, logger }: PeriodicDeps,
+  { replica, name, record }: Found,
+  signal: AbortSignal,
+): Promise<boolean> => {
   if (record.verification !== null && !isVerified(record.verification)) return false;
   if (!(await listSnapshots(state.now().policy.dir)).includes(name)) return false;
   const currentAtMs = clock.now();
-  const stamped = await store.change({ replica, name }, (before) => (before === null ? undefined : { ...before, currentAtMs }), { signal });
+  const stamped = await store.change(
+    { replica, name },
+    (before) => (before === null ? undefined : { ...before, currentAtMs }),
+    { signal },
+  );
   if (stamped === null) return false;
   state.succeeded();
   logger.info({ name }, 'skipping the scheduled backup, because nothing has changed since the latest backup');
@@ -154,7 +184,12 @@ export const createStillness = (etcd: Parameters<typeof lookForChanges>[0], repl
         base = revision;
         seen = { isChanged: false, upTo: revision };
       }
-      if (!seen.isChanged) seen = await lookForChanges(etcd, { from: seen.upTo + 1n, isInternal: createBookkeepingTest(BACKUP_QUEUE, replicas()) }, signal);
+      if (!seen.isChanged)
+        seen = await lookForChanges(
+          etcd,
+          { from: seen.upTo + 1n, isInternal: createBookkeepingTest(BACKUP_QUEUE, replicas()) },
+          signal,
+        );
       return !seen.isChanged;
     },
   };

@@ -61,7 +61,11 @@ export const inEachPlace = (here: BackupHere, state: OwnState, work: (place: Pla
 };
 
 /** Until it can be written: that it cannot is a finding, and ends nothing. */
-const prepare = async (here: BackupHere, { state, dir }: { readonly state: OwnState; readonly dir: string }, signal: AbortSignal): Promise<void> => {
+const prepare = async (
+  here: BackupHere,
+  { state, dir }: { readonly state: OwnState; readonly dir: string },
+  signal: AbortSignal,
+): Promise<void> => {
   const { backupPolicy: policy } = here;
   const replica = here.self().name;
   const logger = here.logger.child({ component: 'backup' });
@@ -69,10 +73,16 @@ const prepare = async (here: BackupHere, { state, dir }: { readonly state: OwnSt
     try {
       await policy.requireMounted(dir);
       await prepareSnapshotDir(dir);
-      const unused = (await readSnapshots(dir, UNUSED_AMONG)).filter(({ manifest }) => manifest !== null && isOfUnusedCluster(manifest, here.ca()));
+      const unused = (await readSnapshots(dir, UNUSED_AMONG)).filter(
+        ({ manifest }) => manifest !== null && isOfUnusedCluster(manifest, here.ca()),
+      );
       for (const { name } of unused) await removeSnapshot(dir, name);
-      const removed = [...unused.map(({ name }) => name), ...(await removeLeftovers(dir, { replica, nowMs: here.clock.now() }))];
-      if (removed.length > 0) logger.info({ removed }, 'deleted incomplete backup files and backups of a cluster that was never set up');
+      const removed = [
+        ...unused.map(({ name }) => name),
+        ...(await removeLeftovers(dir, { replica, nowMs: here.clock.now() })),
+      ];
+      if (removed.length > 0)
+        logger.info({ removed }, 'deleted incomplete backup files and backups of a cluster that was never set up');
       await policy.known(signal);
       await state.load(signal).catch(() => undefined);
       if (state.now().lastFailure?.code === 'BACKUP_DIR_UNUSABLE') state.cleared();
@@ -96,7 +106,10 @@ const bringAlong = async (moving: Parameters<typeof moveSnapshots>[0], signal: A
     return true;
   } catch (error) {
     signal.throwIfAborted();
-    moving.logger.warn({ from: moving.from, chain: errorChain(error) }, 'failed to move backups; they remain in the previous backup directory');
+    moving.logger.warn(
+      { from: moving.from, chain: errorChain(error) },
+      'failed to move backups; they remain in the previous backup directory',
+    );
     return !isAppError(error, 'DISK_FULL');
   }
 };

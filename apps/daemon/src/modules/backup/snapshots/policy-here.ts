@@ -9,14 +9,14 @@ import { guardRetention } from '@quorate/core/backup/guard-retention';
 import { planningPolicyOf } from '@quorate/core/backup/planning-policy';
 import type { BackupConfig } from '@quorate/core/config/backup-schema';
 import { errorChain } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
-import type { ConfigOrigin } from '../../../config/config-problem';
-import type { Here } from '../../../platform/context';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { createFeed } from '@quorate/kit/feed';
 import type { Logger } from '@quorate/kit/logger';
-import { type FoundBackupPolicy, rulesOf } from './policy-store';
+import { z } from 'zod';
+import type { ConfigOrigin } from '../../../config/config-problem';
+import type { Here } from '../../../platform/context';
 import { checkBackupDisk, isBelowMountPoint, type KnownDisk } from './backup-disk';
+import { type FoundBackupPolicy, rulesOf } from './policy-store';
 
 /** How often it is looked whether something is due: a part of the interval, within bounds. */
 const LOOK_MS = { part: 0.1, min: 1_000, max: 30_000 };
@@ -68,7 +68,11 @@ type PolicyDeps = {
   readonly remember: (memory: BackupMemory) => Promise<void>;
   readonly logger: Pick<Logger, 'info' | 'error' | 'warn'>;
 };
-type Held = { readonly config: BackupConfig; readonly edit: string | null; readonly wanted: BackupState['policy']['retention'] | null };
+type Held = {
+  readonly config: BackupConfig;
+  readonly edit: string | null;
+  readonly wanted: BackupState['policy']['retention'] | null;
+};
 
 export const createPolicyHere = (deps: PolicyDeps) => {
   const { file, said, logger } = deps;
@@ -77,7 +81,11 @@ export const createPolicyHere = (deps: PolicyDeps) => {
 
   const remember = async (): Promise<void> => {
     if (memory === null) return;
-    await deps.remember(memory).catch((error: unknown) => logger.warn({ chain: errorChain(error) }, 'failed to save a local copy of the backup policy'));
+    await deps
+      .remember(memory)
+      .catch((error: unknown) =>
+        logger.warn({ chain: errorChain(error) }, 'failed to save a local copy of the backup policy'),
+      );
   };
   const isSaid = (key: string): boolean => Object.keys(said).some((one) => one === key || one.startsWith(`${key}.`));
   const laidBelow = ({ row }: FoundBackupPolicy): BackupConfig => {
@@ -100,18 +108,30 @@ export const createPolicyHere = (deps: PolicyDeps) => {
     const inForce = guardRetention(memory, { generation, edit, retention: wanted });
     memory = { v: 1, clusterId, dir: config.dir, isOnOwnDisk: false, ...memory, ...inForce };
     const { newest, hourly, daily, weekly, monthly } = inForce.retention;
-    const kept = { retention: newest, keep_hourly: hourly, keep_daily: daily, keep_weekly: weekly, keep_monthly: monthly };
+    const kept = {
+      retention: newest,
+      keep_hourly: hourly,
+      keep_daily: daily,
+      keep_weekly: weekly,
+      keep_monthly: monthly,
+    };
     return { config: { ...config, ...kept }, edit, wanted: inForce.isHeld ? wanted : null };
   };
   /** Before the cluster was asked: the file, and the directory that was used last. */
-  const now = (): BackupConfig => held.get()?.config ?? (memory === null || isSaid('dir') ? file : { ...file, dir: memory.dir });
+  const now = (): BackupConfig =>
+    held.get()?.config ?? (memory === null || isSaid('dir') ? file : { ...file, dir: memory.dir });
   const rememberDir = async (dir: string, disk: KnownDisk): Promise<void> => {
-    if (memory === null || (memory.dir === dir && memory.isOnOwnDisk === disk.isOnOwnDisk && memory.mountPoint === disk.mountPoint)) return;
+    if (
+      memory === null ||
+      (memory.dir === dir && memory.isOnOwnDisk === disk.isOnOwnDisk && memory.mountPoint === disk.mountPoint)
+    )
+      return;
     memory = { ...memory, dir, ...disk };
     await remember();
   };
   /** A new directory on the disk of the previous directory needs the same mount. */
-  const knownDiskOf = (dir: string) => (memory !== null && (memory.dir === dir || isBelowMountPoint(dir, memory)) ? memory : null);
+  const knownDiskOf = (dir: string) =>
+    memory !== null && (memory.dir === dir || isBelowMountPoint(dir, memory)) ? memory : null;
   const checkDisk = (dir: string) => checkBackupDisk({ dir, dataDir: deps.dataDir }, knownDiskOf(dir));
 
   return {
@@ -138,7 +158,10 @@ export const createPolicyHere = (deps: PolicyDeps) => {
       const after = read(found);
       held.set(after);
       if (before !== null || after.edit !== null)
-        logger.info({ by: found?.row?.setBy ?? null, source: after.edit === null ? 'file' : 'cluster' }, 'applied the backup policy');
+        logger.info(
+          { by: found?.row?.setBy ?? null, source: after.edit === null ? 'file' : 'cluster' },
+          'applied the backup policy',
+        );
     },
     /** Where snapshots of this replica still lie that belong in another directory now; null: none do. */
     formerDir: (): string | null => (memory === null || memory.dir === now().dir ? null : memory.dir),
@@ -195,7 +218,12 @@ const saidIn = (sources: Opening['sources'], { dir }: BackupConfig): SaidHere =>
   Object.fromEntries(
     Object.entries(sources).flatMap(([key, origin]) => {
       if (!key.startsWith(PREFIX) || origin.from === 'default' || (key === `${PREFIX}dir` && dir === '')) return [];
-      const where = origin.from === 'file' ? `${origin.file}:${origin.line}` : origin.from === 'environment' ? origin.variable : origin.flag;
+      const where =
+        origin.from === 'file'
+          ? `${origin.file}:${origin.line}`
+          : origin.from === 'environment'
+            ? origin.variable
+            : origin.flag;
       return [[key.slice(PREFIX.length), where]];
     }),
   );

@@ -3,10 +3,10 @@ import { rulesTextOf } from '@quorate/core/backup/rules-text';
 import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import type { PolicyEditor } from './edit-policy';
 import { OPERATOR_TOKEN } from '../../../api/testing/fake-access';
 import { fakeServices } from '../../../api/testing/fake-services';
 import { asAdmin, type ServedPublic, servePublic } from '../../../api/testing/serve-public';
+import type { PolicyEditor } from './edit-policy';
 
 const asOperator = { authorization: `Bearer ${OPERATOR_TOKEN}` };
 const policy: BackupPolicy = {
@@ -45,10 +45,18 @@ beforeEach(() => {
   asked.length = 0;
 });
 
-const call = (method: string, path = '', given: { readonly body?: object; readonly headers?: Record<string, string> } = {}) =>
+const call = (
+  method: string,
+  path = '',
+  given: { readonly body?: object; readonly headers?: Record<string, string> } = {},
+) =>
   fetch(`${served.url}/v1/backups/policy${path}`, {
     method,
-    headers: { ...asAdmin, ...(given.body === undefined ? {} : { 'content-type': 'application/json' }), ...given.headers },
+    headers: {
+      ...asAdmin,
+      ...(given.body === undefined ? {} : { 'content-type': 'application/json' }),
+      ...given.headers,
+    },
     ...(given.body === undefined ? {} : { body: JSON.stringify(given.body) }),
   });
 
@@ -70,7 +78,9 @@ describe('the policy of backups over REST', () => {
   });
 
   it('is tried without changing anything', async () => {
-    expect(await (await call('GET', '/preview?enabled=true&interval=1h&retention=3', { headers: asOperator })).json()).toEqual({ removed: [], next: [] });
+    expect(
+      await (await call('GET', '/preview?enabled=true&interval=1h&retention=3', { headers: asOperator })).json(),
+    ).toEqual({ removed: [], next: [] });
     expect(asked).toMatchObject([{ enabled: true, interval: 3_600_000, retention: 3, copies: true, files: false }]);
   });
 });

@@ -6,11 +6,10 @@ import {
   ResetBackupPolicyInputSchema,
   SetBackupPolicyInputSchema,
 } from '@quorate/core/api/backup-policy';
-import type { PolicyChanged } from './edit-policy';
-import type { AuditNotes } from '../../../platform/store/txn';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, changeOf, viewerProcedure } from '../../../platform/rpc/procedures';
-import type { PolicyEditor } from './edit-policy';
+import type { AuditNotes } from '../../../platform/store/txn';
+import type { PolicyChanged, PolicyEditor } from './edit-policy';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
@@ -20,7 +19,13 @@ declare module '../../../platform/rpc/services' {
 
 const get = viewerProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/backups/policy', status: 200, summary: 'Get the backup policy and its status on each replica', tag: 'backups' },
+    rest: {
+      method: 'GET',
+      path: '/v1/backups/policy',
+      status: 200,
+      summary: 'Get the backup policy and its status on each replica',
+      tag: 'backups',
+    },
   })
   .output(BackupPolicyOutputSchema)
   .query(async ({ ctx, signal }) => ({ policy: await ctx.services.backupPolicy.get(signal ?? ctx.closing) }));
@@ -68,12 +73,18 @@ const reset = adminProcedure
   })
   .input(ResetBackupPolicyInputSchema.strict())
   .output(BackupPolicyOutputSchema)
-  .mutation(async ({ ctx, input, signal }) => noted(ctx, await ctx.services.backupPolicy.reset(input, changeOf(ctx, signal))));
+  .mutation(async ({ ctx, input, signal }) =>
+    noted(ctx, await ctx.services.backupPolicy.reset(input, changeOf(ctx, signal))),
+  );
 
 const FILES = 'defined by the configuration files';
 
 const noted = ({ audit }: { readonly audit: AuditNotes }, { before, after }: PolicyChanged) => {
-  audit.change({ target: 'policy', before: before ?? FILES, after: after.source === 'cluster' ? { ...after.rules, ...after.place } : FILES });
+  audit.change({
+    target: 'policy',
+    before: before ?? FILES,
+    after: after.source === 'cluster' ? { ...after.rules, ...after.place } : FILES,
+  });
   return { policy: after };
 };
 

@@ -14,7 +14,11 @@ import { type CommitOptions, type CommitResult, commit } from '../../../platform
 export type FoundBackupPolicy = { readonly modRevision: bigint; readonly row: BackupPolicyRow | null };
 
 const KEY = keys.backupPolicy;
-const codec = createCodec(BackupPolicyRowSchema, (row) => ({ ...row, rules: withLegacyRuleNames(row.rules) }), withCurrentRuleNamesIn('rules'));
+const codec = createCodec(
+  BackupPolicyRowSchema,
+  (row) => ({ ...row, rules: withLegacyRuleNames(row.rules) }),
+  withCurrentRuleNamesIn('rules'),
+);
 
 /** With durations in milliseconds. */
 export const rulesOf = ({ rules }: Pick<BackupPolicyRow, 'rules'>): BackupRules => BackupRulesSchema.parse(rules);
@@ -27,7 +31,11 @@ export const createBackupPolicyStore = (etcd: Pick<EtcdClient, 'txn' | 'status' 
   },
   /** `expected` 0: there must be none. `{ ok: false }`: somebody else was faster. */
   put: (row: BackupPolicyRow, expected: bigint, write: CommitOptions): Promise<CommitResult> =>
-    commit({ etcd }, { compares: [unchanged(expected)], then: [{ kind: 'put', key: KEY, value: codec.encode(row) }] }, write),
+    commit(
+      { etcd },
+      { compares: [unchanged(expected)], then: [{ kind: 'put', key: KEY, value: codec.encode(row) }] },
+      write,
+    ),
   remove: (expected: bigint, write: CommitOptions): Promise<CommitResult> =>
     commit({ etcd }, { compares: [unchanged(expected)], then: [{ kind: 'delete', key: KEY }] }, write),
   /** As it is, then after every change. Throws as `watch` does: follow anew. */

@@ -6,15 +6,15 @@ import { PreviewBackupPolicyInputSchema, SetBackupPolicyInputSchema } from '@quo
 import { rulesTextOf } from '@quorate/core/backup/rules-text';
 import { snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
 import { type BackupConfig, BackupConfigSchema, BackupRulesSchema } from '@quorate/core/config/backup-schema';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { silentLogger } from '@quorate/kit/logger';
-import { createBackupPolicyStore } from './policy-store';
-import { createBackupsStore } from './store';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import type { Change } from '../../../platform/store/txn';
 import { createPolicyEditor, openSecret } from './edit-policy';
 import { type BackupMemory, createPolicyHere } from './policy-here';
+import { createBackupPolicyStore } from './policy-store';
+import { createBackupsStore } from './store';
 import { TEST_KEY } from './testing/taking';
 import { createTakingReplica, HOUR_MS } from './testing/taking-replica';
 
@@ -24,12 +24,19 @@ const stopping = new AbortController();
 const { signal } = stopping;
 const put = (key: string, value = `${performance.now()}`) =>
   etcd.client.txn({ compares: [], then: [{ kind: 'put', key, value: new TextEncoder().encode(value) }] });
-const snapshots = async (): Promise<string[]> => (await readdir(dir)).filter((name) => snapshotTimeOf(name) !== null).sort();
-const config = (part: object = {}): BackupConfig => BackupConfigSchema.parse({ enabled: true, dir, retention: 5, ...part });
+const snapshots = async (): Promise<string[]> =>
+  (await readdir(dir)).filter((name) => snapshotTimeOf(name) !== null).sort();
+const config = (part: object = {}): BackupConfig =>
+  BackupConfigSchema.parse({ enabled: true, dir, retention: 5, ...part });
 const clusterKey = () => TEST_KEY;
 const hereOf = (
   file: BackupConfig,
-  given: { said?: object; memory?: BackupMemory | null; generation?: number; remember?: (memory: BackupMemory) => void } = {},
+  given: {
+    said?: object;
+    memory?: BackupMemory | null;
+    generation?: number;
+    remember?: (memory: BackupMemory) => void;
+  } = {},
 ) =>
   createPolicyHere({
     file,
@@ -59,7 +66,8 @@ const asking = (): Change => {
     signal,
   };
 };
-const wish = (part: object = {}) => SetBackupPolicyInputSchema.parse({ ...rulesTextOf(BackupRulesSchema.parse({ enabled: true })), ...part });
+const wish = (part: object = {}) =>
+  SetBackupPolicyInputSchema.parse({ ...rulesTextOf(BackupRulesSchema.parse({ enabled: true })), ...part });
 
 beforeAll(async () => {
   etcd = await startTestEtcd({ address: '127.0.81.9' });
@@ -81,12 +89,20 @@ beforeEach(async () => {
 describe('the policy of backups', () => {
   it('is what the files say until one is set, and again when it is removed', async () => {
     const editor = editorOf(config());
-    expect(await editor.get(signal)).toMatchObject({ source: 'files', rules: { retention: 5, interval: '6h' }, setBy: null, etag: '0' });
+    expect(await editor.get(signal)).toMatchObject({
+      source: 'files',
+      rules: { retention: 5, interval: '6h' },
+      setBy: null,
+      etag: '0',
+    });
     const { before, after } = await editor.set(wish({ retention: 3 }), asking());
     expect([before, after]).toMatchObject([null, { source: 'cluster', rules: { retention: 3 }, setBy: 'ada' }]);
     expect(await editor.get(signal)).toEqual(after);
     const gone = await editor.reset({ ifMatch: after.etag }, asking());
-    expect(gone).toMatchObject({ before: { retention: 3 }, after: { source: 'files', rules: { retention: 5 }, etag: '0' } });
+    expect(gone).toMatchObject({
+      before: { retention: 3 },
+      after: { source: 'files', rules: { retention: 5 }, etag: '0' },
+    });
     expect((await editor.reset({}, asking())).before).toBeNull();
   });
 
@@ -94,9 +110,15 @@ describe('the policy of backups', () => {
     const editor = editorOf(config());
     const request = asking();
     const first = await editor.set(wish({ retention: 3, ifMatch: '0' }), request);
-    await expect(editor.set(wish({ retention: 4, ifMatch: '0' }), asking())).rejects.toMatchObject({ code: 'STALE_EDIT', data: { etag: first.after.etag } });
+    await expect(editor.set(wish({ retention: 4, ifMatch: '0' }), asking())).rejects.toMatchObject({
+      code: 'STALE_EDIT',
+      data: { etag: first.after.etag },
+    });
     await expect(editor.reset({ ifMatch: '7' }, asking())).rejects.toMatchObject({ code: 'STALE_EDIT' });
-    const again = await editor.set(wish({ retention: 3, ifMatch: '0' }), { ...request, once: { ...request.once, isRepeat: true } });
+    const again = await editor.set(wish({ retention: 3, ifMatch: '0' }), {
+      ...request,
+      once: { ...request.once, isRepeat: true },
+    });
     expect(again.after).toEqual(first.after);
   });
 
@@ -107,7 +129,9 @@ describe('the policy of backups', () => {
       rules: { enabled: true, retention: 9 },
       differing: ['enabled', 'retention', 'copies'],
     });
-    const { replicas } = await editorOf(config({ enabled: false }), { enabled: '/etc/quorate/quorate.yaml:7' }).get(signal);
+    const { replicas } = await editorOf(config({ enabled: false }), { enabled: '/etc/quorate/quorate.yaml:7' }).get(
+      signal,
+    );
     expect(replicas).toEqual([
       { replica: 'n1', dir, overrides: [{ key: 'enabled', source: '/etc/quorate/quorate.yaml:7' }], isFollowing: true },
       { replica: 'n2', dir, overrides: [], isFollowing: true },
@@ -136,17 +160,24 @@ describe('the place in a policy', () => {
     const editor = editorOf(config());
     await expect(editor.set(wish({ s3 }), asking())).rejects.toMatchObject({ code: 'INVALID_INPUT' });
     const ping_url = 'https://hc.example.com/ping/hidden';
-    const { after } = await editor.set(wish({ dir: '/mnt/backups', s3: { ...s3, secret_access_key: 'hidden' }, ping_url }), asking());
+    const { after } = await editor.set(
+      wish({ dir: '/mnt/backups', s3: { ...s3, secret_access_key: 'hidden' }, ping_url }),
+      asking(),
+    );
     expect(after.place).toMatchObject({ dir: '/mnt/backups', s3: { bucket: 'acme' }, pingHost: 'hc.example.com' });
     expect(JSON.stringify([after, await stored()])).not.toContain('hidden');
     await editor.set(wish({ retention: 3, s3: { ...s3, bucket: 'other' } }), asking());
     const place = (await stored())?.place;
     expect(place).toMatchObject({ dir: '/mnt/backups', s3: { bucket: 'other' } });
-    expect([openSecret(clusterKey, place?.s3?.secret_access_key ?? '', 's3'), openSecret(clusterKey, place?.ping_url ?? '', 'ping')]).toEqual([
-      'hidden',
-      ping_url,
-    ]);
-    expect((await editor.set(wish({ dir: null, s3: null, ping_url: null }), asking())).after.place).toEqual({ dir: null, s3: null, pingHost: null });
+    expect([
+      openSecret(clusterKey, place?.s3?.secret_access_key ?? '', 's3'),
+      openSecret(clusterKey, place?.ping_url ?? '', 'ping'),
+    ]).toEqual(['hidden', ping_url]);
+    expect((await editor.set(wish({ dir: null, s3: null, ping_url: null }), asking())).after.place).toEqual({
+      dir: null,
+      s3: null,
+      pingHost: null,
+    });
     await expect(editor.set(wish({ dir: '/etcd' }), asking())).rejects.toMatchObject({ code: 'INVALID_INPUT' });
   });
 
@@ -178,7 +209,10 @@ describe('what held before a restore', () => {
     const restored = hereOf(config(), { memory, generation: 2, remember });
     restored.heard(null);
     await restored.remember();
-    expect(restored.planning()).toMatchObject({ policy: { retention: { newest: 60 } }, wantedRetention: { newest: 5 } });
+    expect(restored.planning()).toMatchObject({
+      policy: { retention: { newest: 60 } },
+      wantedRetention: { newest: 5 },
+    });
     const again = hereOf(config(), { memory, generation: 2, remember });
     again.heard(null);
     expect(again.now().retention).toBe(60);
@@ -217,7 +251,9 @@ describe('a replica under a policy', () => {
     await expect.poll(() => here.now().retention).toBe(1);
     await replica.turn(signal);
     expect(await snapshots()).toEqual(taken.slice(2));
-    expect((await replica.store.state('n1', signal))?.nextAtMs).toBe((snapshotTimeOf(taken[2] ?? '') ?? 0) + 24 * HOUR_MS);
+    expect((await replica.store.state('n1', signal))?.nextAtMs).toBe(
+      (snapshotTimeOf(taken[2] ?? '') ?? 0) + 24 * HOUR_MS,
+    );
     expect((await editor.get(signal)).replicas[0]).toMatchObject({ replica: 'n1', isFollowing: true });
 
     await editor.reset({}, asking());

@@ -14,9 +14,9 @@ import { writeFileAtomic } from '@quorate/kit/atomic-file';
 import { type Clock, systemClock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { createRateLimit } from '@quorate/kit/rate-limit';
-import type { BackupsStore } from './store';
 import type { MountGuard } from './policy-here';
 import { listSnapshots, roomIn, temporaryNameOf, toDirFailure } from './snapshot-dir';
+import type { BackupsStore } from './store';
 import { placeSnapshot, writeSnapshotFile } from './write-snapshot';
 
 export type PullDeps = MountGuard & {
@@ -43,7 +43,13 @@ export const pullCopies = async (deps: PullDeps, signal: AbortSignal): Promise<v
   const unwanted = await unwantedNames(deps, signal);
   const snapshots = await deps.snapshots(signal);
   const present = await listSnapshots(deps.dir);
-  const sources = planCopies(snapshots, { self: deps.replica, retention: deps.retention, present, unwanted, nowMs: deps.clock.now() });
+  const sources = planCopies(snapshots, {
+    self: deps.replica,
+    retention: deps.retention,
+    present,
+    unwanted,
+    nowMs: deps.clock.now(),
+  });
   for (const name of deps.owed ?? []) {
     if (present.includes(name)) await deps.verify(name, signal);
     deps.owed?.delete(name);
@@ -54,7 +60,10 @@ export const pullCopies = async (deps: PullDeps, signal: AbortSignal): Promise<v
       await pullOne(deps, source, signal);
     } catch (error) {
       signal.throwIfAborted();
-      deps.logger.warn({ name: source.name, from: source.from, chain: errorChain(error) }, 'failed to copy a backup from another replica');
+      deps.logger.warn(
+        { name: source.name, from: source.from, chain: errorChain(error) },
+        'failed to copy a backup from another replica',
+      );
       failures.push(error);
     }
   }
@@ -106,7 +115,11 @@ const createRest = (signal: AbortSignal): (() => Promise<void>) => {
 };
 
 /** Gives the file its name, unless somebody has deleted the snapshot meanwhile. */
-const keep = async (deps: PullDeps, { source, temporary }: { readonly source: CopySource; readonly temporary: string }, signal: AbortSignal): Promise<void> => {
+const keep = async (
+  deps: PullDeps,
+  { source, temporary }: { readonly source: CopySource; readonly temporary: string },
+  signal: AbortSignal,
+): Promise<void> => {
   const { store, dir, replica, logger } = deps;
   const { name, from } = source;
   const record = (await store.find(from, name, signal))?.record ?? null;
@@ -116,12 +129,17 @@ const keep = async (deps: PullDeps, { source, temporary }: { readonly source: Co
   }
   const { manifest } = record;
   // Before the file: one without its manifest would be taken for a foreign one. What has none there gets none here.
-  if (manifest.cluster !== null) await writeFileAtomic(join(dir, manifestNameOf(name)), `${JSON.stringify(manifest, null, 2)}\n`);
+  if (manifest.cluster !== null)
+    await writeFileAtomic(join(dir, manifestNameOf(name)), `${JSON.stringify(manifest, null, 2)}\n`);
   if (!(await placeSnapshot(temporary, { dir, name }))) return;
   deps.owed?.add(name);
-  await store.change({ replica, name }, (before) => ({ v: 1, manifest, verification: null, currentAtMs: record.currentAtMs, ...before, copiedFrom: from }), {
-    signal,
-  });
+  await store.change(
+    { replica, name },
+    (before) => ({ v: 1, manifest, verification: null, currentAtMs: record.currentAtMs, ...before, copiedFrom: from }),
+    {
+      signal,
+    },
+  );
   logger.info({ name, from, bytes: manifest.sizeBytes }, 'copied a backup from another replica');
   await deps.verify(name, signal);
   deps.owed?.delete(name);

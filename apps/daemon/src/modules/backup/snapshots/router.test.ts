@@ -2,10 +2,10 @@ import { Readable } from 'node:stream';
 import type { Snapshot } from '@quorate/core/api/backups';
 import { AppError } from '@quorate/core/errors/app-error';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import type { ApiServices } from '../../../platform/rpc/services';
 import { OPERATOR_TOKEN } from '../../../api/testing/fake-access';
 import { fakeServices } from '../../../api/testing/fake-services';
 import { asAdmin, type ServedPublic, servePublic } from '../../../api/testing/serve-public';
+import type { ApiServices } from '../../../platform/rpc/services';
 
 const NAME = 'quorate-20260606T031500Z.db';
 const CONTENT = 'the whole content of a snapshot';
@@ -22,7 +22,14 @@ const snapshot: Snapshot = {
   isOfThisCluster: true,
   generation: 1,
   durationMs: 5,
-  copies: [{ replica: 'n1', copiedFrom: null, isReachable: true, verification: { state: 'not-yet', at: null, checks: [], restoreMs: null } }],
+  copies: [
+    {
+      replica: 'n1',
+      copiedFrom: null,
+      isReachable: true,
+      verification: { state: 'not-yet', at: null, checks: [], restoreMs: null },
+    },
+  ],
   state: 'not-yet',
 };
 const manifest = {
@@ -50,7 +57,13 @@ const port: ApiServices['backups'] = {
     return { snapshots: [snapshot], nextCursor: NAME };
   },
   show: async () => snapshot,
-  status: async () => ({ replicas: [], newestVerifiedAgeMs: 5, newestOffHostAgeMs: null, targetAgeMs: 9, restoreMs: 3 }),
+  status: async () => ({
+    replicas: [],
+    newestVerifiedAgeMs: 5,
+    newestOffHostAgeMs: null,
+    targetAgeMs: 9,
+    restoreMs: 3,
+  }),
   create: async (input) => {
     asked.push(input);
     return { jobId: 'abcdefgh' };
@@ -112,10 +125,15 @@ const call = (method: string, path: string, body?: object, headers: Record<strin
 
 describe('backups over REST', () => {
   it('are listed, shown and summed up', async () => {
-    expect(await (await call('GET', `?limit=3&cursor=${NAME}`)).json()).toMatchObject({ snapshots: [{ name: NAME }], nextCursor: NAME });
+    expect(await (await call('GET', `?limit=3&cursor=${NAME}`)).json()).toMatchObject({
+      snapshots: [{ name: NAME }],
+      nextCursor: NAME,
+    });
     expect(asked).toEqual([{ limit: 3, cursor: NAME }]);
     expect(await (await call('GET', `/${NAME}`)).json()).toMatchObject({ snapshot: { state: 'not-yet' } });
-    expect(await (await call('GET', '/status')).json()).toMatchObject({ status: { newestVerifiedAgeMs: 5, targetAgeMs: 9 } });
+    expect(await (await call('GET', '/status')).json()).toMatchObject({
+      status: { newestVerifiedAgeMs: 5, targetAgeMs: 9 },
+    });
     expect((await call('GET', '/not-a-snapshot.db')).status).toBe(400);
   });
 
@@ -126,7 +144,9 @@ describe('backups over REST', () => {
       '/v1/jobs/abcdefgh',
       { jobId: 'abcdefgh', links: { self: '/v1/jobs/abcdefgh' } },
     ]);
-    expect((await call('POST', `/${NAME}/verify`, { replica: 'n2' }, asOperator)).headers.get('location')).toBe('/v1/jobs/abcdefgi');
+    expect((await call('POST', `/${NAME}/verify`, { replica: 'n2' }, asOperator)).headers.get('location')).toBe(
+      '/v1/jobs/abcdefgi',
+    );
     expect(asked).toEqual([{ replica: null }, { name: NAME, replica: 'n2' }]);
   });
 
@@ -140,7 +160,10 @@ describe('backups over REST', () => {
   it('are deleted by administrators, the newest verified one only by force', async () => {
     expect((await call('DELETE', `/${NAME}`, undefined, asOperator)).status).toBe(403);
     expect((await call('DELETE', `/${NAME}`)).status).toBe(409);
-    expect(await (await call('DELETE', `/${NAME}`, { force: true, replica: 'n2' })).json()).toEqual({ deleted: ['n1'], waiting: ['n2'] });
+    expect(await (await call('DELETE', `/${NAME}`, { force: true, replica: 'n2' })).json()).toEqual({
+      deleted: ['n1'],
+      waiting: ['n2'],
+    });
     expect(asked.at(-1)).toEqual({ name: NAME, replica: 'n2', force: true });
   });
 });
@@ -152,7 +175,11 @@ describe('the file of a snapshot', () => {
       [`/${NAME}/file?ticket=good`, {}],
     ] as const) {
       const answer = await call('GET', path, undefined, headers);
-      expect([answer.status, answer.headers.get('content-length'), answer.headers.get('etag')]).toEqual([200, String(CONTENT.length), `"${'ab'.repeat(32)}"`]);
+      expect([answer.status, answer.headers.get('content-length'), answer.headers.get('etag')]).toEqual([
+        200,
+        String(CONTENT.length),
+        `"${'ab'.repeat(32)}"`,
+      ]);
       expect(answer.headers.get('content-disposition')).toBe(`attachment; filename="${NAME}"`);
       expect(await answer.text()).toBe(CONTENT);
     }
@@ -163,7 +190,9 @@ describe('the file of a snapshot', () => {
     expect((await call('GET', `/${NAME}/file`, undefined, asOperator)).status).toBe(403);
     expect((await call('GET', `/${NAME}/file?ticket=bad`, undefined, {})).status).toBe(403);
     expect((await call('GET', `/${NAME}/manifest?ticket=bad`, undefined, {})).status).toBe(403);
-    expect((await call('PUT', `/${NAME}/file?ticket=bad`, undefined, { 'content-type': 'application/octet-stream' })).status).toBe(403);
+    expect(
+      (await call('PUT', `/${NAME}/file?ticket=bad`, undefined, { 'content-type': 'application/octet-stream' })).status,
+    ).toBe(403);
   });
 
   it.each([
@@ -180,14 +209,25 @@ describe('the file of a snapshot', () => {
 
   it('comes with its manifest', async () => {
     const answer = await call('GET', `/${NAME}/manifest`);
-    expect([answer.headers.get('content-disposition'), await answer.json()]).toEqual([`attachment; filename="${NAME}.json"`, manifest]);
+    expect([answer.headers.get('content-disposition'), await answer.json()]).toEqual([
+      `attachment; filename="${NAME}.json"`,
+      manifest,
+    ]);
   });
 
   it('is uploaded as it is, larger than any other body may be', async () => {
     const text = 'x'.repeat(300_000);
-    const put = (type: string) => fetch(`${served.url}/v1/backups/${NAME}/file`, { method: 'PUT', headers: { ...asAdmin, 'content-type': type }, body: text });
+    const put = (type: string) =>
+      fetch(`${served.url}/v1/backups/${NAME}/file`, {
+        method: 'PUT',
+        headers: { ...asAdmin, 'content-type': type },
+        body: text,
+      });
     const answer = await put('application/octet-stream');
-    expect([answer.status, await answer.json()]).toEqual([201, { name: NAME, sizeBytes: 300_000, sha256: 'ab'.repeat(32), replica: 'n1' }]);
+    expect([answer.status, await answer.json()]).toEqual([
+      201,
+      { name: NAME, sizeBytes: 300_000, sha256: 'ab'.repeat(32), replica: 'n1' },
+    ]);
     expect(asked).toEqual([{ name: NAME, sizeBytes: 300_000, text }]);
     expect((await put('text/plain')).status).toBe(415);
   });

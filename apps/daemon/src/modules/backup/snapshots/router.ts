@@ -14,9 +14,9 @@ import {
   TakeSnapshotInputSchema,
   VerifySnapshotInputSchema,
 } from '@quorate/core/api/backups';
-import { backupPolicyRouter } from './policy-router';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import { backupPolicyRouter } from './policy-router';
 import type { BackupsForPeople } from './service';
 
 declare module '../../../platform/rpc/services' {
@@ -26,7 +26,15 @@ declare module '../../../platform/rpc/services' {
 }
 
 const takeSnapshot = operatorProcedure
-  .meta({ rest: { method: 'POST', path: '/v1/backups', status: 202, summary: 'Start a job that creates a cluster backup', tag: 'backups' } })
+  .meta({
+    rest: {
+      method: 'POST',
+      path: '/v1/backups',
+      status: 202,
+      summary: 'Start a job that creates a cluster backup',
+      tag: 'backups',
+    },
+  })
   .input(TakeSnapshotInputSchema.strict())
   .output(SnapshotJobOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -97,7 +105,13 @@ const linked = (jobId: string) => ({ jobId, links: { self: `/v1/jobs/${jobId}` }
 /** Newest first; copies of one file are one entry. */
 const listSnapshots = viewerProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/backups', status: 200, summary: 'List cluster backups and their copies, newest first', tag: 'backups' },
+    rest: {
+      method: 'GET',
+      path: '/v1/backups',
+      status: 200,
+      summary: 'List cluster backups and their copies, newest first',
+      tag: 'backups',
+    },
   })
   .input(ListSnapshotsInputSchema.strict())
   .output(ListSnapshotsOutputSchema)
@@ -109,7 +123,8 @@ const showBackupStatus = viewerProcedure
       method: 'GET',
       path: '/v1/backups/status',
       status: 200,
-      summary: 'Get the backup status of each replica, the age of the latest verified backup and the measured restore time',
+      summary:
+        'Get the backup status of each replica, the age of the latest verified backup and the measured restore time',
       tag: 'backups',
     },
   })
@@ -117,10 +132,20 @@ const showBackupStatus = viewerProcedure
   .query(async ({ ctx, signal }) => ({ status: await ctx.services.backups.status(signal ?? ctx.closing) }));
 
 const showSnapshot = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/backups/{name}', status: 200, summary: 'Get a cluster backup and its copies', tag: 'backups' } })
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/backups/{name}',
+      status: 200,
+      summary: 'Get a cluster backup and its copies',
+      tag: 'backups',
+    },
+  })
   .input(SnapshotInputSchema.strict())
   .output(SnapshotOutputSchema)
-  .query(async ({ ctx, input, signal }) => ({ snapshot: await ctx.services.backups.show(input.name, signal ?? ctx.closing) }));
+  .query(async ({ ctx, input, signal }) => ({
+    snapshot: await ctx.services.backups.show(input.name, signal ?? ctx.closing),
+  }));
 
 // Leave to fetch or send whole files: given by a call that is checked and recorded like any other, used at the routes of `api/rest/snapshot-files.ts`.
 

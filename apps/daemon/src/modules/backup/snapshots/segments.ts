@@ -9,14 +9,14 @@ import { type Manifest, ManifestSchema } from '@quorate/core/backup/manifest';
 import { snapshotTimeOf } from '@quorate/core/backup/snapshot-name';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { pluralize } from '@quorate/core/text/format';
-import { z } from 'zod';
 import type { EtcdClient } from '@quorate/etcd/api';
 import type { ObjectStore } from '@quorate/host/object-store';
 import { lazy } from '@quorate/kit/lazy';
 import type { ClusterKey } from '@quorate/pki/seal';
-import { applyChanges, type Revision } from './continuous-store';
+import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { parsed } from './bucket';
+import { applyChanges, type Revision } from './continuous-store';
 
 const contentSchema = lazy(() =>
   z.object({
@@ -41,17 +41,24 @@ export const sealSegment = async (
   segment: Segment,
   { revisions, ...rest }: Pick<Content, 'completeAtMs' | 'leases'> & { readonly revisions: readonly Revision[] },
 ): Promise<string> => {
-  const text = (value: Uint8Array | null) => value && Buffer.from(value.buffer, value.byteOffset, value.length).toString('base64');
+  const text = (value: Uint8Array | null) =>
+    value && Buffer.from(value.buffer, value.byteOffset, value.length).toString('base64');
   const content: Content = {
     v: 1,
     ...rest,
-    revisions: revisions.map(({ changes }) => changes.map(({ key, value, lease }) => [key, text(value), String(lease)])),
+    revisions: revisions.map(({ changes }) =>
+      changes.map(({ key, value, lease }) => [key, text(value), String(lease)]),
+    ),
   };
   return sealer.seal(await promisify(gzip)(JSON.stringify(content), { level: 1 }), contextOf(segment));
 };
 
 /** In that folder itself, by generation and first revision. */
-export const listSegments = async (objects: Pick<ObjectStore, 'list'>, folder: string, signal: AbortSignal): Promise<Segment[]> =>
+export const listSegments = async (
+  objects: Pick<ObjectStore, 'list'>,
+  folder: string,
+  signal: AbortSignal,
+): Promise<Segment[]> =>
   (await objects.list(folder, signal))
     .flatMap(({ key }) => parseSegmentName(key.slice(folder.length)) ?? [])
     .sort((one, other) => one.generation - other.generation || Number(one.first - other.first));
@@ -60,12 +67,20 @@ export const listSegments = async (objects: Pick<ObjectStore, 'list'>, folder: s
 export type LyingSnapshot = { readonly folder: string; readonly name: string; readonly manifest: Manifest | null };
 
 /** In that folder and below it, as the bucket itself has them. */
-export const listLyingSnapshots = async (objects: Pick<ObjectStore, 'list' | 'getText'>, below: string, signal: AbortSignal): Promise<LyingSnapshot[]> => {
+export const listLyingSnapshots = async (
+  objects: Pick<ObjectStore, 'list' | 'getText'>,
+  below: string,
+  signal: AbortSignal,
+): Promise<LyingSnapshot[]> => {
   const found: LyingSnapshot[] = [];
   for (const { key } of await objects.list(below, signal)) {
     const at = key.lastIndexOf('/') + 1;
     if (snapshotTimeOf(key.slice(at)) === null) continue;
-    found.push({ folder: key.slice(0, at), name: key.slice(at), manifest: parsed(ManifestSchema, await objects.getText(`${key}.json`, signal)) });
+    found.push({
+      folder: key.slice(0, at),
+      name: key.slice(at),
+      manifest: parsed(ManifestSchema, await objects.getText(`${key}.json`, signal)),
+    });
   }
   return found;
 };
@@ -96,8 +111,14 @@ const COMPACT_MS = 300_000;
 const AHEAD = 8;
 
 /** Puts onto the data of a snapshot what followed it, up to the first revision that is missing or damaged. Throws what the object store refuses. */
-export const replaySegments = async (from: Replaying, onto: { readonly etcd: EtcdClient; readonly after: bigint }, signal: AbortSignal): Promise<Replayed> => {
-  const all = (await listSegments(from.objects, from.folder, signal)).filter(({ generation, last }) => generation === from.generation && last > onto.after);
+export const replaySegments = async (
+  from: Replaying,
+  onto: { readonly etcd: EtcdClient; readonly after: bigint },
+  signal: AbortSignal,
+): Promise<Replayed> => {
+  const all = (await listSegments(from.objects, from.folder, signal)).filter(
+    ({ generation, last }) => generation === from.generation && last > onto.after,
+  );
   const coming = new Map<Segment, Promise<Content | string>>();
   let at = onto.after;
   let segments = 0;
@@ -122,13 +143,24 @@ export const replaySegments = async (from: Replaying, onto: { readonly etcd: Etc
     await apply(taken.flat(), content);
     at += BigInt(taken.length);
     segments += 1;
-    damage = taken.length < revisions.length ? "the cluster's keys were rotated, so later changes require a newer recovery kit" : null;
+    damage =
+      taken.length < revisions.length
+        ? "the cluster's keys were rotated, so later changes require a newer recovery kit"
+        : null;
     if (damage !== null) break;
     completeAtMs = content.completeAtMs ?? completeAtMs;
   }
   const unused = all.filter(({ last }) => last > at).length;
-  const stopped = unused === 0 ? null : `${damage ?? `no segment contains revision ${at + 1n}`}; skipped ${pluralize(unused, 'segment')}`;
-  return { segments, upToRevision: String(at), completeAt: completeAtMs === null ? null : new Date(completeAtMs).toISOString(), stopped };
+  const stopped =
+    unused === 0
+      ? null
+      : `${damage ?? `no segment contains revision ${at + 1n}`}; skipped ${pluralize(unused, 'segment')}`;
+  return {
+    segments,
+    upToRevision: String(at),
+    completeAt: completeAtMs === null ? null : new Date(completeAtMs).toISOString(),
+    stopped,
+  };
 };
 
 const untilRotation = (revisions: Content['revisions']): Content['revisions'] => {
@@ -139,7 +171,11 @@ const untilRotation = (revisions: Content['revisions']): Content['revisions'] =>
 const createApplier = (etcd: EtcdClient, signal: AbortSignal) => {
   let bytes = 0;
   return async (changes: Content['revisions'][number], { leases }: Content): Promise<void> => {
-    const read = changes.map(([key, value, lease]) => ({ key, value: value === null ? null : Buffer.from(value, 'base64'), lease: BigInt(lease) }));
+    const read = changes.map(([key, value, lease]) => ({
+      key,
+      value: value === null ? null : Buffer.from(value, 'base64'),
+      lease: BigInt(lease),
+    }));
     await applyChanges(etcd, { changes: read, secondsLeft: (lease) => leases[String(lease)] ?? 0 }, signal);
     bytes += read.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0);
     if (bytes < COMPACT_EVERY_BYTES) return;
@@ -149,16 +185,27 @@ const createApplier = (etcd: EtcdClient, signal: AbortSignal) => {
 };
 
 /** A text says what is wrong with it. */
-const readSegment = async ({ objects, key, folder }: Replaying, segment: Segment, signal: AbortSignal): Promise<Content | string> => {
+const readSegment = async (
+  { objects, key, folder }: Replaying,
+  segment: Segment,
+  signal: AbortSignal,
+): Promise<Content | string> => {
   const name = segmentName(segment);
   try {
     const pieces: Uint8Array[] = [];
     for await (const piece of objects.get(folder + name, signal)) pieces.push(piece);
-    const plain = await promisify(gunzip)(key.sealer.open(Buffer.concat(pieces).toString('latin1'), contextOf(segment)));
-    return parsed(contentSchema(), plain.toString('utf8')) ?? `segment ${name} has a format that this version of Quorate cannot read`;
+    const plain = await promisify(gunzip)(
+      key.sealer.open(Buffer.concat(pieces).toString('latin1'), contextOf(segment)),
+    );
+    return (
+      parsed(contentSchema(), plain.toString('utf8')) ??
+      `segment ${name} has a format that this version of Quorate cannot read`
+    );
   } catch (error) {
     if (isAppError(error, 'NOT_FOUND')) return `segment ${name} is missing`;
     if (!isAppError(error, 'DECRYPTION_FAILED')) throw error;
-    return error.data.sealedWith === undefined ? `segment ${name} is corrupt` : `segment ${name} is corrupt or requires a newer recovery kit`;
+    return error.data.sealedWith === undefined
+      ? `segment ${name} is corrupt`
+      : `segment ${name} is corrupt or requires a newer recovery kit`;
   }
 };

@@ -11,27 +11,27 @@ import { checkSnapshotDir } from '@quorate/core/config/rules-backup';
 import { AppError } from '@quorate/core/errors/app-error';
 import { judgeKit } from '@quorate/core/recovery/kit';
 import { inspectStored } from '@quorate/etcd/stored-snapshot';
-import type { EnqueueOne, JobQueue } from '../../jobs/queue/service';
 import { isSameFileSystem } from '@quorate/host/disk';
 import { systemClock } from '@quorate/kit/clock';
 import { type Loop, runLoop } from '@quorate/kit/loop';
 import { createTransferTickets } from '@quorate/kit/transfer-tickets';
-import { type BackupPolicyStore, createBackupPolicyStore } from './policy-store';
+import type { EnqueueOne, JobQueue } from '../../jobs/queue/service';
 import { createBackups, createSnapshotsLook, createStatusOf, statesNow } from './backups';
 import { forgetGone } from './catalogue';
 import { createPolicyEditor } from './edit-policy';
 import { continuousNow, createFetch, followingOf, sharedWithMachines, startFollowUps } from './follow-ups';
 import { type BackupHere, lineageNow, removeOpened, replicasNow, verifyJob } from './here';
+import { backupFetchKind } from './jobs/backup-fetch';
+import { backupSnapshotKind } from './jobs/backup-snapshot';
+import { backupVerifyKind } from './jobs/backup-verify';
 import { fetchFromReplica, keepCatalogue } from './keep-catalogue';
 import { createOwnState, type OwnState } from './own-state';
 import { createPeriodicTurn, createStillness } from './periodic';
 import { inEachPlace, type PlaceNow } from './place';
+import { type BackupPolicyStore, createBackupPolicyStore } from './policy-store';
 import { createBackupTaker, type TakeWish, takingHere } from './take-snapshot';
 import { createTransfers } from './transfers';
 import { verifyHeld } from './verify-snapshot';
-import { backupFetchKind } from './jobs/backup-fetch';
-import { backupSnapshotKind } from './jobs/backup-snapshot';
-import { backupVerifyKind } from './jobs/backup-verify';
 
 /** How often it is looked how the backups of the cluster are; and how soon at the earliest after a failure. */
 const LOOK_MS = { min: 1_000, max: 30_000 };
@@ -49,15 +49,27 @@ export const openBackupRoom = (here: BackupHere, queue: Pick<JobQueue, 'enqueueF
   const store = here.stores.backups;
   const policies = createBackupPolicyStore(here.etcd);
   // While the backup disk is unmounted, the directory would seem to be on the data disk.
-  const isOnDataDisk = (dir: string) => policy.requireMounted(dir).then(() => isSameFileSystem(dir, here.paths.etcdDataDir));
+  const isOnDataDisk = (dir: string) =>
+    policy.requireMounted(dir).then(() => isSameFileSystem(dir, here.paths.etcdDataDir));
   const state = createOwnState(
     { store, clock, logger, onTold: () => status?.wake(), isOnDataDisk },
-    { replica, ...policy.planning(), fileRules: rulesTextOf(policy.file), said: policy.said, ...followingOf(policy.now()) },
+    {
+      replica,
+      ...policy.planning(),
+      fileRules: rulesTextOf(policy.file),
+      said: policy.said,
+      ...followingOf(policy.now()),
+    },
   );
   let status: Loop | null = null;
   let periodic: Loop | null = null;
   const verify = async (name: string, signal: AbortSignal): Promise<void> => {
-    await queue.enqueueOwn(verifyJob(name, replica), { by: 'quorate', identity: 'backup', idempotencyKey: null, signal });
+    await queue.enqueueOwn(verifyJob(name, replica), {
+      by: 'quorate',
+      identity: 'backup',
+      idempotencyKey: null,
+      signal,
+    });
   };
   const taker = createBackupTaker({
     taking: takingHere(here),
@@ -82,14 +94,19 @@ export const openBackupRoom = (here: BackupHere, queue: Pick<JobQueue, 'enqueueF
     await policy.known(wish.signal);
     return taker.take(wish);
   };
-  const jobKinds = [backupVerifyKind({ verify: createVerify(here) }), backupSnapshotKind({ take }), backupFetchKind({ fetch: createFetch(here, verify) })];
+  const jobKinds = [
+    backupVerifyKind({ verify: createVerify(here) }),
+    backupSnapshotKind({ take }),
+    backupFetchKind({ fetch: createFetch(here, verify) }),
+  ];
   const forMachines = sharedWithMachines(here);
   status = followBackups(here, state);
   followPolicy(here, { policies, state });
   const stop = inEachPlace(here, state, (place) => {
     state.followsFrom(followingOf(place.backup));
     keepCatalogue(here, { place, verify });
-    const takeSnapshot = (signal: AbortSignal) => place.ready.then(() => take({ origin: 'scheduled', askedAtMs: clock.now(), signal }));
+    const takeSnapshot = (signal: AbortSignal) =>
+      place.ready.then(() => take({ origin: 'scheduled', askedAtMs: clock.now(), signal }));
     startFollowUps(here, { state, place, takeSnapshot, onNews: () => status?.wake() });
     periodic = startPeriodic(here, place, { state, taker });
   });
@@ -98,7 +115,12 @@ export const openBackupRoom = (here: BackupHere, queue: Pick<JobQueue, 'enqueueF
     await periodic?.done;
   };
   here.closer.push('backup', end, { deadlineMs: STOP_MS });
-  return { jobKinds, forMachines, backups: createForPeople(here, queue.enqueueFor), backupPolicy: createEditorHere(here, policies) };
+  return {
+    jobKinds,
+    forMachines,
+    backups: createForPeople(here, queue.enqueueFor),
+    backupPolicy: createEditorHere(here, policies),
+  };
 };
 export type SnapshotService = ReturnType<typeof openBackupRoom>;
 export type BackupsForPeople = ReturnType<typeof createForPeople>;
@@ -118,7 +140,10 @@ const createForPeople = (here: BackupHere, enqueue: EnqueueOne) => {
   const transfers = createTransfers({
     store,
     // Of the cluster: behind a balancer the file is asked for at another replica than its ticket. A learner has no such key yet.
-    tickets: createTransferTickets({ clock, secret: () => here.clusterKey()?.deriveKey('transfer-ticket') ?? ownSecret }),
+    tickets: createTransferTickets({
+      clock,
+      secret: () => here.clusterKey()?.deriveKey('transfer-ticket') ?? ownSecret,
+    }),
     get dir() {
       return here.backupPolicy.now().dir;
     },
@@ -127,10 +152,14 @@ const createForPeople = (here: BackupHere, enqueue: EnqueueOne) => {
     inspect: (file, signal) => inspectStored(file, here.snapshots.keys, signal),
     replicas: () => replicasNow(here),
     fetch: fetchFromReplica(here),
-    onImported: (name, signal) => enqueue(verifyJob(name, replica), { by: 'quorate', identity: 'backup', idempotencyKey: null, signal }),
+    onImported: (name, signal) =>
+      enqueue(verifyJob(name, replica), { by: 'quorate', identity: 'backup', idempotencyKey: null, signal }),
     logger: here.logger.child({ component: 'backup' }),
   });
-  const status = async (signal: AbortSignal): Promise<BackupStatus> => ({ ...(await backups.status(signal)), ...(await continuousNow(here, signal)) });
+  const status = async (signal: AbortSignal): Promise<BackupStatus> => ({
+    ...(await backups.status(signal)),
+    ...(await continuousNow(here, signal)),
+  });
   return { ...backups, ...transfers, status };
 };
 
@@ -153,7 +182,13 @@ const createVerify = (here: BackupHere) => {
   const logger = here.logger.child({ component: 'backup' });
   const cleaned = removeOpened({ paths: here.paths, logger });
   const replica = here.self().name;
-  const look = runLoop({ name: 'corrupt backup check', everyMs: LOOK_MS.max, signal: here.signal, logger, run: here.brokenSnapshots.look });
+  const look = runLoop({
+    name: 'corrupt backup check',
+    everyMs: LOOK_MS.max,
+    signal: here.signal,
+    logger,
+    run: here.brokenSnapshots.look,
+  });
   const { openInBackground: open, keys } = here.snapshots;
   const deps = {
     get dir() {
@@ -216,7 +251,10 @@ const startPeriodic = (here: BackupHere, { ready, signal }: PlaceNow, taking: Ta
 };
 
 /** Follows the policy of the cluster, on every replica: what changes there holds here at once. */
-const followPolicy = (here: BackupHere, { policies, state }: { readonly policies: BackupPolicyStore; readonly state: OwnState }): void => {
+const followPolicy = (
+  here: BackupHere,
+  { policies, state }: { readonly policies: BackupPolicyStore; readonly state: OwnState },
+): void => {
   const { backupPolicy: policy } = here;
   runLoop({
     name: 'backup policy',
@@ -239,7 +277,11 @@ const followBackups = (here: BackupHere, state: OwnState): Loop => {
   const look = createSnapshotsLook(deps, deps.store.known);
   const statusOf = createStatusOf();
   const common = { everyMs: LOOK_MS.max, signal: here.signal, logger: here.logger.child({ component: 'backup' }) };
-  runLoop({ ...common, name: 'backup records', run: (signal) => here.untilServing(signal).then(() => deps.store.follow(signal)) });
+  runLoop({
+    ...common,
+    name: 'backup records',
+    run: (signal) => here.untilServing(signal).then(() => deps.store.follow(signal)),
+  });
   return runLoop({
     ...common,
     name: 'backup status',
@@ -259,7 +301,8 @@ const followBackups = (here: BackupHere, state: OwnState): Loop => {
         }),
       });
       here.observer.redraw();
-      if (here.observer.feed.get().members.some(({ isSelf, isLeader }) => isSelf && isLeader)) await forgetGone(deps, snapshots, signal);
+      if (here.observer.feed.get().members.some(({ isSelf, isLeader }) => isSelf && isLeader))
+        await forgetGone(deps, snapshots, signal);
     },
   });
 };

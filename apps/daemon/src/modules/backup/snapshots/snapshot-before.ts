@@ -1,11 +1,11 @@
 /** Snapshots of the time before something large: before a restore this replica takes one itself, before an upgrade a job does, on whichever replica can. */
 import { toAppError } from '@quorate/core/errors/app-error';
+import type { JobsService } from '../../jobs/queue/jobs-service';
 import type { EnqueueOne } from '../../jobs/queue/service';
 import type { Backups } from './backups';
 import { chooseTaker } from './choose-replica';
 import { BACKUP_QUEUE, type BackupHere, replicasNow } from './here';
 import { type Taking, takeSnapshot, takingHere } from './take-snapshot';
-import type { JobsService } from '../../jobs/queue/jobs-service';
 
 const PRIORITY = 9;
 
@@ -13,7 +13,12 @@ const PRIORITY = 9;
 export const takeBeforeRestore = async (here: Taking, signal: AbortSignal): Promise<string> => {
   const { encoding } = here.backupPolicy.writing();
   const { dir } = here.backupPolicy.now();
-  return (await takeSnapshot({ ...takingHere(here), encoding }, { dir, origin: 'safety', bytesPerSecond: 0, isUrgent: true, signal })).name;
+  return (
+    await takeSnapshot(
+      { ...takingHere(here), encoding },
+      { dir, origin: 'safety', bytesPerSecond: 0, isUrgent: true, signal },
+    )
+  ).name;
 };
 
 type Given = {
@@ -23,8 +28,12 @@ type Given = {
 };
 
 /** For whoever leads an upgrade. */
-export const createSnapshotBeforeUpgrade = (here: Pick<BackupHere, 'observer' | 'stores'>, { enqueue, showJob, showSnapshot }: Given) => {
-  const taker = async (signal: AbortSignal) => chooseTaker(await here.stores.backups.states(signal), { replicas: replicasNow(here), wished: null });
+export const createSnapshotBeforeUpgrade = (
+  here: Pick<BackupHere, 'observer' | 'stores'>,
+  { enqueue, showJob, showSnapshot }: Given,
+) => {
+  const taker = async (signal: AbortSignal) =>
+    chooseTaker(await here.stores.backups.states(signal), { replicas: replicasNow(here), wished: null });
   return {
     /** Why none could be taken now; null: one could. */
     snapshotProblem: (signal: AbortSignal): Promise<string | null> =>
@@ -37,7 +46,14 @@ export const createSnapshotBeforeUpgrade = (here: Pick<BackupHere, 'observer' | 
       ),
     /** Once for each `attempt`; resolves to the id of the job. */
     takeSnapshot: async (attempt: string, signal: AbortSignal): Promise<string> => {
-      const job = { kind: 'backup.snapshot', payload: { origin: 'safety' }, queue: BACKUP_QUEUE, priority: PRIORITY, after: [], replica: await taker(signal) };
+      const job = {
+        kind: 'backup.snapshot',
+        payload: { origin: 'safety' },
+        queue: BACKUP_QUEUE,
+        priority: PRIORITY,
+        after: [],
+        replica: await taker(signal),
+      };
       return (await enqueue(job, { by: 'quorate', identity: 'upgrade', idempotencyKey: attempt, signal })).job.id;
     },
     lookAtSnapshot: async (jobId: string, signal: AbortSignal): Promise<Looked> => {
@@ -47,14 +63,26 @@ export const createSnapshotBeforeUpgrade = (here: Pick<BackupHere, 'observer' | 
       const name = nameIn(result);
       if (phase !== 'succeeded' || name === null) return { state: 'under-way', name: null, why: '' };
       const { state, copies } = await showSnapshot(name, signal);
-      const failed = copies.flatMap(({ verification }) => verification.checks).find(({ outcome }) => outcome === 'failed');
-      return { state: state === 'not-yet' ? 'under-way' : state, name, why: failed === undefined ? '' : `${failed.check}: ${failed.detail}` };
+      const failed = copies
+        .flatMap(({ verification }) => verification.checks)
+        .find(({ outcome }) => outcome === 'failed');
+      return {
+        state: state === 'not-yet' ? 'under-way' : state,
+        name,
+        why: failed === undefined ? '' : `${failed.check}: ${failed.detail}`,
+      };
     },
   };
 };
 
 /** `name` as soon as it is taken. */
-type Looked = { readonly state: 'under-way' | 'verified' | 'failed'; readonly name: string | null; readonly why: string };
+type Looked = {
+  readonly state: 'under-way' | 'verified' | 'failed';
+  readonly name: string | null;
+  readonly why: string;
+};
 
 const nameIn = (result: unknown): string | null =>
-  typeof result === 'object' && result !== null && 'name' in result && typeof result.name === 'string' ? result.name : null;
+  typeof result === 'object' && result !== null && 'name' in result && typeof result.name === 'string'
+    ? result.name
+    : null;

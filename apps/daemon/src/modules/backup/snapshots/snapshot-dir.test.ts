@@ -1,7 +1,7 @@
-import { describe, expect, it } from 'vitest';
 import { createClusterKey, withCurrent, withKey } from '@quorate/pki/cluster-key';
-import { makeManifest } from './testing/backup-fixtures';
+import { describe, expect, it } from 'vitest';
 import { isSignedBy, signManifest } from './snapshot-dir';
+import { makeManifest } from './testing/backup-fixtures';
 
 const manifest = makeManifest({ name: 'quorate-20260606T031500Z.db' });
 const old = createClusterKey();

@@ -11,10 +11,10 @@ import { isVerified, type Verification, VerificationSchema, withoutKinds } from 
 import { AppError } from '@quorate/core/errors/app-error';
 import { lowBytesOf } from '@quorate/core/health/disk';
 import { formatBytes } from '@quorate/core/text/format';
-import type { z } from 'zod';
 import { freeBytes, lookAtDisk, nearestDirectory } from '@quorate/host/disk';
 import { readFileIfExists, syncDirectory } from '@quorate/kit/atomic-file';
 import type { ClusterKey } from '@quorate/pki/seal';
+import type { z } from 'zod';
 
 const TEMPORARY = '.tmp';
 /** An unfinished manifest (kit/atomic-file) whose writer nobody knows. */
@@ -55,7 +55,10 @@ export const listSnapshots = async (dir: string): Promise<string[]> =>
   (await entriesOf(dir)).filter((name) => name.endsWith('.db') && snapshotTimeOf(name) !== null).sort();
 
 /** Removes what this replica left unfinished when it was killed. Only when nothing of it is at work there. Resolves to the names. */
-export const removeLeftovers = async (dir: string, { replica, nowMs }: { readonly replica: string; readonly nowMs: number }): Promise<string[]> => {
+export const removeLeftovers = async (
+  dir: string,
+  { replica, nowMs }: { readonly replica: string; readonly nowMs: number },
+): Promise<string[]> => {
   const suffix = `.${replica}${TEMPORARY}`;
   const removed: string[] = [];
   for (const entry of await entriesOf(dir)) {
@@ -70,7 +73,8 @@ export const removeLeftovers = async (dir: string, { replica, nowMs }: { readonl
 /** What is told of it first: a snapshot without one is found again and removed the next time, words without their snapshot are not. */
 export const removeSnapshot = async (dir: string, name: string): Promise<void> => {
   try {
-    for (const file of [verificationNameOf(name), manifestNameOf(name), name]) await rm(join(dir, file), { force: true });
+    for (const file of [verificationNameOf(name), manifestNameOf(name), name])
+      await rm(join(dir, file), { force: true });
     await syncDirectory(dir);
   } catch (error) {
     throw toDirFailure(error, dir);
@@ -134,10 +138,14 @@ export const readSnapshot = async (dir: string, name: string): Promise<SnapshotO
 };
 
 /** What lies in a snapshot by kind, as it was counted when this very file was verified; null: it was not, or its verification failed. */
-export const countedKinds = async (file: string): Promise<{ readonly revision: string; readonly kinds: Readonly<Record<string, number>> } | null> => {
+export const countedKinds = async (
+  file: string,
+): Promise<{ readonly revision: string; readonly kinds: Readonly<Record<string, number>> } | null> => {
   const verification = await readSidecar(verificationNameOf(file), VerificationSchema);
   const { revision, kinds } = verification?.found ?? {};
-  return verification && isVerified(verification) && revision !== undefined && kinds !== undefined ? { revision, kinds } : null;
+  return verification && isVerified(verification) && revision !== undefined && kinds !== undefined
+    ? { revision, kinds }
+    : null;
 };
 
 const readSidecar = async <S extends z.ZodType>(path: string, schema: S): Promise<z.output<S> | null> => {
@@ -152,11 +160,19 @@ const readSidecar = async <S extends z.ZodType>(path: string, schema: S): Promis
 
 /** What may not be read is told where the file itself is read. */
 const nullIfMissing = (error: unknown): null => {
-  if (error instanceof Error && 'code' in error && ['ENOENT', 'ENOTDIR', 'EACCES', 'EISDIR'].includes(String(error.code))) return null;
+  if (
+    error instanceof Error &&
+    'code' in error &&
+    ['ENOENT', 'ENOTDIR', 'EACCES', 'EISDIR'].includes(String(error.code))
+  )
+    return null;
   throw error;
 };
 
-type ManifestBeside = { readonly kind: 'none' } | { readonly kind: 'unreadable' } | { readonly kind: 'found'; readonly manifest: Manifest };
+type ManifestBeside =
+  | { readonly kind: 'none' }
+  | { readonly kind: 'unreadable' }
+  | { readonly kind: 'found'; readonly manifest: Manifest };
 
 /** What is said about a snapshot in the file beside it. */
 export const readManifestBeside = async (file: string): Promise<ManifestBeside> => {
@@ -209,7 +225,10 @@ export const roomIn = async (dir: string, sizeBytes: number | null): Promise<num
   throw new AppError('DISK_FULL', { message, data: { dir, freeBytes: free } });
 };
 
-type Place = { readonly dir: string /** On the disk of the data so much is left that nobody has to look after it. */; readonly isBesideData?: boolean };
+type Place = {
+  readonly dir: string /** On the disk of the data so much is left that nobody has to look after it. */;
+  readonly isBesideData?: boolean;
+};
 
 /** Throws DISK_FULL when a snapshot of a database of this size does not fit, BACKUP_DIR_UNUSABLE. */
 export const requireRoom = async ({ dir, isBesideData = false }: Place, databaseBytes: number): Promise<void> => {
@@ -243,8 +262,13 @@ const FULL = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
 /** DISK_FULL or BACKUP_DIR_UNUSABLE with the reason of the system, for what went wrong in the directory of backups; other errors as they are. */
 export const toDirFailure = (error: unknown, dir: string): unknown => {
   const code = error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : '';
-  if (FULL.has(code)) return new AppError('DISK_FULL', { message: `the disk that contains ${dir} is full`, cause: error, data: { dir } });
+  if (FULL.has(code))
+    return new AppError('DISK_FULL', { message: `the disk that contains ${dir} is full`, cause: error, data: { dir } });
   const reason = UNUSABLE[code];
   if (reason === undefined || error instanceof AppError) return error;
-  return new AppError('BACKUP_DIR_UNUSABLE', { message: `cannot write backups to ${dir}: ${reason}`, cause: error, data: { dir } });
+  return new AppError('BACKUP_DIR_UNUSABLE', {
+    message: `cannot write backups to ${dir}: ${reason}`,
+    cause: error,
+    data: { dir },
+  });
 };

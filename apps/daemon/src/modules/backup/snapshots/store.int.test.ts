@@ -1,10 +1,10 @@
 import type { BackupState, CatalogueRecord } from '@quorate/core/backup/catalogue';
 import { snapshotNameAt } from '@quorate/core/backup/snapshot-name';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { bytes } from '@quorate/etcd/testing/bytes';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
-import { createBackupsStore } from './store';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
+import { createBackupsStore } from './store';
 import { makeCatalogueRecord } from './testing/backup-fixtures';
 
 let server: TestEtcd;
@@ -46,7 +46,14 @@ describe('records of snapshots', () => {
     await backups.change(at, () => record(), { signal });
     await backups.change({ ...at, replica: 'n10' }, () => record({ copiedFrom: 'n1' }), { signal });
     await backups.change(at, (before) => before && { ...before, currentAtMs: 7 }, { signal });
-    expect((await backups.list(signal)).map(({ replica, name, record: found }) => [replica, name, found?.currentAtMs, found?.copiedFrom])).toEqual([
+    expect(
+      (await backups.list(signal)).map(({ replica, name, record: found }) => [
+        replica,
+        name,
+        found?.currentAtMs,
+        found?.copiedFrom,
+      ]),
+    ).toEqual([
       ['n1', NAME, 7, null],
       ['n10', NAME, record().currentAtMs, 'n1'],
     ]);
@@ -60,7 +67,9 @@ describe('records of snapshots', () => {
     await backups.change(at, () => record({ currentAtMs: 0 }), { signal });
     await Promise.all(
       // Each adds something else: no two of them ever want to write the same.
-      Array.from({ length: 8 }, (_, bit) => backups.change(at, (before) => before && { ...before, currentAtMs: before.currentAtMs + 2 ** bit }, { signal })),
+      Array.from({ length: 8 }, (_, bit) =>
+        backups.change(at, (before) => before && { ...before, currentAtMs: before.currentAtMs + 2 ** bit }, { signal }),
+      ),
     );
     expect((await backups.find('n1', NAME, signal))?.record?.currentAtMs).toBe(255);
   });
@@ -96,7 +105,11 @@ describe('records of snapshots', () => {
     const backups = store();
     const names = Array.from({ length: 450 }, (_, index) => snapshotNameAt(index * 1_000));
     for (let from = 0; from < names.length; from += 50)
-      await Promise.all(names.slice(from, from + 50).map((name) => backups.change({ replica: 'n1', name }, () => makeCatalogueRecord({ name }), { signal })));
+      await Promise.all(
+        names
+          .slice(from, from + 50)
+          .map((name) => backups.change({ replica: 'n1', name }, () => makeCatalogueRecord({ name }), { signal })),
+      );
     expect((await backups.list(signal)).map(({ name }) => name)).toEqual(names);
   });
 });
@@ -105,7 +118,8 @@ describe('how backups go', () => {
   it('is told by each replica, and changed by its parts at once', async () => {
     const backups = store();
     expect(await backups.state('n1', signal)).toBeNull();
-    const raise = () => backups.changeState('n1', (before) => state('n1', (before?.failuresInRow ?? 0) + 1), { signal });
+    const raise = () =>
+      backups.changeState('n1', (before) => state('n1', (before?.failuresInRow ?? 0) + 1), { signal });
     await Promise.all([raise(), raise(), raise()]);
     await backups.changeState('n2', () => state('n2', 0), { signal });
     await backups.changeState('n2', () => undefined, { signal });

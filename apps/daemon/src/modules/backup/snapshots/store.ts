@@ -3,10 +3,15 @@
  * when it comes back. Records of a replica are written by that replica alone, but by several of its parts: each change compares what it has read.
  */
 
-import { type BackupState, BackupStateSchema, type CatalogueRecord, CatalogueRecordSchema } from '@quorate/core/backup/catalogue';
+import {
+  type BackupState,
+  BackupStateSchema,
+  type CatalogueRecord,
+  CatalogueRecordSchema,
+} from '@quorate/core/backup/catalogue';
 import { withCurrentRuleNamesIn, withLegacyRuleNames } from '@quorate/core/versions/legacy-names';
-import { z } from 'zod';
 import type { Compare, EtcdClient, KeyValue } from '@quorate/etcd/api';
+import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { type Held, type HoldingEtcd, holdKey } from '../../../platform/store/held-key';
 import { keys } from '../../../platform/store/keys';
@@ -20,8 +25,17 @@ export type SnapshotDeletion = z.output<typeof DeletionSchema>;
 
 type BackupsEtcd = HoldingEtcd & Pick<EtcdClient, 'range' | 'watch'>;
 /** `record` null: it cannot be read. */
-export type FoundSnapshot = { readonly replica: string; readonly name: string; readonly modRevision: bigint; readonly record: CatalogueRecord | null };
-export type FoundDeletion = { readonly replica: string; readonly name: string; readonly deletion: SnapshotDeletion | null };
+export type FoundSnapshot = {
+  readonly replica: string;
+  readonly name: string;
+  readonly modRevision: bigint;
+  readonly record: CatalogueRecord | null;
+};
+export type FoundDeletion = {
+  readonly replica: string;
+  readonly name: string;
+  readonly deletion: SnapshotDeletion | null;
+};
 
 const records = createCodec(CatalogueRecordSchema);
 const states = createCodec(
@@ -44,7 +58,8 @@ const createLists = (etcd: BackupsEtcd) => {
   const lists = {
     /** Every record there is, by replica and then by name, oldest first. The same array while none has changed. */
     list: mirror.read,
-    listOf: async (replica: string, signal: AbortSignal): Promise<FoundSnapshot[]> => (await mirror.read(signal)).filter((one) => one.replica === replica),
+    listOf: async (replica: string, signal: AbortSignal): Promise<FoundSnapshot[]> =>
+      (await mirror.read(signal)).filter((one) => one.replica === replica),
     /** As `list`, for what is shown or pulled, never for what is deleted: a change of another replica may be missing for as long as a watch takes. */
     known: mirror.known,
     /** Makes `known` cheap, until the signal aborts. Throws as `watch` does. */
@@ -88,16 +103,23 @@ export const createBackupsStore = (etcd: BackupsEtcd) => {
         const before = found?.record ?? null;
         const after = edit(before);
         if (after === undefined || (after === null && found === null)) return before;
-        const op = after === null ? ({ kind: 'delete', key } as const) : ({ kind: 'put', key, value: records.encode(after) } as const);
-        if (await commitRecord({ compares: [unchanged(key, found?.modRevision ?? 0n)], then: [op] }, write)) return after;
+        const op =
+          after === null
+            ? ({ kind: 'delete', key } as const)
+            : ({ kind: 'put', key, value: records.encode(after) } as const);
+        if (await commitRecord({ compares: [unchanged(key, found?.modRevision ?? 0n)], then: [op] }, write))
+          return after;
       }
     },
 
     /** How backups go, of every replica that has told; those that cannot be read are left out. */
     states: async (signal: AbortSignal): Promise<BackupState[]> =>
-      (await readAll(etcd, { prefix: keys.backupStates, pageSize: PAGE, signal })).flatMap((kv) => readable(states, kv) ?? []),
+      (await readAll(etcd, { prefix: keys.backupStates, pageSize: PAGE, signal })).flatMap(
+        (kv) => readable(states, kv) ?? [],
+      ),
     /** Null: it has told nothing, or nothing that can be read. */
-    state: async (replica: string, signal: AbortSignal): Promise<BackupState | null> => (await stateOf(replica, signal))?.state ?? null,
+    state: async (replica: string, signal: AbortSignal): Promise<BackupState | null> =>
+      (await stateOf(replica, signal))?.state ?? null,
     /** As `change`, for the state of one replica; `undefined` leaves it as it is. */
     changeState: async (
       replica: string,
@@ -110,7 +132,8 @@ export const createBackupsStore = (etcd: BackupsEtcd) => {
         const after = edit(found?.state ?? null);
         if (after === undefined) return found?.state ?? null;
         const op = { kind: 'put', key, value: states.encode(after) } as const;
-        if ((await commit({ etcd }, { compares: [unchanged(key, found?.modRevision ?? 0n)], then: [op] }, write)).ok) return after;
+        if ((await commit({ etcd }, { compares: [unchanged(key, found?.modRevision ?? 0n)], then: [op] }, write)).ok)
+          return after;
       }
     },
 
@@ -119,9 +142,17 @@ export const createBackupsStore = (etcd: BackupsEtcd) => {
       holdKey(etcd, { key: keys.backupTurn, ...of }, signal),
 
     /** Wishes that a file goes; a wish that is there already stands. */
-    wishDeletion: async (at: { readonly replica: string; readonly name: string }, deletion: SnapshotDeletion, write: CommitOptions): Promise<void> => {
+    wishDeletion: async (
+      at: { readonly replica: string; readonly name: string },
+      deletion: SnapshotDeletion,
+      write: CommitOptions,
+    ): Promise<void> => {
       const key = keys.snapshotDeletion(at.replica, at.name);
-      await commit({ etcd }, { compares: [unchanged(key, 0n)], then: [{ kind: 'put', key, value: deletions.encode(deletion) }] }, write);
+      await commit(
+        { etcd },
+        { compares: [unchanged(key, 0n)], then: [{ kind: 'put', key, value: deletions.encode(deletion) }] },
+        write,
+      );
     },
     deletions: async (signal: AbortSignal): Promise<FoundDeletion[]> =>
       (await readAll(etcd, { prefix: keys.snapshotDeletions, pageSize: PAGE, signal })).map((kv) => ({
@@ -129,7 +160,10 @@ export const createBackupsStore = (etcd: BackupsEtcd) => {
         deletion: readable(deletions, kv),
       })),
     /** The file is gone: its record and the wish go together. */
-    forget: async (at: { readonly replica: string; readonly name: string }, write: CommitOptions & { readonly signal: AbortSignal }): Promise<void> => {
+    forget: async (
+      at: { readonly replica: string; readonly name: string },
+      write: CommitOptions & { readonly signal: AbortSignal },
+    ): Promise<void> => {
       const wish = keys.snapshotDeletion(at.replica, at.name);
       const key = keys.snapshot(at.replica, at.name);
       for (;;) {
@@ -151,7 +185,9 @@ export const createBackupsStore = (etcd: BackupsEtcd) => {
     changes: async function* (signal: AbortSignal): AsyncGenerator<readonly string[]> {
       for await (const { events } of etcd.watch({ prefix: keys.backups, signal })) {
         const replicas = events.flatMap(({ kv }) =>
-          [keys.snapshots, keys.snapshotDeletions].filter((prefix) => kv.key.startsWith(prefix)).map((prefix) => placeOf(kv, prefix).replica),
+          [keys.snapshots, keys.snapshotDeletions]
+            .filter((prefix) => kv.key.startsWith(prefix))
+            .map((prefix) => placeOf(kv, prefix).replica),
         );
         if (replicas.length > 0) yield [...new Set(replicas)];
       }

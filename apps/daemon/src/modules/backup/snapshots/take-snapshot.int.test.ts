@@ -7,10 +7,10 @@ import { join } from 'node:path';
 import { ManifestSchema } from '@quorate/core/backup/manifest';
 import { manifestNameOf, snapshotNameAt } from '@quorate/core/backup/snapshot-name';
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createFooterSum, type RunningSum } from '@quorate/etcd/footer-sum';
 import { etcdctl } from '@quorate/etcd/testing/etcdctl';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { isSignedBy } from './snapshot-dir';
 import { takeSnapshot } from './take-snapshot';
 import { streamOf, TEST_KEY, takingFrom, upstreamStatus } from './testing/taking';
@@ -47,7 +47,10 @@ describe('a snapshot that was taken', () => {
 
   it('lies there whole, for its owner alone, with a signed manifest that tells of it', async () => {
     const seen: number[] = [];
-    const manifest = await takeSnapshot(takingFrom(etcd), { ...plain(), onProgress: ({ bytes, ofBytes }) => seen.push(bytes / ofBytes) });
+    const manifest = await takeSnapshot(takingFrom(etcd), {
+      ...plain(),
+      onProgress: ({ bytes, ofBytes }) => seen.push(bytes / ofBytes),
+    });
     const bytes = await readFile(join(dir, manifest.name));
     expect((await readdir(dir)).sort()).toEqual([manifest.name, manifestNameOf(manifest.name)]);
     expect((await stat(join(dir, manifest.name))).mode & 0o777).toBe(0o600);
@@ -98,8 +101,11 @@ describe('a snapshot that cannot be taken', () => {
 
   it('leaves nothing when it is cancelled in the middle', async () => {
     const stopping = new AbortController();
-    const onProgress = ({ bytes }: { bytes: number }) => bytes > 1_000_000 && stopping.abort(new AppError('CANCELLED', { message: 'enough' }));
-    expect((await failing(takeSnapshot(takingFrom(etcd), { ...plain(), onProgress, signal: stopping.signal }))).code).toBe('CANCELLED');
+    const onProgress = ({ bytes }: { bytes: number }) =>
+      bytes > 1_000_000 && stopping.abort(new AppError('CANCELLED', { message: 'enough' }));
+    expect(
+      (await failing(takeSnapshot(takingFrom(etcd), { ...plain(), onProgress, signal: stopping.signal }))).code,
+    ).toBe('CANCELLED');
     expect(await readdir(dir)).toEqual([]);
   });
 
@@ -127,10 +133,15 @@ describe('a snapshot that cannot be taken', () => {
   it('says so when the directory is gone or is a file, and never makes it', async () => {
     const missing = join(dir, 'unmounted');
     const error = await failing(takeSnapshot(takingFrom(etcd), { ...plain(), dir: missing }));
-    expect(error).toMatchObject({ code: 'BACKUP_DIR_UNUSABLE', message: `cannot write backups to ${missing}: the directory does not exist` });
+    expect(error).toMatchObject({
+      code: 'BACKUP_DIR_UNUSABLE',
+      message: `cannot write backups to ${missing}: the directory does not exist`,
+    });
     expect(await readdir(dir)).toEqual([]);
     await writeFile(join(dir, 'file'), '');
-    expect((await failing(takeSnapshot(takingFrom(etcd), { ...plain(), dir: join(dir, 'file', 'x') }))).code).toBe('BACKUP_DIR_UNUSABLE');
+    expect((await failing(takeSnapshot(takingFrom(etcd), { ...plain(), dir: join(dir, 'file', 'x') }))).code).toBe(
+      'BACKUP_DIR_UNUSABLE',
+    );
   });
 
   it('says so when the directory goes away in the middle', async () => {
@@ -143,7 +154,9 @@ describe('a snapshot that cannot be taken', () => {
         yield chunk;
       }
     };
-    expect((await failing(takeSnapshot({ ...deps, stream }, { ...plain(), dir: inner }))).code).toBe('BACKUP_DIR_UNUSABLE');
+    expect((await failing(takeSnapshot({ ...deps, stream }, { ...plain(), dir: inner }))).code).toBe(
+      'BACKUP_DIR_UNUSABLE',
+    );
   });
 
   it.skipIf(process.getuid?.() !== 0)('says so when the user may not write there', async () => {
@@ -152,7 +165,10 @@ describe('a snapshot that cannot be taken', () => {
     process.seteuid?.(65_534);
     try {
       const error = await failing(takeSnapshot(deps, plain()));
-      expect(error).toMatchObject({ code: 'BACKUP_DIR_UNUSABLE', message: expect.stringContaining('permission denied') });
+      expect(error).toMatchObject({
+        code: 'BACKUP_DIR_UNUSABLE',
+        message: expect.stringContaining('permission denied'),
+      });
     } finally {
       process.seteuid?.(0);
     }

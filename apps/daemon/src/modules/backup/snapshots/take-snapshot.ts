@@ -22,13 +22,21 @@ import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { createOneAtATime } from '@quorate/kit/one-at-a-time';
 import type { ClusterKey } from '@quorate/pki/seal';
-import type { BackupsStore } from './store';
 import { countFamilies, type FamilyCounts } from '../../../platform/store/key-families';
 import type { BackupsNow } from './backups-now';
 import type { BackupHere } from './here';
 import type { OwnState } from './own-state';
 import type { MountGuard } from './policy-here';
-import { listSnapshots, readSnapshots, removeSnapshot, requireRoom, signManifest, temporaryNameOf, toDirFailure } from './snapshot-dir';
+import {
+  listSnapshots,
+  readSnapshots,
+  removeSnapshot,
+  requireRoom,
+  signManifest,
+  temporaryNameOf,
+  toDirFailure,
+} from './snapshot-dir';
+import type { BackupsStore } from './store';
 import { fileKeyFor, publishSnapshot, type StoredFile, writeStored } from './write-snapshot';
 
 type TakerDeps = {
@@ -71,7 +79,11 @@ export const createBackupTaker = (deps: TakerDeps) => {
     deps.notes.taken(manifest);
     const { name, sizeBytes: bytes, durationMs: ms } = manifest;
     logger.info({ name, bytes, ms, origin: wish.origin }, 'backup created');
-    deps.recordEvent({ type: 'backup.created', subject: name, detail: `Created on ${replica} in ${formatElapsed(ms)} (${formatBytes(bytes)})` });
+    deps.recordEvent({
+      type: 'backup.created',
+      subject: name,
+      detail: `Created on ${replica} in ${formatElapsed(ms)} (${formatBytes(bytes)})`,
+    });
     const isOfCopy = deps.isHeldAsCopy() ? { isOfCopy: true } : {};
     const enter = (before: CatalogueRecord | null) => ({ ...(before ?? recordOf(manifest)), ...isOfCopy });
     await later('add the backup to the catalog', () => deps.store.change({ replica, name }, enter, { signal }));
@@ -91,7 +103,8 @@ export const createBackupTaker = (deps: TakerDeps) => {
         return await takeSnapshot({ ...deps.taking, ...stored }, options);
       } catch (error) {
         if (!isAppError(error, 'DISK_FULL')) throw error;
-        if (deps.mayKeepFewer?.() !== true || !(await removeOldest(wish.signal))) throw await withRetentionAdvice(error, state.now());
+        if (deps.mayKeepFewer?.() !== true || !(await removeOldest(wish.signal)))
+          throw await withRetentionAdvice(error, state.now());
       }
     }
   };
@@ -113,7 +126,8 @@ export const createBackupTaker = (deps: TakerDeps) => {
     if (!deps.isHeldAsCopy()) return names;
     const { generation } = deps.cluster();
     // Its data may be those of a cluster that once was a copy itself: what that one took is no more its own.
-    const isOwn = (record: CatalogueRecord | null): boolean => record?.isOfCopy === true && record.manifest.cluster?.generation === generation;
+    const isOwn = (record: CatalogueRecord | null): boolean =>
+      record?.isOfCopy === true && record.manifest.cluster?.generation === generation;
     const taken = (await deps.store.listOf(replica, signal)).filter(({ record }) => isOwn(record));
     return names.filter((name) => taken.some((one) => one.name === name));
   };
@@ -160,22 +174,42 @@ const withRetentionAdvice = async (error: AppError, { policy, said = {} }: Backu
   const stored = await readSnapshots(policy.dir, Number.MAX_SAFE_INTEGER).catch(() => []);
   const { neededBytes, freeBytes } = error.data;
   const missingBytes = typeof neededBytes === 'number' && typeof freeBytes === 'number' ? neededBytes - freeBytes : 1;
-  const hint = adviseOnFullDisk({ sizesBytes: stored.map(({ sizeBytes }) => sizeBytes), missingBytes, retention: policy.retention, setIn: said });
+  const hint = adviseOnFullDisk({
+    sizesBytes: stored.map(({ sizeBytes }) => sizeBytes),
+    missingBytes,
+    retention: policy.retention,
+    setIn: said,
+  });
   return new AppError('DISK_FULL', { message: error.message, hint, cause: error.cause, data: error.data });
 };
 
-const noteFailure = async ({ state, logger, recordEvent, notes }: TakerDeps, error: unknown, signal: AbortSignal): Promise<void> => {
+const noteFailure = async (
+  { state, logger, recordEvent, notes }: TakerDeps,
+  error: unknown,
+  signal: AbortSignal,
+): Promise<void> => {
   const failure = toAppError(error);
   state.failed(failure);
   notes.failed();
   const { replica, failuresInRow } = state.now();
   logger.error({ code: failure.code, chain: errorChain(error), failuresInRow }, 'backup failed');
   // One that fails again is no news.
-  if (failuresInRow === 1) recordEvent({ type: 'backup.failed', subject: replica, detail: `The backup failed with ${failure.code}: ${failure.message}` });
+  if (failuresInRow === 1)
+    recordEvent({
+      type: 'backup.failed',
+      subject: replica,
+      detail: `The backup failed with ${failure.code}: ${failure.message}`,
+    });
   await state.tell(signal);
 };
 
-const recordOf = (manifest: Manifest): CatalogueRecord => ({ v: 1, manifest, verification: null, copiedFrom: null, currentAtMs: manifest.takenAtMs });
+const recordOf = (manifest: Manifest): CatalogueRecord => ({
+  v: 1,
+  manifest,
+  verification: null,
+  copiedFrom: null,
+  currentAtMs: manifest.takenAtMs,
+});
 
 /** Removes the snapshots that the policy no longer keeps. Never the last one, never one that is held, never a foreign file. */
 type PruneOptions = {
@@ -189,7 +223,10 @@ type PruneOptions = {
 };
 
 /** Oldest first; resolves to the names that are gone, `onRemoved` hears of each at once. Throws BACKUP_DIR_UNUSABLE. */
-const pruneSnapshots = async ({ dir, names, retention, held, nowMs }: PruneOptions, onRemoved: (name: string) => Promise<void>): Promise<readonly string[]> => {
+const pruneSnapshots = async (
+  { dir, names, retention, held, nowMs }: PruneOptions,
+  onRemoved: (name: string) => Promise<void>,
+): Promise<readonly string[]> => {
   const removable = planPrune(names, retention, { nowMs, held });
   for (const name of removable) {
     await removeSnapshot(dir, name);
@@ -210,7 +247,10 @@ export type TakeDeps = MountGuard & {
   readonly quorateVersion: string;
 };
 
-export type Taking = Pick<BackupHere, 'backupPolicy' | 'ca' | 'clock' | 'clusterKey' | 'etcd' | 'generation' | 'observer' | 'self' | 'streamSnapshot'>;
+export type Taking = Pick<
+  BackupHere,
+  'backupPolicy' | 'ca' | 'clock' | 'clusterKey' | 'etcd' | 'generation' | 'observer' | 'self' | 'streamSnapshot'
+>;
 
 /** What taking one needs to know, however it is stored. */
 export const takingHere = (here: Taking): Omit<TakeDeps, 'encoding'> => ({
@@ -261,7 +301,14 @@ export const takeSnapshot = async (deps: TakeDeps, options: TakeOptions): Promis
   const temporary = join(dir, temporaryNameOf(snapshotNameAt(takenAtMs), deps.of().replica));
   try {
     const { compression = 'none' } = deps.encoding ?? {};
-    const wish = { temporary, compression, key, databaseBytes: ofBytes, bytesPerSecond: options.bytesPerSecond, isUrgent: options.isUrgent };
+    const wish = {
+      temporary,
+      compression,
+      key,
+      databaseBytes: ofBytes,
+      bytesPerSecond: options.bytesPerSecond,
+      isUrgent: options.isUrgent,
+    };
     const file = await writeStored(deps, wish, { onBytes: progressOf(options, ofBytes), signal });
     const counted = await counting;
     const name = await publishSnapshot(temporary, { dir, atMs: takenAtMs, sha256: file.sha256 });

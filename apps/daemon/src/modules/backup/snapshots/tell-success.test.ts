@@ -1,14 +1,14 @@
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { BackupState, CatalogueRecord } from '@quorate/core/backup/catalogue';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { silentLogger } from '@quorate/kit/logger';
 import { sendOutgoing } from '@quorate/kit/outgoing-request';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { openPass } from '@quorate/kit/testing/open-pass';
-import { makeCatalogueRecord } from './testing/backup-fixtures';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createOwnState } from './own-state';
 import { createSuccessTeller } from './tell-success';
+import { makeCatalogueRecord } from './testing/backup-fixtures';
 
 const signal = openPass(new AbortController().signal);
 const NAME = 'quorate-20260606T031500Z.db';
@@ -56,8 +56,19 @@ const replica = (url: string, stored: BackupState | null = null) => {
   const retention = { newest: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
   const policy = { enabled: true, intervalMs: 1, dir: '', retention, each: false, copies: true, targetAgeMs: 1 };
   const ping = { lastSuccessAtMs: null, lastFailure: null, failuresInRow: 0, toldAtMs: null };
-  const state = createOwnState({ store, clock, logger: silentLogger, onTold: () => undefined }, { replica: 'n1', policy, ping });
-  const turn = createSuccessTeller({ store, state, clock, send: sendOutgoing, proxySettings: DIRECT, url: () => url, onFailed: () => (failures += 1) });
+  const state = createOwnState(
+    { store, clock, logger: silentLogger, onTold: () => undefined },
+    { replica: 'n1', policy, ping },
+  );
+  const turn = createSuccessTeller({
+    store,
+    state,
+    clock,
+    send: sendOutgoing,
+    proxySettings: DIRECT,
+    url: () => url,
+    onFailed: () => (failures += 1),
+  });
   return {
     turn: () => turn(signal),
     kept: () => kept,
@@ -108,7 +119,11 @@ describe('a sign of life', () => {
     one.proven(3_000);
     await expect(one.turn()).rejects.toMatchObject({ code: 'HOST_REFUSED' });
     expect(one.failures()).toBe(1);
-    expect(one.kept()?.ping).toMatchObject({ failuresInRow: 1, toldAtMs: 2_000, lastFailure: { atMs: 3_000, code: 'HOST_REFUSED' } });
+    expect(one.kept()?.ping).toMatchObject({
+      failuresInRow: 1,
+      toldAtMs: 2_000,
+      lastFailure: { atMs: 3_000, code: 'HOST_REFUSED' },
+    });
     await one.turn();
     expect(one.kept()?.ping).toMatchObject({ failuresInRow: 0, toldAtMs: 3_000, lastFailure: null });
     expect(asked).toHaveLength(7);
@@ -118,7 +133,9 @@ describe('a sign of life', () => {
     statuses = [403, 403, 403];
     const one = replica(`http://ada:p%40ss@${addressOf()}/secret-path`);
     one.proven(2_000);
-    await expect(one.turn()).rejects.toThrow(`${addressOf()} responded to the backup success ping with HTTP status 403`);
+    await expect(one.turn()).rejects.toThrow(
+      `${addressOf()} responded to the backup success ping with HTTP status 403`,
+    );
     expect(asked[0]?.headers.authorization).toBe(`Basic ${Buffer.from('ada:p@ss').toString('base64')}`);
     expect(JSON.stringify(one.kept())).not.toMatch(/secret-path|ada|p%40ss/);
   });
@@ -127,7 +144,10 @@ describe('a sign of life', () => {
     const one = replica('http://127.0.105.1:1/secret-path');
     one.proven(2_000);
     const failed = await one.turn().catch((error: unknown) => error);
-    expect(failed).toMatchObject({ code: 'HOST_UNREACHABLE', message: '127.0.105.1:1 did not respond to the backup success ping' });
+    expect(failed).toMatchObject({
+      code: 'HOST_UNREACHABLE',
+      message: '127.0.105.1:1 did not respond to the backup success ping',
+    });
     expect(JSON.stringify([failed, String((failed as Error).cause)])).not.toContain('secret-path');
   });
 });

@@ -16,8 +16,8 @@ import { bounded, type OutwardPass } from '@quorate/kit/outward-gate';
 import { isProxyFailure } from '@quorate/kit/proxy-request';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
 import { retryAfterMsOf } from '@quorate/kit/retry-after';
-import type { BackupsStore } from './store';
 import type { OwnState } from './own-state';
+import type { BackupsStore } from './store';
 
 type TellDeps = {
   readonly store: Pick<BackupsStore, 'listOf'>;
@@ -83,23 +83,31 @@ const attempts = async (deps: TellDeps, signal: OutwardPass): Promise<void> => {
 /** Any status of 200 to 299 will do. The URL may hold a secret anywhere: only its host is ever told. */
 const ask = async ({ send, proxySettings, url }: TellDeps, signal: OutwardPass): Promise<void> => {
   const at = new URL(url());
-  const credentials: Record<string, string> = at.username === '' && at.password === '' ? {} : { authorization: basic(at) };
+  const credentials: Record<string, string> =
+    at.username === '' && at.password === '' ? {} : { authorization: basic(at) };
   at.username = '';
   at.password = '';
   const headers = { 'user-agent': 'quorate', ...credentials };
   const destination = describeDestination(at, proxySettings);
   const soon = bounded(signal, ATTEMPT_MS);
-  const answer = await send({ url: at.href, method: 'GET', headers, body: null, allowLocal: true, proxySettings, maxBytes: 0, signal: soon }).catch(
-    (cause: unknown) => {
-      // Only the message and the hint are stored, so an error that already names the proxy or the CA setting is kept.
-      if (isProxyFailure(cause) || describeCertificateFailure(cause) !== null) throw cause;
-      throw new AppError('HOST_UNREACHABLE', {
-        message: `${destination} did not respond to the backup success ping${soon.aborted ? ` within ${ATTEMPT_MS / 1_000} s` : ''}`,
-        hint: 'Check the ping_url setting, and make sure that this host can reach the URL.',
-        cause,
-      });
-    },
-  );
+  const answer = await send({
+    url: at.href,
+    method: 'GET',
+    headers,
+    body: null,
+    allowLocal: true,
+    proxySettings,
+    maxBytes: 0,
+    signal: soon,
+  }).catch((cause: unknown) => {
+    // Only the message and the hint are stored, so an error that already names the proxy or the CA setting is kept.
+    if (isProxyFailure(cause) || describeCertificateFailure(cause) !== null) throw cause;
+    throw new AppError('HOST_UNREACHABLE', {
+      message: `${destination} did not respond to the backup success ping${soon.aborted ? ` within ${ATTEMPT_MS / 1_000} s` : ''}`,
+      hint: 'Check the ping_url setting, and make sure that this host can reach the URL.',
+      cause,
+    });
+  });
   if (answer.status < 200 || answer.status > 299)
     throw new AppError('HOST_REFUSED', {
       message: `${destination} responded to the backup success ping with HTTP status ${answer.status}`,

@@ -5,17 +5,17 @@ import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { manifestNameOf, snapshotNameAt } from '@quorate/core/backup/snapshot-name';
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { inspectStored } from '@quorate/etcd/stored-snapshot';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { encoded, fileKey, keys, WAYS } from '@quorate/etcd/testing/stored';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createTransferTickets } from '@quorate/kit/transfer-tickets';
-import { createBackupsStore } from './store';
-import { makeCatalogueRecord, makeManifest } from './testing/backup-fixtures';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { snapshotsNow } from './backups';
 import { type PullDeps, pullCopies } from './pull-copies';
+import { createBackupsStore } from './store';
+import { makeCatalogueRecord, makeManifest } from './testing/backup-fixtures';
 import { createTransfers, openForPeer } from './transfers';
 
 let server: TestEtcd;
@@ -49,7 +49,14 @@ const setUp = () => {
   const here = `here${tests}`;
   const there = `there${tests}`;
   const name = snapshotNameAt(Date.UTC(2026, 0, 1) + tests * 1_000);
-  return { here, there, name, store: createBackupsStore(server.client), dir: join(root, 'here'), away: join(root, 'there') };
+  return {
+    here,
+    there,
+    name,
+    store: createBackupsStore(server.client),
+    dir: join(root, 'here'),
+    away: join(root, 'there'),
+  };
 };
 
 describe('a copy', () => {
@@ -57,9 +64,18 @@ describe('a copy', () => {
     const at = setUp();
     const content = whole();
     const cluster = { clusterId: `c${tests}`, generation: 1, caFingerprint: 'ff', replica: at.there, memberId: 'a' };
-    const manifest = makeManifest({ name: at.name, sizeBytes: content.length, sha256: sha256(content).toString('hex'), cluster });
+    const manifest = makeManifest({
+      name: at.name,
+      sizeBytes: content.length,
+      sha256: sha256(content).toString('hex'),
+      cluster,
+    });
     await writeFile(join(at.away, at.name), content);
-    await at.store.change({ replica: at.there, name: at.name }, () => makeCatalogueRecord(manifest, { currentAtMs: 1e15 }), { signal });
+    await at.store.change(
+      { replica: at.there, name: at.name },
+      () => makeCatalogueRecord(manifest, { currentAtMs: 1e15 }),
+      { signal },
+    );
     const verified: string[] = [];
     const deps: PullDeps = {
       requireMounted: async () => undefined,
@@ -69,7 +85,8 @@ describe('a copy', () => {
           {
             store: at.store,
             view: () => cluster,
-            replicas: () => [at.here, at.there].map((replica) => ({ name: replica, isReachable: true, isLeader: false })),
+            replicas: () =>
+              [at.here, at.there].map((replica) => ({ name: replica, isReachable: true, isLeader: false })),
           },
           by,
         ),
@@ -94,7 +111,11 @@ describe('a copy', () => {
     expect((await readdir(dir)).sort()).toEqual([name, manifestNameOf(name)]);
     expect((await readFile(join(dir, name))).equals(content)).toBe(true);
     expect(JSON.parse(await readFile(join(dir, manifestNameOf(name)), 'utf8'))).toEqual(manifest);
-    expect((await store.find(here, name, signal))?.record).toMatchObject({ copiedFrom: there, verification: null, currentAtMs: 1e15 });
+    expect((await store.find(here, name, signal))?.record).toMatchObject({
+      copiedFrom: there,
+      verification: null,
+      currentAtMs: 1e15,
+    });
     await pullCopies(deps, signal);
     expect(verified).toEqual([name]);
   });
@@ -102,7 +123,9 @@ describe('a copy', () => {
   it('is verified also when the cluster took no write just as it had come', async () => {
     const { deps, name, store, verified } = await arrange({ owed: new Set() });
     const change = () => Promise.reject(new AppError('NO_QUORUM', { message: 'too few voters' }));
-    await expect(pullCopies({ ...deps, store: { ...store, change } }, signal)).rejects.toMatchObject({ code: 'NO_QUORUM' });
+    await expect(pullCopies({ ...deps, store: { ...store, change } }, signal)).rejects.toMatchObject({
+      code: 'NO_QUORUM',
+    });
     await pullCopies(deps, signal);
     await pullCopies(deps, signal);
     expect(verified).toEqual([name]);
@@ -120,8 +143,13 @@ describe('a copy', () => {
       },
     ];
     const codes: unknown[] = [];
-    for (const fetch of bad) await pullCopies({ ...deps, fetch }, signal).catch((error: AppError) => codes.push(error.code));
-    expect([codes, await readdir(dir), await store.listOf(here, signal)]).toEqual([['SNAPSHOT_CORRUPT', 'SNAPSHOT_CORRUPT', 'DAEMON_UNREACHABLE'], [], []]);
+    for (const fetch of bad)
+      await pullCopies({ ...deps, fetch }, signal).catch((error: AppError) => codes.push(error.code));
+    expect([codes, await readdir(dir), await store.listOf(here, signal)]).toEqual([
+      ['SNAPSHOT_CORRUPT', 'SNAPSHOT_CORRUPT', 'DAEMON_UNREACHABLE'],
+      [],
+      [],
+    ]);
   });
 
   it('of what somebody deletes meanwhile is dropped', async () => {
@@ -163,17 +191,27 @@ describe('a file that people bring', () => {
     const { transfers, name, dir, store, here, imported, ticketOf } = arrange();
     const content = whole();
     const { file } = await transfers.upload(name);
-    const answer = await transfers.receive({ name, ticket: ticketOf(file), sizeBytes: content.length }, pieces(content, 10_000), signal);
+    const answer = await transfers.receive(
+      { name, ticket: ticketOf(file), sizeBytes: content.length },
+      pieces(content, 10_000),
+      signal,
+    );
     expect(answer).toEqual({ name, sizeBytes: content.length, sha256: sha256(content).toString('hex'), replica: here });
     expect([await readdir(dir), imported]).toEqual([[name], [name]]);
-    expect((await store.find(here, name, signal))?.record?.manifest).toMatchObject({ origin: 'imported', cluster: null, sha256: answer.sha256 });
+    expect((await store.find(here, name, signal))?.record?.manifest).toMatchObject({
+      origin: 'imported',
+      cluster: null,
+      sha256: answer.sha256,
+    });
     const download = await transfers.download(name, signal);
     expect(download).toMatchObject({ sizeBytes: content.length, sha256: answer.sha256 });
     const ticket = ticketOf(download.file);
     expect((await textOf((await transfers.openFile({ name, ticket, range: null })).stream)).equals(content)).toBe(true);
     const part = await transfers.openFile({ name, ticket, range: { first: 10, last: 19 } });
     expect((await textOf(part.stream)).equals(content.subarray(10, 20))).toBe(true);
-    await expect(transfers.openFile({ name, ticket, range: { first: content.length, last: 9e15 } })).rejects.toMatchObject({ code: 'INVALID_INPUT' });
+    await expect(
+      transfers.openFile({ name, ticket, range: { first: content.length, last: 9e15 } }),
+    ).rejects.toMatchObject({ code: 'INVALID_INPUT' });
     expect(await transfers.openManifest({ name, ticket })).toMatchObject({ name, origin: 'imported' });
     await expect(transfers.upload(name)).rejects.toMatchObject({ code: 'CONFLICT' });
   });
@@ -183,8 +221,15 @@ describe('a file that people bring', () => {
     const content = whole();
     const stored = await encoded(content, way);
     const { file } = await transfers.upload(name);
-    const answer = await transfers.receive({ name, ticket: ticketOf(file), sizeBytes: stored.length }, pieces(stored, 10_000), signal);
-    expect([answer.sha256, (await readFile(join(dir, name))).equals(stored)]).toEqual([sha256(stored).toString('hex'), true]);
+    const answer = await transfers.receive(
+      { name, ticket: ticketOf(file), sizeBytes: stored.length },
+      pieces(stored, 10_000),
+      signal,
+    );
+    expect([answer.sha256, (await readFile(join(dir, name))).equals(stored)]).toEqual([
+      sha256(stored).toString('hex'),
+      true,
+    ]);
     expect((await store.find(here, name, signal))?.record?.manifest.encoding).toEqual({
       compression: way.compression,
       encryption: way.key === null ? 'none' : 'cluster-key',
@@ -199,7 +244,11 @@ describe('a file that people bring', () => {
     const content = whole();
     const send = async (stored: Buffer): Promise<unknown> => {
       const { file } = await transfers.upload(name);
-      const sending = transfers.receive({ name, ticket: ticketOf(file), sizeBytes: stored.length }, pieces(stored), signal);
+      const sending = transfers.receive(
+        { name, ticket: ticketOf(file), sizeBytes: stored.length },
+        pieces(stored),
+        signal,
+      );
       return sending.catch((error: AppError) => error.code);
     };
     const sealed = await encoded(content, { compression: 'gzip', key: fileKey });
@@ -217,7 +266,9 @@ describe('a file that people bring', () => {
     const { transfers, name, dir, store, here, ticketOf } = arrange();
     const content = whole();
     const send = async (from: Buffer, sizeBytes: number | null) =>
-      transfers.receive({ name, ticket: ticketOf((await transfers.upload(name)).file), sizeBytes }, pieces(from), signal).catch(({ code }: AppError) => code);
+      transfers
+        .receive({ name, ticket: ticketOf((await transfers.upload(name)).file), sizeBytes }, pieces(from), signal)
+        .catch(({ code }: AppError) => code);
     expect(await send(content.subarray(0, -1), null)).toBe('SNAPSHOT_CORRUPT');
     expect(await send(Buffer.alloc(0), 0)).toBe('SNAPSHOT_CORRUPT');
     expect(await send(content, 1e15)).toBe('DISK_FULL');
@@ -228,7 +279,9 @@ describe('a file that people bring', () => {
     const { transfers, name, ticketOf } = arrange();
     const ticket = ticketOf((await transfers.upload(name)).file);
     const other = snapshotNameAt(0);
-    await expect(transfers.receive({ name: other, ticket, sizeBytes: null }, pieces(whole()), signal)).rejects.toMatchObject({ code: 'FORBIDDEN' });
+    await expect(
+      transfers.receive({ name: other, ticket, sizeBytes: null }, pieces(whole()), signal),
+    ).rejects.toMatchObject({ code: 'FORBIDDEN' });
     await expect(transfers.openFile({ name, ticket, range: null })).rejects.toMatchObject({ code: 'FORBIDDEN' });
     await expect(transfers.openFile({ name, ticket: '', range: null })).rejects.toMatchObject({ code: 'FORBIDDEN' });
   });
@@ -249,7 +302,10 @@ describe('a file that people bring', () => {
     expect((await textOf(part.stream)).equals(content.subarray(70_000, 2_000_000))).toBe(true);
     expect(await transfers.openManifest({ name, ticket })).toEqual(manifest);
     isThere = false;
-    await expect(transfers.download(name, signal)).rejects.toMatchObject({ code: 'SNAPSHOT_NOT_LOCAL', data: { replicas: [there] } });
+    await expect(transfers.download(name, signal)).rejects.toMatchObject({
+      code: 'SNAPSHOT_NOT_LOCAL',
+      data: { replicas: [there] },
+    });
   });
 });
 

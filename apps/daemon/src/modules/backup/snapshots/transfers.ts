@@ -11,11 +11,11 @@ import { formatBytes } from '@quorate/core/text/format';
 import type { StoredSnapshot } from '@quorate/etcd/stored-snapshot';
 import type { Logger } from '@quorate/kit/logger';
 import type { ByteRange, TransferTickets } from '@quorate/kit/transfer-tickets';
-import type { BackupsStore } from './store';
 import { foreignManifest } from './catalogue';
 import { onlyOffSite, type ReplicaNow } from './choose-replica';
 import type { MountGuard } from './policy-here';
 import { readSnapshot, roomIn, type SnapshotOnDisk, temporaryNameOf, toDirFailure } from './snapshot-dir';
+import type { BackupsStore } from './store';
 import { placeSnapshot, writeSnapshotFile } from './write-snapshot';
 
 type TransferDeps = MountGuard & {
@@ -48,18 +48,29 @@ export const createTransfers = (deps: TransferDeps) => ({
     const { ticket, expiresAt } = deps.tickets.give('upload', name);
     return { file: `/v1/backups/${name}/file?ticket=${ticket}`, expiresAt };
   },
-  openFile: async ({ name, ticket, range }: { readonly name: string; readonly ticket: string; readonly range: ByteRange | null }) => {
+  openFile: async ({
+    name,
+    ticket,
+    range,
+  }: {
+    readonly name: string;
+    readonly ticket: string;
+    readonly range: ByteRange | null;
+  }) => {
     deps.tickets.require('download', name, ticket);
     const { sizeBytes, manifest, open } = await findSource(deps, name, new AbortController().signal);
     if (range !== null && range.first >= sizeBytes)
-      throw new AppError('INVALID_INPUT', { message: `the requested range starts at byte ${range.first}, but ${name} is only ${sizeBytes} bytes long` });
+      throw new AppError('INVALID_INPUT', {
+        message: `the requested range starts at byte ${range.first}, but ${name} is only ${sizeBytes} bytes long`,
+      });
     return { stream: open(range), sizeBytes, sha256: manifest?.sha256 ?? '' };
   },
   openManifest: async ({ name, ticket }: { readonly name: string; readonly ticket: string }): Promise<Manifest> => {
     deps.tickets.require('download', name, ticket);
     const signal = new AbortController().signal;
     const manifest = await manifestOf(deps, { name, source: await findSource(deps, name, signal) }, signal);
-    if (manifest === null) throw new AppError('NOT_FOUND', { message: `${name} has no manifest, because it was not created by Quorate` });
+    if (manifest === null)
+      throw new AppError('NOT_FOUND', { message: `${name} has no manifest, because it was not created by Quorate` });
     return manifest;
   },
   receive: (
@@ -70,7 +81,10 @@ export const createTransfers = (deps: TransferDeps) => ({
 });
 
 /** For a replica that pulls a copy. Throws NOT_FOUND. */
-export const openForPeer = async (dir: string, name: string): Promise<{ readonly stream: Readable; readonly sizeBytes: number }> => {
+export const openForPeer = async (
+  dir: string,
+  name: string,
+): Promise<{ readonly stream: Readable; readonly sizeBytes: number }> => {
   const file = await readSnapshot(dir, name);
   if (file !== null) return { stream: openHere(dir, file, null), sizeBytes: file.sizeBytes };
   throw new AppError('NOT_FOUND', { message: `this replica has no copy of backup ${name}`, data: { name } });
@@ -81,25 +95,39 @@ const PIECE_BYTES = 512 * 1024;
 
 /** As it lies on the disk now; a later deletion does not end a stream that has begun. */
 const openHere = (dir: string, { name, sizeBytes }: SnapshotOnDisk, range: ByteRange | null): Readable =>
-  createReadStream(join(dir, name), { start: range?.first ?? 0, end: Math.min(range?.last ?? sizeBytes, sizeBytes - 1), highWaterMark: PIECE_BYTES });
+  createReadStream(join(dir, name), {
+    start: range?.first ?? 0,
+    end: Math.min(range?.last ?? sizeBytes, sizeBytes - 1),
+    highWaterMark: PIECE_BYTES,
+  });
 
-type Source = { readonly sizeBytes: number; readonly manifest: Manifest | null; readonly open: (range: ByteRange | null) => Readable };
+type Source = {
+  readonly sizeBytes: number;
+  readonly manifest: Manifest | null;
+  readonly open: (range: ByteRange | null) => Readable;
+};
 
 /**
  * The file here, or on another replica, through this one: whoever asks a balancer cannot choose whom it asks.
  * Throws NOT_FOUND when no replica has it, SNAPSHOT_NOT_LOCAL when none of those that have it can be reached.
  */
-const findSource = async ({ store, dir, replica, replicas, fetch }: TransferDeps, name: string, signal: AbortSignal): Promise<Source> => {
+const findSource = async (
+  { store, dir, replica, replicas, fetch }: TransferDeps,
+  name: string,
+  signal: AbortSignal,
+): Promise<Source> => {
   const file = await readSnapshot(dir, name);
   if (file !== null) return { ...file, open: (range) => openHere(dir, file, range) };
   const copies = (await store.list(signal)).filter((found) => found.name === name && found.replica !== replica);
-  if (copies.length === 0) throw new AppError('NOT_FOUND', { message: `cluster backup ${name} was not found on any replica`, data: { name } });
+  if (copies.length === 0)
+    throw new AppError('NOT_FOUND', { message: `cluster backup ${name} was not found on any replica`, data: { name } });
   if (copies.every((copy) => isOffSite(copy.replica))) throw onlyOffSite(name, copies);
   const there = new Set(replicas().flatMap((one) => (one.isReachable ? [one.name] : [])));
   for (const { replica: from, record } of copies) {
     if (record === null || !there.has(from)) continue;
     const { manifest } = record;
-    const open = (range: ByteRange | null) => Readable.from(partOf(fetch(from, name, new AbortController().signal), range), { objectMode: false });
+    const open = (range: ByteRange | null) =>
+      Readable.from(partOf(fetch(from, name, new AbortController().signal), range), { objectMode: false });
     return { sizeBytes: manifest.sizeBytes, manifest, open };
   }
   const having = copies.flatMap((copy) => (isOffSite(copy.replica) ? [] : [copy.replica]));
@@ -127,9 +155,18 @@ const manifestOf = async (
   signal: AbortSignal,
 ): Promise<Manifest | null> => source.manifest ?? (await store.find(replica, name, signal))?.record?.manifest ?? null;
 
-type Receiving = { readonly name: string; readonly ticket: string; readonly sizeBytes: number | null; readonly content: AsyncIterable<Uint8Array> };
+type Receiving = {
+  readonly name: string;
+  readonly ticket: string;
+  readonly sizeBytes: number | null;
+  readonly content: AsyncIterable<Uint8Array>;
+};
 
-const receive = async (deps: TransferDeps, { name, ticket, sizeBytes, content }: Receiving, signal: AbortSignal): Promise<ImportedSnapshot> => {
+const receive = async (
+  deps: TransferDeps,
+  { name, ticket, sizeBytes, content }: Receiving,
+  signal: AbortSignal,
+): Promise<ImportedSnapshot> => {
   deps.tickets.require('upload', name, ticket);
   const { dir, replica } = deps;
   await deps.requireMounted(dir);
@@ -137,9 +174,11 @@ const receive = async (deps: TransferDeps, { name, ticket, sizeBytes, content }:
   const limit = await roomIn(dir, sizeBytes);
   const temporary = join(dir, temporaryNameOf(name, replica));
   try {
-    const file = await writeSnapshotFile(temporary, bounded(content, { limit, signal }), async () => undefined).catch((error: unknown) => {
-      throw isAppError(error, 'SNAPSHOT_CORRUPT') ? notWhole(name, error) : error;
-    });
+    const file = await writeSnapshotFile(temporary, bounded(content, { limit, signal }), async () => undefined).catch(
+      (error: unknown) => {
+        throw isAppError(error, 'SNAPSHOT_CORRUPT') ? notWhole(name, error) : error;
+      },
+    );
     const { encoding, problem, undecodable } = await deps.inspect(temporary, signal);
     if (problem !== null) throw undecodable ?? notWhole(name, null);
     if (!(await placeSnapshot(temporary, { dir, name }))) throw taken(deps, name);
@@ -151,7 +190,11 @@ const receive = async (deps: TransferDeps, { name, ticket, sizeBytes, content }:
     return { name, ...file, replica };
   } catch (error) {
     // It belongs to whoever made it.
-    if (isExisting(error)) throw new AppError('CONFLICT', { message: `${name} is already being uploaded to replica ${replica}`, cause: error });
+    if (isExisting(error))
+      throw new AppError('CONFLICT', {
+        message: `${name} is already being uploaded to replica ${replica}`,
+        cause: error,
+      });
     await rm(temporary, { force: true }).catch(() => undefined);
     signal.throwIfAborted();
     throw toDirFailure(error, dir);
@@ -166,7 +209,10 @@ async function* bounded(
   for await (const chunk of content) {
     signal.throwIfAborted();
     left -= chunk.length;
-    if (left < 0) throw new AppError('DISK_FULL', { message: `the upload exceeds the available disk space of ${formatBytes(limit)}` });
+    if (left < 0)
+      throw new AppError('DISK_FULL', {
+        message: `the upload exceeds the available disk space of ${formatBytes(limit)}`,
+      });
     yield chunk;
   }
 }

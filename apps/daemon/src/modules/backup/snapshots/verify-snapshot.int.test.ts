@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Manifest } from '@quorate/core/backup/manifest';
 import { isVerified, type Verification } from '@quorate/core/backup/verification';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createSnapshotOpener } from '@quorate/etcd/open-snapshot';
 import { findEtcdTool, testPath } from '@quorate/etcd/testing/etcd-binary';
 import { etcdctl } from '@quorate/etcd/testing/etcdctl';
@@ -12,12 +11,13 @@ import { storedDeps } from '@quorate/etcd/testing/stored';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createClusterKey } from '@quorate/pki/cluster-key';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { formProblemOf } from '../../../main/records';
 import { createCaStore } from '../../cluster/certificates/ca-store';
 import { signManifest } from './snapshot-dir';
 import { takeSnapshot } from './take-snapshot';
 import { streamOf } from './testing/taking';
 import { type CheckResult, type VerifyDeps, verifySnapshot } from './verify-snapshot';
-import { formProblemOf } from '../../../main/records';
 
 const signal = new AbortController().signal;
 const clusterKey = createClusterKey().key;
@@ -31,14 +31,34 @@ let file: string;
 const opened = () => join(directory, 'opened');
 const deps = (part: Partial<VerifyDeps> = {}): VerifyDeps => {
   const tools = async () => ({ etcd: findEtcdTool('etcd'), etcdutl: findEtcdTool('etcdutl') });
-  const { openWhole } = createSnapshotOpener({ directory: opened(), tools, path: testPath(), ...storedDeps, logger: silentLogger });
-  return { formProblemOf, open: openWhole, keys: storedDeps.keys, clock: systemClock, clusterKey, clusterId: CLUSTER.clusterId, by: 'a', ...part };
+  const { openWhole } = createSnapshotOpener({
+    directory: opened(),
+    tools,
+    path: testPath(),
+    ...storedDeps,
+    logger: silentLogger,
+  });
+  return {
+    formProblemOf,
+    open: openWhole,
+    keys: storedDeps.keys,
+    clock: systemClock,
+    clusterKey,
+    clusterId: CLUSTER.clusterId,
+    by: 'a',
+    ...part,
+  };
 };
-const verify = (path = file, part: Partial<VerifyDeps> = {}): Promise<Verification> => verifySnapshot(deps(part), path, { signal });
+const verify = (path = file, part: Partial<VerifyDeps> = {}): Promise<Verification> =>
+  verifySnapshot(deps(part), path, { signal });
 const outcomes = ({ checks }: Verification) => Object.fromEntries(checks.map(({ check, outcome }) => [check, outcome]));
-const failed = ({ checks }: Verification) => checks.filter(({ outcome }) => outcome === 'failed').map(({ check }) => check);
+const failed = ({ checks }: Verification) =>
+  checks.filter(({ outcome }) => outcome === 'failed').map(({ check }) => check);
 const put = (key: string, value: unknown) =>
-  etcd.client.txn({ compares: [], then: [{ kind: 'put', key, value: new TextEncoder().encode(JSON.stringify(value)) }] });
+  etcd.client.txn({
+    compares: [],
+    then: [{ kind: 'put', key, value: new TextEncoder().encode(JSON.stringify(value)) }],
+  });
 const take = () =>
   takeSnapshot(
     {
@@ -56,7 +76,12 @@ const take = () =>
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'quorate-verify-'));
   etcd = await startTestEtcd({ address: '127.0.82.3' });
-  await createCaStore(etcd.client).create({ v: 1, certPem: 'pem', fingerprint: CLUSTER.caFingerprint, clusterId: CLUSTER.clusterId });
+  await createCaStore(etcd.client).create({
+    v: 1,
+    certPem: 'pem',
+    fingerprint: CLUSTER.caFingerprint,
+    clusterId: CLUSTER.clusterId,
+  });
   for (let i = 0; i < 300; i += 1) await put(`/quorate/v1/jobs/limits/q${i}`, { v: 1 });
   for (let i = 0; i < 20; i += 1) await put(`/theirs/${i}`, i);
   manifest = await take();
@@ -82,10 +107,16 @@ describe('a snapshot that is as it was taken', () => {
       onProgress: ({ percent }) => progress.push(percent),
     });
     expect(verification.checks.map(({ check, outcome }) => `${check} ${outcome}`)).toEqual(
-      ['footer', 'sha256', 'manifest', 'signature', 'restore', 'revision', 'keys', 'ca', 'records'].map((check) => `${check} passed`),
+      ['footer', 'sha256', 'manifest', 'signature', 'restore', 'revision', 'keys', 'ca', 'records'].map(
+        (check) => `${check} passed`,
+      ),
     );
     expect(isVerified(verification)).toBe(true);
-    expect(verification.found).toMatchObject({ revision: manifest.revision, keys: { ca: 1, jobs: 300, other: 20 }, caFingerprint: CLUSTER.caFingerprint });
+    expect(verification.found).toMatchObject({
+      revision: manifest.revision,
+      keys: { ca: 1, jobs: 300, other: 20 },
+      caFingerprint: CLUSTER.caFingerprint,
+    });
     expect(verification.restoreMs).toBeGreaterThan(0);
     expect(results.map(({ check }) => check)).toEqual(verification.checks.map(({ check }) => check));
     expect(progress).toEqual(progress.toSorted((one, other) => one - other));
@@ -94,7 +125,10 @@ describe('a snapshot that is as it was taken', () => {
   });
 
   it('passes also when more was written while it was taken', async () => {
-    const earlier = signManifest({ ...manifest, revision: String(BigInt(manifest.revision ?? 0) - 5n), keys: { ca: 1, jobs: 300, other: 15 } }, clusterKey);
+    const earlier = signManifest(
+      { ...manifest, revision: String(BigInt(manifest.revision ?? 0) - 5n), keys: { ca: 1, jobs: 300, other: 15 } },
+      clusterKey,
+    );
     await writeFile(`${file}.json`, JSON.stringify(earlier));
     expect(failed(await verify())).toEqual([]);
   });
@@ -134,8 +168,14 @@ describe('a file that was changed', () => {
 });
 
 describe('a manifest that was changed', () => {
-  const withManifest = async (change: Partial<Manifest>, key: typeof clusterKey | null = clusterKey): Promise<Verification> => {
-    await writeFile(`${file}.json`, JSON.stringify(key === null ? { ...manifest, ...change } : signManifest({ ...manifest, ...change }, key)));
+  const withManifest = async (
+    change: Partial<Manifest>,
+    key: typeof clusterKey | null = clusterKey,
+  ): Promise<Verification> => {
+    await writeFile(
+      `${file}.json`,
+      JSON.stringify(key === null ? { ...manifest, ...change } : signManifest({ ...manifest, ...change }, key)),
+    );
     return verify();
   };
 
@@ -147,7 +187,9 @@ describe('a manifest that was changed', () => {
   it('is red for what it says of the data', async () => {
     expect(failed(await withManifest({ revision: '999999' }))).toContain('revision');
     expect(failed(await withManifest({ keys: { ca: 1, jobs: 301, other: 20 } }))).toEqual(['keys']);
-    expect(failed(await withManifest({ cluster: { ...CLUSTER, memberId: '1', caFingerprint: 'sha256:no' } }))).toEqual(['ca']);
+    expect(failed(await withManifest({ cluster: { ...CLUSTER, memberId: '1', caFingerprint: 'sha256:no' } }))).toEqual([
+      'ca',
+    ]);
   });
 
   it('is red when it cannot be read', async () => {
@@ -156,8 +198,13 @@ describe('a manifest that was changed', () => {
   });
 
   it('is not compared where its key is not at hand, or that of another cluster', async () => {
-    expect(outcomes(await verify(file, { clusterKey: null }))).toMatchObject({ signature: 'skipped', records: 'passed' });
-    expect(outcomes(await verify(file, { clusterId: '00000000000000bb', clusterKey: createClusterKey().key }))).toMatchObject({ signature: 'skipped' });
+    expect(outcomes(await verify(file, { clusterKey: null }))).toMatchObject({
+      signature: 'skipped',
+      records: 'passed',
+    });
+    expect(
+      outcomes(await verify(file, { clusterId: '00000000000000bb', clusterKey: createClusterKey().key })),
+    ).toMatchObject({ signature: 'skipped' });
   });
 });
 
@@ -173,7 +220,10 @@ describe('what is in it', () => {
 
   it('counts what hangs on a lease that ends right after it was restored', async () => {
     const lease = await etcd.client.leaseGrant(2);
-    await etcd.client.txn({ compares: [], then: [{ kind: 'put', key: '/theirs/leased', value: new Uint8Array([1]), lease }] });
+    await etcd.client.txn({
+      compares: [],
+      then: [{ kind: 'put', key: '/theirs/leased', value: new Uint8Array([1]), lease }],
+    });
     const leased = await take();
     expect(failed(await verify(join(directory, leased.name)))).toEqual([]);
     await etcd.client.leaseRevoke(lease);
@@ -203,7 +253,14 @@ describe('a snapshot that Quorate has not taken', () => {
 describe('what hinders the checking', () => {
   it('is no verdict about the snapshot', async () => {
     const tools = async () => ({ etcd: findEtcdTool('etcd'), etcdutl: findEtcdTool('etcdutl') });
-    const full = createSnapshotOpener({ directory: opened(), tools, path: testPath(), ...storedDeps, freeBytes: async () => 1, logger: silentLogger });
+    const full = createSnapshotOpener({
+      directory: opened(),
+      tools,
+      path: testPath(),
+      ...storedDeps,
+      freeBytes: async () => 1,
+      logger: silentLogger,
+    });
     await expect(verify(file, { open: full.openWhole })).rejects.toMatchObject({ code: 'NO_SPACE' });
     await expect(verify(join(directory, 'none.db'))).rejects.toMatchObject({ code: 'NOT_FOUND' });
   });

@@ -1,7 +1,14 @@
 import type { Manifest } from '@quorate/core/backup/manifest';
 import { AppError } from '@quorate/core/errors/app-error';
 import { describe, expect, it } from 'vitest';
-import { compareCa, compareKeys, compareRevision, compareSha256, decodeFinding, footerFinding } from './verify-snapshot';
+import {
+  compareCa,
+  compareKeys,
+  compareRevision,
+  compareSha256,
+  decodeFinding,
+  footerFinding,
+} from './verify-snapshot';
 
 const manifest: Manifest = {
   v: 1,
@@ -19,27 +26,41 @@ const manifest: Manifest = {
 };
 const imported: Manifest = { ...manifest, revision: null, keys: null, cluster: null };
 
-const encoding = { compression: 'gzip', encryption: 'cluster-key', keyId: '0123456789abcdef', plainSizeBytes: 400, plainSha256: 'c'.repeat(64) } as const;
+const encoding = {
+  compression: 'gzip',
+  encryption: 'cluster-key',
+  keyId: '0123456789abcdef',
+  plainSizeBytes: 400,
+  plainSha256: 'c'.repeat(64),
+} as const;
 const file = (sha256: string, sizeBytes: number) => ({ sha256, sizeBytes, encoding: null });
 
 describe('a file that is compressed or encrypted', () => {
   const stored = { sha256: manifest.sha256, sizeBytes: 100, problem: null, encoding, undecodable: null };
 
   it('tells how, and what it holds; one that is neither has nothing to decode', () => {
-    expect(decodeFinding(stored)).toEqual({ outcome: 'passed', detail: 'gzip, AES-256-GCM with cluster key 0123456789abcdef: 100 B stored, 400 B decoded' });
+    expect(decodeFinding(stored)).toEqual({
+      outcome: 'passed',
+      detail: 'gzip, AES-256-GCM with cluster key 0123456789abcdef: 100 B stored, 400 B decoded',
+    });
     expect(decodeFinding({ ...stored, encoding: null })).toBeNull();
     expect(footerFinding(stored).detail).toContain('400 B');
   });
 
   it('tells why it cannot be decoded, or that what it holds is not whole', () => {
     const undecodable = new AppError('SNAPSHOT_KEY_UNKNOWN', { message: 'the key is not here' });
-    expect(decodeFinding({ ...stored, encoding: null, undecodable })).toEqual({ outcome: 'failed', detail: 'the key is not here' });
+    expect(decodeFinding({ ...stored, encoding: null, undecodable })).toEqual({
+      outcome: 'failed',
+      detail: 'the key is not here',
+    });
     expect(footerFinding({ ...stored, problem: 'no footer' })).toEqual({ outcome: 'failed', detail: 'no footer' });
   });
 
   it('holds the snapshot that was taken, or another', () => {
     expect(compareSha256(stored, { ...manifest, encoding }).outcome).toBe('passed');
-    expect(compareSha256(stored, { ...manifest, encoding: { ...encoding, plainSha256: 'd'.repeat(64) } })).toMatchObject({
+    expect(
+      compareSha256(stored, { ...manifest, encoding: { ...encoding, plainSha256: 'd'.repeat(64) } }),
+    ).toMatchObject({
       outcome: 'failed',
       detail: expect.stringContaining('the decoded snapshot has SHA-256'),
     });
@@ -83,13 +104,22 @@ describe('records by kind', () => {
 
   it('that are missing or too many are named', () => {
     const finding = compareKeys({ now: {}, then: { access: 1, audit: 4 } }, manifest);
-    expect(finding).toMatchObject({ outcome: 'failed', detail: expect.stringContaining('access 1 instead of 2, audit 4 instead of 0, jobs 0 instead of 3') });
+    expect(finding).toMatchObject({
+      outcome: 'failed',
+      detail: expect.stringContaining('access 1 instead of 2, audit 4 instead of 0, jobs 0 instead of 3'),
+    });
   });
 
   it('cannot be compared without a manifest, with one that counted nothing, or behind a compaction', () => {
-    expect(compareKeys({ now: { other: 5 }, then: null }, null)).toMatchObject({ outcome: 'skipped', detail: expect.stringContaining('5 records') });
+    expect(compareKeys({ now: { other: 5 }, then: null }, null)).toMatchObject({
+      outcome: 'skipped',
+      detail: expect.stringContaining('5 records'),
+    });
     expect(compareKeys({ now: { other: 5 }, then: null }, imported).outcome).toBe('skipped');
-    expect(compareKeys({ now: { other: 5 }, then: null }, manifest)).toMatchObject({ outcome: 'skipped', detail: expect.stringContaining('was compacted') });
+    expect(compareKeys({ now: { other: 5 }, then: null }, manifest)).toMatchObject({
+      outcome: 'skipped',
+      detail: expect.stringContaining('was compacted'),
+    });
   });
 });
 
@@ -103,7 +133,10 @@ describe('the CA', () => {
   });
 
   it('is not asked of foreign data', () => {
-    expect(compareCa(null, null)).toMatchObject({ outcome: 'skipped', detail: expect.stringContaining('not from a Quorate cluster') });
+    expect(compareCa(null, null)).toMatchObject({
+      outcome: 'skipped',
+      detail: expect.stringContaining('not from a Quorate cluster'),
+    });
     expect(compareCa({ fingerprint: 'sha256:ca' }, imported).outcome).toBe('skipped');
   });
 });

@@ -19,14 +19,14 @@ import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { readAhead } from '@quorate/kit/read-ahead';
 import type { ClusterKey } from '@quorate/pki/seal';
-import { readRestored } from '../../cluster/supervisor/after-restore';
-import type { BackupsStore } from './store';
-import { readCaRow } from '../../cluster/certificates/ca-store';
 import { countFamilies, countKinds, OTHER_FAMILY } from '../../../platform/store/key-families';
 import type { RecordCheck } from '../../../platform/store/record-decoders';
 import { walkRecords } from '../../../platform/store/walk-records';
+import { readCaRow } from '../../cluster/certificates/ca-store';
+import { readRestored } from '../../cluster/supervisor/after-restore';
 import type { MountGuard } from './policy-here';
 import { isSignedBy, readManifestBeside } from './snapshot-dir';
+import type { BackupsStore } from './store';
 
 type Check = Verification['checks'][number];
 export type CheckResult = Check & { readonly tookMs: number };
@@ -51,7 +51,11 @@ type VerifyHooks = {
 };
 
 /** Throws NOT_FOUND, CLUSTER_KEY_MISSING, NO_SPACE, ETCD_NOT_FOUND, ETCD_START_FAILED, FILE_PERMISSION_DENIED, TIMEOUT, or the signal's reason. */
-export const verifySnapshot = async (deps: VerifyDeps, file: string, options: VerifyHooks & { readonly signal: AbortSignal }): Promise<Verification> => {
+export const verifySnapshot = async (
+  deps: VerifyDeps,
+  file: string,
+  options: VerifyHooks & { readonly signal: AbortSignal },
+): Promise<Verification> => {
   const run = startRun(deps, options);
   options.onProgress?.({ percent: 0, words: 'reading and test-restoring the backup' });
   // Both at once: either takes one processor, and nearly every file is whole.
@@ -71,7 +75,10 @@ export const verifySnapshot = async (deps: VerifyDeps, file: string, options: Ve
     // The data say which key it was signed with: another one proves nothing against it.
     if (!isSigned) run.add('signature', (opened && (await otherKeyFinding(deps, opened, options.signal))) ?? signature);
     if (opened === null || run.hasFailed()) return end(null, null);
-    return end(await checkData(run, { opened, manifest, options, formProblemOf: deps.formProblemOf }), Math.round(opened.restoreMs));
+    return end(
+      await checkData(run, { opened, manifest, options, formProblemOf: deps.formProblemOf }),
+      Math.round(opened.restoreMs),
+    );
   } finally {
     await opening.close();
   }
@@ -107,7 +114,10 @@ const startRun = ({ clock }: VerifyDeps, { onCheck }: VerifyHooks) => {
     results,
     add: (check: Check['check'], finding: Finding, tookMs = 0) => add(check, finding, tookMs),
     /** Does what the check needs, and times it. */
-    measure: async <T>(check: Check['check'], look: () => Promise<{ readonly finding: Finding; readonly value: T }>): Promise<T> => {
+    measure: async <T>(
+      check: Check['check'],
+      look: () => Promise<{ readonly finding: Finding; readonly value: T }>,
+    ): Promise<T> => {
       const startedAt = clock.monotonic();
       const { finding, value } = await look();
       add(check, finding, clock.monotonic() - startedAt);
@@ -120,7 +130,11 @@ const startRun = ({ clock }: VerifyDeps, { onCheck }: VerifyHooks) => {
 type Checked = { readonly manifest: Manifest | null /** To be told yet. */; readonly signature: Finding };
 
 /** Decoding, footer, digest and manifest. Resolves to the manifest that the rest is compared with, and what its signature says. */
-const checkFile = async (run: Run, deps: VerifyDeps, { file, signal }: { readonly file: string; readonly signal: AbortSignal }): Promise<Checked> => {
+const checkFile = async (
+  run: Run,
+  deps: VerifyDeps,
+  { file, signal }: { readonly file: string; readonly signal: AbortSignal },
+): Promise<Checked> => {
   const beside = await readManifestBeside(file);
   const manifest = beside.kind === 'found' ? beside.manifest : null;
   const startedAt = deps.clock.monotonic();
@@ -136,7 +150,11 @@ const checkFile = async (run: Run, deps: VerifyDeps, { file, signal }: { readonl
 };
 
 /** Null: it was to be signed with a key that is at hand. */
-const otherKeyFinding = async ({ clusterKey }: VerifyDeps, { client }: OpenedSnapshot, signal: AbortSignal): Promise<Finding | null> => {
+const otherKeyFinding = async (
+  { clusterKey }: VerifyDeps,
+  { client }: OpenedSnapshot,
+  signal: AbortSignal,
+): Promise<Finding | null> => {
   const { clusterKeyId } = await readRestored(client, signal).catch(() => ({ clusterKeyId: null }));
   const held = clusterKey === null ? [] : [clusterKey, ...(clusterKey.former ?? [])].map(({ keyId }) => keyId);
   if (clusterKeyId === null || held.includes(clusterKeyId)) return null;
@@ -148,7 +166,10 @@ const otherKeyFinding = async ({ clusterKey }: VerifyDeps, { client }: OpenedSna
 
 const manifestFindings = {
   found: { outcome: 'passed', detail: 'the manifest is present and readable' },
-  none: { outcome: 'skipped', detail: 'no manifest was found: the snapshot was not created by Quorate, or was copied without its manifest' },
+  none: {
+    outcome: 'skipped',
+    detail: 'no manifest was found: the snapshot was not created by Quorate, or was copied without its manifest',
+  },
   unreadable: { outcome: 'failed', detail: 'the manifest is present but cannot be read' },
 } as const satisfies Record<string, Finding>;
 
@@ -156,19 +177,34 @@ const signatureFinding = ({ clusterKey, clusterId }: VerifyDeps, manifest: Manif
   if (manifest === null) return { outcome: 'skipped', detail: 'the snapshot has no manifest' };
   if (manifest.cluster === null) return { outcome: 'skipped', detail: 'the snapshot was not created by Quorate' };
   if (clusterId !== null && clusterId !== manifest.cluster.clusterId)
-    return { outcome: 'skipped', detail: `the signature cannot be verified, because the backup belongs to another cluster (${manifest.cluster.clusterId})` };
+    return {
+      outcome: 'skipped',
+      detail: `the signature cannot be verified, because the backup belongs to another cluster (${manifest.cluster.clusterId})`,
+    };
   if (manifest.signature === null)
-    return { outcome: 'skipped', detail: 'the manifest is unsigned, because the cluster key was unavailable when the backup was created' };
-  if (clusterKey === null) return { outcome: 'skipped', detail: 'the signature cannot be verified, because the cluster key is unavailable' };
+    return {
+      outcome: 'skipped',
+      detail: 'the manifest is unsigned, because the cluster key was unavailable when the backup was created',
+    };
+  if (clusterKey === null)
+    return { outcome: 'skipped', detail: 'the signature cannot be verified, because the cluster key is unavailable' };
   return isSignedBy(manifest, clusterKey)
     ? { outcome: 'passed', detail: 'the manifest was signed by this cluster' }
     : { outcome: 'failed', detail: 'the manifest was not signed by this cluster, or was modified after signing' };
 };
 
-const openOrTell = async (opened: Promise<OpenedSnapshot>): Promise<{ finding: Finding; value: OpenedSnapshot | null }> => {
+const openOrTell = async (
+  opened: Promise<OpenedSnapshot>,
+): Promise<{ finding: Finding; value: OpenedSnapshot | null }> => {
   try {
     const value = await opened;
-    return { finding: { outcome: 'passed', detail: `the snapshot was restored into a temporary etcd in ${formatElapsed(value.restoreMs)}` }, value };
+    return {
+      finding: {
+        outcome: 'passed',
+        detail: `the snapshot was restored into a temporary etcd in ${formatElapsed(value.restoreMs)}`,
+      },
+      value,
+    };
   } catch (error) {
     if (!isAppError(error, 'SNAPSHOT_CORRUPT')) throw error;
     return { finding: { outcome: 'failed', detail: error.message }, value: null };
@@ -183,7 +219,10 @@ type Data = {
 };
 
 /** What is in it: revision, records by kind, CA, and every record of ours. */
-const checkData = async (run: Run, { opened, manifest, options, formProblemOf }: Data): Promise<NonNullable<Verification['found']>> => {
+const checkData = async (
+  run: Run,
+  { opened, manifest, options, formProblemOf }: Data,
+): Promise<NonNullable<Verification['found']>> => {
   const { client } = opened;
   const { signal, onProgress } = options;
   // At once: leases in the data may end soon, and what hangs on them goes then. As of this revision it stays.
@@ -194,7 +233,8 @@ const checkData = async (run: Run, { opened, manifest, options, formProblemOf }:
     const now = await countFamilies(client, { revision, signal });
     const at = manifest?.revision == null ? null : BigInt(manifest.revision);
     // What was counted at a revision that is not in it cannot be counted again.
-    const then = at === null || at > revision ? null : await countFamilies(client, { revision: at, signal }).catch(compacted);
+    const then =
+      at === null || at > revision ? null : await countFamilies(client, { revision: at, signal }).catch(compacted);
     return { finding: compareKeys({ now: now.keys, then: then?.keys ?? null }, manifest), value: now.keys };
   });
   const caFingerprint = await run.measure('ca', async () => {
@@ -210,12 +250,19 @@ const checkData = async (run: Run, { opened, manifest, options, formProblemOf }:
       formProblemOf,
       revision,
       signal,
-      onRead: (read) => onProgress?.({ percent: 60 + (40 * read) / Math.max(total, 1), words: `reading records: ${read} of ${total}` }),
+      onRead: (read) =>
+        onProgress?.({ percent: 60 + (40 * read) / Math.max(total, 1), words: `reading records: ${read} of ${total}` }),
     });
     return { finding, value: null };
   });
   const kinds = Object.fromEntries(await countKinds(client, revision, signal));
-  return { revision: String(revision), keys: { ...counted }, kinds, caFingerprint, dbSizeBytes: Number(status.dbSizeBytes) };
+  return {
+    revision: String(revision),
+    keys: { ...counted },
+    kinds,
+    caFingerprint,
+    dbSizeBytes: Number(status.dbSizeBytes),
+  };
 };
 
 /** The revision at which the manifest counted is gone from the history: nothing can be compared with it. */
@@ -233,22 +280,46 @@ const NO_MANIFEST: Finding = { outcome: 'skipped', detail: 'there is no manifest
 export const decodeFinding = ({ encoding, undecodable, sizeBytes }: StoredSnapshot): Finding | null => {
   if (undecodable !== null) return { outcome: 'failed', detail: undecodable.message };
   if (encoding === null) return null;
-  return { outcome: 'passed', detail: `${encodingWords(encoding)}: ${formatBytes(sizeBytes)} stored, ${formatBytes(encoding.plainSizeBytes)} decoded` };
+  return {
+    outcome: 'passed',
+    detail: `${encodingWords(encoding)}: ${formatBytes(sizeBytes)} stored, ${formatBytes(encoding.plainSizeBytes)} decoded`,
+  };
 };
 
 export const footerFinding = ({ problem, sizeBytes, encoding }: StoredSnapshot): Finding =>
   problem === null
-    ? { outcome: 'passed', detail: `the snapshot's embedded SHA-256 checksum is valid (${formatBytes(encoding?.plainSizeBytes ?? sizeBytes)})` }
+    ? {
+        outcome: 'passed',
+        detail: `the snapshot's embedded SHA-256 checksum is valid (${formatBytes(encoding?.plainSizeBytes ?? sizeBytes)})`,
+      }
     : { outcome: 'failed', detail: problem };
 
-export const compareSha256 = (file: Pick<StoredSnapshot, 'sha256' | 'sizeBytes' | 'encoding'>, manifest: Manifest | null): Finding => {
-  if (manifest === null) return { outcome: 'skipped', detail: `the file's SHA-256 is ${file.sha256}; there is no manifest to compare with` };
+export const compareSha256 = (
+  file: Pick<StoredSnapshot, 'sha256' | 'sizeBytes' | 'encoding'>,
+  manifest: Manifest | null,
+): Finding => {
+  if (manifest === null)
+    return { outcome: 'skipped', detail: `the file's SHA-256 is ${file.sha256}; there is no manifest to compare with` };
   const held = manifest.encoding?.plainSha256;
-  if (file.sha256 === manifest.sha256 && file.encoding !== null && held !== undefined && held !== file.encoding.plainSha256)
-    return { outcome: 'failed', detail: `the decoded snapshot has SHA-256 ${file.encoding.plainSha256}, but the manifest specifies ${held}` };
+  if (
+    file.sha256 === manifest.sha256 &&
+    file.encoding !== null &&
+    held !== undefined &&
+    held !== file.encoding.plainSha256
+  )
+    return {
+      outcome: 'failed',
+      detail: `the decoded snapshot has SHA-256 ${file.encoding.plainSha256}, but the manifest specifies ${held}`,
+    };
   if (file.sha256 === manifest.sha256) return { outcome: 'passed', detail: "the file's SHA-256 matches the manifest" };
-  const sizes = file.sizeBytes === manifest.sizeBytes ? '' : `; the file size is ${file.sizeBytes} bytes instead of ${manifest.sizeBytes}`;
-  return { outcome: 'failed', detail: `the file has SHA-256 ${file.sha256}, but the manifest specifies ${manifest.sha256}${sizes}` };
+  const sizes =
+    file.sizeBytes === manifest.sizeBytes
+      ? ''
+      : `; the file size is ${file.sizeBytes} bytes instead of ${manifest.sizeBytes}`;
+  return {
+    outcome: 'failed',
+    detail: `the file has SHA-256 ${file.sha256}, but the manifest specifies ${manifest.sha256}${sizes}`,
+  };
 };
 
 /** Writes may have come between the asking and the first byte: it may be later, never earlier. */
@@ -263,10 +334,16 @@ export const compareRevision = (found: bigint, manifest: Manifest | null): Findi
 };
 
 /** `then`: as of the revision of the manifest; null: that is not in the history. */
-export const compareKeys = ({ now, then }: { readonly now: Counts; readonly then: Counts | null }, manifest: Manifest | null): Finding => {
+export const compareKeys = (
+  { now, then }: { readonly now: Counts; readonly then: Counts | null },
+  manifest: Manifest | null,
+): Finding => {
   const total = Object.values(now).reduce((sum, count) => sum + count, 0);
   if (manifest === null || manifest.keys === null)
-    return { ...NO_MANIFEST, detail: `the snapshot contains ${pluralize(total, 'record')}; the expected count is unknown` };
+    return {
+      ...NO_MANIFEST,
+      detail: `the snapshot contains ${pluralize(total, 'record')}; the expected count is unknown`,
+    };
   if (then === null)
     return {
       outcome: 'skipped',
@@ -275,13 +352,21 @@ export const compareKeys = ({ now, then }: { readonly now: Counts; readonly then
   const differing = [...new Set([...Object.keys(then), ...Object.keys(manifest.keys)])]
     .toSorted()
     .filter((family) => (then[family] ?? 0) !== (manifest.keys?.[family] ?? 0));
-  if (differing.length === 0) return { outcome: 'passed', detail: `${pluralize(total, 'record')} of ${pluralize(Object.keys(now).length, 'type')}` };
+  if (differing.length === 0)
+    return {
+      outcome: 'passed',
+      detail: `${pluralize(total, 'record')} of ${pluralize(Object.keys(now).length, 'type')}`,
+    };
   const words = differing.map((family) => `${family} ${then[family] ?? 0} instead of ${manifest.keys?.[family] ?? 0}`);
   return { outcome: 'failed', detail: `the record counts do not match the manifest: ${words.join(', ')}` };
 };
 
-export const compareCa = (row: { readonly fingerprint: string } | 'unreadable' | null, manifest: Manifest | null): Finding => {
-  if (row === 'unreadable') return { outcome: 'failed', detail: 'the cluster CA record in the snapshot cannot be read' };
+export const compareCa = (
+  row: { readonly fingerprint: string } | 'unreadable' | null,
+  manifest: Manifest | null,
+): Finding => {
+  if (row === 'unreadable')
+    return { outcome: 'failed', detail: 'the cluster CA record in the snapshot cannot be read' };
   const expected = manifest?.cluster?.caFingerprint ?? null;
   if (expected === null)
     return {
@@ -291,19 +376,34 @@ export const compareCa = (row: { readonly fingerprint: string } | 'unreadable' |
           ? 'the snapshot contains no cluster CA, so it is not from a Quorate cluster'
           : `the snapshot contains CA ${row.fingerprint}; the expected CA is unknown`,
     };
-  if (row === null) return { outcome: 'failed', detail: `the snapshot contains no cluster CA record, but the manifest specifies CA ${expected}` };
+  if (row === null)
+    return {
+      outcome: 'failed',
+      detail: `the snapshot contains no cluster CA record, but the manifest specifies CA ${expected}`,
+    };
   if (row.fingerprint === expected) return { outcome: 'passed', detail: row.fingerprint };
-  return { outcome: 'failed', detail: `the snapshot contains CA ${row.fingerprint}, but the manifest specifies ${expected}` };
+  return {
+    outcome: 'failed',
+    detail: `the snapshot contains CA ${row.fingerprint}, but the manifest specifies ${expected}`,
+  };
 };
 
 /** So many are looked at before others get a turn. */
 const SLICE = 200;
 const NAMED = 3;
 
-type Reading = { readonly formProblemOf: RecordCheck; readonly revision: bigint; readonly signal: AbortSignal; readonly onRead: (count: number) => void };
+type Reading = {
+  readonly formProblemOf: RecordCheck;
+  readonly revision: bigint;
+  readonly signal: AbortSignal;
+  readonly onRead: (count: number) => void;
+};
 
 /** Whether this version can read every record. Only those of Quorate: of others no form is known, and etcd has read each of them when it started on the data. */
-const readRecords = async (etcd: OpenedSnapshot['client'], { formProblemOf, revision, signal, onRead }: Reading): Promise<Finding> => {
+const readRecords = async (
+  etcd: OpenedSnapshot['client'],
+  { formProblemOf, revision, signal, onRead }: Reading,
+): Promise<Finding> => {
   let read = 0;
   let broken = 0;
   const named: string[] = [];
@@ -318,7 +418,11 @@ const readRecords = async (etcd: OpenedSnapshot['client'], { formProblemOf, revi
     onRead(read);
   }
   if (broken === 0)
-    return { outcome: 'passed', detail: read === 0 ? 'the snapshot contains no Quorate records' : `all Quorate records are readable (${read} checked)` };
+    return {
+      outcome: 'passed',
+      detail:
+        read === 0 ? 'the snapshot contains no Quorate records' : `all Quorate records are readable (${read} checked)`,
+    };
   return {
     outcome: 'failed',
     detail: `invalid format in ${broken} of ${pluralize(read, 'record')}: ${named.join(', ')}${broken > named.length ? ' …' : ''}`,
@@ -339,16 +443,24 @@ type VerifyHeldDeps = MountGuard & {
  * Verifies a snapshot that lies in the directory of this replica, and keeps what came of it: beside the file, in the catalogue, and as an event when it failed.
  * Throws as `verifySnapshot` does, and what writing the file or the record throws; a snapshot that is bad is a value.
  */
-export const verifyHeld = async (deps: VerifyHeldDeps, name: string, options: VerifyHooks & { readonly signal: AbortSignal }): Promise<Verification> => {
+export const verifyHeld = async (
+  deps: VerifyHeldDeps,
+  name: string,
+  options: VerifyHooks & { readonly signal: AbortSignal },
+): Promise<Verification> => {
   await deps.requireMounted(deps.dir);
   const file = join(deps.dir, name);
   const verification = await verifySnapshot(deps.verify(), file, options);
   await writeFileAtomic(join(deps.dir, verificationNameOf(name)), `${JSON.stringify(verification, null, 2)}\n`);
   const short = withoutKinds(verification);
   // A file that has no record yet gets one, with this verification, when the directory is looked at.
-  await deps.store.change({ replica: deps.replica, name }, (record) => (record === null ? undefined : { ...record, verification: short }), {
-    signal: options.signal,
-  });
+  await deps.store.change(
+    { replica: deps.replica, name },
+    (record) => (record === null ? undefined : { ...record, verification: short }),
+    {
+      signal: options.signal,
+    },
+  );
   const failed = verification.checks.find(({ outcome }) => outcome === 'failed');
   if (isVerified(verification)) deps.logger.info({ name, restoreMs: verification.restoreMs }, 'backup verified');
   else {
@@ -356,7 +468,10 @@ export const verifyHeld = async (deps: VerifyHeldDeps, name: string, options: Ve
     deps.recordEvent({
       type: 'backup.verification-failed',
       subject: name,
-      detail: `The ${failed?.check ?? 'restore'} check failed on ${deps.replica}: ${failed?.detail ?? ''}`.slice(0, 500),
+      detail: `The ${failed?.check ?? 'restore'} check failed on ${deps.replica}: ${failed?.detail ?? ''}`.slice(
+        0,
+        500,
+      ),
     });
   }
   return verification;

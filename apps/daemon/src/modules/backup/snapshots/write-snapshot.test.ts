@@ -3,10 +3,10 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import { beforeEach, expect, it } from 'vitest';
 import type { RunningSum } from '@quorate/etcd/footer-sum';
 import { systemClock } from '@quorate/kit/clock';
 import { createFileKey } from '@quorate/pki/snapshot-keys';
+import { beforeEach, expect, it } from 'vitest';
 import { TEST_KEY } from './testing/taking';
 import { writeStored } from './write-snapshot';
 
@@ -31,8 +31,17 @@ const streamOf = (content: Buffer) => {
 };
 const write = async (content: Buffer, isSealed = false) => {
   const temporary = join(dir, 'snapshot');
-  const wish = { temporary, compression: 'gzip', key: isSealed ? createFileKey(TEST_KEY) : null, databaseBytes: content.length, bytesPerSecond: 0 } as const;
-  const stored = await writeStored({ stream: streamOf(content), clock: systemClock }, wish, { onBytes: () => undefined, signal: new AbortController().signal });
+  const wish = {
+    temporary,
+    compression: 'gzip',
+    key: isSealed ? createFileKey(TEST_KEY) : null,
+    databaseBytes: content.length,
+    bytesPerSecond: 0,
+  } as const;
+  const stored = await writeStored({ stream: streamOf(content), clock: systemClock }, wish, {
+    onBytes: () => undefined,
+    signal: new AbortController().signal,
+  });
   return { stored, bytes: await readFile(temporary) };
 };
 
@@ -44,7 +53,10 @@ it('a snapshot that does not shrink is stored as etcd wrote it, although gzip is
 });
 
 it('one that does not shrink and is encrypted is not compressed before', async () => {
-  expect((await write(randomBytes(1_500_000), true)).stored.encoding).toMatchObject({ compression: 'none', encryption: 'cluster-key' });
+  expect((await write(randomBytes(1_500_000), true)).stored.encoding).toMatchObject({
+    compression: 'none',
+    encryption: 'cluster-key',
+  });
 });
 
 it('one that shrinks is compressed, also where it is shorter than what is tried', async () => {

@@ -44,7 +44,11 @@ type WritingOptions = {
 };
 
 /** Writes what etcd sends as it is to be stored: as it is, compressed, encrypted. Throws as `writeSummedFile` does; the caller removes the file then. */
-export const writeStored = async ({ stream, clock }: WritingDeps, wish: StoredWish, { onBytes, signal }: WritingOptions): Promise<StoredFile> => {
+export const writeStored = async (
+  { stream, clock }: WritingDeps,
+  wish: StoredWish,
+  { onBytes, signal }: WritingOptions,
+): Promise<StoredFile> => {
   const { temporary, compression, key, databaseBytes, bytesPerSecond, isUrgent = false } = wish;
   const limit = createRateLimit(bytesPerSecond, clock);
   const pace = async (more: number): Promise<void> => {
@@ -63,11 +67,20 @@ export const writeStored = async ({ stream, clock }: WritingDeps, wish: StoredWi
   const { file, plain } = await writeEncodedFile(temporary, snapshot, { encode, ...how });
   if (chosen === 'none' && key === null) return file;
   const held = { plainSizeBytes: plain.sizeBytes, plainSha256: plain.sha256 };
-  return { ...file, encoding: { compression: chosen, encryption: key === null ? 'none' : 'cluster-key', keyId: key?.keyId ?? null, ...held } };
+  return {
+    ...file,
+    encoding: {
+      compression: chosen,
+      encryption: key === null ? 'none' : 'cluster-key',
+      keyId: key?.keyId ?? null,
+      ...held,
+    },
+  };
 };
 
 /** What is random, encrypted or packed already does not shrink, and compressing it takes longer than anything else here. */
-const shrinks = async (beginning: Buffer): Promise<boolean> => (await promisify(gzip)(beginning, { level: 1 })).length < WORTH_PART * beginning.length;
+const shrinks = async (beginning: Buffer): Promise<boolean> =>
+  (await promisify(gzip)(beginning, { level: 1 })).length < WORTH_PART * beginning.length;
 
 /** The first bytes of a stream, at least so many if it has them, and all of it. */
 const lookAhead = async (
@@ -96,7 +109,8 @@ export const fileKeyFor = (encoding: EncodingWish | undefined, clusterKey: () =>
   const key = clusterKey();
   if (key !== null) return createFileKey(key);
   throw new AppError('CLUSTER_KEY_MISSING', {
-    message: 'no backup was created, because backup encryption is enabled and this replica does not have the cluster key',
+    message:
+      'no backup was created, because backup encryption is enabled and this replica does not have the cluster key',
   });
 };
 
@@ -119,7 +133,11 @@ type Encode = (plain: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
  * footer does not fit, so that nothing was lost on the way (in an encoded file nobody looks for it here); else what the stream or the file system throws.
  * The file stays then: the caller removes it.
  */
-export const writeSnapshotFile = async (path: string, stream: AsyncIterable<Uint8Array>, pace: Pace): Promise<WrittenFile> => {
+export const writeSnapshotFile = async (
+  path: string,
+  stream: AsyncIterable<Uint8Array>,
+  pace: Pace,
+): Promise<WrittenFile> => {
   const sum = createFooterSum();
   let head = Buffer.alloc(0);
   const seen = async (batch: Buffer): Promise<void> => {
@@ -167,9 +185,14 @@ const requireWhole = (sum: FooterSum): FooterSum => {
 };
 
 const notWhole = (sizeBytes: number): AppError =>
-  new AppError('SNAPSHOT_CORRUPT', { message: `etcd sent an incomplete snapshot (${formatBytes(sizeBytes)}): its trailing SHA-256 checksum does not match` });
+  new AppError('SNAPSHOT_CORRUPT', {
+    message: `etcd sent an incomplete snapshot (${formatBytes(sizeBytes)}): its trailing SHA-256 checksum does not match`,
+  });
 
-async function* tapped<T extends Uint8Array>(stream: AsyncIterable<T>, see: (chunk: T) => Promise<void>): AsyncGenerator<T> {
+async function* tapped<T extends Uint8Array>(
+  stream: AsyncIterable<T>,
+  see: (chunk: T) => Promise<void>,
+): AsyncGenerator<T> {
   for await (const chunk of stream) {
     await see(chunk);
     yield chunk;
@@ -261,7 +284,10 @@ export const publishSnapshot = async (
 };
 
 /** Gives a finished file this very name, durably. False: the name is taken; nothing has changed. */
-export const placeSnapshot = async (temporary: string, { dir, name }: { readonly dir: string; readonly name: string }): Promise<boolean> => {
+export const placeSnapshot = async (
+  temporary: string,
+  { dir, name }: { readonly dir: string; readonly name: string },
+): Promise<boolean> => {
   if (!(await takeName(temporary, join(dir, name)))) return false;
   await syncDirectory(dir);
   return true;

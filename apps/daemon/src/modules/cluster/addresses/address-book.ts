@@ -4,7 +4,11 @@ import type { KnownMember } from '@quorate/core/join/known-member';
 type Listeners = Pick<KnownMember, 'replicaUrl' | 'publicUrl'>;
 type Row = Listeners & Pick<KnownMember, 'peerUrls'>;
 /** What the lists said when this was told, or when they had come to say the same: whatever they say after that is newer. */
-type Entry = { readonly told: Whereabouts & { readonly peerUrl: string }; peersThen?: string; replicaThen?: string | null };
+type Entry = {
+  readonly told: Whereabouts & { readonly peerUrl: string };
+  peersThen?: string;
+  replicaThen?: string | null;
+};
 
 /** Where other replicas said they are, by member id. It outranks what etcd lists for as long as that is older. */
 export type AddressBook = {

@@ -33,8 +33,20 @@ export const tellWhereabouts = async (deps: ExchangeDeps, signal: AbortSignal): 
 };
 
 /** Null: nobody of this cluster answers there. */
-export const askAt = async (deps: ExchangeDeps, url: string, signal: AbortSignal): Promise<WhereaboutsAnswer | null> => {
-  const call = { url, method: 'POST', path: '/v1/replica/whereabouts', body: deps.self(), schema: WhereaboutsAnswerSchema, signal, timeoutMs: ASK_MS } as const;
+export const askAt = async (
+  deps: ExchangeDeps,
+  url: string,
+  signal: AbortSignal,
+): Promise<WhereaboutsAnswer | null> => {
+  const call = {
+    url,
+    method: 'POST',
+    path: '/v1/replica/whereabouts',
+    body: deps.self(),
+    schema: WhereaboutsAnswerSchema,
+    signal,
+    timeoutMs: ASK_MS,
+  } as const;
   const answer = await deps
     .client()
     .call(call)
@@ -46,7 +58,11 @@ export const askAt = async (deps: ExchangeDeps, url: string, signal: AbortSignal
 };
 
 /** What another replica tells. Throws FORBIDDEN when the certificate is not that of the member it tells of. */
-export const hearWhereabouts = (deps: Pick<ExchangeDeps, 'members' | 'book'>, told: Whereabouts, peer: PeerIdentity): Whereabouts => {
+export const hearWhereabouts = (
+  deps: Pick<ExchangeDeps, 'members' | 'book'>,
+  told: Whereabouts,
+  peer: PeerIdentity,
+): Whereabouts => {
   const member = deps.members().find(({ id, name }) => id === told.id || name === peer.memberName);
   if (member === undefined || told.name !== peer.memberName || (member.name !== '' && member.name !== peer.memberName))
     throw new AppError('FORBIDDEN', { message: `${peer.memberName} is not member ${told.id} of this cluster` });

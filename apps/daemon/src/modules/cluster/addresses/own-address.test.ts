@@ -1,5 +1,5 @@
-import { describe, expect, it } from 'vitest';
 import type { HostAddress, SeenAddresses } from '@quorate/host/addresses';
+import { describe, expect, it } from 'vitest';
 import { decideAddress, describeAddress, type OwnAddress } from './own-address';
 
 const at = (address: string, prefix = address.includes(':') ? 64 : 24): HostAddress => ({
@@ -88,7 +88,10 @@ describe('the address that others are told', () => {
 });
 
 it('says what it waits for, and what the choice rests on where that is not plain', () => {
-  const two: SeenAddresses = { addresses: [at('10.0.0.1'), { ...at('10.0.1.1'), interfaceName: 'eth1' }], sources: { 4: null, 6: null } };
+  const two: SeenAddresses = {
+    addresses: [at('10.0.0.1'), { ...at('10.0.1.1'), interfaceName: 'eth1' }],
+    sources: { 4: null, 6: null },
+  };
   expect(describeAddress(known('10.0.0.1'), seeing('10.0.0.1'))).toBeNull();
   expect(describeAddress(known('10.0.0.1'), { ...two, sources: { 4: '10.0.0.1', 6: null } })).toBeNull();
   expect(describeAddress(known('10.0.0.1'), two)).toContain('etcd.peer_url');

@@ -25,13 +25,18 @@ const RETURN_MS = 120_000;
 export const decideAddress = (own: OwnAddress, seen: SeenAddresses, nowMs: number): OwnAddress => {
   const has = (address: string | null | undefined) => seen.addresses.some((one) => one.address === address);
   const { former } = own;
-  if (former !== null && nowMs - former.leftAtMs < RETURN_MS && has(former.address)) return { address: former.address, goneSinceMs: null, former: null };
+  if (former !== null && nowMs - former.leftAtMs < RETURN_MS && has(former.address))
+    return { address: former.address, goneSinceMs: null, former: null };
   const best = pickAddress(seen, own.address);
   const goneSinceMs = own.goneSinceMs ?? nowMs;
   if (best === null) return { ...own, goneSinceMs };
   if (own.address === null || best.address === own.address) return { ...own, address: best.address, goneSinceMs: null };
   if (!has(own.address) && nowMs - goneSinceMs < patienceFor(best, own.address)) return { ...own, goneSinceMs };
-  return { address: best.address, goneSinceMs: null, former: has(own.address) ? null : { address: own.address, leftAtMs: nowMs } };
+  return {
+    address: best.address,
+    goneSinceMs: null,
+    former: has(own.address) ? null : { address: own.address, leftAtMs: nowMs },
+  };
 };
 
 const patienceFor = (best: HostAddress, before: string): number =>
@@ -46,11 +51,17 @@ export const describeAddress = (own: OwnAddress, { addresses, sources }: SeenAdd
       `an IP address: ${own.address} is no longer assigned to this host. The replica continues automatically when that address returns or another stable address is assigned.`,
     );
   const names = new Set(addresses.map(({ interfaceName }) => interfaceName));
-  const isPlain = names.size < 2 || addresses.some(({ address, interfaceName }) => address === own.address && isOnRoute(interfaceName, { addresses, sources }));
+  const isPlain =
+    names.size < 2 ||
+    addresses.some(
+      ({ address, interfaceName }) => address === own.address && isOnRoute(interfaceName, { addresses, sources }),
+    );
   return isPlain
     ? null
     : `using ${own.address}, because this host has several IP addresses and none is on the default route. Set etcd.peer_url to use a different address.`;
 };
 
 const isOnRoute = (name: string, { addresses, sources }: SeenAddresses): boolean =>
-  addresses.some(({ address, interfaceName }) => interfaceName === name && (address === sources[4] || address === sources[6]));
+  addresses.some(
+    ({ address, interfaceName }) => interfaceName === name && (address === sources[4] || address === sources[6]),
+  );

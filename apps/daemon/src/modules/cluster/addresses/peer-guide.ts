@@ -1,8 +1,8 @@
 import { formatAddress } from '@quorate/core/config/address';
 import type { EtcdEnding } from '@quorate/core/endings/endings';
 import type { EtcdFlags } from '@quorate/etcd/api';
-import type { Here } from '../../../platform/context';
 import { startPeerRelay } from '@quorate/host/peer-relay';
+import type { Here } from '../../../platform/context';
 import type { AddressBook } from './address-book';
 import { needsRelay, planRelay } from './plan-relay';
 
@@ -47,7 +47,9 @@ export const createPeerGuide = ({ addressBook, closer, observer, self, report, r
         return;
       }
       relay = { url: relay?.url ?? (await open()), direct: present.direct };
-      report("other replicas have addresses that differ from etcd's member list; restarting etcd to connect to the new addresses");
+      report(
+        "other replicas have addresses that differ from etcd's member list; restarting etcd to connect to the new addresses",
+      );
       renewEtcd('peer-addresses-changed', relay);
     },
   };

@@ -11,7 +11,11 @@ const DEFAULT_PORT = 8443;
  */
 export const replicaUrlAt = (given: string, formerUrl: string | null): string => {
   const text = given.trim();
-  const host = /^https?:/.test(text) ? hostIn(text) : isIP(text) === 6 ? text : withoutBrackets(text.replace(/:\d+$/, ''));
+  const host = /^https?:/.test(text)
+    ? hostIn(text)
+    : isIP(text) === 6
+      ? text
+      : withoutBrackets(text.replace(/:\d+$/, ''));
   const url = `https://${formatAddress({ host, port: formerUrl === null ? DEFAULT_PORT : parseEndpointUrl(formerUrl).port })}`;
   if (URL.canParse(url)) return url;
   throw new AppError('INVALID_INPUT', { message: `"${given}" is not a valid IP address, host name or URL` });

@@ -5,12 +5,12 @@
 import type { FoundReplica, GivenPlace, Whereabouts, WhereaboutsAnswer } from '@quorate/core/cluster/whereabouts';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import type { HealthView } from '@quorate/core/health/evaluate';
-import type { Here } from '../../../platform/context';
 import { type HostAddress, parsePeerUrl } from '@quorate/host/addresses';
 import { createDeadConnections } from '@quorate/host/dead-connections';
 import { systemClock } from '@quorate/kit/clock';
 import { runLoop } from '@quorate/kit/loop';
 import type { PeerIdentity } from '@quorate/pki/api';
+import type { Here } from '../../../platform/context';
 import { askAt, type ExchangeDeps, hearWhereabouts, tellWhereabouts } from './exchange';
 import { createPeerGuide, type Guided } from './peer-guide';
 import { replicaUrlAt } from './replica-url-at';
@@ -59,16 +59,28 @@ export const openAddresses = (here: AddressesHere): AddressesRoom => {
     const { memberId: id, name, replicaUrl, publicUrl } = here.self();
     return { id, name, peerUrl: place.isThere() ? place.urls().peer : null, replicaUrl, publicUrl };
   };
-  const exchange: ExchangeDeps = { client: here.client, self, members: observer.members, book, hints: new Set(), subnet: place.address };
+  const exchange: ExchangeDeps = {
+    client: here.client,
+    self,
+    members: observer.members,
+    book,
+    hints: new Set(),
+    subnet: place.address,
+  };
   const ownRow = () => observer.members().find(({ id }) => id === here.self().memberId);
   const hasLeader = () => (observer.etcdStatus()?.leaderId ?? 0n) !== 0n;
   const mayWrite = () => hasLeader() && observer.etcdStatus()?.isLearner === false;
 
   /** Null: the list says so. Else why it does not. */
   const list = async (id: string, peerUrl: string, signal: AbortSignal): Promise<string | null> => {
-    const isThere = (other: string) => (observer.heard(other)?.isFresh ?? false) && (book.find(other)?.peerUrl ?? peerUrl) === peerUrl;
+    const isThere = (other: string) =>
+      (observer.heard(other)?.isFresh ?? false) && (book.find(other)?.peerUrl ?? peerUrl) === peerUrl;
     try {
-      const why = await settlePeerUrl({ etcd: here.etcd, isThere, logger }, { id, peerUrl }, AbortSignal.any([signal, AbortSignal.timeout(WRITE_MS)]));
+      const why = await settlePeerUrl(
+        { etcd: here.etcd, isThere, logger },
+        { id, peerUrl },
+        AbortSignal.any([signal, AbortSignal.timeout(WRITE_MS)]),
+      );
       here.onChange();
       return why;
     } catch (error) {
@@ -116,7 +128,14 @@ export const openAddresses = (here: AddressesHere): AddressesRoom => {
     const refusal = isThere && observer.members().length > 0 ? await settle(isLeaderless, signal) : null;
     here.tell(healthOf({ url: place.urls().peer, isThere, listed: ownRow()?.peerUrls ?? [], isLeaderless, refusal }));
   };
-  runLoop({ name: 'addresses', everyMs: LOOK_EVERY_MS, signal: here.signal, logger, run: turn, backoff: { baseMs: 1_000, maxMs: 5_000 } });
+  runLoop({
+    name: 'addresses',
+    everyMs: LOOK_EVERY_MS,
+    signal: here.signal,
+    logger,
+    run: turn,
+    backoff: { baseMs: 1_000, maxMs: 5_000 },
+  });
 
   return {
     hear: async (told, peer, signal) => {
@@ -133,7 +152,10 @@ export const openAddresses = (here: AddressesHere): AddressesRoom => {
     find: (places, signal) =>
       Promise.all(
         places.map(async ({ name, address }) => {
-          const url = replicaUrlAt(address, observer.members().find((member) => member.name === name)?.replicaUrl ?? null);
+          const url = replicaUrlAt(
+            address,
+            observer.members().find((member) => member.name === name)?.replicaUrl ?? null,
+          );
           return { name, url, foundName: (await askAt(exchange, url, signal))?.self.name ?? null };
         }),
       ),
@@ -151,7 +173,9 @@ type Facts = {
 const healthOf = ({ url, isThere, listed, isLeaderless, refusal }: Facts): HealthView['address'] => {
   if (!isThere) return { state: 'missing', formerUrl: listed[0] ?? null };
   if (refusal !== null) return { state: 'refused', url, why: refusal };
-  return isLeaderless && listed.length > 0 && !listed.includes(url) ? { state: 'moved', from: listed.join(', '), to: url } : null;
+  return isLeaderless && listed.length > 0 && !listed.includes(url)
+    ? { state: 'moved', from: listed.join(', '), to: url }
+    : null;
 };
 
 /** By then whoever sent something in vain waits long before it tries again. */

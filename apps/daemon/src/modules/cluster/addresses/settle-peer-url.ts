@@ -13,9 +13,17 @@ export type SettleDeps = {
 const ROUNDS = 5;
 
 /** Writes a member's peer URL into the member list. Resolves to null when it stands there, else to the reason why it cannot. Throws what etcd throws. */
-export const settlePeerUrl = async (deps: SettleDeps, wish: { readonly id: string; readonly peerUrl: string }, signal: AbortSignal): Promise<string | null> => {
+export const settlePeerUrl = async (
+  deps: SettleDeps,
+  wish: { readonly id: string; readonly peerUrl: string },
+  signal: AbortSignal,
+): Promise<string | null> => {
   for (let round = 0; round < ROUNDS; round += 1) {
-    const members = (await deps.etcd.memberList({ signal })).map(({ id, name, peerUrls }) => ({ id: id.toString(16), name, peerUrls }));
+    const members = (await deps.etcd.memberList({ signal })).map(({ id, name, peerUrls }) => ({
+      id: id.toString(16),
+      name,
+      peerUrls,
+    }));
     const change = planPeerUrl(members, wish, (id) => deps.isThere(id, wish.peerUrl));
     if (change.kind === 'none') return null;
     if (change.kind === 'refused') return change.why;

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { PutChannelInputSchema } from '@quorate/core/api/alerts';
-import { describe, expect, it } from 'vitest';
 import { createSealer } from '@quorate/pki/seal';
+import { describe, expect, it } from 'vitest';
 import { makeChannel, targetOf } from './channels';
 
 const sealer = createSealer(randomBytes(32));
@@ -25,7 +25,9 @@ describe('a channel', () => {
   it('keeps its secret on the same host, and never takes it to another', () => {
     const row = make({ kind: 'ntfy', url: 'https://ntfy.example.net/a', secret: 'token' });
     const secretAt = (url: string) => targetOf(make({ kind: 'ntfy', url }, row), sealer).secret;
-    expect(['https://ntfy.example.net/b', 'http://ntfy.example.net/a', 'https://other.example.net/a'].map(secretAt)).toEqual(['token', null, null]);
+    expect(
+      ['https://ntfy.example.net/b', 'http://ntfy.example.net/a', 'https://other.example.net/a'].map(secretAt),
+    ).toEqual(['token', null, null]);
   });
 
   it.each<[string, object]>([

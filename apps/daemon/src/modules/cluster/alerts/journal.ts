@@ -1,9 +1,16 @@
 /** The incidents as this replica knows them: what is stored, and over it the steps that it has noted and could not write yet. */
-import { afterBeingCutOff, applyStep, findingKey, type Incident, type Step, type StepEvent } from '@quorate/core/alerts/incident';
+import {
+  afterBeingCutOff,
+  applyStep,
+  findingKey,
+  type Incident,
+  type Step,
+  type StepEvent,
+} from '@quorate/core/alerts/incident';
 import type { QuorateEvent } from '@quorate/core/events/event';
-import type { Here } from '../../../platform/context';
 import { withTimeout } from '@quorate/kit/abort';
 import { createEventId } from '@quorate/kit/ids';
+import type { Here } from '../../../platform/context';
 import type { AlertsStore, StoredAlerts } from './store';
 
 export type JournalHere = Pick<Here, 'observer' | 'self' | 'stores'>;
@@ -20,7 +27,8 @@ export const createJournal = ({ observer, self, stores }: JournalHere, store: Al
   let before: { readonly term: bigint; readonly ownLosses: number } | null = null;
   let isNotedAlone = false;
 
-  const ownLosses = (): number => stored?.incidents.get(findingKey({ code: 'MEMBER_UNREACHABLE', subject: self().name }))?.episode ?? 0;
+  const ownLosses = (): number =>
+    stored?.incidents.get(findingKey({ code: 'MEMBER_UNREACHABLE', subject: self().name }))?.episode ?? 0;
   const keep = (read: StoredAlerts): StoredAlerts => {
     if (stored === null || read.revision >= stored.revision) stored = read;
     return stored;
@@ -35,13 +43,20 @@ export const createJournal = ({ observer, self, stores }: JournalHere, store: Al
 
   /** A leader steps down when it loses its majority; and who has said that this replica was lost could write. Under maintenance nobody says so. */
   const wasCutOff = (term: bigint): boolean =>
-    term === before?.term || ownLosses() !== before?.ownLosses || observer.feed.get().members.some(({ isSelf, maintenance }) => isSelf && maintenance !== null);
+    term === before?.term ||
+    ownLosses() !== before?.ownLosses ||
+    observer.feed.get().members.some(({ isSelf, maintenance }) => isSelf && maintenance !== null);
 
   const write = (step: Step, signal: AbortSignal): Promise<void> => {
     const options = { signal: withTimeout(signal, WRITE_MS) };
     const decide = async (incident: Incident | undefined) => {
       const value = applyStep(incident, step);
-      return value && { value, besides: step.event === undefined ? [] : [await stores.events.toPut(eventOf(step.event), options)] };
+      return (
+        value && {
+          value,
+          besides: step.event === undefined ? [] : [await stores.events.toPut(eventOf(step.event), options)],
+        }
+      );
     };
     return store.changeIncident(step.key, decide, options);
   };

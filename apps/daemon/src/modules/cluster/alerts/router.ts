@@ -35,25 +35,50 @@ export const alertsRouter = t.router({
     .output(AlertsOutputSchema)
     .query(async ({ ctx, input, signal }) => {
       const all = await ctx.services.alerts.list(signal ?? ctx.closing);
-      return { ...all, channels: [...searched(all.channels, input?.search, ({ name, kind, origin, to, severity }) => [name, kind, origin, ...to, severity])] };
+      return {
+        ...all,
+        channels: [
+          ...searched(all.channels, input?.search, ({ name, kind, origin, to, severity }) => [
+            name,
+            kind,
+            origin,
+            ...to,
+            severity,
+          ]),
+        ],
+      };
     }),
 
   putChannel: adminProcedure
-    .meta({ rest: { ...rest, method: 'PUT', path: '/v1/alerts/channels/{name}', summary: 'Create or replace an alert channel' } })
+    .meta({
+      rest: {
+        ...rest,
+        method: 'PUT',
+        path: '/v1/alerts/channels/{name}',
+        summary: 'Create or replace an alert channel',
+      },
+    })
     .input(PutChannelInputSchema.strict())
     .output(PutChannelOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.alerts.putChannel(input, changeOf(ctx, signal))),
 
   testChannel: operatorProcedure
     .meta({
-      rest: { ...rest, method: 'POST', path: '/v1/alerts/channels/{name}/test', summary: 'Send a test notification to an alert channel and wait for delivery' },
+      rest: {
+        ...rest,
+        method: 'POST',
+        path: '/v1/alerts/channels/{name}/test',
+        summary: 'Send a test notification to an alert channel and wait for delivery',
+      },
     })
     .input(ChannelInputSchema.strict())
     .output(ChannelOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.alerts.testChannel(input, changeOf(ctx, signal))),
 
   deleteChannel: adminProcedure
-    .meta({ rest: { ...rest, method: 'DELETE', path: '/v1/alerts/channels/{name}', summary: 'Delete an alert channel' } })
+    .meta({
+      rest: { ...rest, method: 'DELETE', path: '/v1/alerts/channels/{name}', summary: 'Delete an alert channel' },
+    })
     .input(ChannelInputSchema.strict())
     .output(ChannelInputSchema)
     .mutation(async ({ ctx, input, signal }) => {
@@ -62,13 +87,27 @@ export const alertsRouter = t.router({
     }),
 
   mute: operatorProcedure
-    .meta({ rest: { ...rest, method: 'PUT', path: '/v1/alerts/mutes/{code}', summary: 'Mute the alerts of a health check for a limited time' } })
+    .meta({
+      rest: {
+        ...rest,
+        method: 'PUT',
+        path: '/v1/alerts/mutes/{code}',
+        summary: 'Mute the alerts of a health check for a limited time',
+      },
+    })
     .input(MuteInputSchema.strict())
     .output(MutesOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.alerts.mute(input, changeOf(ctx, signal))),
 
   unmute: operatorProcedure
-    .meta({ rest: { ...rest, method: 'DELETE', path: '/v1/alerts/mutes/{code}', summary: 'Unmute the alerts of a health check' } })
+    .meta({
+      rest: {
+        ...rest,
+        method: 'DELETE',
+        path: '/v1/alerts/mutes/{code}',
+        summary: 'Unmute the alerts of a health check',
+      },
+    })
     .input(UnmuteInputSchema.strict())
     .output(MutesOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.alerts.unmute(input, changeOf(ctx, signal))),

@@ -59,10 +59,13 @@ const mailHintOf = (error: unknown, { channel, target }: Sending): string | null
 const reasonOf = (error: unknown): string => {
   if (!(error instanceof Error)) return 'no response';
   if (error.name === 'TimeoutError') return `no response within ${SEND_MS / 1_000} s`;
-  return error.cause === undefined ? error.message.replaceAll(/\s+/g, ' ').slice(0, 200) || 'no response' : reasonOf(error.cause);
+  return error.cause === undefined
+    ? error.message.replaceAll(/\s+/g, ' ').slice(0, 200) || 'no response'
+    : reasonOf(error.cause);
 };
 
-const headlineOf = ({ state, severity, title }: AlertMessage): string => `[${state === 'raised' ? severity : state}] ${title}`;
+const headlineOf = ({ state, severity, title }: AlertMessage): string =>
+  `[${state === 'raised' ? severity : state}] ${title}`;
 
 const textOf = (message: AlertMessage): string => {
   const { state, why, evidence, remedy, since, until, cluster, sentBy, id } = message;
@@ -91,13 +94,19 @@ const requestOf = ({ channel: { kind }, target: { url: address, secret }, messag
     url.searchParams.set('priority', message.state === 'raised' ? NTFY_PRIORITY[message.severity] : 'default');
     return {
       url,
-      headers: { 'content-type': 'text/plain; charset=utf-8', ...(secret === null ? {} : { authorization: `Bearer ${secret}` }) },
+      headers: {
+        'content-type': 'text/plain; charset=utf-8',
+        ...(secret === null ? {} : { authorization: `Bearer ${secret}` }),
+      },
       body: textOf(message),
     };
   }
   if (kind === 'slack') {
     // api.slack.com/reference/surfaces/formatting, "Escaping text": no name can make a link or call everybody.
-    const text = `*${headlineOf(message)}*\n${textOf(message)}`.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
+    const text = `*${headlineOf(message)}*\n${textOf(message)}`
+      .replaceAll('&', '&amp;')
+      .replaceAll('<', '&lt;')
+      .replaceAll('>', '&gt;');
     return { url, headers: JSON_BODY, body: JSON.stringify({ text }) };
   }
   const body = JSON.stringify(message);
@@ -146,6 +155,15 @@ const sendMail = async ({ channel, target, message }: Sending, signal: OutwardPa
   });
   const idOf = (state: string): string => `<${message.id}.${state}@quorate.invalid>`;
   const thread = message.state === 'resolved' ? { inReplyTo: idOf('raised'), references: idOf('raised') } : {};
-  const mail = { from: channel.from ?? '', to: channel.to, subject: headlineOf(message), text: textOf(message), messageId: idOf(message.state), ...thread };
-  await raceAbort(transport.sendMail({ ...mail, headers: { 'Auto-Submitted': 'auto-generated' } }), signal).finally(() => transport.close());
+  const mail = {
+    from: channel.from ?? '',
+    to: channel.to,
+    subject: headlineOf(message),
+    text: textOf(message),
+    messageId: idOf(message.state),
+    ...thread,
+  };
+  await raceAbort(transport.sendMail({ ...mail, headers: { 'Auto-Submitted': 'auto-generated' } }), signal).finally(
+    () => transport.close(),
+  );
 };

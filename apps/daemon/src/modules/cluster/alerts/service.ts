@@ -19,12 +19,12 @@ import {
   type UnmuteInput,
 } from '@quorate/core/api/alerts';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import type { Here } from '../../../platform/context';
 import { randomHex } from '@quorate/kit/ids';
-import { type AlertsStore, createAlertsStore } from './store';
+import type { Here } from '../../../platform/context';
 import type { AuditedChange } from '../../../platform/store/txn';
 import { makeChannel, targetOf } from './channels';
 import { sendAlert } from './send';
+import { type AlertsStore, createAlertsStore } from './store';
 import { type WatchHere, watchFindings } from './watch';
 
 type AlertsHere = WatchHere & Pick<Here, 'clusterId' | 'clusterKey' | 'etcd' | 'generation' | 'proxySettings'>;
@@ -39,19 +39,31 @@ export const openAlertsRoom = (here: AlertsHere) => {
   const { clock } = here;
   const store = createAlertsStore(here.etcd);
   const tell = createTell(here, store);
-  const mutesNow = async (signal: AbortSignal) => ({ mutes: shownMutes((await store.read({ signal })).mutes, clock.now()) });
+  const mutesNow = async (signal: AbortSignal) => ({
+    mutes: shownMutes((await store.read({ signal })).mutes, clock.now()),
+  });
   return {
     /** Starts following the findings. */
     watch: (): void =>
-      watchFindings(here, { store, tell: (channel, { incident, state }, signal) => tell(channel, { ...alertOf(here, incident), state }, signal) }),
+      watchFindings(here, {
+        store,
+        tell: (channel, { incident, state }, signal) => tell(channel, { ...alertOf(here, incident), state }, signal),
+      }),
 
     /** As this member has it: works without a quorum. */
     list: async (signal: AbortSignal): Promise<AlertsOutput> => {
       const { channels, mutes, incidents } = await store.read({ signal, serializable: true });
       const newestFirst = [...incidents.values()].sort((a, b) => (b.untilMs ?? b.sinceMs) - (a.untilMs ?? a.sinceMs));
-      const shown = [...newestFirst.filter(({ untilMs }) => untilMs === null), ...newestFirst.filter(({ untilMs }) => untilMs !== null).slice(0, SHOWN)];
+      const shown = [
+        ...newestFirst.filter(({ untilMs }) => untilMs === null),
+        ...newestFirst.filter(({ untilMs }) => untilMs !== null).slice(0, SHOWN),
+      ];
       return {
-        alerts: shown.map((one) => ({ ...alertOf(here, one), isMuted: isMuted(one, mutes, clock.now()), notifiedChannels: Object.keys(one.told) })),
+        alerts: shown.map((one) => ({
+          ...alertOf(here, one),
+          isMuted: isMuted(one, mutes, clock.now()),
+          notifiedChannels: Object.keys(one.told),
+        })),
         channels: channels.map(shownChannel),
         mutes: shownMutes(mutes, clock.now()),
       };
@@ -69,14 +81,36 @@ export const openAlertsRoom = (here: AlertsHere) => {
         remedy: 'No action is required.',
       };
       const since = new Date(clock.now()).toISOString();
-      await tell(channel, { id: randomHex(10), state: 'test', code: 'TEST', severity: 'info', subject: null, ...words, since, until: null }, signal);
+      await tell(
+        channel,
+        {
+          id: randomHex(10),
+          state: 'test',
+          code: 'TEST',
+          severity: 'info',
+          subject: null,
+          ...words,
+          since,
+          until: null,
+        },
+        signal,
+      );
       return { channel: shownChannel({ ...channel, failure: null }) };
     },
 
     /** In the place of one for the same finding. Throws CONFLICT when there are too many. */
     mute: async ({ code, subject, for: forMs, reason = '' }: MuteInput, { actor, audit, signal }: AuditedChange) => {
-      const mute: MuteRow = { v: 1, code, subject: subject ?? null, untilMs: Math.round(clock.now() + forMs), reason, by: actor.name };
-      const others = (await store.read({ signal })).mutes.filter((one) => findingKey(one) !== findingKey(mute) && one.untilMs > clock.now());
+      const mute: MuteRow = {
+        v: 1,
+        code,
+        subject: subject ?? null,
+        untilMs: Math.round(clock.now() + forMs),
+        reason,
+        by: actor.name,
+      };
+      const others = (await store.read({ signal })).mutes.filter(
+        (one) => findingKey(one) !== findingKey(mute) && one.untilMs > clock.now(),
+      );
       if (others.length >= MUTES_MAX)
         throw new AppError('CONFLICT', {
           message: `the limit of ${MUTES_MAX} muted alerts has been reached`,
@@ -99,7 +133,10 @@ export type AlertsRoom = ReturnType<typeof openAlertsRoom>;
 
 const editChannels = (here: AlertsHere, store: AlertsStore) => ({
   /** Makes it, or replaces it. Throws INVALID_INPUT, CONFLICT, CLUSTER_KEY_MISSING. */
-  putChannel: async (input: PutChannelInput, { actor, audit, once, signal }: AuditedChange): Promise<PutChannelOutput> => {
+  putChannel: async (
+    input: PutChannelInput,
+    { actor, audit, once, signal }: AuditedChange,
+  ): Promise<PutChannelOutput> => {
     const others = (await store.read({ signal })).channels.filter(({ name }) => name !== input.name);
     if (others.length >= CHANNELS_MAX)
       throw new AppError('CONFLICT', {
@@ -117,7 +154,10 @@ const editChannels = (here: AlertsHere, store: AlertsStore) => ({
     await store.changeChannel(input.name, decide, { signal });
     const row = made.at(-1) ?? noChannel(input.name);
     // Also in a repeat that finds the channel made: the secret follows from its key.
-    return { channel: shownChannel(row), secret: targetOf(row, making.sealer).secret === making.newSecret ? making.newSecret : null };
+    return {
+      channel: shownChannel(row),
+      secret: targetOf(row, making.sealer).secret === making.newSecret ? making.newSecret : null,
+    };
   },
   /** Throws NOT_FOUND. */
   deleteChannel: async ({ name }: Named, { audit, once, signal }: AuditedChange): Promise<void> => {
@@ -134,17 +174,34 @@ const createTell =
   (here: AlertsHere, store: AlertsStore) =>
   async (channel: ChannelRow, alert: Omit<AlertMessage, 'cluster' | 'sentBy'>, signal: AbortSignal): Promise<void> => {
     const { name: sentBy, publicUrl: url } = here.self();
-    const message = { ...alert, cluster: { id: here.clusterId, quorum: here.observer.feed.get().quorum.summary, url }, sentBy };
+    const message = {
+      ...alert,
+      cluster: { id: here.clusterId, quorum: here.observer.feed.get().quorum.summary, url },
+      sentBy,
+    };
     const pass = here.gate.pass(signal);
     // Without a quorum that is not written; the next message says it again.
     const note = async (failure: string | null): Promise<void> => {
       if (failure === channel.failure || here.observer.feed.get().leaderId === null) return;
       await store
-        .changeChannel(channel.name, (now) => (now?.sealed === channel.sealed ? { value: { ...now, failure } } : null), { signal })
+        .changeChannel(
+          channel.name,
+          (now) => (now?.sealed === channel.sealed ? { value: { ...now, failure } } : null),
+          { signal },
+        )
         .catch(() => undefined);
     };
     try {
-      await sendAlert({ channel, target: targetOf(channel, sealerOf(here)), message, nowMs: here.clock.now(), proxySettings: here.proxySettings }, pass);
+      await sendAlert(
+        {
+          channel,
+          target: targetOf(channel, sealerOf(here)),
+          message,
+          nowMs: here.clock.now(),
+          proxySettings: here.proxySettings,
+        },
+        pass,
+      );
     } catch (error) {
       await note(`sending from ${sentBy} failed: ${toAppError(error).message}`);
       throw error;
@@ -175,16 +232,23 @@ const alertOf = ({ clusterId, generation }: AlertsHere, incident: Incident): Ale
 const shownChannel = (row: ChannelRow) => ChannelSchema.parse(row);
 
 const shownMutes = (mutes: readonly MuteRow[], nowMs: number): Mute[] =>
-  mutes.flatMap(({ code, subject, untilMs, reason, by }) => (untilMs > nowMs ? [{ code, subject, until: new Date(untilMs).toISOString(), reason, by }] : []));
+  mutes.flatMap(({ code, subject, untilMs, reason, by }) =>
+    untilMs > nowMs ? [{ code, subject, until: new Date(untilMs).toISOString(), reason, by }] : [],
+  );
 
 const sealerOf = ({ clusterKey }: AlertsHere) => {
   const key = clusterKey();
-  if (key === null) throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key yet' });
+  if (key === null)
+    throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key yet' });
   return key.sealer;
 };
 
 const noChannel = (name: string): never => {
-  throw new AppError('NOT_FOUND', { message: `alert channel ${name} does not exist`, hint: 'Run "quorate alert channel list" to list the alert channels.' });
+  throw new AppError('NOT_FOUND', {
+    message: `alert channel ${name} does not exist`,
+    hint: 'Run "quorate alert channel list" to list the alert channels.',
+  });
 };
 
-const auditTargetOf = ({ code, subject }: Pick<Incident, 'code' | 'subject'>): string => (subject === null ? code : `${code}/${encodeURIComponent(subject)}`);
+const auditTargetOf = ({ code, subject }: Pick<Incident, 'code' | 'subject'>): string =>
+  subject === null ? code : `${code}/${encodeURIComponent(subject)}`;

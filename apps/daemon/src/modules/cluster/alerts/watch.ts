@@ -1,23 +1,39 @@
 /** Follows the findings of this replica, notes what becomes of them, and tells the channels. */
 
 import { type ChannelRow, owedTo } from '@quorate/core/alerts/channel';
-import { type AlertState, findingKey, findingsOf, type Incident, isAtLeast, isOwn, PLANNED_MS, planSteps, SETTLE_MS } from '@quorate/core/alerts/incident';
+import {
+  type AlertState,
+  findingKey,
+  findingsOf,
+  type Incident,
+  isAtLeast,
+  isOwn,
+  PLANNED_MS,
+  planSteps,
+  SETTLE_MS,
+} from '@quorate/core/alerts/incident';
 import { toAppError } from '@quorate/core/errors/app-error';
 import type { Severity } from '@quorate/core/health/condition';
 import type { HealthView } from '@quorate/core/health/evaluate';
-import type { Here } from '../../../platform/context';
 import { runLoop } from '@quorate/kit/loop';
 import { retryAfterMsOf } from '@quorate/kit/retry-after';
-import type { AlertsStore, StoredAlerts } from './store';
+import type { Here } from '../../../platform/context';
 import { createJournal, type Journal, type JournalHere } from './journal';
+import type { AlertsStore, StoredAlerts } from './store';
 
 export type WatchHere = JournalHere &
-  Pick<Here, 'clock' | 'gate' | 'logger' | 'signal'> & { readonly setFailingChannels: (failing: HealthView['failingChannels']) => void };
+  Pick<Here, 'clock' | 'gate' | 'logger' | 'signal'> & {
+    readonly setFailingChannels: (failing: HealthView['failingChannels']) => void;
+  };
 
 type Given = {
   readonly store: AlertsStore;
   /** Sends, and writes into the channel whether it arrived. Throws why it did not. */
-  readonly tell: (channel: ChannelRow, told: { readonly incident: Incident; readonly state: AlertState }, signal: AbortSignal) => Promise<void>;
+  readonly tell: (
+    channel: ChannelRow,
+    told: { readonly incident: Incident; readonly state: AlertState },
+    signal: AbortSignal,
+  ) => Promise<void>;
 };
 
 /** A change of the picture or of what is stored wakes it. Only time does: the end of a grace, of a mute, of quiet times. */
@@ -38,18 +54,26 @@ export const watchFindings = (here: WatchHere, { store, tell }: Given): void => 
     if (stored === null) return;
     const etcd = observer.etcdStatus();
     const view = { status: observer.feed.get(), hasLeader: etcd !== null && etcd.leaderId !== 0n };
-    const flush = async (): Promise<void> => (etcd !== null && view.hasLeader ? journal.flush(etcd.raftTerm, at) : undefined);
+    const flush = async (): Promise<void> =>
+      etcd !== null && view.hasLeader ? journal.flush(etcd.raftTerm, at) : undefined;
     seen.look(findingsOf(view).map(findingKey));
     // First what was noted without a leader: some of it may turn out not to have happened.
     await flush();
-    const steps = planSteps({ ...view, nowMs: clock.now(), incidents: journal.incidents(), unchangedMs: seen.unchangedMs, leastWanted: leastOf(stored) });
+    const steps = planSteps({
+      ...view,
+      nowMs: clock.now(),
+      incidents: journal.incidents(),
+      unchangedMs: seen.unchangedMs,
+      leastWanted: leastOf(stored),
+    });
     journal.note(steps, view.hasLeader);
     await flush();
     post.deliver(view.hasLeader);
   };
   const loop = runLoop({
     name: 'alerts',
-    everyMs: () => (seen.isUnsettled() || journal.isBehind() || post.isRetrying() ? TURN_MS.unsettled : TURN_MS.otherwise),
+    everyMs: () =>
+      seen.isUnsettled() || journal.isBehind() || post.isRetrying() ? TURN_MS.unsettled : TURN_MS.otherwise,
     backoff: { baseMs: 250, maxMs: 1_000 },
     wake: observer.feed.watch(signal),
     signal,
@@ -60,7 +84,9 @@ export const watchFindings = (here: WatchHere, { store, tell }: Given): void => 
   const follow = async (at: AbortSignal): Promise<void> => {
     const read = async (): Promise<bigint> => {
       const { channels, revision } = journal.keep(await store.read({ signal: at, serializable: true }));
-      here.setFailingChannels(channels.flatMap(({ name, failure }) => (failure === null ? [] : [{ channel: name, failure }])));
+      here.setFailingChannels(
+        channels.flatMap(({ name, failure }) => (failure === null ? [] : [{ channel: name, failure }])),
+      );
       loop.wake();
       return revision;
     };
@@ -70,10 +96,14 @@ export const watchFindings = (here: WatchHere, { store, tell }: Given): void => 
 };
 
 const leastOf = ({ channels }: StoredAlerts): Severity | null =>
-  channels.reduce<Severity | null>((least, { severity }) => (least !== null && isAtLeast(severity, least) ? least : severity), null);
+  channels.reduce<Severity | null>(
+    (least, { severity }) => (least !== null && isAtLeast(severity, least) ? least : severity),
+    null,
+  );
 
 /** No grace ends between these two. */
-const isNearGrace = (ms: number): boolean => ms <= SETTLE_MS || (ms >= PLANNED_MS - TURN_MS.otherwise && ms <= PLANNED_MS);
+const isNearGrace = (ms: number): boolean =>
+  ms <= SETTLE_MS || (ms >= PLANNED_MS - TURN_MS.otherwise && ms <= PLANNED_MS);
 
 /** Since when each finding stands, or does not; what was never seen has not stood since the first look. */
 const createSeen = (clock: WatchHere['clock']) => {
@@ -86,7 +116,8 @@ const createSeen = (clock: WatchHere['clock']) => {
     isUnsettled: (): boolean => [...changedAt.keys()].some((key) => isNearGrace(unchangedMs(key))),
     look: (keys: readonly string[]): void => {
       const now = new Set(keys);
-      for (const key of [...now, ...standing]) if (now.has(key) !== standing.has(key)) changedAt.set(key, clock.monotonic());
+      for (const key of [...now, ...standing])
+        if (now.has(key) !== standing.has(key)) changedAt.set(key, clock.monotonic());
       standing = now;
     },
   };
@@ -106,7 +137,10 @@ const createPost = ({ clock, gate, logger, observer, signal }: WatchHere, { jour
     try {
       await tell(channel, told, signal);
       retries.delete(channel.sealed);
-      journal.note([{ kind: 'tell', key: findingKey(incident), episode: incident.episode, channel: channel.name, state }], true);
+      journal.note(
+        [{ kind: 'tell', key: findingKey(incident), episode: incident.episode, channel: channel.name, state }],
+        true,
+      );
       logger.info({ channel: channel.name, check: incident.code, subject: incident.subject, state }, 'alert sent');
     } catch (error) {
       if (signal.aborted) return;
@@ -115,7 +149,10 @@ const createPost = ({ clock, gate, logger, observer, signal }: WatchHere, { jour
       const requestedMs = Math.min(retryAfterMsOf(error), MAX_RETRY_AFTER_MS);
       retries.set(channel.sealed, { atMs: clock.monotonic() + Math.max(afterMs, requestedMs), afterMs });
       if (before === undefined)
-        logger.warn({ channel: channel.name, reason: toAppError(error).message, hint: toAppError(error).hint }, 'failed to send an alert');
+        logger.warn(
+          { channel: channel.name, reason: toAppError(error).message, hint: toAppError(error).hint },
+          'failed to send an alert',
+        );
     } finally {
       busy.delete(channel.name);
       wake();
@@ -129,7 +166,9 @@ const createPost = ({ clock, gate, logger, observer, signal }: WatchHere, { jour
       const { channels = [], mutes = [] } = journal.stored() ?? {};
       if (channels.length === 0 || !gate.isOpen()) return;
       const status = observer.feed.get();
-      const own = [...journal.incidents()].filter(([key, incident]) => isOwn(incident, status) && (hasLeader ? !journal.isUnsure(key) : key === 'NO_QUORUM'));
+      const own = [...journal.incidents()].filter(
+        ([key, incident]) => isOwn(incident, status) && (hasLeader ? !journal.isUnsure(key) : key === 'NO_QUORUM'),
+      );
       const worstFirst = own
         .map(([, incident]) => incident)
         .sort((a, b) => Number(b.severity === 'critical') - Number(a.severity === 'critical') || a.sinceMs - b.sinceMs);

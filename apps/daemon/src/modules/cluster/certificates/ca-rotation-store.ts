@@ -1,9 +1,20 @@
-import { type CaRotation, type CaRotationReport, CaRotationReportSchema, CaRotationSchema } from '@quorate/core/cluster/ca-rotation';
+import {
+  type CaRotation,
+  type CaRotationReport,
+  CaRotationReportSchema,
+  CaRotationSchema,
+} from '@quorate/core/cluster/ca-rotation';
 import type { Compare, EtcdClient, Op } from '@quorate/etcd/api';
-import { CaRowSchema } from './ca-store';
 import { keys, keysIn } from '../../../platform/store/keys';
-import { createCodec, createRecords, type ReadOptions, type RecordsEtcd, type Stored } from '../../../platform/store/records';
+import {
+  createCodec,
+  createRecords,
+  type ReadOptions,
+  type RecordsEtcd,
+  type Stored,
+} from '../../../platform/store/records';
 import { type CommitOptions, commit } from '../../../platform/store/txn';
+import { CaRowSchema } from './ca-store';
 
 const caRow = createCodec(CaRowSchema);
 const REPORTS = keysIn('ca-rotation-reports');
@@ -14,13 +25,22 @@ export const watchCaRotation = (etcd: Pick<EtcdClient, 'watch'>, signal: AbortSi
 
 /** The newest replacing of the CA, and what each replica reports of it. */
 export const createCaRotationStore = (etcd: RecordsEtcd) => {
-  const rotations = createRecords(etcd, { schema: CaRotationSchema, prefix: keys.caRotation, keyOf: () => keys.caRotation });
+  const rotations = createRecords(etcd, {
+    schema: CaRotationSchema,
+    prefix: keys.caRotation,
+    keyOf: () => keys.caRotation,
+  });
   const reports = createRecords(etcd, { schema: CaRotationReportSchema, ...REPORTS });
   return {
     get: (read: ReadOptions = {}): Promise<Stored<CaRotation> | null> => rotations.get('', read),
-    reports: async (read: ReadOptions = {}): Promise<CaRotationReport[]> => (await reports.list(read)).records.map(({ value }) => value),
+    reports: async (read: ReadOptions = {}): Promise<CaRotationReport[]> =>
+      (await reports.list(read)).records.map(({ value }) => value),
     /** In place of the one that is over, and of its reports. False: somebody else was faster, or a replica is being admitted. */
-    begin: async (rotation: CaRotation, before: Stored<CaRotation> | null, write: CommitOptions = {}): Promise<boolean> => {
+    begin: async (
+      rotation: CaRotation,
+      before: Stored<CaRotation> | null,
+      write: CommitOptions = {},
+    ): Promise<boolean> => {
       const { ok } = await commit(
         { etcd },
         {

@@ -1,11 +1,11 @@
 import { readdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import type { ClusterCa } from '@quorate/pki/api';
 import { createClusterCa } from '@quorate/pki/ca';
 import { readClusterCa } from '@quorate/pki/ca-files';
 import { readFormerCas } from '@quorate/pki/ca-trust';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { createRotatingCluster, type RotatingCluster } from './testing/rotating-cluster';
 
@@ -41,13 +41,15 @@ beforeEach(async () => {
 });
 afterEach(() => cluster?.remove());
 
-const start = (id = ID) => cluster.room.start({ by: 'ada', confirm: cluster.replicas[0]?.ca().fingerprint ?? '', id }, NEVER);
+const start = (id = ID) =>
+  cluster.room.start({ by: 'ada', confirm: cluster.replicas[0]?.ca().fingerprint ?? '', id }, NEVER);
 const phase = async () => (await cluster.store.get())?.value.phase;
 
 /** Nobody that runs shows a certificate that another that runs does not trust. */
 const expectAllTrusted = () => {
   const up = cluster.replicas.filter(({ isUp }) => isUp());
-  for (const one of up) for (const other of up) expect(other.trusts(), `${other.name} trusts ${one.name}`).toContain(one.issuer());
+  for (const one of up)
+    for (const other of up) expect(other.trusts(), `${other.name} trusts ${one.name}`).toContain(one.issuer());
 };
 
 /** Lets everybody take turns until the rotation is in that phase; each step is looked at. */
@@ -93,8 +95,13 @@ describe('replacing the CA', () => {
     for (const { value } of kvs) expect(new TextDecoder().decode(value)).not.toContain('PRIVATE KEY');
   });
 
-  it('waits where all trust both when it is to be held, hands out both meanwhile, and goes on when somebody says so', { tags: ['extended'] }, async () => {
-    const { from, to } = await cluster.room.start({ by: 'ada', confirm: cluster.replicas[0]?.ca().fingerprint ?? '', id: ID, hold: true }, NEVER);
+  it('waits where all trust both when it is to be held, hands out both meanwhile, and goes on when somebody says so', {
+    tags: ['extended'],
+  }, async () => {
+    const { from, to } = await cluster.room.start(
+      { by: 'ada', confirm: cluster.replicas[0]?.ca().fingerprint ?? '', id: ID, hold: true },
+      NEVER,
+    );
     for (let turn = 0; turn < TURNS; turn += 1) {
       for (const replica of cluster.replicas) await replica.turn();
       await cluster.room.lead(NEVER);
@@ -104,7 +111,11 @@ describe('replacing the CA', () => {
     expect(await cluster.room.trusted(NEVER)).toEqual([from, to]);
     await cluster.room.resume(NEVER);
     await runUntil('done');
-    expect(cluster.replicas.map((replica) => replica.issuer())).toEqual([to.fingerprint, to.fingerprint, to.fingerprint]);
+    expect(cluster.replicas.map((replica) => replica.issuer())).toEqual([
+      to.fingerprint,
+      to.fingerprint,
+      to.fingerprint,
+    ]);
   });
 
   it('can be done again', { tags: ['extended'] }, async () => {
@@ -139,7 +150,11 @@ describe('replacing the CA', () => {
       expectAllTrusted();
     });
     expect(waited).toBeGreaterThanOrEqual(5);
-    expect(cluster.replicas.map(({ trusts }) => trusts())).toEqual([[to.fingerprint], [to.fingerprint], [to.fingerprint]]);
+    expect(cluster.replicas.map(({ trusts }) => trusts())).toEqual([
+      [to.fingerprint],
+      [to.fingerprint],
+      [to.fingerprint],
+    ]);
   });
 
   it('waits before the old CA is dropped for a replica that is away, and says so', { tags: ['extended'] }, async () => {
@@ -150,7 +165,11 @@ describe('replacing the CA', () => {
       for (const replica of cluster.replicas) await replica.turn();
       await cluster.room.lead(NEVER);
     }
-    expect(await cluster.room.status(NEVER)).toMatchObject({ phase: 'issue', now: 'c is unreachable', canAbort: false });
+    expect(await cluster.room.status(NEVER)).toMatchObject({
+      phase: 'issue',
+      now: 'c is unreachable',
+      canAbort: false,
+    });
     await cluster.replicas[2]?.start();
     await runUntil('done');
   });
@@ -181,13 +200,18 @@ describe('taking it back', { tags: ['extended'] }, () => {
     await expect(cluster.room.abort('ada', NEVER)).rejects.toMatchObject({ code: 'NOT_FOUND' });
     await start();
     await runUntil('issue');
-    await expect(cluster.room.abort('ada', NEVER)).rejects.toMatchObject({ code: 'CONFLICT', hint: expect.stringContaining('continues automatically') });
+    await expect(cluster.room.abort('ada', NEVER)).rejects.toMatchObject({
+      code: 'CONFLICT',
+      hint: expect.stringContaining('continues automatically'),
+    });
   });
 });
 
 describe('beginning', () => {
   it('wants the fingerprint of the CA that goes', async () => {
-    await expect(cluster.room.start({ by: 'ada', confirm: `sha256:${'0'.repeat(64)}`, id: ID }, NEVER)).rejects.toMatchObject({
+    await expect(
+      cluster.room.start({ by: 'ada', confirm: `sha256:${'0'.repeat(64)}`, id: ID }, NEVER),
+    ).rejects.toMatchObject({
       code: 'CONFIRMATION_REQUIRED',
     });
     expect(await cluster.room.status(NEVER)).toBeNull();
@@ -201,11 +225,17 @@ describe('beginning', () => {
     await expect(start()).rejects.toMatchObject({ code: 'CONFLICT' });
     cluster.joins.count = 0;
     await start();
-    await expect(start('00000000000000a3')).rejects.toMatchObject({ code: 'CONFLICT', message: expect.stringContaining('already') });
+    await expect(start('00000000000000a3')).rejects.toMatchObject({
+      code: 'CONFLICT',
+      message: expect.stringContaining('already'),
+    });
   });
 
   it('is refused by the very write when a replica is admitted in between', async () => {
-    await server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.admission, value: new TextEncoder().encode('x') }] });
+    await server.client.txn({
+      compares: [],
+      then: [{ kind: 'put', key: keys.admission, value: new TextEncoder().encode('x') }],
+    });
     await expect(start()).rejects.toMatchObject({ code: 'CONFLICT' });
     expect(await cluster.store.get()).toBeNull();
     // What was made for it goes with the next turn.
@@ -216,7 +246,10 @@ describe('beginning', () => {
   it('keeps joiners out until it is done', async () => {
     await cluster.room.requireNone(NEVER);
     await start();
-    await expect(cluster.room.requireNone(NEVER)).rejects.toMatchObject({ code: 'CONFLICT', hint: expect.stringContaining('create a new join token') });
+    await expect(cluster.room.requireNone(NEVER)).rejects.toMatchObject({
+      code: 'CONFLICT',
+      hint: expect.stringContaining('create a new join token'),
+    });
     await runUntil('done');
     await cluster.room.requireNone(NEVER);
   });

@@ -22,8 +22,8 @@ import type { Logger } from '@quorate/kit/logger';
 import type { ClusterCa } from '@quorate/pki/api';
 import { writeClusterCa } from '@quorate/pki/ca-files';
 import { nextCaFiles } from '@quorate/pki/ca-trust';
-import type { CaRotationStore } from './ca-rotation-store';
 import type { Stored } from '../../../platform/store/records';
+import type { CaRotationStore } from './ca-rotation-store';
 
 export type LeadMember = RotatingMember & {
   /** Or a standby: it holds the keys. */
@@ -59,7 +59,9 @@ export type Starting = {
 export const createCaRotation = (deps: CaRotationDeps) => {
   let beginning: string | null = null;
 
-  const read = async (signal: AbortSignal): Promise<{ found: Stored<CaRotation> | null; reports: readonly CaRotationReport[] }> => {
+  const read = async (
+    signal: AbortSignal,
+  ): Promise<{ found: Stored<CaRotation> | null; reports: readonly CaRotationReport[] }> => {
     const found = await deps.store.get({ signal });
     return { found, reports: found === null ? [] : await deps.store.reports({ signal }) };
   };
@@ -97,7 +99,10 @@ export const createCaRotation = (deps: CaRotationDeps) => {
           ...(hold ? { isHeld: true } : {}),
         };
         if (!(await deps.store.begin(rotation, before, { signal })))
-          throw new AppError('CONFLICT', { message: 'cannot start the CA rotation, because a replica started joining or another rotation is in progress' });
+          throw new AppError('CONFLICT', {
+            message:
+              'cannot start the CA rotation, because a replica started joining or another rotation is in progress',
+          });
         deps.recordEvent({
           type: 'ca.rotation-started',
           subject: id,
@@ -120,7 +125,8 @@ export const createCaRotation = (deps: CaRotationDeps) => {
     /** Throws NOT_FOUND when none is under way, CONFLICT when it cannot be taken back any more. */
     abort: async (by: string, signal: AbortSignal): Promise<CaRotation> => {
       const found = await deps.store.get({ signal });
-      if (found === null || !isRotating(found.value)) throw new AppError('NOT_FOUND', { message: 'no CA rotation is in progress' });
+      if (found === null || !isRotating(found.value))
+        throw new AppError('NOT_FOUND', { message: 'no CA rotation is in progress' });
       const rotation = found.value;
       if (rotation.phase === 'take-back') return rotation;
       if (rotation.phase !== 'trust-both')
@@ -130,7 +136,9 @@ export const createCaRotation = (deps: CaRotationDeps) => {
         });
       const next: CaRotation = { ...rotation, phase: 'take-back', turn: null, phaseAtMs: deps.clock.now() };
       if (!(await deps.store.change(next, found, { signal })))
-        throw new AppError('CONFLICT', { message: 'the CA rotation advanced while the request was being processed; check its status and retry' });
+        throw new AppError('CONFLICT', {
+          message: 'the CA rotation advanced while the request was being processed; check its status and retry',
+        });
       deps.recordEvent({ type: 'ca.rotation-aborted', subject: rotation.id, detail: `Aborted by ${by}` });
       return next;
     },
@@ -153,10 +161,20 @@ export const createCaRotation = (deps: CaRotationDeps) => {
       const step = planCaRotation({ rotation, reports, members: deps.members() });
       if (step.kind === 'wait' || step.kind === 'held' || step.kind === 'over') return;
       const next: CaRotation =
-        step.kind === 'turn' ? { ...rotation, turn: step.to } : { ...rotation, phase: step.phase, turn: null, phaseAtMs: deps.clock.now() };
+        step.kind === 'turn'
+          ? { ...rotation, turn: step.to }
+          : { ...rotation, phase: step.phase, turn: null, phaseAtMs: deps.clock.now() };
       if (!(await deps.store.change(next, found, { signal }))) return;
-      deps.logger.info({ id: rotation.id, phase: next.phase, restarting: next.turn }, 'CA rotation advanced to the next step');
-      if (next.phase === 'done') deps.recordEvent({ type: 'ca.rotated', subject: rotation.id, detail: `The new CA is ${rotation.to.fingerprint}` });
+      deps.logger.info(
+        { id: rotation.id, phase: next.phase, restarting: next.turn },
+        'CA rotation advanced to the next step',
+      );
+      if (next.phase === 'done')
+        deps.recordEvent({
+          type: 'ca.rotated',
+          subject: rotation.id,
+          detail: `The new CA is ${rotation.to.fingerprint}`,
+        });
     },
   };
 };
@@ -164,15 +182,21 @@ export const createCaRotation = (deps: CaRotationDeps) => {
 const resume = async ({ store, clock }: CaRotationDeps, signal: AbortSignal): Promise<CaRotation> => {
   for (;;) {
     const found = await store.get({ signal });
-    if (found === null || !isRotating(found.value)) throw new AppError('NOT_FOUND', { message: 'no CA rotation is in progress' });
+    if (found === null || !isRotating(found.value))
+      throw new AppError('NOT_FOUND', { message: 'no CA rotation is in progress' });
     if (found.value.isHeld !== true) return found.value;
     const next: CaRotation = { ...found.value, isHeld: false, phaseAtMs: clock.now() };
     if (await store.change(next, found, { signal })) return next;
   }
 };
 
-const trustedNow = ({ certPem, fingerprint }: ClusterCa, rotation: CaRotation | undefined): readonly CaRotation['to'][] =>
-  rotation?.phase === 'trust-both' || rotation?.phase === 'issue' ? [rotation.from, rotation.to] : [{ certPem, fingerprint }];
+const trustedNow = (
+  { certPem, fingerprint }: ClusterCa,
+  rotation: CaRotation | undefined,
+): readonly CaRotation['to'][] =>
+  rotation?.phase === 'trust-both' || rotation?.phase === 'issue'
+    ? [rotation.from, rotation.to]
+    : [{ certPem, fingerprint }];
 
 const requireStartable = (
   { ca, members, joins, isRestoring }: CaRotationDeps,
@@ -184,13 +208,17 @@ const requireStartable = (
       message: `the confirmation ${confirm} does not match this cluster's CA fingerprint ${ca().fingerprint}`,
       hint: 'Confirm with the fingerprint of the current CA.',
     });
-  if (ca().keyPem === null) throw new AppError('CA_KEY_MISSING', { message: 'this replica does not have the CA private key' });
+  if (ca().keyPem === null)
+    throw new AppError('CA_KEY_MISSING', { message: 'this replica does not have the CA private key' });
   if (isRotating(present))
-    throw new AppError('CONFLICT', { message: `a CA rotation is already in progress (started ${formatTime(present?.startedAtMs ?? 0)})` });
+    throw new AppError('CONFLICT', {
+      message: `a CA rotation is already in progress (started ${formatTime(present?.startedAtMs ?? 0)})`,
+    });
   if (isRestoring()) throw new AppError('CONFLICT', { message: 'cannot rotate the CA while a restore is in progress' });
   if (isUpgrading)
     throw new AppError('CONFLICT', {
-      message: 'cannot rotate the CA while an upgrade is in progress, because two replicas could restart at the same time',
+      message:
+        'cannot rotate the CA while an upgrade is in progress, because two replicas could restart at the same time',
       hint: 'Wait for the upgrade to finish (see "quorate upgrade status") or pause it with "quorate upgrade pause", then retry.',
     });
   const wrong = members().filter(({ isVoter, isReady }) => !isVoter || !isReady);

@@ -49,14 +49,26 @@ const successor = openProcedure
 
 const rotation = viewerProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/ca/rotation', status: 200, summary: 'Get the progress of the CA rotation on each replica', tag: 'certificates' },
+    rest: {
+      method: 'GET',
+      path: '/v1/ca/rotation',
+      status: 200,
+      summary: 'Get the progress of the CA rotation on each replica',
+      tag: 'certificates',
+    },
   })
   .output(CaRotationOutputSchema)
   .query(({ ctx, signal }) => ctx.services.ca.rotation(signal ?? ctx.closing));
 
 const start = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/ca/rotation', status: 202, summary: 'Start rotating the cluster CA without downtime', tag: 'certificates' },
+    rest: {
+      method: 'POST',
+      path: '/v1/ca/rotation',
+      status: 202,
+      summary: 'Start rotating the cluster CA without downtime',
+      tag: 'certificates',
+    },
   })
   .input(StartCaRotationInputSchema.strict())
   .output(CaRotationOutputSchema)
@@ -64,7 +76,13 @@ const start = adminProcedure
 
 const resume = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/ca/rotation/resume', status: 202, summary: 'Resume a paused CA rotation', tag: 'certificates' },
+    rest: {
+      method: 'POST',
+      path: '/v1/ca/rotation/resume',
+      status: 202,
+      summary: 'Resume a paused CA rotation',
+      tag: 'certificates',
+    },
   })
   .output(CaRotationOutputSchema)
   .mutation(({ ctx, signal }) => ctx.services.ca.resume(changeOf(ctx, signal)));

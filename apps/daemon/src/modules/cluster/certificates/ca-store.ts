@@ -1,5 +1,5 @@
-import { z } from 'zod';
 import type { EtcdClient } from '@quorate/etcd/api';
+import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, createRecords, type ReadOptions, type RecordsEtcd } from '../../../platform/store/records';
 import type { CommitOptions } from '../../../platform/store/txn';
@@ -20,7 +20,8 @@ export const createCaStore = (etcd: RecordsEtcd) => {
   return {
     get: async (read: ReadOptions = {}): Promise<CaRow | null> => (await rows.get('', read))?.value ?? null,
     /** The smallest read that a majority confirms; resolves to the term of the leader under which it did, or a later one. */
-    confirm: async (signal: AbortSignal): Promise<bigint> => (await etcd.range({ prefix: keys.ca, limit: 1, keysOnly: true }, { signal })).raftTerm,
+    confirm: async (signal: AbortSignal): Promise<bigint> =>
+      (await etcd.range({ prefix: keys.ca, limit: 1, keysOnly: true }, { signal })).raftTerm,
     /** False when there is one already. */
     create: (row: CaRow, write: CommitOptions = {}): Promise<boolean> => rows.create('', row, write),
     /** Data of the time before a CA was replaced name the CA of then: the present one takes its place. False when somebody else was faster. */

@@ -12,7 +12,13 @@ declare module '../../../platform/rpc/services' {
 
 const rotation = viewerProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/cluster-key/rotation', status: 200, summary: 'Get the progress of the cluster key rotation', tag: 'certificates' },
+    rest: {
+      method: 'GET',
+      path: '/v1/cluster-key/rotation',
+      status: 200,
+      summary: 'Get the progress of the cluster key rotation',
+      tag: 'certificates',
+    },
   })
   .output(KeyRotationOutputSchema)
   .query(({ ctx, signal }) => ctx.services.clusterKey.rotation(signal ?? ctx.closing));

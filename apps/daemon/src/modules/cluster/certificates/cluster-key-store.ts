@@ -13,7 +13,11 @@ export type ClusterKeyRow = z.infer<typeof ClusterKeyRowSchema>;
 
 /** Which key this cluster seals with: its id, never the key. Written once, by the first voter. */
 export const createClusterKeyStore = (etcd: RecordsEtcd) => {
-  const rows = createRecords(etcd, { schema: ClusterKeyRowSchema, prefix: keys.clusterKey, keyOf: () => keys.clusterKey });
+  const rows = createRecords(etcd, {
+    schema: ClusterKeyRowSchema,
+    prefix: keys.clusterKey,
+    keyOf: () => keys.clusterKey,
+  });
   return {
     get: async (read: ReadOptions = {}): Promise<ClusterKeyRow | null> => (await rows.get('', read))?.value ?? null,
     /** False when there is one already. */

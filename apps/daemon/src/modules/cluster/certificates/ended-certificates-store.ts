@@ -1,12 +1,12 @@
 /** Certificates that ended with their member. One key for each: the list only grows, until a lease takes away what is over by its own dates as well. */
 import { JoinRecordSchema } from '@quorate/core/join/join-record';
-import { z } from 'zod';
 import type { EtcdClient, Op } from '@quorate/etcd/api';
 import type { EndedCertificate } from '@quorate/pki/revocation-list';
+import { z } from 'zod';
 import { keys, keysIn } from '../../../platform/store/keys';
 import { createCodec, createRecords, type ReadOptions, type RecordsEtcd } from '../../../platform/store/records';
-import { ReplicaRowSchema } from '../membership/replicas-store';
 import { type CommitOptions, commit, grantLease } from '../../../platform/store/txn';
+import { ReplicaRowSchema } from '../membership/replicas-store';
 
 /** Leaves live for a year. */
 export const ENDED_FOR_MS = 400 * 86_400_000;
@@ -30,7 +30,12 @@ export const createEndedCertificatesStore = (etcd: EndingEtcd) => {
     add: async (ended: readonly EndedCertificate[], write: CommitOptions = {}): Promise<void> => {
       for (const { serial, atMs } of ended) {
         const [then] = await endSerials(etcd, { serials: [serial], atMs }, write);
-        if (then !== undefined) await commit({ etcd }, { compares: [{ kind: 'create-revision', key: ENDED.keyOf(serial), equals: 0n }], then: [then] }, write);
+        if (then !== undefined)
+          await commit(
+            { etcd },
+            { compares: [{ kind: 'create-revision', key: ENDED.keyOf(serial), equals: 0n }], then: [then] },
+            write,
+          );
       }
     },
   };
@@ -45,7 +50,12 @@ export const endSerials = async (
 ): Promise<Op[]> => {
   if (serials.length === 0) return [];
   const lease = await grantLease({ etcd }, ENDED_FOR_MS / 1_000, write);
-  return serials.map((serial) => ({ kind: 'put', key: ENDED.keyOf(serial), value: codec.encode({ v: 1, serial, atMs }), lease }));
+  return serials.map((serial) => ({
+    kind: 'put',
+    key: ENDED.keyOf(serial),
+    value: codec.encode({ v: 1, serial, atMs }),
+    lease,
+  }));
 };
 
 /** The same for all that a member has: those that its replica tells of, and those that it was given when it joined. */
@@ -59,6 +69,9 @@ export const endCertificates = async (
   const joins = createRecords(etcd, { schema: JoinRecordSchema, prefix: keys.joins, keyOf: keys.join });
   const row = await replicas.get(memberId, read).catch(() => null);
   const joined = (await joins.list(read)).records.filter(({ value }) => value.memberId === memberId);
-  const serials = new Set([...(row?.value.certificates ?? []), ...joined.flatMap(({ value }) => value.certificates ?? [])]);
+  const serials = new Set([
+    ...(row?.value.certificates ?? []),
+    ...joined.flatMap(({ value }) => value.certificates ?? []),
+  ]);
   return endSerials(etcd, { serials: [...serials], atMs }, write);
 };

@@ -1,11 +1,11 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
 import { silentLogger } from '@quorate/kit/logger';
 import type { ClusterCa } from '@quorate/pki/api';
 import { createClusterCa } from '@quorate/pki/ca';
 import { type EndedCertificate, openRevocationList, readRevocationList } from '@quorate/pki/revocation-list';
+import { afterEach, beforeEach, expect, it } from 'vitest';
 import { createEndedCertificates } from './ended-certificates';
 
 const { signal } = new AbortController();

@@ -9,7 +9,14 @@ import type { Clock } from '@quorate/kit/clock';
 import { createFeed } from '@quorate/kit/feed';
 import type { Logger } from '@quorate/kit/logger';
 import type { ClusterCa } from '@quorate/pki/api';
-import { type EndedCertificate, readRevocationList, restoreRevocationFile, type SavedList, saveRevocationList, serialOf } from '@quorate/pki/revocation-list';
+import {
+  type EndedCertificate,
+  readRevocationList,
+  restoreRevocationFile,
+  type SavedList,
+  saveRevocationList,
+  serialOf,
+} from '@quorate/pki/revocation-list';
 import { ENDED_FOR_MS, type EndedCertificatesStore } from './ended-certificates-store';
 
 export type EndedCertificatesDeps = {
@@ -34,10 +41,15 @@ export const createEndedCertificates = (deps: EndedCertificatesDeps) => {
   /** Lists of others that hold nothing new; each signs its own. */
   const heard = new Set<string>();
   const revoked = createFeed(0);
-  if (found.isLost) logger.warn({ pkiDir }, 'failed to read the certificate revocation list; rebuilding the list from the other replicas');
+  if (found.isLost)
+    logger.warn(
+      { pkiDir },
+      'failed to read the certificate revocation list; rebuilding the list from the other replicas',
+    );
 
   const isOver = ({ atMs }: EndedCertificate): boolean => clock.now() - atMs > ENDED_FOR_MS;
-  const present = (): EndedCertificate[] => [...known].map(([serial, atMs]) => ({ serial, atMs })).filter((one) => !isOver(one));
+  const present = (): EndedCertificate[] =>
+    [...known].map(([serial, atMs]) => ({ serial, atMs })).filter((one) => !isOver(one));
 
   const write = async (): Promise<void> => {
     const ended = present();
@@ -64,7 +76,8 @@ export const createEndedCertificates = (deps: EndedCertificatesDeps) => {
 
   return {
     /** When this certificate ended, milliseconds since the epoch; null: it holds. */
-    endedAt: (certificate: { readonly serialNumber: string }): number | null => known.get(serialOf(certificate)) ?? null,
+    endedAt: (certificate: { readonly serialNumber: string }): number | null =>
+      known.get(serialOf(certificate)) ?? null,
     /** Yields how many certificates have ended since this replica started: at once, and whenever etcd refuses more of them. */
     revocations: revoked.watch,
     /** The serial numbers of all ended certificates, oldest first. */
@@ -80,7 +93,9 @@ export const createEndedCertificates = (deps: EndedCertificatesDeps) => {
       if (heard.size >= HEARD_LIMIT) heard.clear();
       heard.add(list);
       const ended = await readRevocationList(Buffer.from(list, 'base64'), deps.trust.pem).catch(() => []);
-      await learn(ended).catch((error: unknown) => logger.warn({ err: error }, 'failed to write the certificate revocation list'));
+      await learn(ended).catch((error: unknown) =>
+        logger.warn({ err: error }, 'failed to write the certificate revocation list'),
+      );
     },
     /** Writes the file anew where it is not what it should be. */
     mend: settle,

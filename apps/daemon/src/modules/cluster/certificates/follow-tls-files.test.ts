@@ -2,11 +2,11 @@ import { execFileSync } from 'node:child_process';
 import { mkdtemp, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createClusterCa } from '@quorate/pki/ca';
 import { createLeaf } from '@quorate/pki/leaf';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createTlsFiles, type FollowedTlsFiles } from './follow-tls-files';
 
 let directory: string;
@@ -25,7 +25,13 @@ afterEach(async () => {
 /** A pair as a certificate authority outside of Quorate makes it: leaf, then issuer. */
 const makePair = async (host: string): Promise<{ certPem: string; keyPem: string }> => {
   const ca = await createClusterCa({ now: Date.now });
-  const leaf = await createLeaf(ca, { kind: 'server', clusterId: ca.clusterId, generation: 1, memberName: host, hosts: [host] });
+  const leaf = await createLeaf(ca, {
+    kind: 'server',
+    clusterId: ca.clusterId,
+    generation: 1,
+    memberName: host,
+    hosts: [host],
+  });
   return { certPem: `${leaf.certPem}\n${ca.certPem}`, keyPem: leaf.keyPem };
 };
 const put = async (pair: { certPem: string; keyPem: string }): Promise<void> => {

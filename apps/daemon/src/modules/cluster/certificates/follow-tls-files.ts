@@ -35,14 +35,20 @@ export const createTlsFiles = ({ files, logger, clock }: FollowDeps): FollowedTl
     const found = await readTlsFiles(files).catch((error: unknown): AppError => toAppError(error));
     if (found instanceof Error) {
       if (found.message !== problem)
-        logger.warn({ reason: found.message, certFile: files.certFile, keyFile: files.keyFile }, 'failed to load the TLS certificate and key');
+        logger.warn(
+          { reason: found.message, certFile: files.certFile, keyFile: files.keyFile },
+          'failed to load the TLS certificate and key',
+        );
       problem = found.message;
       return false;
     }
     problem = null;
     if (pair?.certPem === found.certPem && pair.keyPem === found.keyPem) return false;
     pair = found;
-    logger.info({ certFile: files.certFile, notAfter: found.notAfter.toISOString() }, 'loaded the TLS certificate and key');
+    logger.info(
+      { certFile: files.certFile, notAfter: found.notAfter.toISOString() },
+      'loaded the TLS certificate and key',
+    );
     return true;
   };
   return {
@@ -56,7 +62,8 @@ export const createTlsFiles = ({ files, logger, clock }: FollowDeps): FollowedTl
         if (!signal.aborted && (await look())) onChange();
       };
       const loop = runLoop({ name: 'TLS certificate reload', everyMs: LOOK_EVERY_MS, signal, logger, run });
-      for (const directory of new Set([dirname(files.certFile), dirname(files.keyFile)])) void wakeOnChange(directory, loop.wake, signal);
+      for (const directory of new Set([dirname(files.certFile), dirname(files.keyFile)]))
+        void wakeOnChange(directory, loop.wake, signal);
       return loop;
     },
   };

@@ -1,13 +1,24 @@
-import { type KeyRotation, type KeyRotationReport, KeyRotationReportSchema, KeyRotationSchema } from '@quorate/core/cluster/key-rotation';
+import {
+  type KeyRotation,
+  type KeyRotationReport,
+  KeyRotationReportSchema,
+  KeyRotationSchema,
+} from '@quorate/core/cluster/key-rotation';
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
-import { CHANNELS, channelCodec } from '../alerts/store';
-import { ClusterKeyRowSchema } from './cluster-key-store';
 import { keys, keysIn } from '../../../platform/store/keys';
-import { createCodec, createRecords, type ReadOptions, type RecordsEtcd, type Stored } from '../../../platform/store/records';
-import { scheduleCodec } from '../../jobs/schedules/store';
+import {
+  createCodec,
+  createRecords,
+  type ReadOptions,
+  type RecordsEtcd,
+  type Stored,
+} from '../../../platform/store/records';
 import { type CommitOptions, commit } from '../../../platform/store/txn';
 import { credentialsCodec } from '../../access/users/store';
+import { scheduleCodec } from '../../jobs/schedules/store';
+import { CHANNELS, channelCodec } from '../alerts/store';
+import { ClusterKeyRowSchema } from './cluster-key-store';
 
 const keyRow = createCodec(ClusterKeyRowSchema);
 const PAGE = 200;
@@ -34,14 +45,21 @@ const readable = (read: () => Uint8Array | null): Uint8Array | null => {
 
 /** The newest replacing of the cluster key, what each voter reports of it, and what is sealed for long in the store. */
 export const createKeyRotationStore = (etcd: RecordsEtcd) => {
-  const rotations = createRecords(etcd, { schema: KeyRotationSchema, prefix: keys.keyRotation, keyOf: () => keys.keyRotation });
+  const rotations = createRecords(etcd, {
+    schema: KeyRotationSchema,
+    prefix: keys.keyRotation,
+    keyOf: () => keys.keyRotation,
+  });
   const reports = createRecords(etcd, { schema: KeyRotationReportSchema, ...keysIn('cluster-key-rotation-reports') });
   return {
     get: (read: ReadOptions = {}): Promise<Stored<KeyRotation> | null> => rotations.get('', read),
-    reports: async (read: ReadOptions = {}): Promise<KeyRotationReport[]> => (await reports.list(read)).records.map(({ value }) => value),
+    reports: async (read: ReadOptions = {}): Promise<KeyRotationReport[]> =>
+      (await reports.list(read)).records.map(({ value }) => value),
     /** In place of the one that is over. False: somebody else was faster. */
     begin: (rotation: KeyRotation, before: Stored<KeyRotation> | null, write: CommitOptions = {}): Promise<boolean> =>
-      before === null ? rotations.create('', rotation, write) : rotations.replace('', { value: rotation, expected: before.modRevision }, write),
+      before === null
+        ? rotations.create('', rotation, write)
+        : rotations.replace('', { value: rotation, expected: before.modRevision }, write),
     /** The next phase; with the use of the new key, the row of the cluster key names it. False: it has changed. */
     change: async (next: KeyRotation, before: Stored<KeyRotation>, write: CommitOptions = {}): Promise<boolean> => {
       const compares: Compare[] = [{ kind: 'mod-revision', key: keys.keyRotation, equals: before.modRevision }];
@@ -49,7 +67,11 @@ export const createKeyRotationStore = (etcd: RecordsEtcd) => {
       if (next.phase === 'use') {
         const kv = await etcd.get(keys.clusterKey, write.signal ? { signal: write.signal } : {});
         if (kv === null) return false;
-        then.push({ kind: 'put', key: keys.clusterKey, value: keyRow.encode({ ...keyRow.decode(kv).value, keyId: next.to }) });
+        then.push({
+          kind: 'put',
+          key: keys.clusterKey,
+          value: keyRow.encode({ ...keyRow.decode(kv).value, keyId: next.to }),
+        });
         compares.push({ kind: 'mod-revision', key: keys.clusterKey, equals: kv.modRevision });
       }
       return (await commit({ etcd }, { compares, then }, write)).ok;
@@ -99,7 +121,11 @@ export const createKeyRotationStore = (etcd: RecordsEtcd) => {
             const value = readable(() => reseal(kv));
             if (value === null) continue;
             const compares = [{ kind: 'mod-revision' as const, key: kv.key, equals: kv.modRevision }];
-            await commit({ etcd }, { compares, then: [{ kind: 'put', key: kv.key, value, lease: kv.lease }] }, { signal });
+            await commit(
+              { etcd },
+              { compares, then: [{ kind: 'put', key: kv.key, value, lease: kv.lease }] },
+              { signal },
+            );
             changed += 1;
           }
           const last = page.kvs.at(-1);

@@ -1,16 +1,22 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { silentLogger } from '@quorate/kit/logger';
-import { createClusterKey, idsOf, readClusterKey, type StoredClusterKey, saveClusterKey } from '@quorate/pki/cluster-key';
-import { createClusterKeyStore } from './cluster-key-store';
-import { createKeyRotationStore } from './key-rotation-store';
+import {
+  createClusterKey,
+  idsOf,
+  readClusterKey,
+  type StoredClusterKey,
+  saveClusterKey,
+} from '@quorate/pki/cluster-key';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
-import { type ScheduleRow, scheduleCodec } from '../../jobs/schedules/store';
 import { type CredentialsRow, credentialsCodec } from '../../access/users/store';
+import { type ScheduleRow, scheduleCodec } from '../../jobs/schedules/store';
+import { createClusterKeyStore } from './cluster-key-store';
 import { createKeyRotation, type KeyRotationRoom } from './key-rotation';
+import { createKeyRotationStore } from './key-rotation-store';
 
 const NEVER = new AbortController().signal;
 const ID = '00000000000000b1';
@@ -23,7 +29,13 @@ beforeAll(async () => {
 afterAll(() => server?.stop());
 
 /** A voter with its own disk; `held` is what its run uses. */
-type Voter = { readonly name: string; readonly file: string; room: KeyRotationRoom; held: StoredClusterKey; isUp: boolean };
+type Voter = {
+  readonly name: string;
+  readonly file: string;
+  room: KeyRotationRoom;
+  held: StoredClusterKey;
+  isUp: boolean;
+};
 
 let dir = '';
 let voters: Voter[] = [];
@@ -50,7 +62,11 @@ const openVoter = (name: string, index: number): Voter => {
       }
       return null;
     },
-    contexts: { secondFactor: (userId) => `totp/${userId}`, payload: (kind) => `payload/${kind}`, channel: (name) => `channel/${name}` },
+    contexts: {
+      secondFactor: (userId) => `totp/${userId}`,
+      payload: (kind) => `payload/${kind}`,
+      channel: (name) => `channel/${name}`,
+    },
     clock: { now: Date.now },
     logger: silentLogger,
     failpoint: (point) => {
@@ -91,7 +107,10 @@ const scheduleWith = (sealed: string): ScheduleRow => ({
   problem: null,
 });
 const putCredentials = (row: CredentialsRow) =>
-  server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.credentials(row.id), value: credentialsCodec.encode(row) }] });
+  server.client.txn({
+    compares: [],
+    then: [{ kind: 'put', key: keys.credentials(row.id), value: credentialsCodec.encode(row) }],
+  });
 const readCredentials = async (id: string) => {
   const kv = await server.client.get(keys.credentials(id));
   if (kv === null) throw new Error(`there is no ${id}`);
@@ -121,7 +140,9 @@ const statusOf = () => voters[0]?.room.status(NEVER);
 /** What any voter seals, any other opens. */
 const expectAllOpen = () => {
   const up = voters.filter(({ isUp }) => isUp);
-  for (const one of up) for (const other of up) expect(other.held.key.sealer.open(one.held.key.sealer.seal('secret', 'c'), 'c').toString()).toBe('secret');
+  for (const one of up)
+    for (const other of up)
+      expect(other.held.key.sealer.open(one.held.key.sealer.seal('secret', 'c'), 'c').toString()).toBe('secret');
 };
 
 const runUntilDone = async (each: (turn: number) => Promise<void> | void = () => undefined) => {
@@ -164,12 +185,18 @@ describe('replacing the cluster key', () => {
     await putCredentials(credentials('u2', null));
     const before = await server.client.get(keys.credentials('u2'));
     const schedule = scheduleWith(first.key.sealer.seal('{"token":"t"}', 'payload/report.make'));
-    await server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.schedule('nightly'), value: scheduleCodec.encode(schedule) }] });
+    await server.client.txn({
+      compares: [],
+      then: [{ kind: 'put', key: keys.schedule('nightly'), value: scheduleCodec.encode(schedule) }],
+    });
     const { to } = await start();
     await runUntilDone();
     const kept = await server.client.get(keys.schedule('nightly'));
     const sealedAnew = kept === null ? '' : (scheduleCodec.decode(kept).value.job.sealed ?? '');
-    expect([sealedAnew.split('.')[1], voters[1]?.held.key.sealer.open(sealedAnew, 'payload/report.make').toString()]).toEqual([to, '{"token":"t"}']);
+    expect([
+      sealedAnew.split('.')[1],
+      voters[1]?.held.key.sealer.open(sealedAnew, 'payload/report.make').toString(),
+    ]).toEqual([to, '{"token":"t"}']);
     const { secondFactor, pending } = await readCredentials('u1');
     for (const sealed of [secondFactor?.sealed ?? '', pending?.sealed ?? '']) {
       expect(sealed.split('.')[1]).toBe(to);
@@ -185,22 +212,25 @@ describe('replacing the cluster key', () => {
     for (const { value } of kvs) expect(new TextDecoder().decode(value)).not.toContain('quorate-cluster-key-v1');
   });
 
-  it.each(['key-rotation:hand-out', 'key-rotation:use'])('goes on when a voter was killed at %s, without it or with it', async (point) => {
-    const { to } = await start();
-    deadly = { name: 'b', point };
-    let waited = 0;
-    await runUntilDone(async () => {
-      const dead = voters.find(({ isUp }) => !isUp);
-      if (dead === undefined) return;
-      waited += 1;
-      if (waited < 4) return;
-      dead.held = (await readClusterKey(dead.file)) ?? first;
-      dead.isUp = true;
-    });
-    // It was killed once it had said that it is there.
-    expect(waited).toBeGreaterThan(0);
-    expect((await readClusterKey(voters[1]?.file ?? ''))?.key.keyId).toBe(to);
-  });
+  it.each(['key-rotation:hand-out', 'key-rotation:use'])(
+    'goes on when a voter was killed at %s, without it or with it',
+    async (point) => {
+      const { to } = await start();
+      deadly = { name: 'b', point };
+      let waited = 0;
+      await runUntilDone(async () => {
+        const dead = voters.find(({ isUp }) => !isUp);
+        if (dead === undefined) return;
+        waited += 1;
+        if (waited < 4) return;
+        dead.held = (await readClusterKey(dead.file)) ?? first;
+        dead.isUp = true;
+      });
+      // It was killed once it had said that it is there.
+      expect(waited).toBeGreaterThan(0);
+      expect((await readClusterKey(voters[1]?.file ?? ''))?.key.keyId).toBe(to);
+    },
+  );
 
   it('does not let anybody use the key while one voter has not received it', async () => {
     await start();

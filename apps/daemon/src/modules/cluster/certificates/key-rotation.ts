@@ -3,7 +3,13 @@
  * anew. Never: stores a key in etcd, or throws an old one away.
  */
 import type { KeyRotationStatus } from '@quorate/core/api/key-rotation';
-import { isKeyRotating, isKeyThere, type KeyRotation, type KeyRotationReport, planKeyRotation } from '@quorate/core/cluster/key-rotation';
+import {
+  isKeyRotating,
+  isKeyThere,
+  type KeyRotation,
+  type KeyRotationReport,
+  planKeyRotation,
+} from '@quorate/core/cluster/key-rotation';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { Clock } from '@quorate/kit/clock';
@@ -20,8 +26,8 @@ import {
   withCurrent,
   withKey,
 } from '@quorate/pki/cluster-key';
-import type { KeyRotationStore, Reseal } from './key-rotation-store';
 import type { Stored } from '../../../platform/store/records';
+import type { KeyRotationStore, Reseal } from './key-rotation-store';
 
 export type KeyRotationDeps = {
   readonly store: KeyRotationStore;
@@ -45,7 +51,8 @@ export const createKeyRotation = (deps: KeyRotationDeps) => {
 
   const held = async (): Promise<StoredClusterKey> => {
     const found = await readClusterKey(file);
-    if (found === null) throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key yet' });
+    if (found === null)
+      throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key yet' });
     return found;
   };
   const save = async (keys: StoredClusterKey): Promise<StoredClusterKey> => {
@@ -55,7 +62,9 @@ export const createKeyRotation = (deps: KeyRotationDeps) => {
   };
   const status = async (signal: AbortSignal): Promise<KeyRotationStatus | null> => {
     const found = await store.get({ signal });
-    return found === null ? null : describe(found.value, { reports: await store.reports({ signal }), members: deps.members() });
+    return found === null
+      ? null
+      : describe(found.value, { reports: await store.reports({ signal }), members: deps.members() });
   };
 
   const finish = async (found: Stored<KeyRotation>, signal: AbortSignal): Promise<void> => {
@@ -83,17 +92,32 @@ export const createKeyRotation = (deps: KeyRotationDeps) => {
     status,
 
     /** Throws CONFLICT while one is under way or not every member is a voter, CLUSTER_KEY_MISSING. */
-    start: async ({ by, id }: { readonly by: string; readonly id: string }, signal: AbortSignal): Promise<KeyRotation> => {
+    start: async (
+      { by, id }: { readonly by: string; readonly id: string },
+      signal: AbortSignal,
+    ): Promise<KeyRotation> => {
       const before = await store.get({ signal });
       if (before?.value.id === id) return before.value;
-      if (isKeyRotating(before?.value ?? null)) throw new AppError('CONFLICT', { message: 'a cluster key rotation is already in progress' });
+      if (isKeyRotating(before?.value ?? null))
+        throw new AppError('CONFLICT', { message: 'a cluster key rotation is already in progress' });
       if (deps.members().some(({ isVoter }) => !isVoter))
-        throw new AppError('CONFLICT', { message: 'cannot rotate the cluster key while a replica is joining; retry after the replica has become a voter' });
+        throw new AppError('CONFLICT', {
+          message:
+            'cannot rotate the cluster key while a replica is joining; retry after the replica has become a voter',
+        });
       const present = await held();
       const next = createClusterKey();
       // On disk before anybody hears of it: it is nobody's yet, and does no harm if that is where it ends.
       await save(withKey(present, next));
-      const rotation: KeyRotation = { v: 1, id, phase: 'hand-out', from: present.key.keyId, to: next.key.keyId, startedAtMs: deps.clock.now(), startedBy: by };
+      const rotation: KeyRotation = {
+        v: 1,
+        id,
+        phase: 'hand-out',
+        from: present.key.keyId,
+        to: next.key.keyId,
+        startedAtMs: deps.clock.now(),
+        startedBy: by,
+      };
       if (await store.begin(rotation, before, { signal })) return rotation;
       await save(present);
       throw new AppError('CONFLICT', { message: 'a cluster key rotation is already in progress' });
@@ -113,7 +137,13 @@ export const createKeyRotation = (deps: KeyRotationDeps) => {
         if (next !== null) keys = await save(next);
         deps.logger.info({ keyId: keys.key.keyId }, 'activated the cluster key');
       }
-      const report = { v: 1 as const, rotationId: rotation.id, ...deps.self(), holdsNew: idsOf(keys).includes(rotation.to), uses: keys.key.keyId };
+      const report = {
+        v: 1 as const,
+        rotationId: rotation.id,
+        ...deps.self(),
+        holdsNew: idsOf(keys).includes(rotation.to),
+        uses: keys.key.keyId,
+      };
       await store.report(report, { signal });
       deps.failpoint(`key-rotation:${rotation.phase}`);
       return true;
@@ -126,7 +156,8 @@ export const createKeyRotation = (deps: KeyRotationDeps) => {
       const rotation = found.value;
       const step = planKeyRotation({ rotation, members: deps.members(), reports: await store.reports({ signal }) });
       if (step.kind === 'wait' || step.kind === 'over') return;
-      if (step.kind === 'advance') return void (await store.change({ ...rotation, phase: step.phase }, found, { signal }));
+      if (step.kind === 'advance')
+        return void (await store.change({ ...rotation, phase: step.phase }, found, { signal }));
       await finish(found, signal);
     },
 
@@ -153,7 +184,9 @@ const describe = (
     startedBy: rotation.startedBy,
     now: step.kind === 'wait' ? step.why : step.kind === 'over' ? null : 'in progress',
     replicas: now.members.map((member) => {
-      const report = now.reports.find(({ memberId, rotationId }) => memberId === member.id && rotationId === rotation.id);
+      const report = now.reports.find(
+        ({ memberId, rotationId }) => memberId === member.id && rotationId === rotation.id,
+      );
       return {
         memberId: member.id,
         name: member.name,

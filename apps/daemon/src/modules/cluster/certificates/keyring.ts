@@ -25,7 +25,12 @@ export type Keyring = {
   readonly reloadPki: (next: ClusterCa) => Promise<void>;
 };
 
-type Prepared = { readonly ca: ClusterCa; readonly trust: CaTrust; readonly clusterKey: StoredClusterKey | null; readonly pkiDir: string };
+type Prepared = {
+  readonly ca: ClusterCa;
+  readonly trust: CaTrust;
+  readonly clusterKey: StoredClusterKey | null;
+  readonly pkiDir: string;
+};
 
 export const createKeyring = (prepared: Prepared): Keyring => {
   let { ca, clusterKey } = prepared;
@@ -58,5 +63,9 @@ export const createKeyring = (prepared: Prepared): Keyring => {
 
 export const openReplicaClient = (pkiDir: string, ca: Pick<ClusterCa, 'certPem'>): ReplicaClient => {
   const { replica } = leafFiles(pkiDir);
-  return createReplicaClient({ ...pinnedTlsOptions(ca.certPem), cert: readFileSync(replica.certFile, 'utf8'), key: readFileSync(replica.keyFile, 'utf8') });
+  return createReplicaClient({
+    ...pinnedTlsOptions(ca.certPem),
+    cert: readFileSync(replica.certFile, 'utf8'),
+    key: readFileSync(replica.keyFile, 'utf8'),
+  });
 };

@@ -3,18 +3,18 @@ import type { CaRotationOutput, TrustedCasSchema } from '@quorate/core/api/ca-ro
 import { isRotating } from '@quorate/core/cluster/ca-rotation';
 import type { HealthView } from '@quorate/core/health/evaluate';
 import { type RotationKeyRequest, type RotationKeyResponse, RotationKeyResponseSchema } from '@quorate/core/join/wire';
-import type { z } from 'zod';
 import { requireVoter } from '@quorate/etcd/require-voter';
-import type { Here } from '../../../platform/context';
 import { runLoop } from '@quorate/kit/loop';
 import type { ClusterCa, PeerIdentity } from '@quorate/pki/api';
 import { createClusterCa } from '@quorate/pki/ca';
 import { type CaTrust, readFormerCas } from '@quorate/pki/ca-trust';
-import { createCaRotationStore, watchCaRotation } from './ca-rotation-store';
+import type { z } from 'zod';
+import type { Here } from '../../../platform/context';
 import type { AuditedChange } from '../../../platform/store/txn';
-import { type CaRotationDeps, createCaRotation } from './ca-rotation';
-import { followCaRotation, type OwnCaRotationDeps, readCaKey } from './own-ca-rotation';
 import type { Upgrades } from '../upgrade/service';
+import { type CaRotationDeps, createCaRotation } from './ca-rotation';
+import { createCaRotationStore, watchCaRotation } from './ca-rotation-store';
+import { followCaRotation, type OwnCaRotationDeps, readCaKey } from './own-ca-rotation';
 
 /** Between turns while one is under way; otherwise the watch says when one begins. */
 const TURN_EVERY_MS = { busy: 1_000, idle: 15_000 };
@@ -24,7 +24,19 @@ const RESTART_AFTER_MS = 100;
 
 export type CaHere = Pick<
   Here,
-  'ca' | 'client' | 'clock' | 'etcd' | 'events' | 'failpoint' | 'logger' | 'observer' | 'otherReplicaUrls' | 'paths' | 'restart' | 'self' | 'signal'
+  | 'ca'
+  | 'client'
+  | 'clock'
+  | 'etcd'
+  | 'events'
+  | 'failpoint'
+  | 'logger'
+  | 'observer'
+  | 'otherReplicaUrls'
+  | 'paths'
+  | 'restart'
+  | 'self'
+  | 'signal'
 > & {
   /** The CAs that this run began to trust. */
   readonly trust: Pick<CaTrust, 'fingerprints'>;
@@ -46,7 +58,10 @@ type Given = {
 export type CaRoom = {
   readonly rotation: (signal: AbortSignal) => Promise<CaRotationOutput>;
   /** Resolves once it has begun; it goes on by itself. */
-  readonly start: (input: { readonly confirm: string; readonly hold: boolean }, change: AuditedChange) => Promise<CaRotationOutput>;
+  readonly start: (
+    input: { readonly confirm: string; readonly hold: boolean },
+    change: AuditedChange,
+  ) => Promise<CaRotationOutput>;
   /** Lets one go on that is held. */
   readonly resume: (change: AuditedChange) => Promise<CaRotationOutput>;
   readonly abort: (change: AuditedChange) => Promise<CaRotationOutput>;
@@ -57,7 +72,11 @@ export type CaRoom = {
   /** Throws CONFLICT while one is under way: nobody is let in then. */
   readonly requireNone: (signal: AbortSignal) => Promise<void>;
   /** The key that is about to be the cluster's, or is, for another voter. Throws FORBIDDEN for everybody else. Null: it is not here. */
-  readonly keyFor: (request: RotationKeyRequest, peer: PeerIdentity, signal: AbortSignal) => Promise<RotationKeyResponse>;
+  readonly keyFor: (
+    request: RotationKeyRequest,
+    peer: PeerIdentity,
+    signal: AbortSignal,
+  ) => Promise<RotationKeyResponse>;
   /** Starts the loop. `renewLeaves` issues the certificates of this replica anew where they are not of its CA. */
   readonly follow: (renewLeaves: () => Promise<void>) => void;
 };
@@ -92,8 +111,15 @@ export const openCaRotation = (here: CaHere, { keyLine, ...underWay }: Given): C
     trusted: async (signal) => ({ certificates: [...(await room.trusted(signal))] }),
     successorOf,
     start: async ({ confirm, hold }, { actor, once, audit, signal }) => {
-      const rotation = await room.start({ by: actor.name, confirm, hold, id: once.seed('ca rotation').toString('hex').slice(0, 16) }, signal);
-      audit.change({ target: rotation.id, before: { ca: rotation.from.fingerprint }, after: { ca: rotation.to.fingerprint } });
+      const rotation = await room.start(
+        { by: actor.name, confirm, hold, id: once.seed('ca rotation').toString('hex').slice(0, 16) },
+        signal,
+      );
+      audit.change({
+        target: rotation.id,
+        before: { ca: rotation.from.fingerprint },
+        after: { ca: rotation.to.fingerprint },
+      });
       return { rotation: await room.status(signal) };
     },
     resume: async ({ audit, signal }) => {
@@ -115,7 +141,11 @@ export const openCaRotation = (here: CaHere, { keyLine, ...underWay }: Given): C
         if (isUnderWay && here.observer.feed.get().leaderId === here.self().memberId) await room.lead(signal);
         const status = isUnderWay ? await room.status(signal) : null;
         const isOver = status === null || !isRotating(status);
-        here.setCaRotation(isOver ? null : { phase: status.phase, now: status.now, isHeld: status.isHeld, phaseAtMs: Date.parse(status.phaseSince) });
+        here.setCaRotation(
+          isOver
+            ? null
+            : { phase: status.phase, now: status.now, isHeld: status.isHeld, phaseAtMs: Date.parse(status.phaseSince) },
+        );
       };
       runLoop({
         name: 'CA rotation',
@@ -130,7 +160,10 @@ export const openCaRotation = (here: CaHere, { keyLine, ...underWay }: Given): C
     requireNone: room.requireNone,
     keyFor: async (request, peer, signal) => {
       await requireVoter(here.etcd, peer.memberName, signal);
-      const key = request.kind === 'ca' ? await readCaKey({ files, ca: here.ca }, request.fingerprint) : await keyLine(request.keyId);
+      const key =
+        request.kind === 'ca'
+          ? await readCaKey({ files, ca: here.ca }, request.fingerprint)
+          : await keyLine(request.keyId);
       if (key !== null) logger.info({ to: peer.memberName, kind: request.kind }, 'sent a rotated key to a voter');
       return { key };
     },
@@ -162,7 +195,15 @@ export const fetchRotationKey = async (
   signal: AbortSignal,
 ): Promise<string | null> => {
   for (const url of here.otherReplicaUrls([])) {
-    const call = { url, method: 'POST' as const, path: '/v1/replica/rotation-key', body, schema: RotationKeyResponseSchema, signal, timeoutMs: ASK_MS };
+    const call = {
+      url,
+      method: 'POST' as const,
+      path: '/v1/replica/rotation-key',
+      body,
+      schema: RotationKeyResponseSchema,
+      signal,
+      timeoutMs: ASK_MS,
+    };
     const answer = await here
       .client()
       .call(call)

@@ -1,11 +1,11 @@
 /** Replacing the cluster key: the loop of this voter, what leads it, and what people ask. */
 import type { KeyRotationOutput } from '@quorate/core/api/key-rotation';
-import type { Here } from '../../../platform/context';
 import { runLoop } from '@quorate/kit/loop';
 import type { StoredClusterKey } from '@quorate/pki/cluster-key';
-import { createKeyRotationStore, watchKeyRotation } from './key-rotation-store';
+import type { Here } from '../../../platform/context';
 import type { AuditedChange } from '../../../platform/store/txn';
 import { createKeyRotation, type KeyRotationDeps, type KeyRotationRoom } from './key-rotation';
+import { createKeyRotationStore, watchKeyRotation } from './key-rotation-store';
 import { fetchRotationKey } from './open-ca-rotation';
 
 /** Between turns while one is under way; otherwise the watch says when one begins. */
@@ -13,7 +13,17 @@ const TURN_EVERY_MS = { busy: 1_000, idle: 15_000 };
 
 export type KeyHere = Pick<
   Here,
-  'client' | 'clock' | 'etcd' | 'events' | 'failpoint' | 'logger' | 'observer' | 'otherReplicaUrls' | 'paths' | 'self' | 'signal'
+  | 'client'
+  | 'clock'
+  | 'etcd'
+  | 'events'
+  | 'failpoint'
+  | 'logger'
+  | 'observer'
+  | 'otherReplicaUrls'
+  | 'paths'
+  | 'self'
+  | 'signal'
 > & {
   /** From now on this run uses these keys. */
   readonly setClusterKey: (keys: StoredClusterKey) => void;
@@ -34,7 +44,8 @@ export const openKeyRotation = (here: KeyHere, { contexts }: Pick<KeyRotationDep
     store: createKeyRotationStore(here.etcd),
     file: here.paths.clusterKeyFile,
     self: () => ({ memberId: here.self().memberId, name: here.self().name }),
-    members: () => here.observer.feed.get().members.map(({ id, name, role }) => ({ id, name, isVoter: role !== 'learner' })),
+    members: () =>
+      here.observer.feed.get().members.map(({ id, name, role }) => ({ id, name, isVoter: role !== 'learner' })),
     use: here.setClusterKey,
     fetchKey: (keyId, signal) => fetchRotationKey(here, { kind: 'cluster-key', keyId }, signal),
     contexts,
@@ -47,7 +58,10 @@ export const openKeyRotation = (here: KeyHere, { contexts }: Pick<KeyRotationDep
     lineOf: room.lineOf,
     rotation: async (signal) => ({ rotation: await room.status(signal) }),
     start: async ({ actor, once, audit, signal }) => {
-      const rotation = await room.start({ by: actor.name, id: once.seed('cluster key rotation').toString('hex').slice(0, 16) }, signal);
+      const rotation = await room.start(
+        { by: actor.name, id: once.seed('cluster key rotation').toString('hex').slice(0, 16) },
+        signal,
+      );
       audit.change({ target: rotation.to, before: { keyId: rotation.from }, after: { keyId: rotation.to } });
       return { rotation: await room.status(signal) };
     },

@@ -57,14 +57,21 @@ export const followCaRotation = async (deps: OwnCaRotationDeps, signal: AbortSig
   };
   await deps.store.report(report, { signal });
   deps.failpoint(`ca-rotation:${rotation.phase}`);
-  if (rotation.turn !== memberId || isSameTrust(report.trusts, target.trusts) || !isSameTrust(willTrust, target.trusts)) return rotation;
-  deps.logger.info({ phase: rotation.phase, trusts: target.trusts }, 'restarting to load the updated list of trusted CAs');
+  if (rotation.turn !== memberId || isSameTrust(report.trusts, target.trusts) || !isSameTrust(willTrust, target.trusts))
+    return rotation;
+  deps.logger.info(
+    { phase: rotation.phase, trusts: target.trusts },
+    'restarting to load the updated list of trusted CAs',
+  );
   deps.restart();
   return rotation;
 };
 
 /** The new CA with its key, where it waits or where it is in use already; null when the key is not here. */
-const waiting = async ({ files, ca }: Pick<OwnCaRotationDeps, 'files' | 'ca'>, { to }: CaRotation): Promise<ClusterCa | null> => {
+const waiting = async (
+  { files, ca }: Pick<OwnCaRotationDeps, 'files' | 'ca'>,
+  { to }: CaRotation,
+): Promise<ClusterCa | null> => {
   if (ca().fingerprint === to.fingerprint) return ca().keyPem === null ? null : ca();
   // What was cut off while it was written is fetched again.
   const found = await readClusterCa(nextCaFiles(files.certFile)).catch(() => null);
@@ -72,7 +79,10 @@ const waiting = async ({ files, ca }: Pick<OwnCaRotationDeps, 'files' | 'ca'>, {
 };
 
 /** For another voter: the key of the CA with this fingerprint, in use or waiting; null when it is not here. */
-export const readCaKey = async ({ files, ca }: Pick<OwnCaRotationDeps, 'files' | 'ca'>, fingerprint: string): Promise<string | null> => {
+export const readCaKey = async (
+  { files, ca }: Pick<OwnCaRotationDeps, 'files' | 'ca'>,
+  fingerprint: string,
+): Promise<string | null> => {
   if (ca().fingerprint === fingerprint) return ca().keyPem;
   const found = await readClusterCa(nextCaFiles(files.certFile)).catch(() => null);
   return found?.fingerprint === fingerprint ? found.keyPem : null;
@@ -87,7 +97,9 @@ const holdNewCa = async (deps: OwnCaRotationDeps, rotation: CaRotation, signal: 
 
 const prepareTrust = async ({ files, ca }: OwnCaRotationDeps, rotation: CaRotation): Promise<void> => {
   const { trusts } = caTarget(rotation);
-  const pems = [rotation.from, rotation.to].filter(({ fingerprint }) => trusts.includes(fingerprint)).map(({ certPem }) => certPem);
+  const pems = [rotation.from, rotation.to]
+    .filter(({ fingerprint }) => trusts.includes(fingerprint))
+    .map(({ certPem }) => certPem);
   // One CA alone is that of this replica. Until it is, both have to stay.
   if (pems.length > 1) return writeTrust(files.certFile, pems);
   if (trusts.includes(ca().fingerprint)) await writeTrust(files.certFile, null);
@@ -98,18 +110,26 @@ const changeIssuer = async (deps: OwnCaRotationDeps, rotation: CaRotation): Prom
   const next = await waiting(deps, rotation);
   if (next === null || caTarget(rotation).issuer !== next.fingerprint) return;
   // Nobody may be shown a certificate that somebody does not trust; the plan sees to it, and so does this.
-  if (!deps.trusted.includes(next.fingerprint)) throw new AppError('CONFLICT', { message: 'this replica does not trust the new CA until it restarts' });
+  if (!deps.trusted.includes(next.fingerprint))
+    throw new AppError('CONFLICT', { message: 'this replica does not trust the new CA until it restarts' });
   await addFormerCas(deps.files.certFile, [rotation.from.fingerprint]);
   await replaceClusterCa(deps.files, next);
   deps.failpoint('ca-rotation:replaced');
   await deps.takeUp(next);
-  deps.logger.info({ from: rotation.from.fingerprint, to: next.fingerprint }, 'switched to certificates issued by the new CA');
+  deps.logger.info(
+    { from: rotation.from.fingerprint, to: next.fingerprint },
+    'switched to certificates issued by the new CA',
+  );
 };
 
 /** Nothing is under way: what a rotation left on disk goes. */
 const tidy = async ({ files, store, beginning }: OwnCaRotationDeps, signal: AbortSignal): Promise<void> => {
   const waitingFiles = nextCaFiles(files.certFile);
-  if (beginning() !== null || !((await hasTrust(files.certFile)) || (await readFileIfExists(waitingFiles.keyFile)) !== null)) return;
+  if (
+    beginning() !== null ||
+    !((await hasTrust(files.certFile)) || (await readFileIfExists(waitingFiles.keyFile)) !== null)
+  )
+    return;
   // This member may not have heard yet of what was begun elsewhere, or here by an earlier run.
   const now = await store.get({ signal });
   if (beginning() !== null || isRotating(now?.value ?? null)) return;

@@ -1,17 +1,21 @@
 /** What the public listener shows to browsers: a certificate of the cluster CA, the operator's own, or nothing. */
 import { readFileSync } from 'node:fs';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { Here } from '../../../platform/context';
 import { systemClock } from '@quorate/kit/clock';
 import type { KeyAndCert } from '@quorate/pki/api';
 import { leafFiles } from '@quorate/pki/leaf-files';
+import type { Here } from '../../../platform/context';
 import { createTlsFiles } from './follow-tls-files';
 
 export type PublicTls = {
   /** Null: plain HTTP. */
   readonly certificate: (() => KeyAndCert) | null;
   /** Those that Quorate does not renew. */
-  readonly certificates: () => readonly { readonly file: string; readonly notAfter: Date; readonly isRenewed: boolean }[];
+  readonly certificates: () => readonly {
+    readonly file: string;
+    readonly notAfter: Date;
+    readonly isRenewed: boolean;
+  }[];
   /** Why the operator's files cannot be used; null when they can, or there are none. */
   readonly problem: () => string | null;
   /** Follows the files; `onChange` after each new pair. Ends with the signal. */
@@ -21,12 +25,20 @@ export type PublicTls = {
 /**
  * Files that cannot be used do not keep a voter from starting: the certificate of the cluster CA stands in for them, and a condition says so.
  */
-export const openPublicTls = async ({ config, logger }: Pick<Here, 'config' | 'logger'>, pkiDir: string): Promise<PublicTls> => {
+export const openPublicTls = async (
+  { config, logger }: Pick<Here, 'config' | 'logger'>,
+  pkiDir: string,
+): Promise<PublicTls> => {
   const { tls, cert_file: certFile, key_file: keyFile } = config.listeners.public;
   const own = { certificates: () => [], problem: () => null, follow: () => undefined };
   if (tls === 'off') return { ...own, certificate: null };
-  if (tls === 'auto' || certFile === undefined || keyFile === undefined) return { ...own, certificate: () => readServerCertificate(pkiDir) };
-  const files = createTlsFiles({ files: { certFile, keyFile }, logger: logger.child({ component: 'tls-files' }), clock: systemClock });
+  if (tls === 'auto' || certFile === undefined || keyFile === undefined)
+    return { ...own, certificate: () => readServerCertificate(pkiDir) };
+  const files = createTlsFiles({
+    files: { certFile, keyFile },
+    logger: logger.child({ component: 'tls-files' }),
+    clock: systemClock,
+  });
   await files.look();
   return {
     certificate: () => files.pair() ?? readServerCertificate(pkiDir),

@@ -29,7 +29,11 @@ beforeEach(() => {
 const ask = (token: string, body: object) =>
   fetch(`${served.url}/v1/recovery-kit`, {
     method: 'POST',
-    headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json', 'idempotency-key': 'a-key-of-this-request' },
+    headers: {
+      authorization: `Bearer ${token}`,
+      'content-type': 'application/json',
+      'idempotency-key': 'a-key-of-this-request',
+    },
     body: JSON.stringify(body),
   });
 
@@ -55,7 +59,9 @@ describe('POST /v1/recovery-kit', () => {
 
 describe('GET /v1/recovery-kit', () => {
   it('tells every reader when the newest was made', async () => {
-    const answer = await fetch(`${served.url}/v1/recovery-kit`, { headers: { authorization: `Bearer ${VIEWER_TOKEN}` } });
+    const answer = await fetch(`${served.url}/v1/recovery-kit`, {
+      headers: { authorization: `Bearer ${VIEWER_TOKEN}` },
+    });
     expect([answer.status, await answer.json()]).toEqual([200, { last: null, problem: 'never' }]);
   });
 });

@@ -1,5 +1,9 @@
 /** The recovery kit. Its answer is never kept: sealed or not, what opens the whole cluster does not lie in etcd, and so in no snapshot. */
-import { CreateRecoveryKitInputSchema, CreateRecoveryKitOutputSchema, RecoveryKitStateSchema } from '@quorate/core/api/recovery-kit';
+import {
+  CreateRecoveryKitInputSchema,
+  CreateRecoveryKitOutputSchema,
+  RecoveryKitStateSchema,
+} from '@quorate/core/api/recovery-kit';
 import { kitFileName } from '@quorate/core/recovery/kit';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, changeOf, viewerProcedure } from '../../../platform/rpc/procedures';
@@ -17,7 +21,8 @@ const create = adminProcedure
       method: 'POST',
       path: '/v1/recovery-kit',
       status: 201,
-      summary: 'Create a recovery kit with the CA and cluster key, encrypted with a passphrase (not available to API tokens)',
+      summary:
+        'Create a recovery kit with the CA and cluster key, encrypted with a passphrase (not available to API tokens)',
       tag: 'certificates',
     },
     record: 'audit-only',

@@ -15,7 +15,11 @@ export type RecoveryKitRow = z.infer<typeof RecoveryKitRowSchema>;
 
 /** When the newest recovery kit was made, by whom, and of which keys: nothing of the kit itself. */
 export const createRecoveryKitStore = (etcd: RecordsEtcd) => {
-  const rows = createRecords(etcd, { schema: RecoveryKitRowSchema, prefix: keys.recoveryKit, keyOf: () => keys.recoveryKit });
+  const rows = createRecords(etcd, {
+    schema: RecoveryKitRowSchema,
+    prefix: keys.recoveryKit,
+    keyOf: () => keys.recoveryKit,
+  });
   return {
     get: async (read: ReadOptions = {}): Promise<RecoveryKitRow | null> => (await rows.get('', read))?.value ?? null,
     /** Replaces an older one; a newer one, made meanwhile on another replica, stays. */
@@ -23,7 +27,10 @@ export const createRecoveryKitStore = (etcd: RecordsEtcd) => {
       for (;;) {
         const found = await rows.get('', { signal: write.signal });
         if (found !== null && found.value.createdAtMs > row.createdAtMs) return;
-        const isDone = found === null ? await rows.create('', row, write) : await rows.replace('', { value: row, expected: found.modRevision }, write);
+        const isDone =
+          found === null
+            ? await rows.create('', row, write)
+            : await rows.replace('', { value: row, expected: found.modRevision }, write);
         if (isDone) return;
       }
     },

@@ -2,22 +2,34 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { RecoveryKit } from '@quorate/core/recovery/kit';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import type { ClusterCa } from '@quorate/pki/api';
 import { loadOrCreateClusterCa, writeClusterCa } from '@quorate/pki/ca-files';
 import { addFormerCas } from '@quorate/pki/ca-trust';
 import { loadOrCreateClusterKey, type StoredClusterKey } from '@quorate/pki/cluster-key';
 import { openKit, sealKit } from '@quorate/pki/recovery-kit';
-import { createRecoveryKitStore, type RecoveryKitRow } from './recovery-kit-store';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createRecoveryKits, type RecoveryKitDeps } from './recovery-kit';
+import { createRecoveryKitStore, type RecoveryKitRow } from './recovery-kit-store';
 
 const OLD_CA = `sha256:${'0c'.repeat(32)}`;
 const NEVER = new AbortController().signal;
 const PASSPHRASE = 'five grey herons and a cat';
-const cluster = { generation: 3, clusterToken: 'quorate', replicas: [{ name: 'n1', peerUrls: ['https://10.0.0.1:2380'], replicaUrl: null, publicUrl: null }] };
-const seal: typeof sealKit = (content, head, { passphrase }) => sealKit(content, head, { passphrase, cost: { ln: 14, r: 8, p: 1 } });
-const row = (createdAtMs: number): RecoveryKitRow => ({ v: 1, createdAtMs, createdBy: 'ada', caFingerprint: 'sha256:aa', clusterKeyId: 'k', generation: 1 });
+const cluster = {
+  generation: 3,
+  clusterToken: 'quorate',
+  replicas: [{ name: 'n1', peerUrls: ['https://10.0.0.1:2380'], replicaUrl: null, publicUrl: null }],
+};
+const seal: typeof sealKit = (content, head, { passphrase }) =>
+  sealKit(content, head, { passphrase, cost: { ln: 14, r: 8, p: 1 } });
+const row = (createdAtMs: number): RecoveryKitRow => ({
+  v: 1,
+  createdAtMs,
+  createdBy: 'ada',
+  caFingerprint: 'sha256:aa',
+  clusterKeyId: 'k',
+  generation: 1,
+});
 
 let server: TestEtcd;
 let directory: string;
@@ -28,7 +40,10 @@ let nowMs = Date.parse('2026-11-21T03:00:00.000Z');
 beforeAll(async () => {
   server = await startTestEtcd({ address: '127.0.107.32' });
   directory = await mkdtemp(join(tmpdir(), 'quorate-kit-'));
-  files = { ca: { certFile: join(directory, 'ca.crt'), keyFile: join(directory, 'ca.key') }, clusterKeyFile: join(directory, 'cluster.key') };
+  files = {
+    ca: { certFile: join(directory, 'ca.crt'), keyFile: join(directory, 'ca.key') },
+    clusterKeyFile: join(directory, 'cluster.key'),
+  };
   ca = await loadOrCreateClusterCa(files.ca);
   clusterKey = await loadOrCreateClusterKey(files.clusterKeyFile);
   await addFormerCas(files.ca.certFile, [OLD_CA]);
@@ -49,7 +64,8 @@ const kits = (part: Partial<RecoveryKitDeps> = {}) =>
     seal,
     ...part,
   });
-const make = (from = kits(), passphrase = PASSPHRASE): Promise<RecoveryKit> => from.create({ passphrase }, 'ada', NEVER);
+const make = (from = kits(), passphrase = PASSPHRASE): Promise<RecoveryKit> =>
+  from.create({ passphrase }, 'ada', NEVER);
 beforeEach(() => {
   nowMs += 3_600_000;
 });
@@ -58,7 +74,12 @@ describe('a recovery kit', () => {
   it('holds the files of a voter and where the replicas are; everybody knows then that it was made', async () => {
     expect(await kits().state(NEVER)).toEqual({ last: null, problem: 'never' });
     const kit = await make();
-    expect(kit).toMatchObject({ clusterId: ca.clusterId, caFingerprint: ca.fingerprint, generation: 3, createdBy: 'ada' });
+    expect(kit).toMatchObject({
+      clusterId: ca.clusterId,
+      caFingerprint: ca.fingerprint,
+      generation: 3,
+      createdBy: 'ada',
+    });
     expect(await openKit(kit, PASSPHRASE)).toEqual({
       v: 1,
       clusterId: ca.clusterId,
@@ -80,7 +101,8 @@ describe('a recovery kit', () => {
 
   it('is out of date when CA or cluster key are others since', async () => {
     await make();
-    const problem = async (keys: ReturnType<RecoveryKitDeps['keys']>) => (await kits({ keys: () => keys }).state(NEVER)).problem;
+    const problem = async (keys: ReturnType<RecoveryKitDeps['keys']>) =>
+      (await kits({ keys: () => keys }).state(NEVER)).problem;
     expect(await problem({ caFingerprint: 'sha256:bb', clusterKeyId: clusterKey.key.keyId })).toBe('older-ca');
     expect(await problem({ caFingerprint: ca.fingerprint, clusterKeyId: 'ffff000011112222' })).toBe('older-key');
     expect(await problem({ caFingerprint: ca.fingerprint, clusterKeyId: null })).toBeNull();
@@ -93,7 +115,10 @@ describe('a recovery kit', () => {
       ['abcdeabcdeabcde', 'consists of a short repeated pattern'],
       ['aaaaaaaaaaaaaaaa', 'has fewer'],
     ] as const)
-      await expect(make(kits(), passphrase)).rejects.toMatchObject({ code: 'PASSWORD_REFUSED', message: expect.stringContaining(`the passphrase ${why}`) });
+      await expect(make(kits(), passphrase)).rejects.toMatchObject({
+        code: 'PASSWORD_REFUSED',
+        message: expect.stringContaining(`the passphrase ${why}`),
+      });
   });
 
   it('is made one at a time, and six in ten minutes', async () => {
@@ -107,7 +132,10 @@ describe('a recovery kit', () => {
   });
 
   it('is not made where the key of the CA or the cluster key is missing', async () => {
-    const other = { ca: { certFile: join(directory, 'other.crt'), keyFile: join(directory, 'other.key') }, clusterKeyFile: join(directory, 'other.cluster') };
+    const other = {
+      ca: { certFile: join(directory, 'other.crt'), keyFile: join(directory, 'other.key') },
+      clusterKeyFile: join(directory, 'other.cluster'),
+    };
     await expect(make(kits({ files: other }))).rejects.toMatchObject({ code: 'CA_KEY_MISSING' });
     await writeClusterCa(other.ca, { ...ca, keyPem: null });
     await expect(make(kits({ files: other }))).rejects.toMatchObject({ code: 'CA_KEY_MISSING' });

@@ -37,7 +37,11 @@ export const createRecoveryKits = (deps: RecoveryKitDeps) => {
   const enter = (): void => {
     made = made.filter((atMs) => clock.now() - atMs < LIMIT.withinMs);
     const [oldest] = made;
-    const waitMs = isSealing ? 1_000 : made.length < LIMIT.kits || oldest === undefined ? 0 : oldest + LIMIT.withinMs - clock.now();
+    const waitMs = isSealing
+      ? 1_000
+      : made.length < LIMIT.kits || oldest === undefined
+        ? 0
+        : oldest + LIMIT.withinMs - clock.now();
     if (waitMs > 0)
       throw new AppError('RATE_LIMITED', {
         message: 'too many recovery kits were requested in a short time',
@@ -48,7 +52,11 @@ export const createRecoveryKits = (deps: RecoveryKitDeps) => {
   };
   return {
     /** Throws PASSWORD_REFUSED for a weak passphrase, RATE_LIMITED, CA_KEY_MISSING or CLUSTER_KEY_MISSING where this replica does not hold them. */
-    create: async ({ passphrase }: { readonly passphrase: string }, by: string, signal: AbortSignal): Promise<RecoveryKit> => {
+    create: async (
+      { passphrase }: { readonly passphrase: string },
+      by: string,
+      signal: AbortSignal,
+    ): Promise<RecoveryKit> => {
       const verdict = checkPassword(passphrase, { userName: '' });
       if (!verdict.ok)
         throw new AppError('PASSWORD_REFUSED', {
@@ -59,9 +67,16 @@ export const createRecoveryKits = (deps: RecoveryKitDeps) => {
       enter();
       try {
         const createdAtMs = clock.now();
-        const kit = await seal(content, { caFingerprint: ca.fingerprint, createdAt: new Date(createdAtMs).toISOString(), createdBy: by }, { passphrase });
+        const kit = await seal(
+          content,
+          { caFingerprint: ca.fingerprint, createdAt: new Date(createdAtMs).toISOString(), createdBy: by },
+          { passphrase },
+        );
         const { generation } = content;
-        await store.put({ v: 1, createdAtMs, createdBy: by, caFingerprint: ca.fingerprint, clusterKeyId, generation }, { signal });
+        await store.put(
+          { v: 1, createdAtMs, createdBy: by, caFingerprint: ca.fingerprint, clusterKeyId, generation },
+          { signal },
+        );
         return kit;
       } finally {
         isSealing = false;
@@ -75,7 +90,13 @@ export const createRecoveryKits = (deps: RecoveryKitDeps) => {
   };
 };
 
-const describe = ({ createdAtMs, createdBy, caFingerprint, clusterKeyId, generation }: RecoveryKitRow): NonNullable<RecoveryKitState['last']> => ({
+const describe = ({
+  createdAtMs,
+  createdBy,
+  caFingerprint,
+  clusterKeyId,
+  generation,
+}: RecoveryKitRow): NonNullable<RecoveryKitState['last']> => ({
   createdAt: new Date(createdAtMs).toISOString(),
   createdBy,
   caFingerprint,
@@ -90,11 +111,23 @@ const collect = async ({ files, cluster }: RecoveryKitDeps): Promise<Collected> 
   const ca = await readClusterCa(files.ca);
   const clusterKey = await readClusterKey(files.clusterKeyFile);
   if (ca === null || ca.keyPem === null)
-    throw new AppError('CA_KEY_MISSING', { message: 'cannot create a recovery kit, because this replica does not have the CA private key' });
+    throw new AppError('CA_KEY_MISSING', {
+      message: 'cannot create a recovery kit, because this replica does not have the CA private key',
+    });
   if (clusterKey === null)
-    throw new AppError('CLUSTER_KEY_MISSING', { message: 'cannot create a recovery kit, because this replica does not have the cluster key' });
+    throw new AppError('CLUSTER_KEY_MISSING', {
+      message: 'cannot create a recovery kit, because this replica does not have the cluster key',
+    });
   const caCert = await readFile(files.ca.certFile, 'utf8');
   const formerCas = [...(await readFormerCas(files.ca.certFile))];
-  const content = { v: 1 as const, clusterId: ca.clusterId, ...cluster(), caCert, caKey: ca.keyPem, clusterKey: clusterKey.text, formerCas };
+  const content = {
+    v: 1 as const,
+    clusterId: ca.clusterId,
+    ...cluster(),
+    caCert,
+    caKey: ca.keyPem,
+    clusterKey: clusterKey.text,
+    formerCas,
+  };
   return { ca, clusterKeyId: clusterKey.key.keyId, content };
 };

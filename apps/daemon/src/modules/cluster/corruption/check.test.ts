@@ -1,8 +1,8 @@
 import type { Member } from '@quorate/core/cluster/member';
-import { describe, expect, it } from 'vitest';
 import { silentLogger } from '@quorate/kit/logger';
-import type { CorruptRow } from './store';
+import { describe, expect, it } from 'vitest';
 import { type CheckDeps, checkHashes } from './check';
+import type { CorruptRow } from './store';
 
 const member = (name: string, id: string, part: Partial<Member> = {}): Member => ({
   id,
@@ -28,7 +28,12 @@ const member = (name: string, id: string, part: Partial<Member> = {}): Member =>
 });
 const THREE = [member('n1', '1'), member('n2', '2'), member('n3', '3')];
 
-type World = { members: readonly Member[]; leaderId: bigint; present: readonly string[]; hashOf: (name: string, round: number) => number };
+type World = {
+  members: readonly Member[];
+  leaderId: bigint;
+  present: readonly string[];
+  hashOf: (name: string, round: number) => number;
+};
 
 /** A leader that compares; `hashOf` is asked by name and by how often that member was asked before. */
 const setUp = (part: Partial<World> = {}) => {
@@ -43,7 +48,14 @@ const setUp = (part: Partial<World> = {}) => {
         revision += 1n;
         return { leaderId: world.leaderId, memberId: 1n, revision } as Awaited<ReturnType<CheckDeps['etcd']['status']>>;
       },
-      memberList: async () => world.present.map((id) => ({ id: BigInt(`0x${id}`), name: id, peerUrls: [], clientUrls: [], isLearner: false })),
+      memberList: async () =>
+        world.present.map((id) => ({
+          id: BigInt(`0x${id}`),
+          name: id,
+          peerUrls: [],
+          clientUrls: [],
+          isLearner: false,
+        })),
     },
     store: {
       list: async () => [...rows],
@@ -81,7 +93,14 @@ describe('the comparison of all voters', () => {
     expect(await check()).toMatchObject({ kind: 'minority', wrong: [{ name: 'n2' }] });
     expect([...asked.values()]).toEqual([3, 3, 3]);
     expect(rows).toEqual([
-      expect.objectContaining({ memberId: '2', name: 'n2', hash: '00000008', majorityHash: '00000007', majority: ['n1', 'n3'], foundBy: 'n1' }),
+      expect.objectContaining({
+        memberId: '2',
+        name: 'n2',
+        hash: '00000008',
+        majorityHash: '00000007',
+        majority: ['n1', 'n3'],
+        foundBy: 'n1',
+      }),
     ]);
     await check();
     expect(rows).toHaveLength(1);
@@ -95,12 +114,18 @@ describe('the comparison of all voters', () => {
   });
 
   it.each<[string, Partial<World>]>([
-    ['a difference that a second look does not show', { hashOf: (name, round) => (name === 'n2' && round === 0 ? 8 : 7) }],
+    [
+      'a difference that a second look does not show',
+      { hashOf: (name, round) => (name === 'n2' && round === 0 ? 8 : 7) },
+    ],
     ['a difference of another member each time', { hashOf: (name, round) => (name === `n${1 + (round % 3)}` ? 8 : 7) }],
     ['no two that agree', { hashOf: (name) => Number(name.slice(1)) }],
     [
       'two that differ, and a third that lags behind',
-      { hashOf: (name) => Number(name.slice(1)), members: [...THREE.slice(0, 2), member('n3', '3', { lagEntries: 5_000 })] },
+      {
+        hashOf: (name) => Number(name.slice(1)),
+        members: [...THREE.slice(0, 2), member('n3', '3', { lagEntries: 5_000 })],
+      },
     ],
   ])('names nobody for %s', async (_title, part) => {
     const { check, rows, events } = setUp(part);
@@ -111,7 +136,16 @@ describe('the comparison of all voters', () => {
   it.each<[string, Partial<World>]>([
     ['on a follower', { leaderId: 2n }],
     ['where it is alone', { members: THREE.slice(0, 1) }],
-    ['where nobody else answers', { members: [member('n1', '1'), member('n2', '2', { phase: 'unreachable' }), member('n3', '3', { phase: 'unreachable' })] }],
+    [
+      'where nobody else answers',
+      {
+        members: [
+          member('n1', '1'),
+          member('n2', '2', { phase: 'unreachable' }),
+          member('n3', '3', { phase: 'unreachable' }),
+        ],
+      },
+    ],
   ])('asks nobody %s', async (_title, part) => {
     const { check, asked } = setUp(part);
     expect(await check()).toBeNull();

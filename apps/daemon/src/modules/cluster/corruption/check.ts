@@ -5,7 +5,13 @@
  *
  * Owns: the comparison and the row that names a member. Never: stops anything (`fence.ts` on the member itself does) or repairs.
  */
-import { confirmVerdicts, type HashVerdict, hashText, judgeHashes, type MemberHash } from '@quorate/core/cluster/hash-vote';
+import {
+  confirmVerdicts,
+  type HashVerdict,
+  hashText,
+  judgeHashes,
+  type MemberHash,
+} from '@quorate/core/cluster/hash-vote';
 import type { Member } from '@quorate/core/cluster/member';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { EtcdClient, KvHash } from '@quorate/etcd/api';
@@ -22,7 +28,11 @@ export type CheckDeps = {
   readonly recordEvent: RecordEvent;
   readonly members: () => readonly Member[];
   /** Of a voter, this one included. */
-  readonly hashOf: (member: Member, revision: bigint, signal: AbortSignal) => Promise<Pick<KvHash, 'hash' | 'compactRevision'>>;
+  readonly hashOf: (
+    member: Member,
+    revision: bigint,
+    signal: AbortSignal,
+  ) => Promise<Pick<KvHash, 'hash' | 'compactRevision'>>;
 };
 
 /** A compaction between two answers makes them differ once, and not again. */
@@ -40,7 +50,9 @@ export const checkHashes = async (deps: CheckDeps, signal: AbortSignal): Promise
   if (leaderId !== memberId) return null;
   const known = await forgetGone(deps, signal);
   const voters = deps.members().filter(({ role }) => role === 'voter');
-  const asked = voters.filter(({ id, phase, lagEntries }) => phase === 'ready' && (lagEntries ?? 0) <= MAX_LAG && !known.includes(id));
+  const asked = voters.filter(
+    ({ id, phase, lagEntries }) => phase === 'ready' && (lagEntries ?? 0) <= MAX_LAG && !known.includes(id),
+  );
   if (asked.length < 2) return null;
   const rounds: HashVerdict[] = [];
   let revision = 0n;
@@ -55,19 +67,29 @@ export const checkHashes = async (deps: CheckDeps, signal: AbortSignal): Promise
       { revision: revision.toString(), hashes: textsOf(verdict.hashes) },
       'etcd members have inconsistent data, and no majority agrees on one hash',
     );
-  if (verdict.kind === 'minority') for (const wrong of verdict.wrong) await name(deps, { wrong, right: verdict.right, revision }, signal);
+  if (verdict.kind === 'minority')
+    for (const wrong of verdict.wrong) await name(deps, { wrong, right: verdict.right, revision }, signal);
   return verdict;
 };
 
-const hashesOf = async (deps: CheckDeps, { asked, revision }: { asked: readonly Member[]; revision: bigint }, signal: AbortSignal): Promise<MemberHash[]> => {
+const hashesOf = async (
+  deps: CheckDeps,
+  { asked, revision }: { asked: readonly Member[]; revision: bigint },
+  signal: AbortSignal,
+): Promise<MemberHash[]> => {
   const answers: MemberHash[] = [];
   // One after the other: a member applies nothing while it hashes, a gigabyte takes it a second, and whoever writes goes through another one meanwhile.
-  for (const member of asked) answers.push(...[await hashOf(deps, { member, revision }, signal)].filter((answer) => answer !== null));
+  for (const member of asked)
+    answers.push(...[await hashOf(deps, { member, revision }, signal)].filter((answer) => answer !== null));
   return answers;
 };
 
 /** Null: it did not answer, or has not got so far. */
-const hashOf = async (deps: CheckDeps, { member, revision }: { member: Member; revision: bigint }, signal: AbortSignal): Promise<MemberHash | null> => {
+const hashOf = async (
+  deps: CheckDeps,
+  { member, revision }: { member: Member; revision: bigint },
+  signal: AbortSignal,
+): Promise<MemberHash | null> => {
   for (let attempt = 1; ; attempt += 1) {
     try {
       const { hash, compactRevision } = await deps.hashOf(member, revision, signal);
@@ -112,4 +134,5 @@ const forgetGone = async ({ etcd, store }: CheckDeps, signal: AbortSignal): Prom
   return rows.map(({ memberId }) => memberId).filter((id) => present.includes(id));
 };
 
-const textsOf = (hashes: readonly MemberHash[]) => Object.fromEntries(hashes.map(({ name: of, hash }) => [of, hashText(hash)]));
+const textsOf = (hashes: readonly MemberHash[]) =>
+  Object.fromEntries(hashes.map(({ name: of, hash }) => [of, hashText(hash)]));

@@ -3,8 +3,8 @@
  * whoever starts the daemon; a join, which sets them aside, takes it away.
  */
 import { join } from 'node:path';
-import { z } from 'zod';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { z } from 'zod';
 import { type CorruptRow, CorruptRowSchema } from './store';
 
 const FenceSchema = z.object({ v: z.literal(1), found: CorruptRowSchema, fencedAtMs: z.number().int() });
@@ -19,7 +19,17 @@ export const readFence = async (dataDir: string): Promise<Fence | null> => {
   try {
     return FenceSchema.parse(JSON.parse(text));
   } catch {
-    const unknown = { v: 1 as const, memberId: '0', name: '', revision: '0', hash: '?', majorityHash: '?', majority: [], foundAtMs: 0, foundBy: '' };
+    const unknown = {
+      v: 1 as const,
+      memberId: '0',
+      name: '',
+      revision: '0',
+      hash: '?',
+      majorityHash: '?',
+      majority: [],
+      foundAtMs: 0,
+      foundBy: '',
+    };
     return { v: 1, found: unknown, fencedAtMs: 0 };
   }
 };

@@ -1,5 +1,5 @@
-import type { CorruptRow } from './store';
 import type { Fence } from './fence';
+import type { CorruptRow } from './store';
 
 /** What this replica knows of members that were named; its own fence stands also while its etcd does not. */
 export type KnownCorrupt = {

@@ -1,9 +1,9 @@
 import { type HashRequest, type HashResponse, HashResponseSchema } from '@quorate/core/join/wire';
 import { runLoop } from '@quorate/kit/loop';
-import { createCorruptStore } from './store';
 import { type CheckDeps, checkHashes } from './check';
 import { type Fence, readFence, writeFence } from './fence';
 import { type CorruptionHere, createPeerRebuild, createRebuild, type RebuildGiven } from './rebuild';
+import { createCorruptStore } from './store';
 
 const LOOK_EVERY_MS = 2_000;
 const LOOK_MS = 1_000;
@@ -34,7 +34,10 @@ export const openCorruptionRoom = (here: CorruptionHere, given: RebuildGiven) =>
 };
 export type CorruptionRoom = ReturnType<typeof openCorruptionRoom>;
 
-type Watching = { readonly store: ReturnType<typeof createCorruptStore>; readonly stopEtcd: (fence: Fence) => Promise<void> };
+type Watching = {
+  readonly store: ReturnType<typeof createCorruptStore>;
+  readonly stopEtcd: (fence: Fence) => Promise<void>;
+};
 
 const watch = (here: CorruptionHere, { store, stopEtcd }: Watching): void => {
   const logger = here.logger.child({ component: 'corruption-check' });
@@ -44,7 +47,10 @@ const watch = (here: CorruptionHere, { store, stopEtcd }: Watching): void => {
     // Whoever is named is named by an entry of the log.
     const index = here.observer.etcdStatus()?.raftAppliedIndex ?? null;
     if (here.corrupt.fence() !== null || (index !== null && index === lookedAt)) return;
-    const rows = await store.list({ serializable: true, signal: AbortSignal.any([signal, AbortSignal.timeout(LOOK_MS)]) });
+    const rows = await store.list({
+      serializable: true,
+      signal: AbortSignal.any([signal, AbortSignal.timeout(LOOK_MS)]),
+    });
     here.corrupt.learn(rows);
     lookedAt = index;
     const own = rows.find(({ memberId }) => memberId === here.self().memberId);
@@ -62,13 +68,33 @@ const watch = (here: CorruptionHere, { store, stopEtcd }: Watching): void => {
     recordEvent: here.events.record,
     members: () => here.observer.feed.get().members,
     hashOf: (member, revision, signal) =>
-      member.isSelf ? here.etcd.hashKv(revision, { signal, timeoutMs: HASH_MS }) : askHash(here, { url: member.replicaUrl ?? '', revision }, signal),
+      member.isSelf
+        ? here.etcd.hashKv(revision, { signal, timeoutMs: HASH_MS })
+        : askHash(here, { url: member.replicaUrl ?? '', revision }, signal),
   };
-  runLoop({ name: 'hashes', everyMs: here.config.maintenance.hash_interval, signal: here.signal, logger, run: (signal) => checkHashes(deps, signal) });
+  runLoop({
+    name: 'hashes',
+    everyMs: here.config.maintenance.hash_interval,
+    signal: here.signal,
+    logger,
+    run: (signal) => checkHashes(deps, signal),
+  });
 };
 
-const askHash = async ({ client }: CorruptionHere, { url, revision }: { url: string; revision: bigint }, signal: AbortSignal) => {
+const askHash = async (
+  { client }: CorruptionHere,
+  { url, revision }: { url: string; revision: bigint },
+  signal: AbortSignal,
+) => {
   const body = { revision: revision.toString() };
-  const answer = await client().call({ url, method: 'POST', path: '/v1/replica/hash', body, schema: HashResponseSchema, signal, timeoutMs: HASH_MS });
+  const answer = await client().call({
+    url,
+    method: 'POST',
+    path: '/v1/replica/hash',
+    body,
+    schema: HashResponseSchema,
+    signal,
+    timeoutMs: HASH_MS,
+  });
   return { hash: answer.hash, compactRevision: BigInt(answer.compactRevision) };
 };

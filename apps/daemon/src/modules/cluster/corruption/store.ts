@@ -25,7 +25,8 @@ const MARKS = keysIn('maintenance/corrupt');
 export const createCorruptStore = (etcd: RecordsEtcd) => {
   const rows = createRecords(etcd, { schema: CorruptRowSchema, ...MARKS });
   return {
-    list: async (read: ReadOptions = {}): Promise<readonly CorruptRow[]> => (await rows.list(read)).records.map(({ value }) => value),
+    list: async (read: ReadOptions = {}): Promise<readonly CorruptRow[]> =>
+      (await rows.list(read)).records.map(({ value }) => value),
     /** False when it is known already. */
     mark: async (row: CorruptRow, write: CommitOptions = {}): Promise<boolean> => {
       if ((await rows.get(row.memberId, write.signal ? { signal: write.signal } : {})) !== null) return false;
@@ -35,7 +36,12 @@ export const createCorruptStore = (etcd: RecordsEtcd) => {
     clear: async (memberId: string, write: CommitOptions = {}): Promise<void> => {
       const found = await rows.get(memberId, write.signal ? { signal: write.signal } : {});
       const key = MARKS.keyOf(memberId);
-      if (found) await commit({ etcd }, { compares: [{ kind: 'mod-revision', key, equals: found.modRevision }], then: [{ kind: 'delete', key }] }, write);
+      if (found)
+        await commit(
+          { etcd },
+          { compares: [{ kind: 'mod-revision', key, equals: found.modRevision }], then: [{ kind: 'delete', key }] },
+          write,
+        );
     },
   };
 };

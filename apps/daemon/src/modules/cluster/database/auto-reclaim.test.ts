@@ -1,7 +1,7 @@
 import type { EnqueueJob } from '@quorate/core/api/jobs';
 import type { Member } from '@quorate/core/cluster/member';
-import { describe, expect, it } from 'vitest';
 import { silentLogger } from '@quorate/kit/logger';
+import { describe, expect, it } from 'vitest';
 import { createAutoReclaim, decideAutoReclaim } from './auto-reclaim';
 import { madeUpMember } from './testing/made-up-member';
 

@@ -27,11 +27,15 @@ const KEEP_REVISIONS = 1_000;
 /** Whose databases are to be defragmented now; null: there is nothing to do, or not now. Pure. */
 export const decideAutoReclaim = (members: readonly Member[], quotaBytes: number): readonly string[] | null => {
   const leads = members.some(({ isSelf, isLeader }) => isSelf && isLeader);
-  const isNearlyFull = members.some(({ dbSizeBytes }) => dbSizeBytes !== null && dbSizeBytes >= DATABASE_WARN_PART * quotaBytes);
+  const isNearlyFull = members.some(
+    ({ dbSizeBytes }) => dbSizeBytes !== null && dbSizeBytes >= DATABASE_WARN_PART * quotaBytes,
+  );
   if (!leads || !isNearlyFull) return null;
   const { voters, toleranceNow } = reportDependableQuorum(members);
   if (voters > 1 && toleranceNow < 1) return null;
-  return members.filter(({ role, phase, name }) => role !== 'learner' && phase === 'ready' && name !== '').map(({ name }) => name);
+  return members
+    .filter(({ role, phase, name }) => role !== 'learner' && phase === 'ready' && name !== '')
+    .map(({ name }) => name);
 };
 
 /** One turn; the loop around it is main's. */
@@ -45,10 +49,17 @@ export const createAutoReclaim = (deps: AutoReclaimDeps): ((signal: AbortSignal)
     // The key names the hour: a new leader asks for the same jobs, not for more.
     const hour = Math.floor(deps.clock.now() / HOUR_MS);
     const job = (input: Pick<EnqueueJob, 'kind'> & Partial<EnqueueJob>, who: string) =>
-      deps.enqueue(EnqueueJobSchema.parse({ priority: 2, uniqueKey: `auto-reclaim/${who}`, ...input }), `auto-reclaim/${hour}/${who}`, signal);
+      deps.enqueue(
+        EnqueueJobSchema.parse({ priority: 2, uniqueKey: `auto-reclaim/${who}`, ...input }),
+        `auto-reclaim/${hour}/${who}`,
+        signal,
+      );
     const compaction = await job({ kind: 'maintenance.compact', payload: { keep: KEEP_REVISIONS } }, 'cluster');
     for (const name of names) await job({ kind: 'maintenance.defragment', replica: name, after: [compaction] }, name);
     last = { atMs: nowMs };
-    deps.logger.warn({ members: names, compaction }, 'the etcd database is nearly full; enqueued compaction and defragmentation jobs');
+    deps.logger.warn(
+      { members: names, compaction },
+      'the etcd database is nearly full; enqueued compaction and defragmentation jobs',
+    );
   };
 };

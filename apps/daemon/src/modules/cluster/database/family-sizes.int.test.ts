@@ -1,15 +1,17 @@
 // @module-tag extended
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+
 import { bytes } from '@quorate/etcd/testing/bytes';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
-import { createFamilySizes, groupOf } from './family-sizes';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
+import { createFamilySizes, groupOf } from './family-sizes';
 
 let etcd: TestEtcd;
 beforeAll(async () => {
   etcd = await startTestEtcd({ address: '127.0.88.3' });
-  const put = (key: string, size: number) => etcd.client.txn({ compares: [], then: [{ kind: 'put', key, value: bytes('x'.repeat(size)) }] });
+  const put = (key: string, size: number) =>
+    etcd.client.txn({ compares: [], then: [{ kind: 'put', key, value: bytes('x'.repeat(size)) }] });
   for (let at = 0; at < 120; at += 1) await put(keys.jobs.logChunk('abcdefgh', at), 1_000);
   for (let at = 0; at < 12; at += 1) await put(keys.event(`e${at}`), 500_000);
   await put(keys.ca, 10);
@@ -44,7 +46,10 @@ describe('the records by the beginning of their keys', () => {
       ['/foreign/', 1],
       ['ca', 1],
     ]);
-    expect(families[0]?.bytes).toBe(12 * 500_000 + Array.from({ length: 12 }, (_, at) => keys.event(`e${at}`).length).reduce((sum, length) => sum + length, 0));
+    expect(families[0]?.bytes).toBe(
+      12 * 500_000 +
+        Array.from({ length: 12 }, (_, at) => keys.event(`e${at}`).length).reduce((sum, length) => sum + length, 0),
+    );
   });
 
   it('are told in part when there is no more time, and whole when the counting has ended behind the caller', async () => {

@@ -10,11 +10,19 @@ import { keys } from '../../../platform/store/keys';
 import { walkRecords } from '../../../platform/store/walk-records';
 
 /** The largest first. `ageMs`: since the counting began. */
-export type FamilySizes = { readonly families: readonly KeyFamily[]; readonly isComplete: boolean; readonly ageMs: number };
+export type FamilySizes = {
+  readonly families: readonly KeyFamily[];
+  readonly isComplete: boolean;
+  readonly ageMs: number;
+};
 type Found = Map<string, { keys: number; bytes: number }>;
 type Counting = { readonly found: Found; readonly sinceMs: number; readonly done: Promise<void> };
 /** `signal` ends a counting. */
-type SizesDeps = { readonly etcd: Pick<EtcdClient, 'range'>; readonly clock: Pick<Clock, 'monotonic' | 'sleep'>; readonly signal: AbortSignal };
+type SizesDeps = {
+  readonly etcd: Pick<EtcdClient, 'range'>;
+  readonly clock: Pick<Clock, 'monotonic' | 'sleep'>;
+  readonly signal: AbortSignal;
+};
 
 /** What was counted as quickly is counted anew for each caller. */
 const QUICK_MS = 500;
@@ -24,7 +32,11 @@ const GOOD_FOR = 50;
 const PATIENCE_MS = 8_000;
 
 /** `version`: another one than at the last counting makes that worthless, as when space was given back. Throws as a read does. */
-export const createFamilySizes = ({ etcd, clock, signal }: SizesDeps): ((version: unknown, asking: AbortSignal) => Promise<FamilySizes>) => {
+export const createFamilySizes = ({
+  etcd,
+  clock,
+  signal,
+}: SizesDeps): ((version: unknown, asking: AbortSignal) => Promise<FamilySizes>) => {
   let last: (Counting & { readonly tookMs: number; readonly version: unknown }) | null = null;
   let counting: Counting | null = null;
   const begin = (version: unknown): Counting => {
@@ -41,7 +53,11 @@ export const createFamilySizes = ({ etcd, clock, signal }: SizesDeps): ((version
     done.catch(() => undefined);
     return { found, sinceMs, done };
   };
-  const told = ({ found, sinceMs }: Counting, isComplete: boolean) => ({ families: sorted(found), isComplete, ageMs: Math.round(clock.monotonic() - sinceMs) });
+  const told = ({ found, sinceMs }: Counting, isComplete: boolean) => ({
+    families: sorted(found),
+    isComplete,
+    ageMs: Math.round(clock.monotonic() - sinceMs),
+  });
   return async (version, asking) => {
     if (last !== null && last.tookMs > QUICK_MS && last.version === version) {
       if (clock.monotonic() - last.sinceMs > GOOD_FOR * last.tookMs) counting ??= begin(version);

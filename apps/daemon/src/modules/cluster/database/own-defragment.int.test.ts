@@ -1,7 +1,7 @@
-import { afterAll, beforeAll, expect, it } from 'vitest';
 import { bytes } from '@quorate/etcd/testing/bytes';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { createOwnDefragment } from './own-defragment';
 
 let etcd: TestEtcd;
@@ -15,7 +15,8 @@ afterAll(async () => {
 const NEVER = new AbortController().signal;
 
 it('gives space back once for a run, however often that run is asked for, and tells how much', async () => {
-  for (let at = 0; at < 12; at += 1) await etcd.client.txn({ compares: [], then: [{ kind: 'put', key: 'k', value: bytes('x'.repeat(900_000)) }] });
+  for (let at = 0; at < 12; at += 1)
+    await etcd.client.txn({ compares: [], then: [{ kind: 'put', key: 'k', value: bytes('x'.repeat(900_000)) }] });
   await etcd.client.compact((await etcd.client.status()).revision);
   const own = createOwnDefragment({ etcd: etcd.client, clock: systemClock });
   const [first, second] = await Promise.all([own.ask('aa', NEVER), own.ask('aa', NEVER)]);

@@ -41,7 +41,10 @@ export const createOwnDefragment = (deps: Deps): OwnDefragment => {
   return {
     ask: async (run, signal) => {
       if (current !== null && current.run !== run && !current.isOver)
-        throw new AppError('CONFLICT', { message: 'this member is already being defragmented', hint: 'Wait for the defragmentation to finish.' });
+        throw new AppError('CONFLICT', {
+          message: 'this member is already being defragmented',
+          hint: 'Wait for the defragmentation to finish.',
+        });
       current = current?.run === run ? current : begin(run);
       const waiting = new AbortController();
       const notYet = deps.clock.sleep(ANSWER_MS, AbortSignal.any([signal, waiting.signal])).then(() => null);

@@ -10,7 +10,8 @@ export type ReclaimPlan = {
 
 export const planReclaim = (members: readonly Member[]): ReclaimPlan => {
   const whyNot = (member: Member): string | null => {
-    if (member.phase === 'slow') return `${labelOf(member)} is responding slowly, and defragmentation would slow it down further`;
+    if (member.phase === 'slow')
+      return `${labelOf(member)} is responding slowly, and defragmentation would slow it down further`;
     if (!isUp(member)) return `${labelOf(member)} is not responding and cannot be defragmented until it is back online`;
     return member.isSelf || member.replicaUrl !== null ? null : `the address of ${labelOf(member)} is unknown`;
   };
@@ -25,7 +26,9 @@ export const planReclaim = (members: readonly Member[]): ReclaimPlan => {
 
 /** Learners first: nobody waits for them. */
 const leaderLast = (a: Member, b: Member): number =>
-  Number(a.isLeader) - Number(b.isLeader) || Number(a.role === 'voter') - Number(b.role === 'voter') || inNaturalOrder(a.name, b.name);
+  Number(a.isLeader) - Number(b.isLeader) ||
+  Number(a.role === 'voter') - Number(b.role === 'voter') ||
+  inNaturalOrder(a.name, b.name);
 
 const isUp = ({ phase }: Member): boolean => phase === 'ready' || phase === 'catching-up';
 

@@ -2,12 +2,13 @@
  * A cluster whose database is full takes no write, so nobody could enqueue what makes room. The leader reclaims the space by itself; so does any replica that
  * is asked for a change meanwhile, at once, and makes the change then.
  */
-import type { Here } from '../../../platform/context';
+
 import { raceAbort } from '@quorate/kit/abort';
 import { createBackoff } from '@quorate/kit/backoff';
 import { systemClock as clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { runLoop } from '@quorate/kit/loop';
+import type { Here } from '../../../platform/context';
 import type { Reclaim } from './reclaim';
 
 const LOOK_EVERY_MS = 2_000;
@@ -28,14 +29,21 @@ export const createReclaimWhenFull = ({ etcd, events, logger, observer, self, si
     logger.warn('the etcd database is full; starting compaction and defragmentation');
     reclaim.start(async ({ phase }) => {
       if (phase === 'done')
-        events.record({ type: 'database.defragmented', subject: self().name, detail: 'Started automatically because the database was full' });
+        events.record({
+          type: 'database.defragmented',
+          subject: self().name,
+          detail: 'Started automatically because the database was full',
+        });
     });
   };
   const isUnderWay = (): boolean =>
-    reclaim.state().phase === 'running' || observer.members().some(({ id }) => observer.heard(id)?.status.reclaim?.phase === 'running');
+    reclaim.state().phase === 'running' ||
+    observer.members().some(({ id }) => observer.heard(id)?.status.reclaim?.phase === 'running');
   // A member that is started anew for more room answers nobody meanwhile.
   const isFull = async (): Promise<boolean> =>
-    (await etcd.alarms({ signal, timeoutMs: ANSWER_MS }).catch(() => [{ kind: 'NOSPACE' }])).some(({ kind }) => kind === 'NOSPACE');
+    (await etcd.alarms({ signal, timeoutMs: ANSWER_MS }).catch(() => [{ kind: 'NOSPACE' }])).some(
+      ({ kind }) => kind === 'NOSPACE',
+    );
 
   const makeRoom = async (): Promise<boolean> => {
     const until = clock.monotonic() + PATIENCE_MS;

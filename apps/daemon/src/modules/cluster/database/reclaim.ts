@@ -66,7 +66,9 @@ export const createReclaim = (deps: ReclaimDeps) => {
       state = { ...NOTHING, phase: 'running', replica: deps.replica, startedAt: now() };
       running = work()
         .then(() => onEnd(state))
-        .catch((error: unknown) => deps.logger.warn({ err: error }, 'failed to record the result of the defragmentation'))
+        .catch((error: unknown) =>
+          deps.logger.warn({ err: error }, 'failed to record the result of the defragmentation'),
+        )
         .finally(() => {
           running = null;
         });
@@ -81,8 +83,12 @@ const reclaim = async (deps: ReclaimDeps, notebook: Notebook): Promise<void> => 
   const isFull = (await etcd.alarms({ signal })).some(({ kind }) => kind === 'NOSPACE');
   const plan = planReclaim(deps.members());
   const compaction = notebook.add({ what: 'compact', member: null });
-  const defragmentations = plan.defragment.map((member) => ({ member, step: notebook.add({ what: 'defragment', member: labelOf(member) }) }));
-  for (const { member, why } of plan.skipped) notebook.add({ what: 'defragment', member: labelOf(member) }).set({ phase: 'skipped', words: why });
+  const defragmentations = plan.defragment.map((member) => ({
+    member,
+    step: notebook.add({ what: 'defragment', member: labelOf(member) }),
+  }));
+  for (const { member, why } of plan.skipped)
+    notebook.add({ what: 'defragment', member: labelOf(member) }).set({ phase: 'skipped', words: why });
   const disarming = isFull ? notebook.add({ what: 'disarm', member: null }) : null;
   const turn = isFull ? null : await deps.takeTurn(signal);
   if (!isFull && turn === null)
@@ -111,7 +117,9 @@ const compact = async ({ etcd, signal }: ReclaimDeps, isFull: boolean): Promise<
   if (upTo > 0n) await etcd.compact(upTo, { signal, timeoutMs: COMPACT_MS });
   const after = await etcd.status({ signal });
   const words =
-    upTo > 0n ? `compacted the history before revision ${upTo} (sizes refer to the space in use, not the file size)` : 'there is not enough history to compact';
+    upTo > 0n
+      ? `compacted the history before revision ${upTo} (sizes refer to the space in use, not the file size)`
+      : 'there is not enough history to compact';
   return { words, bytesBefore: Number(before.dbInUseBytes), bytesAfter: Number(after.dbInUseBytes) };
 };
 
@@ -128,7 +136,10 @@ const requireSpare = (members: readonly Member[], isFull: boolean): void => {
 const disarm = async ({ etcd, quotaBytes, signal }: ReclaimDeps, steps: readonly ReclaimStep[]): Promise<Told> => {
   const alarms = (await etcd.alarms({ signal })).filter(({ kind }) => kind === 'NOSPACE');
   for (const alarm of alarms) await etcd.disarm(alarm, { signal });
-  const largest = Math.max(0, ...steps.flatMap(({ what, bytesAfter }) => (what === 'defragment' && bytesAfter !== null ? [bytesAfter] : [])));
+  const largest = Math.max(
+    0,
+    ...steps.flatMap(({ what, bytesAfter }) => (what === 'defragment' && bytesAfter !== null ? [bytesAfter] : [])),
+  );
   const part = Math.floor((100 * largest) / quotaBytes);
   const words =
     largest < DATABASE_WARN_PART * quotaBytes
@@ -144,7 +155,10 @@ type NotedStep = {
   /** Notes how it goes; throws what it failed with. */
   readonly run: (act: () => Promise<Told>) => Promise<void>;
 };
-type Notebook = { readonly add: (step: Pick<ReclaimStep, 'what' | 'member'>) => NotedStep; readonly steps: () => readonly ReclaimStep[] };
+type Notebook = {
+  readonly add: (step: Pick<ReclaimStep, 'what' | 'member'>) => NotedStep;
+  readonly steps: () => readonly ReclaimStep[];
+};
 
 const WORDS_MAX = 500;
 

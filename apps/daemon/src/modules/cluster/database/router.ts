@@ -37,11 +37,19 @@ const defragment = operatorProcedure
     writes: () => 0,
   })
   .output(DefragmentStatusSchema)
-  .mutation(({ ctx }) => toDefragmentStatus(ctx.services.database.reclaim({ actor: ctx.actor, from: ctx.from, requestId: ctx.requestId })));
+  .mutation(({ ctx }) =>
+    toDefragmentStatus(ctx.services.database.reclaim({ actor: ctx.actor, from: ctx.from, requestId: ctx.requestId })),
+  );
 
 const defragmentStatus = viewerProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/cluster/database/defragment', status: 200, summary: 'Get the progress of the latest defragmentation', tag: 'cluster' },
+    rest: {
+      method: 'GET',
+      path: '/v1/cluster/database/defragment',
+      status: 200,
+      summary: 'Get the progress of the latest defragmentation',
+      tag: 'cluster',
+    },
   })
   .output(DefragmentStatusSchema)
   .query(({ ctx }) => toDefragmentStatus(ctx.services.database.reclaimState()));

@@ -10,20 +10,20 @@ import { type DefragmentRequest, type DefragmentResponse, DefragmentResponseSche
 import { formatBytes } from '@quorate/core/text/format';
 import type { CallOptions } from '@quorate/etcd/api';
 import { requireVoter } from '@quorate/etcd/require-voter';
-import type { EnqueueOne } from '../../jobs/queue/service';
-import type { Here } from '../../../platform/context';
 import { systemClock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import { runLoop } from '@quorate/kit/loop';
 import type { PeerIdentity } from '@quorate/pki/api';
 import type { AuditDraft } from '../../../platform/audit/store';
-import { createFamilySizes, type FamilySizes } from './family-sizes';
+import type { Here } from '../../../platform/context';
 import type { CommitOptions } from '../../../platform/store/txn';
+import type { EnqueueOne } from '../../jobs/queue/service';
+import type { WithClusterStores } from '../stores';
 import { createAutoReclaim } from './auto-reclaim';
+import { createFamilySizes, type FamilySizes } from './family-sizes';
 import { createOwnDefragment } from './own-defragment';
 import { createReclaim, type Reclaim } from './reclaim';
 import { createReclaimWhenFull } from './reclaim-when-full';
-import type { WithClusterStores } from '../stores';
 
 const LOOK_EVERY_MS = 60_000;
 /** The entry waits for an election if need be. */
@@ -36,7 +36,10 @@ const TURN_SECONDS = 600;
 const SERVES_EVERY_MS = 100;
 const SERVES_MS = 500;
 
-type MaintenanceHere = Pick<Here, 'client' | 'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'self' | 'signal'> &
+type MaintenanceHere = Pick<
+  Here,
+  'client' | 'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'self' | 'signal'
+> &
   WithClusterStores & {
     /** As the database grows; null: not known, or it does not grow. */
     readonly fullInMs: () => number | null;
@@ -48,7 +51,10 @@ type Given = {
   /** The process of etcd that runs now. */
   readonly etcdProcess: () => unknown;
   /** Writes one entry of the audit log. */
-  readonly appendAudit: (record: Omit<AuditDraft, 'at' | 'code' | 'replica'> & { readonly code: ErrorCode | null }, write: CommitOptions) => Promise<unknown>;
+  readonly appendAudit: (
+    record: Omit<AuditDraft, 'at' | 'code' | 'replica'> & { readonly code: ErrorCode | null },
+    write: CommitOptions,
+  ) => Promise<unknown>;
 };
 
 /** Who asks; its audit entry is written when it is over, because before nothing may be writable. */
@@ -70,7 +76,17 @@ export const openMaintenanceRoom = (here: MaintenanceHere, given: Given) => {
   };
   const by = `reclaim ${self().name}`;
   const takeTurn = (at: AbortSignal) => here.stores.maintenance.begin({ ttlSeconds: TURN_SECONDS, by }, at);
-  const reclaim = createReclaim({ etcd, clock, logger, replica: self().name, quotaBytes, members, defragment, takeTurn, signal });
+  const reclaim = createReclaim({
+    etcd,
+    clock,
+    logger,
+    replica: self().name,
+    quotaBytes,
+    members,
+    defragment,
+    takeTurn,
+    signal,
+  });
   const whenFull = createReclaimWhenFull({ etcd, events: here.events, logger, observer, self, signal }, reclaim);
   return {
     /** For other replicas: null while there is nothing to tell. */
@@ -86,18 +102,25 @@ export const openMaintenanceRoom = (here: MaintenanceHere, given: Given) => {
     /** The newest, on whichever replica. */
     reclaimState: (): ReclaimState => newestState(here, reclaim),
     /** For whoever was refused a change because the database is full: true once another try makes sense. */
-    untilRoom: async (at: AbortSignal): Promise<boolean> => config.maintenance.auto_defragment && (await whenFull.untilRoom(at)),
+    untilRoom: async (at: AbortSignal): Promise<boolean> =>
+      config.maintenance.auto_defragment && (await whenFull.untilRoom(at)),
     /** Reclaims by itself from now on, where the configuration says so. Ends with this run. */
     follow: (enqueue: EnqueueOne): void => {
       if (!config.maintenance.auto_defragment) return;
-      const enqueueOnce = async (...[job, idempotencyKey, at]: Parameters<Parameters<typeof createAutoReclaim>[0]['enqueue']>): Promise<string> =>
+      const enqueueOnce = async (
+        ...[job, idempotencyKey, at]: Parameters<Parameters<typeof createAutoReclaim>[0]['enqueue']>
+      ): Promise<string> =>
         (await enqueue(job, { by: 'quorate', identity: 'auto-reclaim', idempotencyKey, signal: at })).job.id;
       whenFull.follow();
       const run = createAutoReclaim({ clock, logger, members, quotaBytes, enqueue: enqueueOnce });
       runLoop({ name: 'automatic defragmentation', everyMs: LOOK_EVERY_MS, signal, logger, run });
     },
     /** Defragments this member for another voter. Throws FORBIDDEN to whom is none. */
-    defragment: async ({ run }: DefragmentRequest, peer: PeerIdentity, at: AbortSignal): Promise<DefragmentResponse> => {
+    defragment: async (
+      { run }: DefragmentRequest,
+      peer: PeerIdentity,
+      at: AbortSignal,
+    ): Promise<DefragmentResponse> => {
       await requireVoter(etcd, peer.memberName, at);
       return { done: await own.ask(run, at) };
     },
@@ -109,22 +132,37 @@ export type MaintenanceRoom = ReturnType<typeof openMaintenanceRoom>;
 const makeRoom = async (here: MaintenanceHere, given: Given, databaseBytes: number): Promise<void> => {
   const { config, etcd, signal } = here;
   const { quota_backend_bytes: quotaBytes } = config.etcd;
-  if (quotaAtStart(quotaBytes, databaseBytes) === quotaBytes || !(await etcd.alarms({ signal })).some(({ kind }) => kind === 'NOSPACE')) return;
+  if (
+    quotaAtStart(quotaBytes, databaseBytes) === quotaBytes ||
+    !(await etcd.alarms({ signal })).some(({ kind }) => kind === 'NOSPACE')
+  )
+    return;
   await renewed(here, given, 'database-full');
 };
 
 /** The etcd of a standby refuses that while it serves, and does it when it starts. */
 const defragmentOwn = (here: MaintenanceHere, given: Given, call: CallOptions | undefined): Promise<void> =>
-  here.observer.feed.get().servedBy.role === 'standby' ? renewed(here, given, 'standby-defragments') : here.etcd.defragment(call);
+  here.observer.feed.get().servedBy.role === 'standby'
+    ? renewed(here, given, 'standby-defragments')
+    : here.etcd.defragment(call);
 
-const renewed = async ({ etcd, signal }: MaintenanceHere, { etcdProcess, renewEtcd }: Given, why: EtcdEnding): Promise<void> => {
+const renewed = async (
+  { etcd, signal }: MaintenanceHere,
+  { etcdProcess, renewEtcd }: Given,
+  why: EtcdEnding,
+): Promise<void> => {
   const before = etcdProcess();
   renewEtcd(why);
-  const serves = async () => etcdProcess() !== before && (await etcd.status({ signal, timeoutMs: SERVES_MS }).catch(() => null)) !== null;
+  const serves = async () =>
+    etcdProcess() !== before && (await etcd.status({ signal, timeoutMs: SERVES_MS }).catch(() => null)) !== null;
   while (!(await serves())) await systemClock.sleep(SERVES_EVERY_MS, signal);
 };
 
-const askPeer = async ({ client }: MaintenanceHere, { member, run }: { member: Member; run: string }, signal: AbortSignal): Promise<Defragmented | null> => {
+const askPeer = async (
+  { client }: MaintenanceHere,
+  { member, run }: { member: Member; run: string },
+  signal: AbortSignal,
+): Promise<Defragmented | null> => {
   const answer = await client().call({
     url: member.replicaUrl ?? '',
     method: 'POST',
@@ -154,11 +192,15 @@ const untilDone = async (ask: () => Promise<Defragmented | null>, signal: AbortS
 const createUsage = (here: MaintenanceHere): ((signal: AbortSignal) => Promise<DatabaseUsage>) => {
   const sizes = createFamilySizes({ etcd: here.etcd, clock: systemClock, signal: here.signal });
   // Whoever looks because the database has filled up, or after making room, is not told of the time before.
-  const tenths = (): number => Math.floor((10 * Number(here.observer.etcdStatus()?.dbInUseBytes ?? 0n)) / here.config.etcd.quota_backend_bytes);
+  const tenths = (): number =>
+    Math.floor((10 * Number(here.observer.etcdStatus()?.dbInUseBytes ?? 0n)) / here.config.etcd.quota_backend_bytes);
   return async (signal) => usageOf(here, await sizes(tenths(), signal));
 };
 
-const usageOf = ({ config, fullInMs, observer, self }: MaintenanceHere, { families, isComplete, ageMs }: FamilySizes): DatabaseUsage => {
+const usageOf = (
+  { config, fullInMs, observer, self }: MaintenanceHere,
+  { families, isComplete, ageMs }: FamilySizes,
+): DatabaseUsage => {
   const { members, healthChecks } = observer.feed.get();
   const status = observer.etcdStatus();
   return {
@@ -177,13 +219,19 @@ const usageOf = ({ config, fullInMs, observer, self }: MaintenanceHere, { famili
 /** Of this replica and of all that are heard, the one that began last. */
 const newestState = ({ observer }: MaintenanceHere, reclaim: Reclaim): ReclaimState => {
   const heard = observer.members().flatMap(({ id }) => observer.heard(id)?.status.reclaim ?? []);
-  return heard.reduce((newest, one) => ((one.startedAt ?? '') > (newest.startedAt ?? '') ? one : newest), reclaim.state());
+  return heard.reduce(
+    (newest, one) => ((one.startedAt ?? '') > (newest.startedAt ?? '') ? one : newest),
+    reclaim.state(),
+  );
 };
 
 type Ended = Pick<Given, 'appendAudit'> & { readonly asked: ReclaimAsked; readonly end: ReclaimState };
 
 /** Event and audit entry, now that something can be written again; where it still cannot, the log of this replica has it. */
-const writeDown = async ({ events, self, signal }: MaintenanceHere, { asked, end, appendAudit }: Ended): Promise<void> => {
+const writeDown = async (
+  { events, self, signal }: MaintenanceHere,
+  { asked, end, appendAudit }: Ended,
+): Promise<void> => {
   const { actor, from, requestId } = asked;
   const { kind, name, id, role } = actor;
   if (end.phase === 'done')
@@ -192,16 +240,30 @@ const writeDown = async ({ events, self, signal }: MaintenanceHere, { asked, end
       subject: self().name,
       detail: `Requested by ${name}. ${summaryOf(end) === '' ? 'No member was defragmented.' : `Database size on ${summaryOf(end)}`}`,
     });
-  const record = { actor: { kind, name, id, role }, from, action: 'database.defragment', target: '', input: '{}', requestId, before: null };
+  const record = {
+    actor: { kind, name, id, role },
+    from,
+    action: 'database.defragment',
+    target: '',
+    input: '{}',
+    requestId,
+    before: null,
+  };
   const result = end.phase === 'done' ? ('done' as const) : ('failed' as const);
-  await appendAudit({ ...record, after: JSON.stringify({ summary: summaryOf(end) }), result, code: codeOf(end) }, { signal, totalMs: AUDIT_MS });
+  await appendAudit(
+    { ...record, after: JSON.stringify({ summary: summaryOf(end) }), result, code: codeOf(end) },
+    { signal, totalMs: AUDIT_MS },
+  );
 };
 
-const codeOf = ({ error }: ReclaimState): ErrorCode | null => (error !== null && isErrorCode(error.code) ? error.code : null);
+const codeOf = ({ error }: ReclaimState): ErrorCode | null =>
+  error !== null && isErrorCode(error.code) ? error.code : null;
 
 const summaryOf = ({ steps }: ReclaimState): string =>
   steps
     .flatMap(({ what, member, bytesBefore, bytesAfter }) =>
-      what === 'defragment' && bytesBefore !== null && bytesAfter !== null ? [`${member}: ${formatBytes(bytesBefore)} → ${formatBytes(bytesAfter)}`] : [],
+      what === 'defragment' && bytesBefore !== null && bytesAfter !== null
+        ? [`${member}: ${formatBytes(bytesBefore)} → ${formatBytes(bytesAfter)}`]
+        : [],
     )
     .join(', ');

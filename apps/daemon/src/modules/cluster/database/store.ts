@@ -14,11 +14,14 @@ type Of = { readonly ttlSeconds: number /** Tells one try from another. */; read
 export const createMaintenanceStore = (etcd: MaintenanceEtcd) => ({
   state: async (signal: AbortSignal): Promise<DefragmentState> => {
     const lock = await confirmedRead(etcd, () => etcd.get(keys.defragmenting, { signal }));
-    const { kvs } = await confirmedRead(etcd, () => etcd.range({ prefix: keys.defragmentWishes, keysOnly: true }, { signal }));
+    const { kvs } = await confirmedRead(etcd, () =>
+      etcd.range({ prefix: keys.defragmentWishes, keysOnly: true }, { signal }),
+    );
     return { busy: lock !== null, wishes: kvs.map(({ key }) => key.slice(keys.defragmentWishes.length)) };
   },
   /** Null: this member is waited for already. */
-  wish: (memberId: string, of: Of, signal: AbortSignal) => holdKey(etcd, { key: keys.defragmentWish(memberId), ...of }, signal),
+  wish: (memberId: string, of: Of, signal: AbortSignal) =>
+    holdKey(etcd, { key: keys.defragmentWish(memberId), ...of }, signal),
   /** Null: another member has it. */
   begin: (of: Of, signal: AbortSignal) => holdKey(etcd, { key: keys.defragmenting, ...of }, signal),
 });

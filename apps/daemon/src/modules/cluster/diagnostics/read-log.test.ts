@@ -1,7 +1,7 @@
 import { LogQuerySchema } from '@quorate/core/api/diagnostics';
-import { describe, expect, it } from 'vitest';
 import { createLogTail, type LogTail } from '@quorate/kit/log-tail';
 import { createLogger } from '@quorate/kit/logger';
+import { describe, expect, it } from 'vitest';
 import { readLog } from './read-log';
 
 const begin = (keptChars?: number) => {
@@ -17,12 +17,17 @@ describe('the end of a log', () => {
     logger.info({ component: 'jobs', held: 11 }, 'one');
     logger.warn({ chain: ['no room'] }, 'two');
     logger.error('three');
-    expect(read(tail).lines[1]).toMatchObject({ level: 'warn', message: 'two', facts: 'chain=["no room"]', at: expect.stringMatching(/Z$/) });
-    expect([messages(tail, { level: 'warn' }), messages(tail, { text: 'COMPONENT=j' }), messages(tail, { limit: 1 })]).toEqual([
-      ['two', 'three'],
-      ['one'],
-      ['three'],
-    ]);
+    expect(read(tail).lines[1]).toMatchObject({
+      level: 'warn',
+      message: 'two',
+      facts: 'chain=["no room"]',
+      at: expect.stringMatching(/Z$/),
+    });
+    expect([
+      messages(tail, { level: 'warn' }),
+      messages(tail, { text: 'COMPONENT=j' }),
+      messages(tail, { limit: 1 }),
+    ]).toEqual([['two', 'three'], ['one'], ['three']]);
     const { cursor } = read(tail, { text: 'nothing says this' });
     logger.info('four');
     expect(read(tail, { after: cursor })).toMatchObject({ lines: [{ message: 'four' }], hasGap: false });
@@ -35,7 +40,11 @@ describe('the end of a log', () => {
     for (let count = 0; count < 100; count += 1) logger.info('flood');
     expect(messages(tail)[0]).toBe('before the flood');
     expect(messages(tail).length).toBeLessThan(20);
-    expect([read(tail, { after }).hasGap, read(tail, { after, level: 'warn' }).hasGap, read(begin().tail, { after }).hasGap]).toEqual([true, false, true]);
+    expect([
+      read(tail, { after }).hasGap,
+      read(tail, { after, level: 'warn' }).hasGap,
+      read(begin().tail, { after }).hasGap,
+    ]).toEqual([true, false, true]);
   });
 
   it('shows no token that stands in a text, and does not find it either', () => {
@@ -47,7 +56,10 @@ describe('the end of a log', () => {
 
   it('of etcd has the same form, its last words too', () => {
     const tail = createLogTail();
-    tail.add('{"level":"info","ts":"2026-06-06T05:15:00.123456+0200","caller":"raft.go:1","msg":"became leader","term":2}', false);
+    tail.add(
+      '{"level":"info","ts":"2026-06-06T05:15:00.123456+0200","caller":"raft.go:1","msg":"became leader","term":2}',
+      false,
+    );
     tail.add('panic: something', true);
     expect(read(tail).lines).toMatchObject([
       { at: '2026-06-06T03:15:00.123Z', level: 'info', message: 'became leader', facts: 'term=2' },

@@ -20,14 +20,23 @@ export const readLog = (tail: LogTail | null, { level, text, limit, after }: Log
     .map((line) => describeLine(line, tail.id))
     .filter((line) => SHOWN_LEVELS.indexOf(line.level) >= least)
     // In what is shown: a search must not tell what was hidden.
-    .filter(({ message, facts }) => text === undefined || `${message} ${facts}`.toLowerCase().includes(text.toLowerCase()));
-  const isBehind = ofTail !== tail.id || tail.lost(least >= SHOWN_LEVELS.indexOf('warn')) > seen || wanted.length > limit;
-  return { lines: wanted.slice(-limit), cursor: `${tail.id}-${Math.max(kept.at(-1)?.number ?? 0, tail.lost(false))}`, hasGap: Boolean(after) && isBehind };
+    .filter(
+      ({ message, facts }) => text === undefined || `${message} ${facts}`.toLowerCase().includes(text.toLowerCase()),
+    );
+  const isBehind =
+    ofTail !== tail.id || tail.lost(least >= SHOWN_LEVELS.indexOf('warn')) > seen || wanted.length > limit;
+  return {
+    lines: wanted.slice(-limit),
+    cursor: `${tail.id}-${Math.max(kept.at(-1)?.number ?? 0, tail.lost(false))}`,
+    hasGap: Boolean(after) && isBehind,
+  };
 };
 
 const describeLine = ({ number, text }: KeptLine, tailId: string): LogLine => {
   const fields = parseLine(text);
-  const facts = Object.entries(fields).flatMap(([name, value]) => (NO_FACTS.has(name) ? [] : [`${name}=${wordOf(value)}`]));
+  const facts = Object.entries(fields).flatMap(([name, value]) =>
+    NO_FACTS.has(name) ? [] : [`${name}=${wordOf(value)}`],
+  );
   const atMs = Date.parse(String(fields['time'] ?? fields['ts']));
   return {
     id: `${tailId}-${number}`,
@@ -48,5 +57,6 @@ const parseLine = (text: string): Readonly<Record<string, unknown>> => {
   }
 };
 
-const wordOf = (value: unknown): string => (typeof value === 'string' && /^\S+$/.test(value) ? value : JSON.stringify(value));
+const wordOf = (value: unknown): string =>
+  typeof value === 'string' && /^\S+$/.test(value) ? value : JSON.stringify(value);
 const cut = (text: string, most: number): string => (text.length > most ? `${text.slice(0, most - 1)}…` : text);

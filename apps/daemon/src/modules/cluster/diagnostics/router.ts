@@ -12,9 +12,9 @@ import {
 } from '@quorate/core/api/diagnostics';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { withoutSecretForms } from '@quorate/kit/redact';
-import type { ApiServices } from '../../../platform/rpc/services';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { ApiServices } from '../../../platform/rpc/services';
 import type { DiagnosticsRoom } from './service';
 
 declare module '../../../platform/rpc/services' {
@@ -31,19 +31,35 @@ const BUNDLE_SCOPES = ['settings', 'certificates', 'events', 'jobs', 'backups'] 
 export const diagnosticsRouter = t.router({
   hosts: viewerProcedure
     .meta({
-      rest: { ...rest, path: '/v1/diagnostics/hosts', summary: "Get the CPU, memory, disk usage, network latency and clock offset of each replica's host" },
+      rest: {
+        ...rest,
+        path: '/v1/diagnostics/hosts',
+        summary: "Get the CPU, memory, disk usage, network latency and clock offset of each replica's host",
+      },
     })
     .output(HostsOutputSchema)
     .query(({ ctx, signal }) => ctx.services.diagnostics.hosts(signal ?? ctx.closing)),
 
   trends: viewerProcedure
-    .meta({ rest: { ...rest, path: '/v1/diagnostics/trends', summary: 'Get historical metrics for all replicas and their hosts' } })
+    .meta({
+      rest: {
+        ...rest,
+        path: '/v1/diagnostics/trends',
+        summary: 'Get historical metrics for all replicas and their hosts',
+      },
+    })
     .input(TrendsInputSchema.strict())
     .output(TrendsOutputSchema)
     .query(({ ctx, input, signal }) => ctx.services.diagnostics.trends(input, signal ?? ctx.closing)),
 
   log: operatorProcedure
-    .meta({ rest: { ...rest, path: '/v1/diagnostics/logs/{replica}', summary: 'Get recent log lines from a replica or its etcd member' } })
+    .meta({
+      rest: {
+        ...rest,
+        path: '/v1/diagnostics/logs/{replica}',
+        summary: 'Get recent log lines from a replica or its etcd member',
+      },
+    })
     .input(ReadLogInputSchema.strict())
     .output(ReadLogOutputSchema)
     .query(({ ctx, input, signal }) => ctx.services.diagnostics.log(input, signal ?? ctx.closing)),
@@ -59,7 +75,10 @@ export const diagnosticsRouter = t.router({
     .output(DebugBundleSchema)
     .query(({ ctx, signal }) => {
       const lacking = BUNDLE_SCOPES.filter((scope) => !scopeAllows(ctx.actor.scopes, scope));
-      if (lacking.length > 0) throw new AppError('FORBIDDEN', { message: `the API token ${ctx.actor.name} is missing required scopes: ${lacking.join(', ')}` });
+      if (lacking.length > 0)
+        throw new AppError('FORBIDDEN', {
+          message: `the API token ${ctx.actor.name} is missing required scopes: ${lacking.join(', ')}`,
+        });
       return gatherBundle(ctx.services, signal ?? ctx.closing);
     }),
 });
@@ -72,7 +91,11 @@ const gatherBundle = async (services: ApiServices, signal: AbortSignal): Promise
   const status = cluster.status();
   const logs = status.members.flatMap(({ name: replica }) =>
     (['daemon', 'etcd'] as const).map(
-      (source) => [`log/${replica}/${source}`, () => diagnostics.log({ replica, source, level: 'debug', limit: LOG_LINES_MAX }, signal)] as const,
+      (source) =>
+        [
+          `log/${replica}/${source}`,
+          () => diagnostics.log({ replica, source, level: 'debug', limit: LOG_LINES_MAX }, signal),
+        ] as const,
     ),
   );
   const sources: Readonly<Record<string, () => unknown>> = {
@@ -93,7 +116,11 @@ const gatherBundle = async (services: ApiServices, signal: AbortSignal): Promise
     try {
       return {
         name,
-        part: JSON.parse(JSON.stringify((await read()) ?? null, (_, value) => (typeof value === 'string' ? withoutSecretForms(value) : value))) as unknown,
+        part: JSON.parse(
+          JSON.stringify((await read()) ?? null, (_, value) =>
+            typeof value === 'string' ? withoutSecretForms(value) : value,
+          ),
+        ) as unknown,
       };
     } catch (error) {
       signal.throwIfAborted();

@@ -19,12 +19,12 @@ import type { MetricsPoint } from '@quorate/core/api/metrics';
 import type { Member } from '@quorate/core/cluster/member';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { Disk } from '@quorate/core/health/disk';
-import type { z } from 'zod';
 import type { EtcdProcess } from '@quorate/etcd/api';
-import type { Here } from '../../../platform/context';
 import { createVitalsMeter, readHostUse } from '@quorate/host/vitals';
 import { systemClock } from '@quorate/kit/clock';
 import type { LogTail } from '@quorate/kit/log-tail';
+import type { z } from 'zod';
+import type { Here } from '../../../platform/context';
 import { readLog } from './read-log';
 import { createTrends, planGrid } from './trends';
 
@@ -46,14 +46,21 @@ export const openDiagnosticsRoom = (here: DiagnosticsHere, { logTail, etcdProces
   const ownVitals = async (signal: AbortSignal): Promise<Vitals> => ({
     ...(await measure(signal)),
     disks: [...disks.now()],
-    roundTrips: members().flatMap(({ isSelf, name, phase, rttMs }) => (isSelf ? [] : [{ to: name, ms: phase === 'unreachable' ? null : rttMs }])),
+    roundTrips: members().flatMap(({ isSelf, name, phase, rttMs }) =>
+      isSelf ? [] : [{ to: name, ms: phase === 'unreachable' ? null : rttMs }],
+    ),
     clockOffsetMs: Math.round(systemClock.now() - clock.now()),
   });
-  const ownLog = (query: LogQuery): ReadLogOutput => readLog(query.source === 'etcd' ? (etcdProcess()?.tail ?? null) : logTail, query);
+  const ownLog = (query: LogQuery): ReadLogOutput =>
+    readLog(query.source === 'etcd' ? (etcdProcess()?.tail ?? null) : logTail, query);
 
-  const ask = async <S extends z.ZodType>({ name, replicaUrl }: Member, call: { path: string; body: unknown; schema: S; signal: AbortSignal }) => {
+  const ask = async <S extends z.ZodType>(
+    { name, replicaUrl }: Member,
+    call: { path: string; body: unknown; schema: S; signal: AbortSignal },
+  ) => {
     try {
-      if (replicaUrl === null) throw new AppError('DAEMON_UNREACHABLE', { message: "the replica's address is unknown" });
+      if (replicaUrl === null)
+        throw new AppError('DAEMON_UNREACHABLE', { message: "the replica's address is unknown" });
       return await client().call({ ...call, url: replicaUrl, method: 'POST', timeoutMs: ASK_MS });
     } catch (error) {
       call.signal.throwIfAborted();
@@ -65,7 +72,11 @@ export const openDiagnosticsRoom = (here: DiagnosticsHere, { logTail, etcdProces
           cause: error,
         });
       // Not the code of a replica that was asked itself: clients would leave the one that tells them.
-      throw new AppError('HOST_UNREACHABLE', { message: `replica ${name} is not responding: ${toAppError(error).message}`, hint, cause: error });
+      throw new AppError('HOST_UNREACHABLE', {
+        message: `replica ${name} is not responding: ${toAppError(error).message}`,
+        hint,
+        cause: error,
+      });
     }
   };
 
@@ -105,10 +116,16 @@ export const openDiagnosticsRoom = (here: DiagnosticsHere, { logTail, etcdProces
       };
     },
     /** Throws MEMBER_NOT_FOUND, HOST_UNREACHABLE, UNSUPPORTED. */
-    log: async ({ replica, ...query }: LogQuery & { readonly replica: string }, signal: AbortSignal): Promise<ReadLogOutput> => {
+    log: async (
+      { replica, ...query }: LogQuery & { readonly replica: string },
+      signal: AbortSignal,
+    ): Promise<ReadLogOutput> => {
       const member = members().find(({ name }) => name === replica);
-      if (member === undefined) throw new AppError('MEMBER_NOT_FOUND', { message: `no member is named ${replica}`, data: { wanted: replica } });
-      return member.isSelf ? ownLog(query) : ask(member, { path: '/v1/replica/log', body: query, schema: ReadLogOutputSchema, signal });
+      if (member === undefined)
+        throw new AppError('MEMBER_NOT_FOUND', { message: `no member is named ${replica}`, data: { wanted: replica } });
+      return member.isSelf
+        ? ownLog(query)
+        : ask(member, { path: '/v1/replica/log', body: query, schema: ReadLogOutputSchema, signal });
     },
   };
 };

@@ -27,9 +27,20 @@ export const writeTrendRow = async (file: string, row: TrendRow): Promise<void> 
 };
 
 /** One value a step and figure. `unwritten` stand in the place of what the file says of their minutes. */
-export const readTrends = async (file: string, asked: TrendGrid & { readonly unwritten: readonly TrendRow[] }, signal: AbortSignal): Promise<TrendValues> => {
-  const handle = await open(file, 'r').catch((error: NodeJS.ErrnoException) => (error.code === 'ENOENT' ? null : Promise.reject(error)));
-  const columns = TREND_FIGURES.map((figure, place) => ({ figure, offset: 4 + 4 * place, ofStep: [] as number[], steps: [] as (number | null)[] }));
+export const readTrends = async (
+  file: string,
+  asked: TrendGrid & { readonly unwritten: readonly TrendRow[] },
+  signal: AbortSignal,
+): Promise<TrendValues> => {
+  const handle = await open(file, 'r').catch((error: NodeJS.ErrnoException) =>
+    error.code === 'ENOENT' ? null : Promise.reject(error),
+  );
+  const columns = TREND_FIGURES.map((figure, place) => ({
+    figure,
+    offset: 4 + 4 * place,
+    ofStep: [] as number[],
+    steps: [] as (number | null)[],
+  }));
   const piece = Buffer.alloc(PIECE_ROWS * ROW_BYTES);
   const view = new DataView(piece.buffer, piece.byteOffset);
   const end = asked.firstMinute + asked.count * asked.stepMinutes;
@@ -39,7 +50,8 @@ export const readTrends = async (file: string, asked: TrendGrid & { readonly unw
       const rows = Math.min(PIECE_ROWS, end - minute, ROWS - (minute % ROWS));
       await readPiece(handle, piece, { minute, rows, unwritten: asked.unwritten });
       for (let at = 0; at < rows * ROW_BYTES; at += ROW_BYTES, minute += 1) {
-        if (view.getUint32(at, true) === minute) for (const column of columns) column.ofStep.push(view.getFloat32(at + column.offset, true));
+        if (view.getUint32(at, true) === minute)
+          for (const column of columns) column.ofStep.push(view.getFloat32(at + column.offset, true));
         if ((minute + 1 - asked.firstMinute) % asked.stepMinutes > 0) continue;
         for (const { figure, ofStep, steps } of columns) steps.push(rounded(condense(ofStep.splice(0), figure.ofMany)));
       }
@@ -57,7 +69,8 @@ const readPiece = async (
 ) => {
   into.fill(0xff);
   await handle?.read(into, 0, rows * ROW_BYTES, (minute % ROWS) * ROW_BYTES);
-  for (const row of unwritten) if (row.minute >= minute && row.minute < minute + rows) encode(row).copy(into, (row.minute - minute) * ROW_BYTES);
+  for (const row of unwritten)
+    if (row.minute >= minute && row.minute < minute + rows) encode(row).copy(into, (row.minute - minute) * ROW_BYTES);
 };
 
 const encode = ({ minute, values }: TrendRow): Buffer => {

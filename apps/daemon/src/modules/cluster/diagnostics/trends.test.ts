@@ -25,8 +25,21 @@ const arrange = (name = 'trends') => {
   const logger = { info: vi.fn(), warn: vi.fn() };
   let nowMs = 0;
   let looks = 0;
-  const hostUse = () => ({ allMs: 1_000 * ++looks, idleMs: 750 * looks, availableBytes: 2 ** 33, residentBytes: 2 ** 26 });
-  const start = () => createTrends({ file, clock: { now: () => nowMs }, logger, memberId: () => 'a1', hostUse, diskFreeBytes: () => 2 ** 40 });
+  const hostUse = () => ({
+    allMs: 1_000 * ++looks,
+    idleMs: 750 * looks,
+    availableBytes: 2 ** 33,
+    residentBytes: 2 ** 26,
+  });
+  const start = () =>
+    createTrends({
+      file,
+      clock: { now: () => nowMs },
+      logger,
+      memberId: () => 'a1',
+      hostUse,
+      diskFreeBytes: () => 2 ** 40,
+    });
   const note = (trends: ReturnType<typeof start>, minute: number, readMs: number | null) => {
     nowMs = minute * 60_000;
     trends.note(pointOf(readMs));
@@ -48,7 +61,13 @@ describe('figures over weeks', () => {
     const trends = start();
     for (const readMs of [2, null, 7, 3]) note(trends, FIRST, readMs);
     expect(await trends.read({ firstMinute: FIRST, stepMinutes: 1, count: 1 }, signal)).toEqual({
-      ...{ cpuPercent: [25], memoryFreeBytes: [2 ** 33], diskFreeBytes: [2 ** 40], daemonBytes: [2 ** 26], writesPerSecond: [2] },
+      ...{
+        cpuPercent: [25],
+        memoryFreeBytes: [2 ** 33],
+        diskFreeBytes: [2 ** 40],
+        daemonBytes: [2 ** 26],
+        writesPerSecond: [2],
+      },
       ...{ writeP99Ms: [2], confirmedReadMs: [7], fsyncMs: [null], lagEntries: [3], dbSizeBytes: [4_096] },
     });
     note(trends, FIRST + 1, 1);
@@ -104,11 +123,21 @@ describe('the steps of a span', () => {
 
   it('end with the one that runs, or where they are told to', () => {
     expect(plan({ span: '30d' })).toEqual({ from: '2026-10-22T16:00', stepMinutes: 120, count: 360 });
-    expect(plan({ span: '1h', until: '2026-11-20T13:00+01:00' })).toEqual({ from: '2026-11-20T11:00', stepMinutes: 1, count: 60 });
+    expect(plan({ span: '1h', until: '2026-11-20T13:00+01:00' })).toEqual({
+      from: '2026-11-20T11:00',
+      stepMinutes: 1,
+      count: 60,
+    });
     expect(plan({ span: '60d', points: 10, until: '2999-01-01T00:00Z' }).count).toBe(10);
   });
 
-  it.each([{ span: '61d' }, { span: '5s' }, { until: '2026-11-20T13:00' }, { until: '2026-13-40T13:00Z' }, { points: 721 }])('refuse %j', (input) => {
+  it.each([
+    { span: '61d' },
+    { span: '5s' },
+    { until: '2026-11-20T13:00' },
+    { until: '2026-13-40T13:00Z' },
+    { points: 721 },
+  ])('refuse %j', (input) => {
     expect(TrendsInputSchema.safeParse(input).success).toBe(false);
   });
 });

@@ -69,7 +69,11 @@ export const planGrid = ({ span, until, points }: TrendsInput, nowMs: number): T
   const minutes = Math.ceil(span / MINUTE_MS);
   const stepMinutes = Math.ceil(minutes / points);
   const count = Math.ceil(minutes / stepMinutes);
-  return { firstMinute: Math.max(0, Math.floor(lastMinute / stepMinutes) + 1 - count) * stepMinutes, stepMinutes, count };
+  return {
+    firstMinute: Math.max(0, Math.floor(lastMinute / stepMinutes) + 1 - count) * stepMinutes,
+    stepMinutes,
+    count,
+  };
 };
 
 const rowOf = (deps: TrendsDeps, { minute, since, points }: Minute, now: HostUse): TrendRow => {

@@ -2,10 +2,12 @@
 import type { Member } from '@quorate/core/cluster/member';
 import { type Fitness, FitnessSchema } from '@quorate/core/cluster/safety';
 import type { EtcdMetrics } from '@quorate/etcd/parse-metrics';
-import type { Here } from '../../../platform/context';
 import { withTimeout } from '@quorate/kit/abort';
+import type { Here } from '../../../platform/context';
 
-export type FitnessHere = Pick<Here, 'client' | 'clock' | 'etcd' | 'isServing'> & { readonly readMetrics: (signal: AbortSignal) => Promise<EtcdMetrics> };
+export type FitnessHere = Pick<Here, 'client' | 'clock' | 'etcd' | 'isServing'> & {
+  readonly readMetrics: (signal: AbortSignal) => Promise<EtcdMetrics>;
+};
 
 /** A starved etcd is to be measured, not given up. */
 const OWN_MS = 3_000;
@@ -14,7 +16,10 @@ const FIGURES_MS = 400;
 /** Who takes longer is of no use in a fail-over. */
 const ASK_MS = 1_000;
 
-export const createFitness = ({ client, clock, etcd, isServing, readMetrics }: FitnessHere, isStopping: () => boolean) => {
+export const createFitness = (
+  { client, clock, etcd, isServing, readMetrics }: FitnessHere,
+  isStopping: () => boolean,
+) => {
   let before: EtcdMetrics['fsync'] = { count: 0, sumSeconds: 0 };
   let fsyncMs = 0;
   let leaving = 0;
@@ -22,7 +27,8 @@ export const createFitness = ({ client, clock, etcd, isServing, readMetrics }: F
   /** Of the writes since it was asked last; as it was, while the one that is under way has not ended. */
   const noteFsync = ({ fsync }: EtcdMetrics): void => {
     const since = fsync.count < before.count ? { count: 0, sumSeconds: 0 } : before;
-    if (fsync.count > since.count) fsyncMs = Math.max(0, (1_000 * (fsync.sumSeconds - since.sumSeconds)) / (fsync.count - since.count));
+    if (fsync.count > since.count)
+      fsyncMs = Math.max(0, (1_000 * (fsync.sumSeconds - since.sumSeconds)) / (fsync.count - since.count));
     before = fsync;
   };
 
@@ -44,7 +50,14 @@ export const createFitness = ({ client, clock, etcd, isServing, readMetrics }: F
   const ask = ({ isSelf, replicaUrl }: Member, signal: AbortSignal): Promise<Fitness> =>
     isSelf
       ? own(signal)
-      : client().call({ url: replicaUrl ?? '', method: 'GET', path: '/v1/replica/fitness', schema: FitnessSchema, signal, timeoutMs: ASK_MS });
+      : client().call({
+          url: replicaUrl ?? '',
+          method: 'GET',
+          path: '/v1/replica/fitness',
+          schema: FitnessSchema,
+          signal,
+          timeoutMs: ASK_MS,
+        });
 
   return {
     own,
@@ -52,7 +65,11 @@ export const createFitness = ({ client, clock, etcd, isServing, readMetrics }: F
     of: async (members: readonly Member[], signal: AbortSignal): Promise<ReadonlyMap<string, Fitness>> => {
       const answers = await Promise.allSettled(members.map((member) => ask(member, signal)));
       signal.throwIfAborted();
-      return new Map(answers.flatMap((answer) => (answer.status === 'fulfilled' ? [[answer.value.memberId, answer.value] as const] : [])));
+      return new Map(
+        answers.flatMap((answer) =>
+          answer.status === 'fulfilled' ? [[answer.value.memberId, answer.value] as const] : [],
+        ),
+      );
     },
     /** From now on nobody counts on this replica, until what is returned is called. */
     leave: (): (() => void) => {

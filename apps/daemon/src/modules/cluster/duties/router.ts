@@ -16,7 +16,10 @@ import type { DutiesRoom } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly duties: Pick<DutiesRoom, 'beginMaintenance' | 'endMaintenance' | 'failoverSafe' | 'rebootSafe' | 'restartMember' | 'setMember'>;
+    readonly duties: Pick<
+      DutiesRoom,
+      'beginMaintenance' | 'endMaintenance' | 'failoverSafe' | 'rebootSafe' | 'restartMember' | 'setMember'
+    >;
   }
 }
 
@@ -38,7 +41,13 @@ export const dutiesProcedures = {
 
   demoteMember: operatorProcedure
     .meta({
-      rest: { ...rest, status: 202, method: 'POST', path: '/v1/cluster/members/{id}/demote', summary: 'Demote a voter to a standby' },
+      rest: {
+        ...rest,
+        status: 202,
+        method: 'POST',
+        path: '/v1/cluster/members/{id}/demote',
+        summary: 'Demote a voter to a standby',
+      },
     })
     .input(DemoteMemberInputSchema.strict())
     .output(DemotedSchema)
@@ -47,7 +56,11 @@ export const dutiesProcedures = {
       const member = members.find(({ id }) => id === input.id);
       // An earlier try of the same request removed it: the wish is fulfilled.
       if (member === undefined && ctx.once.isRepeat) return { name: '', before: quorum, after: quorum };
-      ctx.audit.change({ target: member?.name ?? input.id, before: { role: member?.role }, after: { role: 'standby' } });
+      ctx.audit.change({
+        target: member?.name ?? input.id,
+        before: { role: member?.role },
+        after: { role: 'standby' },
+      });
       // Its etcd is gone once it has removed itself: the others write down what it did.
       if (member?.isSelf === true) ctx.audit.endsStore();
       return ctx.services.cluster.demoteMember(input, ctx.actor, signal ?? ctx.closing);
@@ -67,7 +80,14 @@ export const dutiesProcedures = {
     .mutation(({ ctx, input, signal }) => ctx.services.duties.beginMaintenance(input, changeOf(ctx, signal))),
 
   endMaintenance: operatorProcedure
-    .meta({ rest: { ...rest, method: 'DELETE', path: '/v1/cluster/members/{id}/maintenance', summary: 'Take a replica out of maintenance mode' } })
+    .meta({
+      rest: {
+        ...rest,
+        method: 'DELETE',
+        path: '/v1/cluster/members/{id}/maintenance',
+        summary: 'Take a replica out of maintenance mode',
+      },
+    })
     .input(NamedMemberInputSchema.strict())
     .output(MemberOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.duties.endMaintenance(input, changeOf(ctx, signal))),

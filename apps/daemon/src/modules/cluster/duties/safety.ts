@@ -4,13 +4,14 @@ import type { Member } from '@quorate/core/cluster/member';
 import { judgeSafety } from '@quorate/core/cluster/safety';
 import { AppError } from '@quorate/core/errors/app-error';
 import { requireVoter } from '@quorate/etcd/require-voter';
-import type { Here } from '../../../platform/context';
 import { withTimeout } from '@quorate/kit/abort';
+import type { Here } from '../../../platform/context';
 import type { AuditedChange } from '../../../platform/store/txn';
-import type { FitnessMeter } from './fitness';
 import type { WithClusterStores } from '../stores';
+import type { FitnessMeter } from './fitness';
 
-export type SafetyHere = Pick<Here, 'client' | 'clock' | 'etcd' | 'logger' | 'observer' | 'restart' | 'self'> & WithClusterStores;
+export type SafetyHere = Pick<Here, 'client' | 'clock' | 'etcd' | 'logger' | 'observer' | 'restart' | 'self'> &
+  WithClusterStores;
 export type SafetyGiven = {
   readonly fitness: FitnessMeter;
   /** Throws why this replica would not come back. */
@@ -28,7 +29,8 @@ const RESTART_AFTER_MS = 300;
 /** Throws MEMBER_NOT_FOUND. */
 export const findMember = (members: readonly Member[], id: string): Member => {
   const found = members.find((member) => member.id === id);
-  if (found === undefined) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${id}`, data: { id } });
+  if (found === undefined)
+    throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${id}`, data: { id } });
   return found;
 };
 
@@ -47,7 +49,10 @@ export const createSafety = (here: SafetyHere, { fitness, mayRestart }: SafetyGi
   };
 
   /** `id` null: the leader. */
-  const judge = async ({ id, waitMs }: { readonly id: string | null; readonly waitMs: number }, signal: AbortSignal): Promise<Safety> => {
+  const judge = async (
+    { id, waitMs }: { readonly id: string | null; readonly waitMs: number },
+    signal: AbortSignal,
+  ): Promise<Safety> => {
     const deadline = clock.monotonic() + Math.max(waitMs, GRACE_MS);
     let confirmed = null;
     for (;;) {
@@ -59,7 +64,12 @@ export const createSafety = (here: SafetyHere, { fitness, mayRestart }: SafetyGi
       const going = named ?? members.find((member) => member.id === now?.leaderId.toString(16)) ?? null;
       const voters = members.filter(({ role }) => role === 'voter');
       const safety = judgeSafety(
-        { members, conditions, committedIndex: confirmed?.raftAppliedIndex ?? null, fitness: await fitness.of(voters, signal) },
+        {
+          members,
+          conditions,
+          committedIndex: confirmed?.raftAppliedIndex ?? null,
+          fitness: await fitness.of(voters, signal),
+        },
         going,
       );
       if (safety.isSafe || clock.monotonic() >= deadline) return safety;
@@ -75,7 +85,10 @@ export const createSafety = (here: SafetyHere, { fitness, mayRestart }: SafetyGi
       const safety = await judge({ id: here.self().memberId, waitMs: 0 }, signal);
       const { reasons } = safety;
       if (!safety.isSafe && !force)
-        throw new AppError('NOT_SAFE', { message: `It is not safe to restart ${here.self().name}. ${reasons.join(' ')}`, data: { reasons } });
+        throw new AppError('NOT_SAFE', {
+          message: `It is not safe to restart ${here.self().name}. ${reasons.join(' ')}`,
+          data: { reasons },
+        });
       here.logger.info({ by, force }, 'restart requested');
       here.restart('restart-requested', RESTART_AFTER_MS);
       return safety;
@@ -87,26 +100,46 @@ export const createSafety = (here: SafetyHere, { fitness, mayRestart }: SafetyGi
 
   return {
     /** Whether another voter would take over if the leader went now. */
-    failoverSafe: ({ wait = 0 }: { readonly wait?: number | undefined }, signal: AbortSignal): Promise<Safety> => judge({ id: null, waitMs: wait }, signal),
+    failoverSafe: ({ wait = 0 }: { readonly wait?: number | undefined }, signal: AbortSignal): Promise<Safety> =>
+      judge({ id: null, waitMs: wait }, signal),
     /** Whether the cluster would go on if this member went now. Throws MEMBER_NOT_FOUND. */
-    rebootSafe: ({ id, wait = 0 }: { readonly id: string; readonly wait?: number | undefined }, signal: AbortSignal): Promise<Safety> =>
-      judge({ id, waitMs: wait }, signal),
+    rebootSafe: (
+      { id, wait = 0 }: { readonly id: string; readonly wait?: number | undefined },
+      signal: AbortSignal,
+    ): Promise<Safety> => judge({ id, waitMs: wait }, signal),
     /** For another replica that was asked to restart this one. Throws FORBIDDEN unless it is a voter, NOT_SAFE, CERT_INVALID. */
-    restartFor: async (request: RestartRequest, peer: { readonly memberName: string }, signal: AbortSignal): Promise<Safety> => {
+    restartFor: async (
+      request: RestartRequest,
+      peer: { readonly memberName: string },
+      signal: AbortSignal,
+    ): Promise<Safety> => {
       await requireVoter(here.etcd, peer.memberName, signal);
       return restartHere(request, signal);
     },
     /** Resolves when it is about to stop. Throws MEMBER_NOT_FOUND, MEMBER_NOT_READY, NOT_SAFE, CERT_INVALID, DAEMON_UNREACHABLE. */
-    restartMember: async ({ id, force }: RestartMemberInput, { actor, audit, signal }: AuditedChange): Promise<Safety> => {
+    restartMember: async (
+      { id, force }: RestartMemberInput,
+      { actor, audit, signal }: AuditedChange,
+    ): Promise<Safety> => {
       const { name, isSelf, replicaUrl, role } = findMember(observer.feed.get().members, id);
       audit.change({ target: name });
       if (role === 'learner' || replicaUrl === null)
-        throw new AppError('MEMBER_NOT_READY', { message: `${name || id} cannot be restarted, because it is not a running voter` });
+        throw new AppError('MEMBER_NOT_READY', {
+          message: `${name || id} cannot be restarted, because it is not a running voter`,
+        });
       const body = { force, by: actor.name };
       if (isSelf) return restartHere(body, signal);
       return here
         .client()
-        .call({ url: replicaUrl, method: 'POST', path: '/v1/replica/restart', body, schema: SafetySchema, signal, timeoutMs: RESTART_CALL_MS });
+        .call({
+          url: replicaUrl,
+          method: 'POST',
+          path: '/v1/replica/restart',
+          body,
+          schema: SafetySchema,
+          signal,
+          timeoutMs: RESTART_CALL_MS,
+        });
     },
   };
 };

@@ -26,10 +26,11 @@ type Given = Pick<SteerGiven, 'handOver'> &
     readonly onChange: () => void;
   };
 
-const LEADERSHIP_WORDS = { any: 'can be elected leader', preferred: 'is the preferred leader', never: 'is a witness' } as const satisfies Record<
-  Leadership,
-  string
->;
+const LEADERSHIP_WORDS = {
+  any: 'can be elected leader',
+  preferred: 'is the preferred leader',
+  never: 'is a witness',
+} as const satisfies Record<Leadership, string>;
 
 export const openDutiesRoom = (here: DutiesHere, { handOver, isStopping, mayRestart, onChange }: Given) => {
   const { clock, events, observer, stores } = here;
@@ -38,15 +39,28 @@ export const openDutiesRoom = (here: DutiesHere, { handOver, isStopping, mayRest
   const safety = createSafety(here, { fitness, mayRestart });
 
   type Told = { readonly duties: Duties; readonly type: EventType; readonly detail: string };
-  const change = async (member: Member, decide: (duties: Duties) => Told | null, { audit, signal }: AuditedChange): Promise<MemberOutput> => {
+  const change = async (
+    member: Member,
+    decide: (duties: Duties) => Told | null,
+    { audit, signal }: AuditedChange,
+  ): Promise<MemberOutput> => {
     const duties = await stores.duties.change(async (before) => {
       const told = decide(before);
-      return told && { duties: told.duties, besides: [await events.toPut({ type: told.type, subject: member.name, detail: told.detail }, signal)] };
+      return (
+        told && {
+          duties: told.duties,
+          besides: [await events.toPut({ type: told.type, subject: member.name, detail: told.detail }, signal)],
+        }
+      );
     }, signal);
     const after = dutiesOf(duties, member.name, clock.now());
     audit.change({
       target: member.name,
-      before: { leadership: member.leadership, maintenance: member.maintenance, replacesAfterMs: member.replacesAfterMs },
+      before: {
+        leadership: member.leadership,
+        maintenance: member.maintenance,
+        replacesAfterMs: member.replacesAfterMs,
+      },
       after,
     });
     onChange();
@@ -66,23 +80,40 @@ export const openDutiesRoom = (here: DutiesHere, { handOver, isStopping, mayRest
       const decide = (before: Duties): Told | null => {
         const { duties, words } = withWish(before, input, { member, members: members() });
         const isSame = isDeepStrictEqual(dutiesOf(before, member.name, 0), dutiesOf(duties, member.name, 0));
-        return isSame ? null : { duties, type: 'member.changed', detail: `Changed by ${asked.actor.name}: the replica ${words}` };
+        return isSame
+          ? null
+          : { duties, type: 'member.changed', detail: `Changed by ${asked.actor.name}: the replica ${words}` };
       };
       return change(member, decide, asked);
     },
     /** In the place of a mark that it has. Throws MEMBER_NOT_FOUND, MEMBER_NOT_READY, CONFLICT. */
-    beginMaintenance: async ({ id, for: forMs, reason = '' }: BeginMaintenanceInput, asked: AuditedChange): Promise<MemberOutput> => {
+    beginMaintenance: async (
+      { id, for: forMs, reason = '' }: BeginMaintenanceInput,
+      asked: AuditedChange,
+    ): Promise<MemberOutput> => {
       const member = requireAble(members(), id);
       const mark = { untilMs: Math.round(clock.now() + forMs), reason, by: asked.actor.name };
       const detail = `Started by ${mark.by}, until ${formatTime(mark.untilMs)}${reason === '' ? '' : `. Reason: ${reason}`}`;
-      return change(member, (before) => ({ duties: withMaintenance(before, member.name, mark), type: 'member.maintenance-started', detail }), asked);
+      return change(
+        member,
+        (before) => ({
+          duties: withMaintenance(before, member.name, mark),
+          type: 'member.maintenance-started',
+          detail,
+        }),
+        asked,
+      );
     },
     /** That it has no mark is no error. Throws MEMBER_NOT_FOUND. */
     endMaintenance: async ({ id }: { readonly id: string }, asked: AuditedChange): Promise<MemberOutput> => {
       const member = findMember(members(), id);
       const decide = (before: Duties): Told | null =>
         before.maintenance.some(({ name }) => name === member.name)
-          ? { duties: withMaintenance(before, member.name, null), type: 'member.maintenance-ended', detail: `Ended by ${asked.actor.name}` }
+          ? {
+              duties: withMaintenance(before, member.name, null),
+              type: 'member.maintenance-ended',
+              detail: `Ended by ${asked.actor.name}`,
+            }
           : null;
       return change(member, decide, asked);
     },
@@ -93,17 +124,26 @@ export type DutiesRoom = ReturnType<typeof openDutiesRoom>;
 const requireAble = (members: readonly Member[], id: string): Member => {
   const member = findMember(members, id);
   if (member.role === 'learner')
-    throw new AppError('MEMBER_NOT_READY', { message: `${member.name || id} is a learner, and this operation applies only to voters` });
+    throw new AppError('MEMBER_NOT_READY', {
+      message: `${member.name || id} is a learner, and this operation applies only to voters`,
+    });
   return member;
 };
 
 /** Throws INVALID_INPUT for what is not said of such a member, CONFLICT. */
-const withWish = (duties: Duties, { leadership, replacesAfter }: SetMemberInput, { member, members }: { member: Member; members: readonly Member[] }) => {
+const withWish = (
+  duties: Duties,
+  { leadership, replacesAfter }: SetMemberInput,
+  { member, members }: { member: Member; members: readonly Member[] },
+) => {
   const { name, role } = member;
   if (role === 'voter' && leadership !== undefined && replacesAfter === undefined)
     return { duties: withLeadership(duties, { name, leadership, members }), words: LEADERSHIP_WORDS[leadership] };
   if (role === 'standby' && replacesAfter !== undefined && leadership === undefined)
-    return { duties: withStandby(duties, name, { replacesAfterMs: replacesAfter }), words: describeReplacing(replacesAfter) };
+    return {
+      duties: withStandby(duties, name, { replacesAfterMs: replacesAfter }),
+      words: describeReplacing(replacesAfter),
+    };
   throw new AppError('INVALID_INPUT', {
     message: `${name} is a ${role}, so you can set only ${role === 'voter' ? 'its leader preference ("leadership")' : 'the delay before it replaces a failed voter ("replacesAfter")'}`,
   });

@@ -3,15 +3,22 @@ import type { Duties } from '@quorate/core/cluster/duties';
 import type { Member } from '@quorate/core/cluster/member';
 import { reluctanceOf } from '@quorate/core/cluster/member-actions';
 import { restartingNow } from '@quorate/core/cluster/safety';
-import { isSlow, type Pace, planHandOver, SLOW_LOOKS, SLOW_REMEMBERED_MS } from '@quorate/core/cluster/steer-leadership';
+import {
+  isSlow,
+  type Pace,
+  planHandOver,
+  SLOW_LOOKS,
+  SLOW_REMEMBERED_MS,
+} from '@quorate/core/cluster/steer-leadership';
 import { isAppError } from '@quorate/core/errors/app-error';
-import type { Here } from '../../../platform/context';
 import { runLoop } from '@quorate/kit/loop';
-import type { FitnessMeter } from './fitness';
-import type { WithClusterStores } from '../stores';
+import type { Here } from '../../../platform/context';
 import type { MembershipRoom } from '../membership/service';
+import type { WithClusterStores } from '../stores';
+import type { FitnessMeter } from './fitness';
 
-export type SteerHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'signal'> & WithClusterStores;
+export type SteerHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'signal'> &
+  WithClusterStores;
 export type SteerGiven = {
   readonly fitness: Pick<FitnessMeter, 'of' | 'own'>;
   /** Moves leadership from this member, with an event that holds the reason. */
@@ -34,7 +41,11 @@ export const startSteering = (here: SteerHere, { fitness, handOver }: SteerGiven
   let led: ReturnType<typeof observer.etcdStatus> = null;
   /** One that is too slow to say so is taken to lead still, and to have written. */
   const ask = (signal: AbortSignal) =>
-    here.etcd.status({ signal }).catch((error: unknown) => (led !== null && isAppError(error, 'TIMEOUT') ? { ...led, raftIndex: led.raftIndex + 1n } : null));
+    here.etcd
+      .status({ signal })
+      .catch((error: unknown) =>
+        led !== null && isAppError(error, 'TIMEOUT') ? { ...led, raftIndex: led.raftIndex + 1n } : null,
+      );
 
   const run = async (signal: AbortSignal): Promise<void> => {
     const self = selfNow();
@@ -48,12 +59,20 @@ export const startSteering = (here: SteerHere, { fitness, handOver }: SteerGiven
     }
     const members = observer.feed.get().members.map((member) => ({ ...member, isLeader: member.isSelf }));
     const measured = await paces.look({ members, raftIndex: status.raftIndex }, signal);
-    const wish = planHandOver({ nowMs: clock.now(), self, members, duties: observer.duties(), preferredSteadyMs: steady.ofPreferred(members), ...measured });
+    const wish = planHandOver({
+      nowMs: clock.now(),
+      self,
+      members,
+      duties: observer.duties(),
+      preferredSteadyMs: steady.ofPreferred(members),
+      ...measured,
+    });
     if (wish === null) return endOverdue(here, signal);
     steady.forget();
     await handOver({ to: wish.to, reason: wish.reason }, signal);
     paces.forget();
-    if (wish.wasSlow) await here.stores.duties.change(async (duties) => ({ duties: withSlow(duties, self.name, clock.now()) }), signal);
+    if (wish.wasSlow)
+      await here.stores.duties.change(async (duties) => ({ duties: withSlow(duties, self.name, clock.now()) }), signal);
   };
   runLoop({
     name: 'leadership',
@@ -86,13 +105,17 @@ const createPaces = ({ clock, config }: SteerHere, fitness: SteerGiven['fitness'
     forget: () => {
       ownPaces = [];
     },
-    look: async ({ members, raftIndex }: { readonly members: readonly Member[]; readonly raftIndex: bigint }, signal: AbortSignal) => {
+    look: async (
+      { members, raftIndex }: { readonly members: readonly Member[]; readonly raftIndex: bigint },
+      signal: AbortSignal,
+    ) => {
       const others = members.filter(({ isSelf, role, phase }) => !isSelf && role === 'voter' && phase === 'ready');
       const isDue = others.length > 0 && (raftIndex !== seenIndex || isDoubting());
       seenIndex = raftIndex;
       const startedAt = clock.monotonic();
       let slow = isDue ? await slowPace(signal) : null;
-      if (isDue && slow === null && ownPaces.length > 0) slow = await clock.sleep(LOOK_MS.again, signal).then(() => slowPace(signal));
+      if (isDue && slow === null && ownPaces.length > 0)
+        slow = await clock.sleep(LOOK_MS.again, signal).then(() => slowPace(signal));
       tookMs = clock.monotonic() - startedAt;
       ownPaces = slow === null ? [] : [...ownPaces, slow].slice(-SLOW_LOOKS);
       const told = ownPaces.length === 0 ? [] : [...(await fitness.of(others, signal))];
@@ -106,7 +129,11 @@ const createSteadiness = ({ clock, config, observer }: SteerHere) => {
   const since = new Map<string, number>();
   const isWell = ({ id, lagEntries }: Member): boolean => {
     const heard = observer.heard(id);
-    return heard?.isFresh === true && heard.status.programs?.isServing !== false && (lagEntries ?? 0) <= config.membership.promote_max_lag;
+    return (
+      heard?.isFresh === true &&
+      heard.status.programs?.isServing !== false &&
+      (lagEntries ?? 0) <= config.membership.promote_max_lag
+    );
   };
   return {
     forget: () => since.clear(),
@@ -124,7 +151,10 @@ const createSteadiness = ({ clock, config, observer }: SteerHere) => {
 
 const withSlow = (duties: Duties, name: string, atMs: number): Duties => ({
   ...duties,
-  slow: [...duties.slow.filter((one) => one.name !== name && atMs - one.atMs < SLOW_REMEMBERED_MS), { name, atMs: Math.round(atMs) }],
+  slow: [
+    ...duties.slow.filter((one) => one.name !== name && atMs - one.atMs < SLOW_REMEMBERED_MS),
+    { name, atMs: Math.round(atMs) },
+  ],
 });
 
 /** A mark holds by its time alone; this only tells of its end, once. */
@@ -134,7 +164,15 @@ const endOverdue = async ({ clock, events, observer, stores }: SteerHere, signal
   await stores.duties.change(async (duties) => {
     const over = duties.maintenance.filter(isOver);
     if (over.length === 0) return null;
-    const told = over.map(({ name }) => events.toPut({ type: 'member.maintenance-ended', subject: name, detail: 'The maintenance period expired' }, signal));
-    return { duties: { ...duties, maintenance: duties.maintenance.filter((mark) => !over.includes(mark)) }, besides: await Promise.all(told) };
+    const told = over.map(({ name }) =>
+      events.toPut(
+        { type: 'member.maintenance-ended', subject: name, detail: 'The maintenance period expired' },
+        signal,
+      ),
+    );
+    return {
+      duties: { ...duties, maintenance: duties.maintenance.filter((mark) => !over.includes(mark)) },
+      besides: await Promise.all(told),
+    };
   }, signal);
 };

@@ -15,7 +15,11 @@ export const createDutiesStore = (etcd: RecordsEtcd) => {
   const read = async (call: { readonly signal: AbortSignal; readonly serializable?: boolean }) => {
     const kv = await confirmedRead(etcd, () => etcd.get(keys.duties, call));
     try {
-      return { duties: kv === null ? NO_DUTIES : codec.decode(kv).value, revision: kv?.modRevision ?? 0n, unreadable: [] };
+      return {
+        duties: kv === null ? NO_DUTIES : codec.decode(kv).value,
+        revision: kv?.modRevision ?? 0n,
+        unreadable: [],
+      };
     } catch (error) {
       if (!isAppError(error, 'RECORD_UNREADABLE')) throw error;
       return { duties: NO_DUTIES, revision: kv?.modRevision ?? 0n, unreadable: [keys.duties] };
@@ -30,8 +34,20 @@ export const createDutiesStore = (etcd: RecordsEtcd) => {
         const { duties, revision } = await read({ signal });
         const changed = await decide(duties);
         if (changed === null) return duties;
-        const then: Op[] = [...(changed.besides ?? []), { kind: 'put', key: keys.duties, value: codec.encode(changed.duties) }];
-        if ((await commit({ etcd }, { compares: [{ kind: 'mod-revision', key: keys.duties, equals: revision }], then }, { signal })).ok) return changed.duties;
+        const then: Op[] = [
+          ...(changed.besides ?? []),
+          { kind: 'put', key: keys.duties, value: codec.encode(changed.duties) },
+        ];
+        if (
+          (
+            await commit(
+              { etcd },
+              { compares: [{ kind: 'mod-revision', key: keys.duties, equals: revision }], then },
+              { signal },
+            )
+          ).ok
+        )
+          return changed.duties;
       }
     },
   };

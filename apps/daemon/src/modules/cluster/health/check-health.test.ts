@@ -1,6 +1,6 @@
 import { AppError } from '@quorate/core/errors/app-error';
-import { describe, expect, it } from 'vitest';
 import type { EtcdStatus } from '@quorate/etcd/api';
+import { describe, expect, it } from 'vitest';
 import { checkHealth } from './check-health';
 
 const SELF = 1n;
@@ -9,7 +9,12 @@ type Seen = Pick<EtcdStatus, 'leaderId' | 'raftTerm'>;
 /** `statuses`: what etcd says of itself, one after the other. */
 const check = (statuses: Seen[], confirm: (signal: AbortSignal) => Promise<bigint>) => {
   const status = async () => ({ memberId: SELF, isLearner: false, ...statuses.shift() }) as EtcdStatus;
-  const here = { etcd: { status }, isServing: () => true, observer: { feed: { get: () => ({ members: [] }) } }, stores: { ca: { confirm } } };
+  const here = {
+    etcd: { status },
+    isServing: () => true,
+    observer: { feed: { get: () => ({ members: [] }) } },
+    stores: { ca: { confirm } },
+  };
   return checkHealth(here, { isStopping: () => false, isActive: async () => false }, new AbortController().signal);
 };
 
@@ -21,11 +26,17 @@ describe('whether this replica leads', () => {
   });
 
   it('is not so when nobody confirms a read', async () => {
-    expect(await check([leading], () => Promise.reject(new AppError('TIMEOUT', { message: 'late' })))).toMatchObject({ ready: false, isLeader: false });
+    expect(await check([leading], () => Promise.reject(new AppError('TIMEOUT', { message: 'late' })))).toMatchObject({
+      ready: false,
+      isLeader: false,
+    });
   });
 
   it('is not so when it thought so, and its successor confirmed the read', async () => {
-    expect(await check([leading, { leaderId: 2n, raftTerm: 5n }], async () => 5n)).toMatchObject({ ready: true, isLeader: false });
+    expect(await check([leading, { leaderId: 2n, raftTerm: 5n }], async () => 5n)).toMatchObject({
+      ready: true,
+      isLeader: false,
+    });
   });
 
   it('is not so as soon as etcd loses its leader while the read is outstanding', async () => {

@@ -1,9 +1,9 @@
 import type { Member } from '@quorate/core/cluster/member';
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { EtcdStatus } from '@quorate/etcd/api';
-import type { Here } from '../../../platform/context';
 import { withTimeout } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
+import type { Here } from '../../../platform/context';
 import type { ClusterStores } from '../stores';
 
 /** Whether this replica serves: what the unauthenticated health routes answer from. */
@@ -46,7 +46,11 @@ export const checkHealth = async (here: HealthHere, given: Given, signal: AbortS
   }
 };
 
-const ask = async ({ etcd, isServing, observer, stores }: HealthHere, { isStopping, isActive }: Given, signal: AbortSignal): Promise<Health> => {
+const ask = async (
+  { etcd, isServing, observer, stores }: HealthHere,
+  { isStopping, isActive }: Given,
+  signal: AbortSignal,
+): Promise<Health> => {
   const startedAtMs = systemClock.monotonic();
   const askStatus = () =>
     etcd
@@ -55,16 +59,25 @@ const ask = async ({ etcd, isServing, observer, stores }: HealthHere, { isStoppi
   const reading = stores.ca.confirm(withTimeout(signal, READY_CHECK_MS)).catch(explainFailedRead);
   const active = isActive(signal).catch(() => false);
   const status = await askStatus();
-  const no = (reason: string, part: Partial<Health> = {}): Health => ({ live: true, ready: false, reason, isLeader: false, hasQuorum: false, ...part });
+  const no = (reason: string, part: Partial<Health> = {}): Health => ({
+    live: true,
+    ready: false,
+    reason,
+    isLeader: false,
+    hasQuorum: false,
+    ...part,
+  });
   if (typeof status === 'string') return no(status);
   const isStandby = observer.feed.get().members.some(({ isSelf, role }) => isSelf && role === 'standby');
-  if (status.isLearner && !isStandby) return no('this replica is a learner and is still catching up', { hasQuorum: status.leaderId !== 0n });
+  if (status.isLearner && !isStandby)
+    return no('this replica is a learner and is still catching up', { hasQuorum: status.leaderId !== 0n });
   if (status.leaderId === 0n) return no(NO_LEADER);
   const term = await Promise.race([reading, untilLeaderless(askStatus, signal)]);
   if (typeof term === 'string') return no(term);
   // One that was deposed unawares gets its read confirmed too, by its successor: who leads is believed only of the term of that read.
   const now = term === status.raftTerm ? status : await askStatus();
-  const isLeader = typeof now !== 'string' && now.leaderId === status.memberId && !isHandingOn(observer.feed.get().members);
+  const isLeader =
+    typeof now !== 'string' && now.leaderId === status.memberId && !isHandingOn(observer.feed.get().members);
   if (!isServing()) return no('this replica is still starting', { hasQuorum: true });
   if (isStopping()) return no('this replica is stopping', { hasQuorum: true });
   const tookMs = systemClock.monotonic() - startedAtMs;

@@ -13,29 +13,63 @@ const memberOf = (status: ReturnType<typeof draw>, id: string) => {
 const codes = (status: ReturnType<typeof draw>) => status.healthChecks.map(({ code }) => code);
 const silent = (id: string, forMs: number) => makeHeard(id, { isFresh: false, atMs: NOON_MS - forMs });
 const withLearner = (part: Parameters<typeof makeFacts>[0] = {}) =>
-  draw({ members: [...['a', 'b', 'c'].map((id) => makeMember(id)), makeMember('d', { role: 'learner' })], joins: [makeLiveJoin(1)], ...part });
+  draw({
+    members: [...['a', 'b', 'c'].map((id) => makeMember(id)), makeMember('d', { role: 'learner' })],
+    joins: [makeLiveJoin(1)],
+    ...part,
+  });
 
 describe('the picture of a healthy cluster', () => {
   it('shows every voter in contact, the leader, and how many failures it survives', () => {
     const status = draw();
-    expect(status.members.map(({ id, phase, isLeader, isSelf, lagEntries }) => [id, phase, isLeader, isSelf, lagEntries])).toEqual([
+    expect(
+      status.members.map(({ id, phase, isLeader, isSelf, lagEntries }) => [id, phase, isLeader, isSelf, lagEntries]),
+    ).toEqual([
       ['a', 'ready', true, true, 0],
       ['b', 'ready', false, false, 0],
       ['c', 'ready', false, false, 0],
     ]);
-    expect(status).toMatchObject({ leaderId: 'a', raftTerm: '7', servedBy: { memberId: 'a', name: 'n-a', role: 'voter' } });
-    expect(status.quorum).toMatchObject({ voters: 3, reachable: 3, toleranceNow: 1, summary: 'survives 1 more failure' });
+    expect(status).toMatchObject({
+      leaderId: 'a',
+      raftTerm: '7',
+      servedBy: { memberId: 'a', name: 'n-a', role: 'voter' },
+    });
+    expect(status.quorum).toMatchObject({
+      voters: 3,
+      reachable: 3,
+      toleranceNow: 1,
+      summary: 'survives 1 more failure',
+    });
     expect(status.healthChecks).toEqual([]);
   });
 
   it('tells what this replica knows of itself first hand, of others what they said last', () => {
-    const status = draw({ heard: new Map([makeHeard('b', { rttMs: 1.5, atMs: NOON_MS - 400 }, { raftAppliedIndex: '990', dbSizeBytes: 7 }), makeHeard('c')]) });
-    expect(memberOf(status, 'a')).toMatchObject({ rttMs: 0, lastContactAt: new Date(NOON_MS).toISOString(), dbSizeBytes: 20_480, etcdVersion: '3.5.26' });
-    expect(memberOf(status, 'b')).toMatchObject({ rttMs: 1.5, lastContactAt: new Date(NOON_MS - 400).toISOString(), dbSizeBytes: 7, lagEntries: 10 });
+    const status = draw({
+      heard: new Map([
+        makeHeard('b', { rttMs: 1.5, atMs: NOON_MS - 400 }, { raftAppliedIndex: '990', dbSizeBytes: 7 }),
+        makeHeard('c'),
+      ]),
+    });
+    expect(memberOf(status, 'a')).toMatchObject({
+      rttMs: 0,
+      lastContactAt: new Date(NOON_MS).toISOString(),
+      dbSizeBytes: 20_480,
+      etcdVersion: '3.5.26',
+    });
+    expect(memberOf(status, 'b')).toMatchObject({
+      rttMs: 1.5,
+      lastContactAt: new Date(NOON_MS - 400).toISOString(),
+      dbSizeBytes: 7,
+      lagEntries: 10,
+    });
   });
 
   it('is in the order of names, whatever order etcd lists members in', () => {
-    const members = [makeMember('c', { name: 'alpha' }), makeMember('a', { name: 'gamma' }), makeMember('b', { name: 'beta' })];
+    const members = [
+      makeMember('c', { name: 'alpha' }),
+      makeMember('a', { name: 'gamma' }),
+      makeMember('b', { name: 'beta' }),
+    ];
     expect(draw({ members }).members.map(({ name }) => name)).toEqual(['alpha', 'beta', 'gamma']);
   });
 
@@ -73,12 +107,23 @@ describe('a voter that falls silent', () => {
 
   it('is unreachable when nobody ever heard of it', () => {
     const status = draw({ heard: new Map([makeHeard('b')]) });
-    expect(memberOf(status, 'c')).toMatchObject({ phase: 'unreachable', lastContactAt: null, raftAppliedIndex: null, lagEntries: null });
+    expect(memberOf(status, 'c')).toMatchObject({
+      phase: 'unreachable',
+      lastContactAt: null,
+      raftAppliedIndex: null,
+      lagEntries: null,
+    });
   });
 
   it('is one of two that make the cluster read-only, and the picture says so', () => {
-    const status = draw({ heard: new Map([silent('b', 9_000), silent('c', 9_000)]), etcd: makeEtcdStatus({ leaderId: 0n }) });
-    expect(status).toMatchObject({ leaderId: null, quorum: { hasQuorum: false, summary: 'cannot write: 2 of 3 voters are down' } });
+    const status = draw({
+      heard: new Map([silent('b', 9_000), silent('c', 9_000)]),
+      etcd: makeEtcdStatus({ leaderId: 0n }),
+    });
+    expect(status).toMatchObject({
+      leaderId: null,
+      quorum: { hasQuorum: false, summary: 'cannot write: 2 of 3 voters are down' },
+    });
     expect(codes(status)[0]).toBe('NO_QUORUM');
   });
 });
@@ -91,12 +136,18 @@ describe('the quorum', () => {
     const status = draw({ heard: bothSilent, slow: new Set(['b', 'c']), recentlySlow: new Set(['b', 'c']) });
     expect(status.quorum).toMatchObject({ hasQuorum: true, reachable: 3, summary: 'survives 1 more failure' });
     expect(status.members.map(({ phase }) => phase)).toEqual(['ready', 'slow', 'slow']);
-    expect(status.healthChecks).toMatchObject([{ code: 'REPLICAS_SLOW', title: 'Several replicas are responding slowly: n-b, n-c.' }]);
+    expect(status.healthChecks).toMatchObject([
+      { code: 'REPLICAS_SLOW', title: 'Several replicas are responding slowly: n-b, n-c.' },
+    ]);
   });
 
   it('exists while the local etcd has a leader, even if no other replica answers polls', () => {
     const status = draw({ heard: bothSilent });
-    expect(status.quorum).toMatchObject({ hasQuorum: true, toleranceNow: 0, summary: 'etcd has quorum, but 2 of 3 voters do not respond to status requests' });
+    expect(status.quorum).toMatchObject({
+      hasQuorum: true,
+      toleranceNow: 0,
+      summary: 'etcd has quorum, but 2 of 3 voters do not respond to status requests',
+    });
     expect(codes(status)).not.toContain('NO_QUORUM');
   });
 
@@ -134,8 +185,11 @@ describe('the quorum', () => {
 
 describe('the clock of a single replica', () => {
   it('is reported when it is far behind the newest event', () => {
-    const at = (latestEventAtMs: number) => draw({ members: [makeMember('a')], heard: new Map(), latestEventAtMs }).healthChecks.map(({ title }) => title);
-    expect(at(NOON_MS + 40 * 86_400_000)).toContain('The clock of n-a is 40 days behind the latest timestamp in its data.');
+    const at = (latestEventAtMs: number) =>
+      draw({ members: [makeMember('a')], heard: new Map(), latestEventAtMs }).healthChecks.map(({ title }) => title);
+    expect(at(NOON_MS + 40 * 86_400_000)).toContain(
+      'The clock of n-a is 40 days behind the latest timestamp in its data.',
+    );
     expect(at(NOON_MS + 60_000)).toEqual(at(NOON_MS));
   });
 });
@@ -148,10 +202,18 @@ describe('the leader', () => {
   });
 
   it('is the one that a fresh voter names while the own etcd does not answer', () => {
-    const heard = new Map([makeHeard('b', { isFresh: false }, { leaderId: 'a' }), makeHeard('c', {}, { leaderId: 'c' })]);
+    const heard = new Map([
+      makeHeard('b', { isFresh: false }, { leaderId: 'a' }),
+      makeHeard('c', {}, { leaderId: 'c' }),
+    ]);
     const status = draw({ etcd: null, heard });
     expect(status).toMatchObject({ leaderId: 'c', raftTerm: '7' });
-    expect(memberOf(status, 'a')).toMatchObject({ phase: 'unreachable', isLeader: false, etcdVersion: null, dbSizeBytes: null });
+    expect(memberOf(status, 'a')).toMatchObject({
+      phase: 'unreachable',
+      isLeader: false,
+      etcdVersion: null,
+      dbSizeBytes: null,
+    });
     expect(memberOf(status, 'c').isLeader).toBe(true);
   });
 
@@ -163,11 +225,18 @@ describe('the leader', () => {
 
 describe('a learner', () => {
   it('is unstarted until somebody hears of it', () => {
-    expect(memberOf(withLearner(), 'd')).toMatchObject({ phase: 'unstarted', role: 'learner', join: { joinId: joinIdOf(1) } });
+    expect(memberOf(withLearner(), 'd')).toMatchObject({
+      phase: 'unstarted',
+      role: 'learner',
+      join: { joinId: joinIdOf(1) },
+    });
   });
 
   it('is catching up while it is in contact, and stalled when it falls silent', () => {
-    const status = (forMs: number) => withLearner({ heard: new Map([makeHeard('d', { isFresh: forMs === 0, atMs: NOON_MS - forMs }, { isLearner: true })]) });
+    const status = (forMs: number) =>
+      withLearner({
+        heard: new Map([makeHeard('d', { isFresh: forMs === 0, atMs: NOON_MS - forMs }, { isLearner: true })]),
+      });
     expect(memberOf(status(0), 'd').phase).toBe('catching-up');
     expect(memberOf(status(9_000), 'd').phase).toBe('stalled');
   });
@@ -183,7 +252,10 @@ describe('a learner', () => {
       history: new Map([[joinIdOf(1), [{ atMs: NOON_MS - 60_000, appliedIndex: 1n }]]]),
       maxLagEntries: 10,
     });
-    expect(memberOf(status, 'd')).toMatchObject({ phase: 'stalled', join: { stallReason: expect.stringContaining('999 log entries behind') } });
+    expect(memberOf(status, 'd')).toMatchObject({
+      phase: 'stalled',
+      join: { stallReason: expect.stringContaining('999 log entries behind') },
+    });
     expect(codes(status)).toContain('LEARNER_STALLED');
   });
 
@@ -204,11 +276,15 @@ describe('the progress of a join', () => {
   ]);
 
   it('is percent, seconds left and no complaint while it moves', () => {
-    expect(withLearner({ history }).joins).toMatchObject([{ phase: 'catching-up', percent: 50, etaSeconds: 5, stallReason: null, queuePosition: null }]);
+    expect(withLearner({ history }).joins).toMatchObject([
+      { phase: 'catching-up', percent: 50, etaSeconds: 5, stallReason: null, queuePosition: null },
+    ]);
   });
 
   it('is unknown while nothing was heard', () => {
-    expect(withLearner().joins).toMatchObject([{ percent: null, etaSeconds: null, stallReason: null, tokenId: expect.any(String) }]);
+    expect(withLearner().joins).toMatchObject([
+      { percent: null, etaSeconds: null, stallReason: null, tokenId: expect.any(String) },
+    ]);
   });
 
   it('counts by its samples: a record that was written long ago does not make it stall', () => {
@@ -219,32 +295,56 @@ describe('the progress of a join', () => {
   it('is a place in the queue for those that wait, none for those that still check', () => {
     const waiting = (number: number, phase: 'checked' | 'reserved') =>
       makeLiveJoin(number, { phase, admittedAtMs: null, memberId: null, joiner: makeJoiner(number) });
-    const positions = (joins: ReturnType<typeof waiting>[]) => draw({ joins }).joins.map(({ queuePosition }) => queuePosition);
-    expect(positions([makeLiveJoin(1), waiting(2, 'checked'), waiting(3, 'reserved'), waiting(4, 'checked')])).toEqual([null, 1, null, 2]);
+    const positions = (joins: ReturnType<typeof waiting>[]) =>
+      draw({ joins }).joins.map(({ queuePosition }) => queuePosition);
+    expect(positions([makeLiveJoin(1), waiting(2, 'checked'), waiting(3, 'reserved'), waiting(4, 'checked')])).toEqual([
+      null,
+      1,
+      null,
+      2,
+    ]);
     expect(positions([waiting(2, 'checked'), waiting(4, 'checked')])).toEqual([null, 2]);
   });
 
   it('is told once of a host that tries again, which reserves a place each time', () => {
     const again = (number: number, updatedAtMs: number) =>
-      makeLiveJoin(number, { phase: 'checked', admittedAtMs: null, memberId: null, joiner: makeJoiner(2), updatedAtMs });
+      makeLiveJoin(number, {
+        phase: 'checked',
+        admittedAtMs: null,
+        memberId: null,
+        joiner: makeJoiner(2),
+        updatedAtMs,
+      });
     expect(draw({ joins: [again(2, 1_000), again(3, 2_000)] }).joins).toHaveLength(1);
   });
 
   it('is over with the join: an undone one is a finding instead, a promoted one nothing', () => {
-    const undone = makeLiveJoin(1, { phase: 'undone', undoneReason: 'no progress for 300 s', updatedAtMs: NOON_MS - 60_000 });
+    const undone = makeLiveJoin(1, {
+      phase: 'undone',
+      undoneReason: 'no progress for 300 s',
+      updatedAtMs: NOON_MS - 60_000,
+    });
     const status = draw({ joins: [undone, makeLiveJoin(2, { phase: 'promoted' })] });
     expect(status.joins).toEqual([]);
-    expect(status.healthChecks).toMatchObject([{ code: 'JOIN_ROLLED_BACK', evidence: expect.stringContaining('no progress for 300 s') }]);
+    expect(status.healthChecks).toMatchObject([
+      { code: 'JOIN_ROLLED_BACK', evidence: expect.stringContaining('no progress for 300 s') },
+    ]);
   });
 
   it('that never got past its checks is no finding when it ends', () => {
-    expect(draw({ joins: [makeLiveJoin(1, { phase: 'undone', admittedAtMs: null, memberId: null })] }).healthChecks).toEqual([]);
+    expect(
+      draw({ joins: [makeLiveJoin(1, { phase: 'undone', admittedAtMs: null, memberId: null })] }).healthChecks,
+    ).toEqual([]);
   });
 });
 
 describe('findings about this replica', () => {
   it.each([
-    ['an etcd that is being restarted', { etcdRestarting: { restarts: 3, reason: 'etcd was terminated by SIGKILL', remedy: null } }, 'ETCD_RESTARTING'],
+    [
+      'an etcd that is being restarted',
+      { etcdRestarting: { restarts: 3, reason: 'etcd was terminated by SIGKILL', remedy: null } },
+      'ETCD_RESTARTING',
+    ],
     ['a mode that its data rule out', { modeIgnored: true }, 'MODE_IGNORED'],
     ['a missing CA key', { hasCaKey: false }, 'CA_KEY_MISSING'],
     ['a missing cluster key', { hasClusterKey: false }, 'CLUSTER_KEY_MISSING'],
@@ -265,7 +365,12 @@ describe('findings about this replica', () => {
 describe('a replica that knows nothing yet', () => {
   it('has a picture all the same', () => {
     const status = draw({ members: [], heard: new Map(), etcd: null });
-    expect(status).toMatchObject({ members: [], leaderId: null, servedBy: { name: 'n-a', role: 'voter' }, quorum: { voters: 0 } });
+    expect(status).toMatchObject({
+      members: [],
+      leaderId: null,
+      servedBy: { name: 'n-a', role: 'voter' },
+      quorum: { voters: 0 },
+    });
     expect(status.replicaUrls).toEqual(['https://a:8443']);
   });
 });

@@ -19,13 +19,24 @@ export const drawCluster = (facts: ClusterFacts): ClusterStatus => {
   const { leaderId, raftTerm } = leadershipOf(facts);
   const leaderIndex = indexOf(facts, leaderId);
   const live = facts.joins.filter((join, _, all) => isJoinLive(join.phase) && !isRepeated(join, all));
-  const joins = live.map((join) => describeJoin(facts, join, { leaderIndex, queuePosition: queuePosition(live, join) }));
+  const joins = live.map((join) =>
+    describeJoin(facts, join, { leaderIndex, queuePosition: queuePosition(live, join) }),
+  );
   const members = [...facts.members]
     .sort((a, b) => inNaturalOrder(a.name, b.name))
-    .map((member) => describeMember(facts, member, { leaderId, leaderIndex, join: joins.find((join) => join.memberId === member.id) ?? null }));
+    .map((member) =>
+      describeMember(facts, member, {
+        leaderId,
+        leaderIndex,
+        join: joins.find((join) => join.memberId === member.id) ?? null,
+      }),
+    );
   // A learner never starts an election, so its etcd keeps naming the last leader after that leader is gone.
   const isVoter = facts.etcd?.isLearner === false;
-  const quorum = reportLiveQuorum(members, { hasLeader: isVoter && leaderId !== null, isLeaderOverdue: facts.isLeaderOverdue });
+  const quorum = reportLiveQuorum(members, {
+    hasLeader: isVoter && leaderId !== null,
+    isLeaderOverdue: facts.isLeaderOverdue,
+  });
   const self = members.find((member) => member.isSelf);
   return {
     clusterId: facts.clusterId,
@@ -39,7 +50,9 @@ export const drawCluster = (facts: ClusterFacts): ClusterStatus => {
     lastEventId: facts.lastEventId,
     admissionRole: facts.admissionRole,
     // Without a leader nobody renews anything.
-    ...(facts.virtual && { virtualIp: { addresses: facts.virtual.addresses, active: leaderId === null ? null : facts.virtual.active } }),
+    ...(facts.virtual && {
+      virtualIp: { addresses: facts.virtual.addresses, active: leaderId === null ? null : facts.virtual.active },
+    }),
     links: describeLinks(facts, members),
     joins,
     healthChecks: evaluateConditions({
@@ -73,7 +86,10 @@ export const drawCluster = (facts: ClusterFacts): ClusterStatus => {
       generation: facts.generation,
       undoneJoins: facts.joins
         .filter(
-          (join) => join.phase === 'undone' && join.admittedAtMs !== null && !members.some(({ name, role }) => name === join.joiner.name && role !== 'learner'),
+          (join) =>
+            join.phase === 'undone' &&
+            join.admittedAtMs !== null &&
+            !members.some(({ name, role }) => name === join.joiner.name && role !== 'learner'),
         )
         .map((join) => ({ name: join.joiner.name, reason: join.undoneReason ?? '', atMs: join.updatedAtMs })),
       etcdRestarting: facts.etcdRestarting,
@@ -87,7 +103,11 @@ export const drawCluster = (facts: ClusterFacts): ClusterStatus => {
       modeIgnored: facts.modeIgnored,
       ca: facts.ca,
       address: facts.address,
-      certificates: facts.certificates.map(({ file, notAfter, isRenewed }) => ({ file, notAfterMs: notAfter.getTime(), isRenewed })),
+      certificates: facts.certificates.map(({ file, notAfter, isRenewed }) => ({
+        file,
+        notAfterMs: notAfter.getTime(),
+        isRenewed,
+      })),
       tlsFilesProblem: facts.tlsFilesProblem,
       permissionProblems: facts.permissionProblems,
       nodeVersion: facts.nodeVersion,
@@ -108,11 +128,17 @@ export const drawCluster = (facts: ClusterFacts): ClusterStatus => {
 
 /** A host that tries again reserves a place anew each time; what it had before ends by itself. */
 const isRepeated = (join: JoinRecord, all: readonly JoinRecord[]): boolean =>
-  join.admittedAtMs === null && all.some((other) => isJoinLive(other.phase) && other.joiner.name === join.joiner.name && other.updatedAtMs > join.updatedAtMs);
+  join.admittedAtMs === null &&
+  all.some(
+    (other) =>
+      isJoinLive(other.phase) && other.joiner.name === join.joiner.name && other.updatedAtMs > join.updatedAtMs,
+  );
 
 /** Of this member and of all that were heard lately. */
 const describeLinks = (facts: ClusterFacts, members: readonly Member[]): ClusterStatus['links'] => {
-  const reports = new Map([...facts.heard].flatMap(([id, heard]) => (isResponding(facts, id) ? [[id, heard.status.links] as const] : [])));
+  const reports = new Map(
+    [...facts.heard].flatMap(([id, heard]) => (isResponding(facts, id) ? [[id, heard.status.links] as const] : [])),
+  );
   if (facts.etcd) reports.set(facts.self.memberId, [...facts.links]);
   return drawLinks(
     members.map((member) => member.id),
@@ -121,19 +147,27 @@ const describeLinks = (facts: ClusterFacts, members: readonly Member[]): Cluster
 };
 
 /** Whether the last report of another replica still describes it. */
-const isResponding = ({ heard, slow }: ClusterFacts, memberId: string): boolean => heard.get(memberId)?.isFresh === true || slow.has(memberId);
+const isResponding = ({ heard, slow }: ClusterFacts, memberId: string): boolean =>
+  heard.get(memberId)?.isFresh === true || slow.has(memberId);
 
 const disksOf = (facts: ClusterFacts): HealthView['disks'] => [
   ...facts.disks.map((disk) => ({ name: facts.self.name, disk })),
-  ...[...facts.heard].flatMap(([id, { status }]) => (isResponding(facts, id) ? status.disks.map((disk) => ({ name: status.name, disk })) : [])),
+  ...[...facts.heard].flatMap(([id, { status }]) =>
+    isResponding(facts, id) ? status.disks.map((disk) => ({ name: status.name, disk })) : [],
+  ),
 ];
 
 /** The leader and its term according to the local etcd. Another voter's report is used while the local etcd is down, or slow and behind. */
 const leadershipOf = ({ etcd, heard, self, slow }: ClusterFacts): Pick<ClusterStatus, 'leaderId' | 'raftTerm'> => {
-  const reported = [...heard.values()].find(({ isFresh, status }) => isFresh && !status.isLearner && status.leaderId !== null)?.status;
+  const reported = [...heard.values()].find(
+    ({ isFresh, status }) => isFresh && !status.isLearner && status.leaderId !== null,
+  )?.status;
   if (reported && (etcd === null || (slow.has(self.memberId) && BigInt(reported.raftTerm) > etcd.raftTerm)))
     return { leaderId: reported.leaderId, raftTerm: reported.raftTerm };
-  return { leaderId: etcd === null || etcd.leaderId === 0n ? null : etcd.leaderId.toString(16), raftTerm: etcd?.raftTerm.toString() ?? '0' };
+  return {
+    leaderId: etcd === null || etcd.leaderId === 0n ? null : etcd.leaderId.toString(16),
+    raftTerm: etcd?.raftTerm.toString() ?? '0',
+  };
 };
 
 const indexOf = (facts: ClusterFacts, memberId: string | null): bigint | null => {
@@ -143,7 +177,11 @@ const indexOf = (facts: ClusterFacts, memberId: string | null): bigint | null =>
   return told === undefined ? null : BigInt(told);
 };
 
-type MemberContext = { readonly leaderId: string | null; readonly leaderIndex: bigint | null; readonly join: JoinProgress | null };
+type MemberContext = {
+  readonly leaderId: string | null;
+  readonly leaderIndex: bigint | null;
+  readonly join: JoinProgress | null;
+};
 
 const describeMember = (facts: ClusterFacts, member: CachedMember, context: MemberContext): Member => {
   const isSelf = member.id === facts.self.memberId;
@@ -161,18 +199,29 @@ const describeMember = (facts: ClusterFacts, member: CachedMember, context: Memb
     quorateVersion: isSelf ? facts.self.quorateVersion : (heard?.status.versions.quorate ?? null),
     raftAppliedIndex: applied?.toString() ?? null,
     lagEntries: behind === null ? null : Math.max(0, behind),
-    dbSizeBytes: isSelf ? (facts.etcd === null ? null : Number(facts.etcd.dbSizeBytes)) : (heard?.status.dbSizeBytes ?? null),
+    dbSizeBytes: isSelf
+      ? facts.etcd === null
+        ? null
+        : Number(facts.etcd.dbSizeBytes)
+      : (heard?.status.dbSizeBytes ?? null),
     lastContactAt: isSelf ? new Date(facts.nowMs).toISOString() : heard ? new Date(heard.atMs).toISOString() : null,
     rttMs: isSelf ? 0 : (heard?.rttMs ?? null),
     join: context.join,
   };
 };
 
-type PhaseContext = { readonly heard: Heard | null; readonly isSelf: boolean; readonly join: JoinProgress | null; readonly hasLeader: boolean };
+type PhaseContext = {
+  readonly heard: Heard | null;
+  readonly isSelf: boolean;
+  readonly join: JoinProgress | null;
+  readonly hasLeader: boolean;
+};
 
 const phaseOf = (facts: ClusterFacts, member: CachedMember, context: PhaseContext): MemberPhase => {
   const { heard, isSelf, join, hasLeader } = context;
-  const inContact = isSelf ? facts.etcd !== null : heard !== null && (heard.isFresh || facts.nowMs - heard.atMs < UNREACHABLE_MS);
+  const inContact = isSelf
+    ? facts.etcd !== null
+    : heard !== null && (heard.isFresh || facts.nowMs - heard.atMs < UNREACHABLE_MS);
   const hasResponded = isSelf || heard !== null;
   const isSlow = facts.slow.has(member.id);
   // A voter whose first response is outstanding must not make up a quorum that etcd does not have.
@@ -183,12 +232,17 @@ const phaseOf = (facts: ClusterFacts, member: CachedMember, context: PhaseContex
   return heard === null ? 'unstarted' : 'stalled';
 };
 
-const describeJoin = (facts: ClusterFacts, join: JoinRecord, context: { leaderIndex: bigint | null; queuePosition: number | null }): JoinProgress => {
+const describeJoin = (
+  facts: ClusterFacts,
+  join: JoinRecord,
+  context: { leaderIndex: bigint | null; queuePosition: number | null },
+): JoinProgress => {
   const points = facts.history.get(join.id) ?? [];
   const applied = points.at(-1)?.appliedIndex ?? null;
   const { queuePosition } = context;
   const lagEntries = applied === null || context.leaderIndex === null ? null : maxOf(0n, context.leaderIndex - applied);
-  const lastGrowth = points.findLast((point, at) => at === 0 || point.appliedIndex > (points[at - 1]?.appliedIndex ?? 0n))?.atMs ?? 0;
+  const lastGrowth =
+    points.findLast((point, at) => at === 0 || point.appliedIndex > (points[at - 1]?.appliedIndex ?? 0n))?.atMs ?? 0;
   return {
     joinId: join.id,
     name: join.joiner.name,

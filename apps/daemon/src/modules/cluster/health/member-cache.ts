@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { type KnownMember, KnownMemberSchema } from '@quorate/core/join/known-member';
-import { z } from 'zod';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { z } from 'zod';
 
 /** What a replica remembers of the others on disk, so that it can find and show them while its own etcd does not answer. */
 const MemberCacheSchema = z.object({ v: z.literal(1), members: z.array(KnownMemberSchema) });
@@ -24,7 +24,10 @@ export const writeMemberCache = (dataDir: string, members: readonly CachedMember
   writeFileAtomic(cacheFile(dataDir), `${JSON.stringify({ v: 1, members }, null, 2)}\n`);
 
 /** Writes the members when they have changed since they were written last: what a full disk refused is written with the next call. */
-export const createMemberSaver = (dataDir: string, remembered: readonly CachedMember[]): ((members: readonly CachedMember[]) => Promise<void>) => {
+export const createMemberSaver = (
+  dataDir: string,
+  remembered: readonly CachedMember[],
+): ((members: readonly CachedMember[]) => Promise<void>) => {
   let written = JSON.stringify(remembered);
   return async (members) => {
     const text = JSON.stringify(members);

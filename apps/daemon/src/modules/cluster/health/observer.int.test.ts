@@ -4,19 +4,19 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestCluster, type TestCluster } from '@quorate/etcd/testing/test-cluster';
 import type { TestMember } from '@quorate/etcd/testing/test-member';
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import { createClusterClock } from '@quorate/kit/cluster-clock';
 import { createFakeClock, type FakeClock } from '@quorate/kit/testing/fake-clock';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createDutiesStore } from '../duties/store';
-import { createJoinTokensStore } from '../join/tokens-store';
 import { createJoinsStore } from '../join/store';
-import { createReplicasStore } from '../membership/replicas-store';
 import { makeJoin, makeJoiner, NOON_MS } from '../join/testing/join-fixtures';
 import { createScriptedCluster, type ScriptedReplica } from '../join/testing/scripted-cluster';
+import { createJoinTokensStore } from '../join/tokens-store';
+import { createReplicasStore } from '../membership/replicas-store';
 import { type CachedMember, readMemberCache } from './member-cache';
 import { createObserver, type Observer, type ObserverDeps } from './observer';
 import { makeFacts, makeHeard, makeMember } from './testing/made-up-facts';
@@ -34,7 +34,10 @@ let neighbour: ScriptedReplica;
 let client: ReplicaClient;
 let dataDir: string;
 beforeAll(async () => {
-  const [scripted, started] = await Promise.all([createScriptedCluster(), startTestCluster(['127.0.24.121'], ['127.0.24.122'])]);
+  const [scripted, started] = await Promise.all([
+    createScriptedCluster(),
+    startTestCluster(['127.0.24.121'], ['127.0.24.122']),
+  ]);
   cluster = started;
   [neighbour, client, dataDir, learner] = await Promise.all([
     scripted.replica('127.0.24.123'),
@@ -57,10 +60,16 @@ let clock: FakeClock;
 beforeEach(async () => {
   neighbour.reset();
   clock = createFakeClock(NOON_MS);
-  for (const { key } of (await etcd.range({ prefix: '/quorate/v1/', keysOnly: true })).kvs) await etcd.txn({ compares: [], then: [{ kind: 'delete', key }] });
+  for (const { key } of (await etcd.range({ prefix: '/quorate/v1/', keysOnly: true })).kvs)
+    await etcd.txn({ compares: [], then: [{ kind: 'delete', key }] });
 });
 
-type Part = { etcd?: Pick<EtcdClient, 'status' | 'memberList'>; memberId?: string; remembered?: readonly CachedMember[]; told?: ObserverDeps['told'] };
+type Part = {
+  etcd?: Pick<EtcdClient, 'status' | 'memberList'>;
+  memberId?: string;
+  remembered?: readonly CachedMember[];
+  told?: ObserverDeps['told'];
+};
 const observe = (part: Part = {}): Observer => {
   const { self, ...facts } = makeFacts();
   const tokens = createJoinTokensStore(etcd);
@@ -74,7 +83,10 @@ const observe = (part: Part = {}): Observer => {
       clock: createClusterClock(clock),
       dataDir,
       told: part.told ?? ((_id, row) => row),
-      surroundings: () => ({ ...facts, self: { ...self, memberId: part.memberId ?? selfId, name: 'm0', replicaUrl: 'https://127.0.24.121:8443' } }),
+      surroundings: () => ({
+        ...facts,
+        self: { ...self, memberId: part.memberId ?? selfId, name: 'm0', replicaUrl: 'https://127.0.24.121:8443' },
+      }),
     },
     part.remembered ?? [],
   );
@@ -83,10 +95,18 @@ const joins = () => createJoinsStore(etcd, createJoinTokensStore(etcd));
 /** The record of the join whose learner is the one that etcd lists. */
 const writeJoin = (part: Parameters<typeof makeJoin>[1] = {}) =>
   joins().reserve(
-    makeJoin(1, { phase: 'learner-added', admittedAtMs: NOON_MS, memberId: learnerId, joiner: makeJoiner(1, { replicaUrl: neighbour.url }), ...part }),
+    makeJoin(1, {
+      phase: 'learner-added',
+      admittedAtMs: NOON_MS,
+      memberId: learnerId,
+      joiner: makeJoiner(1, { replicaUrl: neighbour.url }),
+      ...part,
+    }),
     null,
   );
-const told = (part = {}) => makeHeard(learnerId, {}, { memberId: learnerId, name: 'n1', isLearner: true, raftAppliedIndex: '5', ...part })[1].status;
+const told = (part = {}) =>
+  makeHeard(learnerId, {}, { memberId: learnerId, name: 'n1', isLearner: true, raftAppliedIndex: '5', ...part })[1]
+    .status;
 const learnerIn = ({ members }: ClusterStatus) => members.find(({ id }) => id === learnerId);
 
 describe('a look at the cluster', () => {
@@ -99,7 +119,10 @@ describe('a look at the cluster', () => {
       { id: selfId, name: 'm0', role: 'voter', replicaUrl: 'https://127.0.24.121:8443' },
       { id: learnerId, name: 'n1', role: 'learner', replicaUrl: neighbour.url },
     ]);
-    expect(status).toMatchObject({ leaderId: selfId, joins: [{ name: 'n1', phase: 'learner-added', memberId: learnerId }] });
+    expect(status).toMatchObject({
+      leaderId: selfId,
+      joins: [{ name: 'n1', phase: 'learner-added', memberId: learnerId }],
+    });
     expect(observer.etcdStatus()?.memberId.toString(16)).toBe(selfId);
   });
 
@@ -126,11 +149,17 @@ describe('a look at the cluster', () => {
     });
     const observer = observe();
     await observer.look(NEVER);
-    expect(learnerIn(observer.feed.get())).toMatchObject({ replicaUrl: `${neighbour.url}/`, publicUrl: 'https://console.example' });
+    expect(learnerIn(observer.feed.get())).toMatchObject({
+      replicaUrl: `${neighbour.url}/`,
+      publicUrl: 'https://console.example',
+    });
   });
 
   it('names records that it cannot read as a finding', async () => {
-    await etcd.txn({ compares: [], then: [{ kind: 'put', key: '/quorate/v1/joins/broken', value: new Uint8Array([1]) }] });
+    await etcd.txn({
+      compares: [],
+      then: [{ kind: 'put', key: '/quorate/v1/joins/broken', value: new Uint8Array([1]) }],
+    });
     const observer = observe();
     await observer.look(NEVER);
     expect(observer.feed.get().healthChecks.map(({ code }) => code)).toContain('RECORD_UNREADABLE');
@@ -163,8 +192,16 @@ describe('other replicas', () => {
     const observer = observe();
     await observer.look(NEVER);
     expect(neighbour.asked).toMatchObject([{ what: STATUS, by: 'm0' }]);
-    expect(observer.heard(learnerId)).toMatchObject({ isFresh: true, atMs: NOON_MS, status: { raftAppliedIndex: '5' } });
-    expect(learnerIn(observer.feed.get())).toMatchObject({ phase: 'catching-up', raftAppliedIndex: '5', join: { percent: expect.any(Number) } });
+    expect(observer.heard(learnerId)).toMatchObject({
+      isFresh: true,
+      atMs: NOON_MS,
+      status: { raftAppliedIndex: '5' },
+    });
+    expect(learnerIn(observer.feed.get())).toMatchObject({
+      phase: 'catching-up',
+      raftAppliedIndex: '5',
+      join: { percent: expect.any(Number) },
+    });
   });
 
   it('are remembered, and no longer fresh, when they fall silent', async () => {
@@ -207,7 +244,8 @@ describe('other replicas', () => {
 
 describe('the next look', () => {
   it('is due later while nothing moves, and nobody is shown the picture', async () => {
-    const memberList: EtcdClient['memberList'] = async (call) => (await etcd.memberList(call)).filter(({ isLearner }) => !isLearner);
+    const memberList: EtcdClient['memberList'] = async (call) =>
+      (await etcd.memberList(call)).filter(({ isLearner }) => !isLearner);
     const observer = observe({ etcd: { status: etcd.status, memberList } });
     expect(observer.restMs()).toBe(1_000);
     const look = async (): Promise<number> => {
@@ -289,11 +327,20 @@ describe('a learner', () => {
 
   it('borrows members and joins from a voter, for its own etcd tells neither', async () => {
     const view = {
-      members: [makeMember(selfId, { name: 'm0', replicaUrl: neighbour.url }), makeMember(learnerId, { name: 'n1', role: 'learner' })],
+      members: [
+        makeMember(selfId, { name: 'm0', replicaUrl: neighbour.url }),
+        makeMember(learnerId, { name: 'n1', role: 'learner' }),
+      ],
       joins: [makeJoin(1, { memberId: learnerId, phase: 'catching-up', admittedAtMs: NOON_MS })],
     };
-    neighbour.script(({ what }) => (what === STATUS ? told({ memberId: selfId, isLearner: false, leaderId: selfId }) : view));
-    const observer = observe({ etcd: learner.client, memberId: learnerId, remembered: [makeMember(selfId, { replicaUrl: neighbour.url })] });
+    neighbour.script(({ what }) =>
+      what === STATUS ? told({ memberId: selfId, isLearner: false, leaderId: selfId }) : view,
+    );
+    const observer = observe({
+      etcd: learner.client,
+      memberId: learnerId,
+      remembered: [makeMember(selfId, { replicaUrl: neighbour.url })],
+    });
     await observer.look(NEVER);
     const status = observer.feed.get();
     expect(status).toMatchObject({ servedBy: { role: 'learner' }, leaderId: selfId, joins: [{ name: 'n1' }] });
@@ -303,7 +350,11 @@ describe('a learner', () => {
 
   it('keeps what it knew while no voter answers', async () => {
     neighbour.script(() => 'cut');
-    const observer = observe({ etcd: learner.client, memberId: learnerId, remembered: [makeMember(selfId, { replicaUrl: neighbour.url })] });
+    const observer = observe({
+      etcd: learner.client,
+      memberId: learnerId,
+      remembered: [makeMember(selfId, { replicaUrl: neighbour.url })],
+    });
     await observer.look(NEVER);
     expect(observer.members()).toHaveLength(1);
   });

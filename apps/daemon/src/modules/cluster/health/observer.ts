@@ -131,13 +131,21 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
   let isQuiet = false;
   let shownAtMs = Number.NEGATIVE_INFINITY;
 
-  const calm = () => (isQuiet && troubles.size === 0 && [...heard.values()].every(({ isFresh }) => isFresh) ? (etcd?.raftAppliedIndex ?? null) : null);
+  const calm = () =>
+    isQuiet && troubles.size === 0 && [...heard.values()].every(({ isFresh }) => isFresh)
+      ? (etcd?.raftAppliedIndex ?? null)
+      : null;
   const isShown = (): boolean => deps.clock.monotonic() - shownAtMs <= SHOWN_MS;
 
   const draw = (): ClusterStatus => {
     const surroundings = deps.surroundings();
     const known = { members, joins, duties, history, unreadableKeys, nowMs: deps.clock.now() };
-    return drawCluster({ clocks: deps.clock.offsets(), ...surroundings, ...contacts.facts(surroundings.self.memberId), ...known });
+    return drawCluster({
+      clocks: deps.clock.offsets(),
+      ...surroundings,
+      ...contacts.facts(surroundings.self.memberId),
+      ...known,
+    });
   };
   const feed = createFeed(draw());
 
@@ -183,11 +191,16 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
     members: () => members,
     duties: () => duties,
     formerUrls: () => formerUrls,
-    view: () => ({ members: members.map((member) => ({ ...member, peerUrls: [...member.peerUrls] })), joins: [...joins] }),
+    view: () => ({
+      members: members.map((member) => ({ ...member, peerUrls: [...member.peerUrls] })),
+      joins: [...joins],
+    }),
     restMs: () => {
       const everyMs = isQuiet && !isShown() ? LOOK_MS.quiet : LOOK_MS.closely;
       // Whoever fell silent is missed in time, whatever the rhythm.
-      const missedIn = [...heard.values()].flatMap((one) => (one.isFresh ? [] : [one.atMs + UNREACHABLE_MS - deps.clock.now()]));
+      const missedIn = [...heard.values()].flatMap((one) =>
+        one.isFresh ? [] : [one.atMs + UNREACHABLE_MS - deps.clock.now()],
+      );
       return Math.min(everyMs, ...missedIn.filter((ms) => ms > 0).map((ms) => Math.max(ms, 50)));
     },
     shown: () => {
@@ -199,7 +212,11 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
       etcd = contacts.etcdStatus();
       await readLists(before, signal).catch(() => undefined);
       const selfId = deps.surroundings().self.memberId;
-      await Promise.all(members.filter(({ id, replicaUrl }) => id !== selfId && replicaUrl !== null).map((member) => contacts.pollPeer(member, signal)));
+      await Promise.all(
+        members
+          .filter(({ id, replicaUrl }) => id !== selfId && replicaUrl !== null)
+          .map((member) => contacts.pollPeer(member, signal)),
+      );
       signal.throwIfAborted();
       contacts.judge(members);
       deps.clock.judge(selfId, members);
@@ -212,12 +229,23 @@ export const createObserver = (deps: ObserverDeps, remembered: readonly CachedMe
 };
 
 /** A learner's etcd answers neither member lists nor linearizable reads: it borrows the lists of the first voter that answers. */
-const fetchPeerView = async (deps: ObserverDeps, members: readonly CachedMember[], signal: AbortSignal): Promise<PeerView | null> => {
+const fetchPeerView = async (
+  deps: ObserverDeps,
+  members: readonly CachedMember[],
+  signal: AbortSignal,
+): Promise<PeerView | null> => {
   const selfId = deps.surroundings().self.memberId;
   for (const peer of members.filter((member) => member.id !== selfId && member.replicaUrl !== null)) {
     const view = await deps
       .client()
-      .call({ url: peer.replicaUrl ?? '', method: 'GET', path: '/v1/replica/view', schema: PeerViewSchema, signal, timeoutMs: PEER_VIEW_MS })
+      .call({
+        url: peer.replicaUrl ?? '',
+        method: 'GET',
+        path: '/v1/replica/view',
+        schema: PeerViewSchema,
+        signal,
+        timeoutMs: PEER_VIEW_MS,
+      })
       .catch(() => null);
     if (view) return view;
   }
@@ -228,7 +256,12 @@ const fetchPeerView = async (deps: ObserverDeps, members: readonly CachedMember[
  * What this member has of members, their rows, duties and joins. It changes with an entry of its log, and not without: so it is read when the log has gone on, and a
  * quiet cluster is not asked again and again.
  */
-const createStored = ({ duties, etcd, joins, replicas }: Pick<ObserverDeps, 'duties' | 'etcd' | 'joins' | 'replicas'>) => {
+const createStored = ({
+  duties,
+  etcd,
+  joins,
+  replicas,
+}: Pick<ObserverDeps, 'duties' | 'etcd' | 'joins' | 'replicas'>) => {
   const read = (signal: AbortSignal) =>
     Promise.all([
       etcd.memberList({ linearizable: false, signal }),
@@ -247,9 +280,15 @@ const isSettled = ({ leaderId, joins, members }: ClusterStatus): boolean =>
   leaderId !== null && joins.length === 0 && members.every(({ phase }) => phase === 'ready');
 
 const isSameLog = (one: EtcdStatus, other: EtcdStatus | null): boolean =>
-  one.raftAppliedIndex === other?.raftAppliedIndex && one.raftTerm === other.raftTerm && one.leaderId === other.leaderId;
+  one.raftAppliedIndex === other?.raftAppliedIndex &&
+  one.raftTerm === other.raftTerm &&
+  one.leaderId === other.leaderId;
 
-type KnownRows = { readonly self: ClusterFacts['self']; readonly rows: readonly ReplicaRow[]; readonly joins: readonly JoinRecord[] };
+type KnownRows = {
+  readonly self: ClusterFacts['self'];
+  readonly rows: readonly ReplicaRow[];
+  readonly joins: readonly JoinRecord[];
+};
 
 /** A member of etcd, and where its replica is reached. */
 const describeMember = (member: EtcdMember, { self, rows, joins }: KnownRows): CachedMember => {
@@ -279,9 +318,15 @@ const shownJoins = (records: readonly Ordered[], nowMs: number): JoinRecord[] =>
   [...records]
     .sort((a, b) => (a.order < b.order ? -1 : 1))
     .map(({ value }) => value)
-    .filter((join) => isJoinLive(join.phase) || (join.phase === 'undone' && nowMs - join.updatedAtMs < UNDONE_SHOWN_MS));
+    .filter(
+      (join) => isJoinLive(join.phase) || (join.phase === 'undone' && nowMs - join.updatedAtMs < UNDONE_SHOWN_MS),
+    );
 
-type Sighting = { readonly joins: readonly JoinRecord[]; readonly heard: ReadonlyMap<string, Heard>; readonly nowMs: number };
+type Sighting = {
+  readonly joins: readonly JoinRecord[];
+  readonly heard: ReadonlyMap<string, Heard>;
+  readonly nowMs: number;
+};
 
 const remember = (history: Map<string, ProgressSample[]>, { joins, heard, nowMs }: Sighting): void => {
   for (const id of history.keys()) if (!joins.some((join) => join.id === id)) history.delete(id);

@@ -1,13 +1,15 @@
 /** Looks at the disks that this replica needs, so that a full one is told before etcd dies of it. Never: makes room. */
 import type { Disk } from '@quorate/core/health/disk';
 import { forecastFull, type SizePoint } from '@quorate/core/health/forecast';
-import type { Here } from '../../../platform/context';
 import { lookAtDisk } from '@quorate/host/disk';
 import { type Clock, systemClock } from '@quorate/kit/clock';
 import { runLoop } from '@quorate/kit/loop';
+import type { Here } from '../../../platform/context';
 
 /** As the file system tells it. */
-export type DiskRoom = Omit<Disk, 'use' | 'path' | 'fullInMs'> & { /** The same for all directories on one disk. */ readonly device: number };
+export type DiskRoom = Omit<Disk, 'use' | 'path' | 'fullInMs'> & {
+  /** The same for all directories on one disk. */ readonly device: number;
+};
 
 type OwnDisksDeps = {
   readonly clock: Pick<Clock, 'now'>;
@@ -29,7 +31,8 @@ export const createOwnDisks = ({ clock, places, look }: OwnDisksDeps) => {
   const forecast = (path: string, { totalBytes, freeBytes }: DiskRoom): number | null => {
     const points = history.get(path) ?? [];
     const point = { atMs: clock.now(), inUseBytes: totalBytes - freeBytes };
-    if (Math.abs(point.atMs - (points.at(-1)?.atMs ?? 0)) >= POINT_EVERY_MS) history.set(path, [...points, point].slice(-POINTS_MAX));
+    if (Math.abs(point.atMs - (points.at(-1)?.atMs ?? 0)) >= POINT_EVERY_MS)
+      history.set(path, [...points, point].slice(-POINTS_MAX));
     return forecastFull(history.get(path) ?? [], totalBytes);
   };
 
@@ -53,7 +56,10 @@ export const createOwnDisks = ({ clock, places, look }: OwnDisksDeps) => {
 export type OwnDisks = ReturnType<typeof createOwnDisks>;
 
 /** Follows the disks of data and backups; ends with this run. `backupDir`: as it is now. */
-export const openOwnDisks = ({ paths, logger, signal }: Pick<Here, 'paths' | 'logger' | 'signal'>, backupDir: () => string): OwnDisks => {
+export const openOwnDisks = (
+  { paths, logger, signal }: Pick<Here, 'paths' | 'logger' | 'signal'>,
+  backupDir: () => string,
+): OwnDisks => {
   const places = () => [
     { use: 'data' as const, path: paths.etcdDataDir },
     { use: 'data' as const, path: paths.dataDir },

@@ -26,7 +26,10 @@ const openProbe = () => {
   const run = async (behaviour: Behaviour, seconds: number, isLikelyUp = false): Promise<string[]> => {
     const verdicts: string[] = [];
     for (let round = 0; round < seconds; round += 1) {
-      const polled = probe.poll({ send: (timeoutMs) => send(behaviour, timeoutMs), onResponse: () => undefined, onFailure: () => undefined }, NEVER);
+      const polled = probe.poll(
+        { send: (timeoutMs) => send(behaviour, timeoutMs), onResponse: () => undefined, onFailure: () => undefined },
+        NEVER,
+      );
       await vi.advanceTimersByTimeAsync(1_000);
       await polled;
       probe.judge({ elapsedMs: 1_000, localMs: 0, isLikelyUp });

@@ -80,9 +80,11 @@ export const createProbe = (clock: Pick<Clock, 'monotonic'>, { startsDown }: { r
     poll: async <T>(request: ProbeRequest<T>, signal: AbortSignal): Promise<boolean> => {
       // A pending request to a member that is down may be stuck on a dead connection, so a short one is sent beside it.
       const extra = pending !== null && isDown ? send(request, TIMELY_MS) : null;
-      pending ??= send(request, Math.max(MIN_REQUEST_TIMEOUT_MS, silenceLimitMs(responseTimes.slowestMs()))).finally(() => {
-        pending = null;
-      });
+      pending ??= send(request, Math.max(MIN_REQUEST_TIMEOUT_MS, silenceLimitMs(responseTimes.slowestMs()))).finally(
+        () => {
+          pending = null;
+        },
+      );
       isTimely = false;
       silentMs ??= 0;
       await raceAbort(extra ?? pending, withTimeout(undefined, TIMELY_MS)).catch(() => undefined);
@@ -97,7 +99,9 @@ export const createProbe = (clock: Pick<Clock, 'monotonic'>, { startsDown }: { r
      */
     judge: (round: { readonly elapsedMs: number; readonly localMs: number; readonly isLikelyUp: boolean }): void => {
       const nowMs = clock.monotonic();
-      const limitMs = round.isLikelyUp ? SILENCE_LIMIT_MS.max : silenceLimitMs(Math.max(responseTimes.slowestMs(), round.localMs));
+      const limitMs = round.isLikelyUp
+        ? SILENCE_LIMIT_MS.max
+        : silenceLimitMs(Math.max(responseTimes.slowestMs(), round.localMs));
       if (silentMs !== null) {
         // The first round of a silence counts only the wait for the response, and not the pause before the request.
         silentMs += silentMs === 0 ? TIMELY_MS : round.elapsedMs;
@@ -119,7 +123,8 @@ export const createProbe = (clock: Pick<Clock, 'monotonic'>, { startsDown }: { r
 };
 export type Probe = ReturnType<typeof createProbe>;
 
-const silenceLimitMs = (slowestMs: number): number => Math.min(SILENCE_LIMIT_MS.max, Math.max(SILENCE_LIMIT_MS.min, SILENCE_PER_RESPONSE * slowestMs));
+const silenceLimitMs = (slowestMs: number): number =>
+  Math.min(SILENCE_LIMIT_MS.max, Math.max(SILENCE_LIMIT_MS.min, SILENCE_PER_RESPONSE * slowestMs));
 
 const createResponseTimes = (clock: Pick<Clock, 'monotonic'>) => {
   let samples: readonly { readonly atMs: number; readonly tookMs: number }[] = [];

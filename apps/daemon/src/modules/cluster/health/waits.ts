@@ -1,13 +1,13 @@
 /** What waits for somebody: work that only one replica may do, and replicas that ask to come back. Known at any moment, as of the last look. */
 import type { BoundWork } from '@quorate/core/jobs/waits-for';
 import type { RejoinRow } from '@quorate/core/join/rejoin';
-import type { Here } from '../../../platform/context';
 import { runLoop } from '@quorate/kit/loop';
+import type { Here } from '../../../platform/context';
+import type { SchedulesStore } from '../../jobs/schedules/store';
 import { createQueuesReader, type QueueCounts } from '../../jobs/store/read-store';
 import { readCrew } from '../../jobs/store/worker-store';
-import type { SchedulesStore } from '../../jobs/schedules/store';
-import type { WithClusterStores } from '../stores';
 import type { WithJobsStores } from '../../jobs/stores';
+import type { WithClusterStores } from '../stores';
 
 export type WaitsDeps = {
   readonly schedules: Pick<SchedulesStore, 'follow'>;
@@ -44,11 +44,14 @@ export const createWaits = (deps: WaitsDeps): Waits => {
   let waiting = 0;
   let jobs: ReadonlyMap<string, number> = new Map();
   let rejoins: readonly RejoinRow[] = [];
-  let idle: ReadonlyMap<string, { readonly jobs: number; readonly queues: readonly string[]; readonly looks: number }> = new Map();
+  let idle: ReadonlyMap<string, { readonly jobs: number; readonly queues: readonly string[]; readonly looks: number }> =
+    new Map();
   const lookForIdle = async (queues: readonly QueueCounts[], signal: AbortSignal): Promise<void> => {
     const ready = queues.filter(({ record, counts }) => record.kind !== undefined && counts.queued > 0);
     const taken = ready.length === 0 ? new Set<string>() : await deps.takenKinds(signal);
-    const kinds = new Set(ready.flatMap(({ record: { kind } }) => (kind === undefined || taken.has(kind) ? [] : [kind])));
+    const kinds = new Set(
+      ready.flatMap(({ record: { kind } }) => (kind === undefined || taken.has(kind) ? [] : [kind])),
+    );
     idle = new Map(
       [...kinds].sort().map((kind) => {
         const own = ready.filter(({ record }) => record.kind === kind);
@@ -58,7 +61,8 @@ export const createWaits = (deps: WaitsDeps): Waits => {
     );
   };
   return {
-    idleKinds: (queue) => [...idle].flatMap(([kind, { queues }]) => (queue === undefined || queues.includes(queue) ? [kind] : [])),
+    idleKinds: (queue) =>
+      [...idle].flatMap(([kind, { queues }]) => (queue === undefined || queues.includes(queue) ? [kind] : [])),
     boundWork: () => [
       ...[...new Set([...scheduled.values(), ...jobs.keys()])]
         .filter((replica) => replica !== null)
@@ -68,7 +72,9 @@ export const createWaits = (deps: WaitsDeps): Waits => {
           schedules: [...scheduled].flatMap(([name, one]) => (one === replica ? [name] : [])).sort(),
           waitingJobs: jobs.get(replica) ?? 0,
         })),
-      ...[...idle].flatMap(([kind, { jobs: waitingJobs, looks }]) => (looks < IDLE_LOOKS ? [] : [{ replica: '', kind, schedules: [], waitingJobs }])),
+      ...[...idle].flatMap(([kind, { jobs: waitingJobs, looks }]) =>
+        looks < IDLE_LOOKS ? [] : [{ replica: '', kind, schedules: [], waitingJobs }],
+      ),
     ],
     all: () => ({ schedules: scheduled.size, jobs: waiting }),
     rejoins: () => rejoins,
@@ -96,7 +102,8 @@ const waitingByReplica = (queues: readonly QueueCounts[]): ReadonlyMap<string, n
   const sums = new Map<string, number>();
   for (const { record, counts } of queues) {
     const waiting = waitingIn(counts);
-    if (record.replica !== undefined && waiting > 0) sums.set(record.replica, (sums.get(record.replica) ?? 0) + waiting);
+    if (record.replica !== undefined && waiting > 0)
+      sums.set(record.replica, (sums.get(record.replica) ?? 0) + waiting);
   }
   return sums;
 };
@@ -111,7 +118,12 @@ export const openWaits = ({ etcd, stores }: Pick<Here, 'etcd'> & WithClusterStor
   });
 
 /** Looks from now on; ends with this run. */
-export const followWaits = ({ logger, observer, signal, waits }: Pick<Here, 'logger' | 'observer' | 'signal'> & { readonly waits: Waits }): void => {
+export const followWaits = ({
+  logger,
+  observer,
+  signal,
+  waits,
+}: Pick<Here, 'logger' | 'observer' | 'signal'> & { readonly waits: Waits }): void => {
   // Looks at kinds that nobody takes are counted.
   const calm = () => (waits.idleKinds().length > 0 ? null : observer.calm());
   runLoop({ name: 'pending work check', everyMs: LOOK_EVERY_MS, calm, signal, logger, run: waits.look });

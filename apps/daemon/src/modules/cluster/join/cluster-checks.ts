@@ -47,25 +47,38 @@ export const createClusterChecks =
     const voters = facts.members.filter((member) => !member.isLearner);
     const [peer, replica] = await Promise.all([
       dial({ ...parsePeerUrl(joiner.peerUrl), nonce: request.dialBack.peerNonce, url: joiner.peerUrl }, signal),
-      dial({ ...parseEndpointUrl(joiner.replicaUrl), nonce: request.dialBack.replicaNonce, url: joiner.replicaUrl }, signal),
+      dial(
+        { ...parseEndpointUrl(joiner.replicaUrl), nonce: request.dialBack.replicaNonce, url: joiner.replicaUrl },
+        signal,
+      ),
     ]);
     return [
       passCheck({ id: 'token', side: 'cluster', detail: 'the join token is valid, and this check does not use it up' }),
       evaluateClusterToken({ joiner: joiner.clusterToken, cluster: deps.clusterToken }),
       evaluateName({ name: joiner.name, members: taken }),
       evaluatePeerUrl({ peerUrl: joiner.peerUrl, members: taken }),
-      evaluateVoters({ voters: voters.length, down: voters.filter((voter) => !deps.isInContact(voter.id.toString(16))).map((voter) => voter.name) }),
+      evaluateVoters({
+        voters: voters.length,
+        down: voters.filter((voter) => !deps.isInContact(voter.id.toString(16))).map((voter) => voter.name),
+      }),
       evaluateVersions({ joiner: joiner.versions, cluster: deps.versions() }),
       evaluateTimers({ joiner: joiner.timers, cluster: deps.timers }),
       evaluateClockOfRequest({ sentMs: Date.parse(request.sentAt), nowMs: deps.clock.now() }),
       evaluateDial({ id: 'dial-back-peer', side: 'cluster', dials: [peer] }),
       evaluateDial({ id: 'dial-back-replica', side: 'cluster', dials: [replica] }),
-      evaluateQueue({ position: facts.queuePosition > 1 ? facts.queuePosition - 1 : null, joining: joins[0]?.joiner.name ?? null }),
+      evaluateQueue({
+        position: facts.queuePosition > 1 ? facts.queuePosition - 1 : null,
+        joining: joins[0]?.joiner.name ?? null,
+      }),
     ];
   };
 
 /** Names and URLs of members, and of those that are about to be members; the joiner's own learner does not count. */
-const takenNames = (members: readonly EtcdMember[], joins: readonly JoinRecord[], ownId: string | null): TakenMember[] => [
+const takenNames = (
+  members: readonly EtcdMember[],
+  joins: readonly JoinRecord[],
+  ownId: string | null,
+): TakenMember[] => [
   ...members
     .map((member) => ({
       id: member.id.toString(16),
@@ -76,14 +89,32 @@ const takenNames = (members: readonly EtcdMember[], joins: readonly JoinRecord[]
     .filter((member) => member.id !== ownId),
   ...joins
     .filter((join) => join.memberId === null)
-    .map((join) => ({ id: join.id, name: join.joiner.name, role: 'learner' as const, peerUrls: [join.joiner.peerUrl] })),
+    .map((join) => ({
+      id: join.id,
+      name: join.joiner.name,
+      role: 'learner' as const,
+      peerUrls: [join.joiner.peerUrl],
+    })),
 ];
 
-const ownMemberId = async (deps: ClusterChecksDeps, request: PrepareRequest, signal: AbortSignal): Promise<string | null> =>
+const ownMemberId = async (
+  deps: ClusterChecksDeps,
+  request: PrepareRequest,
+  signal: AbortSignal,
+): Promise<string | null> =>
   (await deps.liveJoins(signal)).find((join) => join.id === request.joiner.joinId)?.memberId ?? null;
 
-const dial = async (target: { host: string; port: number; nonce: string | null; url: string }, signal: AbortSignal): Promise<Dial> => {
-  const result = await dialBack({ host: target.host, port: target.port, nonce: target.nonce, timeoutMs: DIAL_TIMEOUT_MS, signal });
+const dial = async (
+  target: { host: string; port: number; nonce: string | null; url: string },
+  signal: AbortSignal,
+): Promise<Dial> => {
+  const result = await dialBack({
+    host: target.host,
+    port: target.port,
+    nonce: target.nonce,
+    timeoutMs: DIAL_TIMEOUT_MS,
+    signal,
+  });
   return { target: target.url, result: toDialResult(result) };
 };
 

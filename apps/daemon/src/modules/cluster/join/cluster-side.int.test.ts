@@ -1,8 +1,17 @@
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { PeerIdentity } from '@quorate/pki/api';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import {
+  type AdmittingReplica,
+  Crash,
+  commitRequest,
+  FROM,
+  NEVER,
+  prepareRequest,
+  startAdmittingReplica,
+  tokenChange,
+} from './testing/admitting-replica';
 import { joinIdOf, makeJoin, makeJoiner, NOON_MS } from './testing/join-fixtures';
-import { type AdmittingReplica, Crash, commitRequest, FROM, NEVER, prepareRequest, startAdmittingReplica, tokenChange } from './testing/admitting-replica';
 
 let replica: AdmittingReplica;
 beforeAll(async () => {
@@ -40,7 +49,13 @@ describe('preparing a join', () => {
     const { id, plaintext } = await replica.mint();
     await replica.prepare(first, plaintext);
     const stored = await replica.record(first);
-    expect(stored.value).toMatchObject({ phase: 'checked', admittedAtMs: null, memberId: null, tokenId: id, from: FROM });
+    expect(stored.value).toMatchObject({
+      phase: 'checked',
+      admittedAtMs: null,
+      memberId: null,
+      tokenId: id,
+      from: FROM,
+    });
     expect(stored.lease).not.toBe(0n);
     expect((await replica.token(id)).uses).toEqual([]);
     expect(await replica.learners()).toEqual([]);
@@ -108,12 +123,21 @@ describe('admitting a join', () => {
     await replica.prepare(first, plaintext);
     const { record, members } = await replica.admit(first, plaintext);
     expect(record).toMatchObject({ phase: 'learner-added', admittedAtMs: NOON_MS });
-    expect(members.find((member) => member.id.toString(16) === record.memberId)).toMatchObject({ isLearner: true, peerUrls: [first.peerUrl] });
+    expect(members.find((member) => member.id.toString(16) === record.memberId)).toMatchObject({
+      isLearner: true,
+      peerUrls: [first.peerUrl],
+    });
     expect((await replica.record(first)).lease).toBe(0n);
-    expect((await replica.token(id)).uses).toEqual([{ joinId: first.joinId, memberName: 'n1', atMs: NOON_MS, from: FROM }]);
+    expect((await replica.token(id)).uses).toEqual([
+      { joinId: first.joinId, memberName: 'n1', atMs: NOON_MS, from: FROM },
+    ]);
     expect(await replica.learners()).toEqual([first.peerUrl]);
     expect(replica.passed).toEqual(['admit:checked', 'admit:admitted', 'admit:learner-added']);
-    expect(replica.events).toContainEqual({ type: 'join.admitted', subject: 'n1', detail: `Admitted from ${FROM} with join token ${id}` });
+    expect(replica.events).toContainEqual({
+      type: 'join.admitted',
+      subject: 'n1',
+      detail: `Admitted from ${FROM} with join token ${id}`,
+    });
   });
 
   it('may be repeated: the same member, the same one use', async () => {
@@ -130,7 +154,8 @@ describe('admitting a join', () => {
     const { id, plaintext } = await replica.mint();
     await replica.prepare(first, plaintext);
     const codes = await Promise.all(Array.from({ length: 10 }, () => codeOf(replica.admit(first, plaintext))));
-    for (const code of codes) expect(['done', 'CONFLICT', 'JOIN_QUEUED', 'JOIN_PEER_URL_TAKEN', 'MEMBERSHIP_NOT_STABLE']).toContain(code);
+    for (const code of codes)
+      expect(['done', 'CONFLICT', 'JOIN_QUEUED', 'JOIN_PEER_URL_TAKEN', 'MEMBERSHIP_NOT_STABLE']).toContain(code);
     await replica.admit(first, plaintext);
     expect((await replica.token(id)).uses).toHaveLength(1);
     expect(await replica.learners()).toEqual([first.peerUrl]);
@@ -181,7 +206,8 @@ describe('admitting a join', () => {
 
   it('lets exactly one of two hosts in that reserved the last use in the same moment', async () => {
     const { id, plaintext } = await replica.mint();
-    for (const joiner of [first, second]) await replica.joins.reserve(makeJoin(0, { id: joiner.joinId, joiner, tokenId: id }), null);
+    for (const joiner of [first, second])
+      await replica.joins.reserve(makeJoin(0, { id: joiner.joinId, joiner, tokenId: id }), null);
     expect(await codeOf(replica.admit(second, plaintext))).toBe('JOIN_TOKEN_EXHAUSTED');
     expect(await codeOf(replica.admit(first, plaintext))).toBe('done');
     expect((await replica.token(id)).uses.map((use) => use.memberName)).toEqual(['n1']);
@@ -206,9 +232,15 @@ describe('the queue', () => {
     const { plaintext } = await replica.mint(3);
     for (const joiner of [first, second, third]) await replica.prepare(joiner, plaintext);
     await expect(replica.admit(third, plaintext)).rejects.toMatchObject({ code: 'JOIN_QUEUED', data: { position: 3 } });
-    await expect(replica.admit(second, plaintext)).rejects.toMatchObject({ code: 'JOIN_QUEUED', data: { position: 2 } });
+    await expect(replica.admit(second, plaintext)).rejects.toMatchObject({
+      code: 'JOIN_QUEUED',
+      data: { position: 2 },
+    });
     await replica.admit(first, plaintext);
-    await expect(replica.admit(second, plaintext)).rejects.toMatchObject({ code: 'JOIN_QUEUED', data: { position: 2 } });
+    await expect(replica.admit(second, plaintext)).rejects.toMatchObject({
+      code: 'JOIN_QUEUED',
+      data: { position: 2 },
+    });
     await replica.undo(first.joinId, 'makes room');
     await expect(replica.admit(third, plaintext)).rejects.toMatchObject({ code: 'JOIN_QUEUED', data: { position: 2 } });
     expect(await codeOf(replica.admit(second, plaintext))).toBe('done');
@@ -297,7 +329,8 @@ describe('an admission that is interrupted', () => {
     const started = replica.sideWith({
       etcd: {
         ...replica.etcd,
-        memberList: async (call) => (await replica.etcd.memberList(call)).map((member) => ({ ...member, name: member.name || 'running' })),
+        memberList: async (call) =>
+          (await replica.etcd.memberList(call)).map((member) => ({ ...member, name: member.name || 'running' })),
       },
     });
     expect(await codeOf(started.admit(commitRequest(first, plaintext), FROM, NEVER))).toBe('JOIN_PEER_URL_TAKEN');
@@ -320,7 +353,11 @@ describe('undoing a join', () => {
     expect((await replica.token(id)).uses).toEqual([]);
     expect((await replica.record(first)).value).toMatchObject({ phase: 'undone', undoneReason: 'the disk is full' });
     expect(await replica.joins.admitted()).toBeNull();
-    expect(replica.events.at(-1)).toEqual({ type: 'join.rolled-back', subject: 'n1', detail: 'The join was rolled back: the disk is full' });
+    expect(replica.events.at(-1)).toEqual({
+      type: 'join.rolled-back',
+      subject: 'n1',
+      detail: 'The join was rolled back: the disk is full',
+    });
   });
 
   it('may be repeated, and is told once', async () => {
@@ -335,7 +372,10 @@ describe('undoing a join', () => {
   it('is told to its joiner when it comes back, so that it begins anew under another id', async () => {
     const { plaintext } = await admitted();
     await replica.undo(first.joinId, 'no progress for 300 s');
-    await expect(replica.prepare(first, plaintext)).rejects.toMatchObject({ code: 'JOIN_NOT_ACTIVE', data: { undoneReason: 'no progress for 300 s' } });
+    await expect(replica.prepare(first, plaintext)).rejects.toMatchObject({
+      code: 'JOIN_NOT_ACTIVE',
+      data: { undoneReason: 'no progress for 300 s' },
+    });
     const again = { ...first, joinId: joinIdOf(12) };
     await replica.prepare(again, plaintext);
     // Within the second of its removal etcd does not take the same address again.
@@ -376,7 +416,12 @@ describe('undoing a join', () => {
   it('never removes a voter: that is a removal of a member, and has rules of its own', async () => {
     const { id } = await replica.mint();
     const { memberId } = await replica.etcd.status();
-    const join = makeJoin(5, { tokenId: id, memberId: memberId.toString(16), admittedAtMs: NOON_MS, phase: 'catching-up' });
+    const join = makeJoin(5, {
+      tokenId: id,
+      memberId: memberId.toString(16),
+      admittedAtMs: NOON_MS,
+      phase: 'catching-up',
+    });
     await replica.joins.reserve(join, null);
     await expect(replica.undo(join.id, 'too late')).rejects.toMatchObject({ code: 'CONFLICT' });
     expect(await replica.etcd.memberList()).toHaveLength(1);
@@ -393,7 +438,8 @@ describe('undoing a join', () => {
   it('is for its own joiner alone: by its certificate, or by the token it used', async () => {
     const { plaintext } = await admitted();
     const other = await replica.mint();
-    const undo = (proof: { peer: PeerIdentity } | { token: string }) => codeOf(replica.side.undo({ joinId: first.joinId, reason: 'gave up', proof }, NEVER));
+    const undo = (proof: { peer: PeerIdentity } | { token: string }) =>
+      codeOf(replica.side.undo({ joinId: first.joinId, reason: 'gave up', proof }, NEVER));
     expect(await undo({ peer: peerOf(second) })).toBe('FORBIDDEN');
     expect(await undo({ token: other.plaintext })).toBe('FORBIDDEN');
     expect(await undo({ token: 'qrt_join_nonsense' })).toBe('JOIN_TOKEN_INVALID');
@@ -406,7 +452,10 @@ describe('undoing a join', () => {
 
 describe('the reports of a joiner', () => {
   const report = (appliedIndex: string | null, phase: 'started' | 'catching-up' = 'catching-up', leaderIndex = 500n) =>
-    replica.side.progress({ joinId: first.joinId, request: { phase, appliedIndex, dbSizeBytes: null }, peer: peerOf(), leaderIndex }, NEVER);
+    replica.side.progress(
+      { joinId: first.joinId, request: { phase, appliedIndex, dbSizeBytes: null }, peer: peerOf(), leaderIndex },
+      NEVER,
+    );
   beforeEach(async () => {
     const { plaintext } = await replica.mint();
     await replica.prepare(first, plaintext);
@@ -419,7 +468,11 @@ describe('the reports of a joiner', () => {
     expect((await report(null, 'started')).phase).toBe('started');
     expect((await report('100')).phase).toBe('catching-up');
     expect((await report(null, 'started')).phase).toBe('catching-up');
-    expect((await replica.record(first)).value).toMatchObject({ phase: 'catching-up', appliedIndex: '100', leaderIndexAtStart: '500' });
+    expect((await replica.record(first)).value).toMatchObject({
+      phase: 'catching-up',
+      appliedIndex: '100',
+      leaderIndexAtStart: '500',
+    });
     expect(replica.passed).toEqual(['admit:started', 'admit:catching-up']);
     expect(replica.wakes() - before).toBe(3);
   });
@@ -451,8 +504,14 @@ describe('the reports of a joiner', () => {
 
   it('of another key are FORBIDDEN, of an unknown join JOIN_NOT_ACTIVE', async () => {
     const request = { phase: 'started', appliedIndex: null, dbSizeBytes: null } as const;
-    expect(await codeOf(replica.side.progress({ joinId: first.joinId, request, peer: peerOf(second), leaderIndex: null }, NEVER))).toBe('FORBIDDEN');
-    expect(await codeOf(replica.side.progress({ joinId: joinIdOf(98), request, peer: peerOf(), leaderIndex: null }, NEVER))).toBe('JOIN_NOT_ACTIVE');
+    expect(
+      await codeOf(
+        replica.side.progress({ joinId: first.joinId, request, peer: peerOf(second), leaderIndex: null }, NEVER),
+      ),
+    ).toBe('FORBIDDEN');
+    expect(
+      await codeOf(replica.side.progress({ joinId: joinIdOf(98), request, peer: peerOf(), leaderIndex: null }, NEVER)),
+    ).toBe('JOIN_NOT_ACTIVE');
   });
 
   it('after the end are answered with the end', async () => {

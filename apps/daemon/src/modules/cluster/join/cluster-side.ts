@@ -17,11 +17,11 @@ import type { Clock } from '@quorate/kit/clock';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import type { Logger } from '@quorate/kit/logger';
 import type { PeerIdentity } from '@quorate/pki/api';
-import type { JoinTokenRow, JoinTokensStore } from './tokens-store';
-import type { JoinsStore } from './store';
 import type { Stored } from '../../../platform/store/records';
 import { aheadOf, positionInQueue, requireFreeUse } from './queue';
+import type { JoinsStore } from './store';
 import { proveToken } from './tokens';
+import type { JoinTokenRow, JoinTokensStore } from './tokens-store';
 
 export type ClusterSideDeps = {
   readonly etcd: Pick<EtcdClient, 'memberList' | 'memberAddLearner' | 'memberRemove'>;
@@ -40,8 +40,17 @@ export type ClusterSideDeps = {
 /** What `undoJoin` needs: the membership loop calls it too. */
 export type UndoDeps = Pick<ClusterSideDeps, 'etcd' | 'joins' | 'tokens' | 'clock' | 'recordEvent'>;
 
-export type JoinReport = { readonly joinId: string; readonly request: ProgressRequest; readonly peer: PeerIdentity; readonly leaderIndex: bigint | null };
-export type UndoWish = { readonly joinId: string; readonly reason: string; readonly proof: { readonly peer: PeerIdentity } | { readonly token: string } };
+export type JoinReport = {
+  readonly joinId: string;
+  readonly request: ProgressRequest;
+  readonly peer: PeerIdentity;
+  readonly leaderIndex: bigint | null;
+};
+export type UndoWish = {
+  readonly joinId: string;
+  readonly reason: string;
+  readonly proof: { readonly peer: PeerIdentity } | { readonly token: string };
+};
 
 /** Where the checks of `prepare` come from (`cluster-checks.ts`); they read and dial, they change nothing. */
 export type RunClusterChecks = (
@@ -65,7 +74,11 @@ const CHANGE_TIMEOUT_MS = 2_000;
 export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: RunClusterChecks }) => ({
   /** Reserves a place on the token for this joiner's key and runs the checks. Spends nothing. Throws JOIN_TOKEN_INVALID, JOIN_TOKEN_EXHAUSTED, JOIN_NOT_ACTIVE, FORBIDDEN. */
   prepare: async (request: PrepareRequest, from: string, signal: AbortSignal): Promise<PrepareResponse['checks']> => {
-    const token = await proveToken({ store: deps.tokens, clock: deps.clock }, { plaintext: request.token, joinId: request.joiner.joinId }, signal);
+    const token = await proveToken(
+      { store: deps.tokens, clock: deps.clock },
+      { plaintext: request.token, joinId: request.joiner.joinId },
+      signal,
+    );
     const stored = await ownRecord(deps, request.joiner, signal);
     await requireFreeUse(deps, { token: token.value, joiner: request.joiner }, signal);
     if (!stored?.value.admittedAtMs) requireFitForStandbys(deps, token.value, request.joiner);
@@ -82,7 +95,8 @@ export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: 
       stored,
       checks,
     });
-    if (!(await deps.joins.reserve(record, stored, { signal }))) throw new AppError('CONFLICT', { message: 'another request is already preparing this join' });
+    if (!(await deps.joins.reserve(record, stored, { signal })))
+      throw new AppError('CONFLICT', { message: 'another request is already preparing this join' });
     deps.failpoint(`admit:${record.phase}`);
     return checks;
   },
@@ -92,12 +106,23 @@ export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: 
    * Throws JOIN_QUEUED while it is not its turn, JOIN_NOT_ACTIVE when the reservation ran out, JOIN_NAME_TAKEN, JOIN_PEER_URL_TAKEN,
    * MEMBERSHIP_NOT_STABLE; nothing is spent then.
    */
-  admit: async (request: CommitRequest, from: string, signal: AbortSignal): Promise<{ record: JoinRecord; members: readonly EtcdMember[] }> => {
-    const token = await proveToken({ store: deps.tokens, clock: deps.clock }, { plaintext: request.token, joinId: request.joiner.joinId }, signal);
+  admit: async (
+    request: CommitRequest,
+    from: string,
+    signal: AbortSignal,
+  ): Promise<{ record: JoinRecord; members: readonly EtcdMember[] }> => {
+    const token = await proveToken(
+      { store: deps.tokens, clock: deps.clock },
+      { plaintext: request.token, joinId: request.joiner.joinId },
+      signal,
+    );
     let stored = await ownRecord(deps, request.joiner, signal);
     if (!stored || stored.value.phase === 'reserved')
-      throw new AppError('JOIN_NOT_ACTIVE', { message: 'the reservation for this join has expired, or its preflight checks failed' });
-    if (stored.value.admittedAtMs === null) stored = await spend(deps, { stored, token, joiner: request.joiner, from }, signal);
+      throw new AppError('JOIN_NOT_ACTIVE', {
+        message: 'the reservation for this join has expired, or its preflight checks failed',
+      });
+    if (stored.value.admittedAtMs === null)
+      stored = await spend(deps, { stored, token, joiner: request.joiner, from }, signal);
     return addLearner(deps, stored, signal);
   },
 
@@ -106,7 +131,9 @@ export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: 
     for (;;) {
       const stored = await deps.joins.get(joinId, { signal });
       if (!stored || stored.value.phase === 'undone')
-        throw new AppError('JOIN_NOT_ACTIVE', { message: 'this join was rolled back while the request was being processed' });
+        throw new AppError('JOIN_NOT_ACTIVE', {
+          message: 'this join was rolled back while the request was being processed',
+        });
       const certificates = [...serials, ...(stored.value.certificates ?? [])].slice(0, KNOWN_CERTIFICATES);
       if (await deps.joins.replace(stored, { ...stored.value, certificates }, { signal })) return;
     }
@@ -117,7 +144,8 @@ export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: 
     const stored = await deps.joins.get(joinId, { signal });
     if (!stored) throw new AppError('JOIN_NOT_ACTIVE', { message: 'the cluster has no record of this join' });
     const record = stored.value;
-    if (record.joiner.publicKeySha256 !== peer.publicKeySha256) throw new AppError('FORBIDDEN', { message: 'this join was started with a different host key' });
+    if (record.joiner.publicKeySha256 !== peer.publicKeySha256)
+      throw new AppError('FORBIDDEN', { message: 'this join was started with a different host key' });
     if (record.phase === 'promoted' || record.phase === 'undone') return record;
     const next = withReport(record, request, { nowMs: deps.clock.now(), leaderIndex });
     if (isWorthWriting(record, next)) await deps.joins.replace(stored, next, { signal });
@@ -131,8 +159,13 @@ export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: 
     const stored = await deps.joins.get(joinId, { signal });
     if (!stored) return 'undone';
     if ('token' in proof) {
-      const token = await proveToken({ store: deps.tokens, clock: deps.clock }, { plaintext: proof.token, joinId }, signal);
-      if (token.value.id !== stored.value.tokenId) throw new AppError('FORBIDDEN', { message: 'this join was started with a different join token' });
+      const token = await proveToken(
+        { store: deps.tokens, clock: deps.clock },
+        { plaintext: proof.token, joinId },
+        signal,
+      );
+      if (token.value.id !== stored.value.tokenId)
+        throw new AppError('FORBIDDEN', { message: 'this join was started with a different join token' });
     } else if (proof.peer.publicKeySha256 !== stored.value.joiner.publicKeySha256) {
       throw new AppError('FORBIDDEN', { message: 'this join was started with a different host key' });
     }
@@ -144,7 +177,11 @@ export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: 
  * Removes the learner, gives the token use back, marks the record: in this order, so that after a crash in between the record still
  * stands and the membership loop finishes the work. Repeatable; also called by the membership loop for evictions.
  */
-export const undoJoin = async (deps: UndoDeps, { joinId, reason }: { joinId: string; reason: string }, signal: AbortSignal): Promise<JoinPhase> => {
+export const undoJoin = async (
+  deps: UndoDeps,
+  { joinId, reason }: { joinId: string; reason: string },
+  signal: AbortSignal,
+): Promise<JoinPhase> => {
   for (;;) {
     const stored = await deps.joins.get(joinId, { signal });
     if (!stored) return 'undone';
@@ -159,11 +196,18 @@ export const undoJoin = async (deps: UndoDeps, { joinId, reason }: { joinId: str
     const token = await deps.tokens.get(record.tokenId, { signal });
     const row = token && { ...token.value, uses: token.value.uses.filter((use) => use.joinId !== joinId) };
     const undone: JoinRecord = { ...record, phase: 'undone', undoneReason: reason, updatedAtMs: deps.clock.now() };
-    const finished = await deps.joins.finish({ join: stored, record: undone, token: token && row ? { stored: token, row } : undefined }, { signal });
+    const finished = await deps.joins.finish(
+      { join: stored, record: undone, token: token && row ? { stored: token, row } : undefined },
+      { signal },
+    );
     if (!finished) continue;
     // Before that nothing had happened: it was a look, or a refusal.
     if (record.admittedAtMs !== null)
-      deps.recordEvent({ type: 'join.rolled-back', subject: record.joiner.name, detail: `The join was rolled back: ${reason}` });
+      deps.recordEvent({
+        type: 'join.rolled-back',
+        subject: record.joiner.name,
+        detail: `The join was rolled back: ${reason}`,
+      });
     return 'undone';
   }
 };
@@ -177,7 +221,11 @@ const isMemberOf = (record: JoinRecord, member: EtcdMember): boolean =>
 const isUnstartedLearner = (member: EtcdMember): boolean => member.isLearner && member.name === '';
 
 /** The record of this join, if any, after proving that it belongs to this key and still lives. */
-const ownRecord = async (deps: ClusterSideDeps, joiner: Joiner, signal: AbortSignal): Promise<Stored<JoinRecord> | null> => {
+const ownRecord = async (
+  deps: ClusterSideDeps,
+  joiner: Joiner,
+  signal: AbortSignal,
+): Promise<Stored<JoinRecord> | null> => {
   const stored = await deps.joins.get(joiner.joinId, { signal });
   if (!stored) return null;
   if (stored.value.joiner.publicKeySha256 !== joiner.publicKeySha256)
@@ -190,7 +238,12 @@ const ownRecord = async (deps: ClusterSideDeps, joiner: Joiner, signal: AbortSig
   return stored;
 };
 
-type SpendInput = { readonly stored: Stored<JoinRecord>; readonly token: Stored<JoinTokenRow>; readonly joiner: Joiner; readonly from: string };
+type SpendInput = {
+  readonly stored: Stored<JoinRecord>;
+  readonly token: Stored<JoinTokenRow>;
+  readonly joiner: Joiner;
+  readonly from: string;
+};
 
 const spend = async (deps: ClusterSideDeps, input: SpendInput, signal: AbortSignal): Promise<Stored<JoinRecord>> => {
   const { stored, token, joiner, from } = input;
@@ -212,11 +265,22 @@ const spend = async (deps: ClusterSideDeps, input: SpendInput, signal: AbortSign
   const use = { joinId: joiner.joinId, memberName: joiner.name, atMs: nowMs, from };
   const tokenRow = { ...token.value, uses: [...token.value.uses, use] };
   const admitted = await deps.joins.admit({ join: stored, record, token, tokenRow, admissionAt }, { signal });
-  if (!admitted) throw new AppError('JOIN_QUEUED', { message: 'another replica was admitted first; this join is queued', data: { position: 2 } });
+  if (!admitted)
+    throw new AppError('JOIN_QUEUED', {
+      message: 'another replica was admitted first; this join is queued',
+      data: { position: 2 },
+    });
   deps.failpoint('admit:admitted');
-  deps.recordEvent({ type: 'join.admitted', subject: joiner.name, detail: `Admitted from ${from} with join token ${token.value.id}` });
+  deps.recordEvent({
+    type: 'join.admitted',
+    subject: joiner.name,
+    detail: `Admitted from ${from} with join token ${token.value.id}`,
+  });
   const fresh = await deps.joins.get(joiner.joinId, { signal });
-  if (!fresh) throw new AppError('JOIN_NOT_ACTIVE', { message: 'this join was rolled back while the request was being processed' });
+  if (!fresh)
+    throw new AppError('JOIN_NOT_ACTIVE', {
+      message: 'this join was rolled back while the request was being processed',
+    });
   return fresh;
 };
 
@@ -232,13 +296,19 @@ const requireUnique = (members: readonly EtcdMember[], joiner: Joiner): void => 
   if (members.some((member) => member.name === joiner.name))
     throw new AppError('JOIN_NAME_TAKEN', { message: `the cluster already has a member named ${joiner.name}` });
   if (members.some((member) => !isUnstartedLearner(member) && member.peerUrls.includes(joiner.peerUrl)))
-    throw new AppError('JOIN_PEER_URL_TAKEN', { message: `another member of the cluster already uses the peer URL ${joiner.peerUrl}` });
+    throw new AppError('JOIN_PEER_URL_TAKEN', {
+      message: `another member of the cluster already uses the peer URL ${joiner.peerUrl}`,
+    });
 };
 
 type Asking = { readonly stored: Stored<JoinRecord>; readonly joiner: Joiner; readonly members: readonly EtcdMember[] };
 
 /** Resolves to the revision of the admission key as it was judged, 0 without one. Throws JOIN_QUEUED unless it is this join's turn; keeps its reservation alive meanwhile. */
-const requireTurn = async (deps: ClusterSideDeps, { stored, joiner, members }: Asking, signal: AbortSignal): Promise<bigint> => {
+const requireTurn = async (
+  deps: ClusterSideDeps,
+  { stored, joiner, members }: Asking,
+  signal: AbortSignal,
+): Promise<bigint> => {
   // Before the records: whoever is admitted after this has changed the key, and whoever was before is among them.
   const holder = await deps.joins.admitted({ signal });
   const { records } = await deps.joins.list({ signal });
@@ -247,12 +317,20 @@ const requireTurn = async (deps: ClusterSideDeps, { stored, joiner, members }: A
   const comesWithThem = ahead.every((join) => makesRoom(join, scene.nowMs)) && takesSeveralLearners(scene, joiner);
   if (ahead.length === 0 || comesWithThem) return holder?.modRevision ?? 0n;
   // Written back with a fresh lease: a joiner that asks for its turn is alive.
-  if (Math.abs(scene.nowMs - stored.value.updatedAtMs) >= RENEW_MS) await deps.joins.reserve({ ...stored.value, updatedAtMs: scene.nowMs }, stored, { signal });
+  if (Math.abs(scene.nowMs - stored.value.updatedAtMs) >= RENEW_MS)
+    await deps.joins.reserve({ ...stored.value, updatedAtMs: scene.nowMs }, stored, { signal });
   const position = ahead.length + 1;
-  throw new AppError('JOIN_QUEUED', { message: `waiting for another replica to finish joining (position ${position} in the queue)`, data: { position } });
+  throw new AppError('JOIN_QUEUED', {
+    message: `waiting for another replica to finish joining (position ${position} in the queue)`,
+    data: { position },
+  });
 };
 
-const sceneOf = (deps: ClusterSideDeps, members: readonly EtcdMember[], records: readonly Stored<JoinRecord>[]): JoinScene => ({
+const sceneOf = (
+  deps: ClusterSideDeps,
+  members: readonly EtcdMember[],
+  records: readonly Stored<JoinRecord>[],
+): JoinScene => ({
   nowMs: deps.clock.now(),
   memberIds: members.map(({ id }) => id.toString(16)),
   seen: deps.members?.() ?? [],
@@ -263,11 +341,16 @@ const sceneOf = (deps: ClusterSideDeps, members: readonly EtcdMember[], records:
  * Throws JOIN_QUEUED while there is a learner, unless its etcd runs and all members take several. One that is yet to start was given a list of members, and
  * would not start with another.
  */
-const requireRoom = async (deps: ClusterSideDeps, { joiner, members }: Omit<Asking, 'stored'>, signal: AbortSignal): Promise<void> => {
+const requireRoom = async (
+  deps: ClusterSideDeps,
+  { joiner, members }: Omit<Asking, 'stored'>,
+  signal: AbortSignal,
+): Promise<void> => {
   const learners = members.filter(({ isLearner, isStandby }) => isLearner && !isStandby);
   if (learners.length === 0) return;
   const scene = sceneOf(deps, members, (await deps.joins.list({ signal })).records);
-  const runs = (learner: EtcdMember) => scene.joins.some((join) => join.phase === 'catching-up' && isMemberOf(join, learner));
+  const runs = (learner: EtcdMember) =>
+    scene.joins.some((join) => join.phase === 'catching-up' && isMemberOf(join, learner));
   if (!learners.every(runs) || !takesSeveralLearners(scene, joiner))
     throw new AppError('JOIN_QUEUED', { message: 'waiting for another learner to finish joining the cluster' });
 };
@@ -292,7 +375,8 @@ const addLearner = async (
     updatedAtMs: deps.clock.now(),
     progressedAtMs: deps.clock.now(),
   };
-  if (!(await deps.joins.replace(stored, added, { signal }))) throw new AppError('CONFLICT', { message: 'another request is already admitting this join' });
+  if (!(await deps.joins.replace(stored, added, { signal })))
+    throw new AppError('CONFLICT', { message: 'another request is already admitting this join' });
   deps.failpoint('admit:learner-added');
   deps.logger.info({ joinId: record.id, name: record.joiner.name, memberId: added.memberId }, 'learner added');
   return { record: added, members: present ? members : [...members, member] };
@@ -315,7 +399,10 @@ const addMember = async (deps: ClusterSideDeps, peerUrl: string, signal: AbortSi
 const takeBackRemoved = async (deps: ClusterSideDeps, record: JoinRecord, signal: AbortSignal): Promise<AppError> => {
   const undoneReason = `learner ${record.memberId} was removed`;
   await undoJoin(deps, { joinId: record.id, reason: undoneReason }, signal);
-  return new AppError('JOIN_NOT_ACTIVE', { message: 'the joining learner was removed from the cluster', data: { undoneReason } });
+  return new AppError('JOIN_NOT_ACTIVE', {
+    message: 'the joining learner was removed from the cluster',
+    data: { undoneReason },
+  });
 };
 
 type ReservationFacts = {
@@ -345,7 +432,11 @@ const reservation = (joiner: Joiner, facts: ReservationFacts): JoinRecord => ({
   checks: facts.checks,
 });
 
-const withReport = (record: JoinRecord, report: ProgressRequest, facts: { nowMs: number; leaderIndex: bigint | null }): JoinRecord => {
+const withReport = (
+  record: JoinRecord,
+  report: ProgressRequest,
+  facts: { nowMs: number; leaderIndex: bigint | null },
+): JoinRecord => {
   const grew = report.appliedIndex !== null && BigInt(report.appliedIndex) > BigInt(record.appliedIndex ?? '0');
   const isNewPhase = record.phase === 'learner-added' || (record.phase === 'started' && report.phase === 'catching-up');
   return {
@@ -359,4 +450,5 @@ const withReport = (record: JoinRecord, report: ProgressRequest, facts: { nowMs:
 };
 
 const isWorthWriting = (before: JoinRecord, after: JoinRecord): boolean =>
-  before.phase !== after.phase || (after.appliedIndex !== before.appliedIndex && after.updatedAtMs - before.updatedAtMs >= PROGRESS_WRITE_MS);
+  before.phase !== after.phase ||
+  (after.appliedIndex !== before.appliedIndex && after.updatedAtMs - before.updatedAtMs >= PROGRESS_WRITE_MS);

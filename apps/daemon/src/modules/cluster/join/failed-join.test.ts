@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
+import { silentLogger } from '@quorate/kit/logger';
 import { afterEach, expect, it } from 'vitest';
 import { resolvePaths } from '../../../config/paths';
-import { silentLogger } from '@quorate/kit/logger';
 import { createFailedJoin } from './failed-join';
 import { newJoinerState, readJoinerState, writeJoinerState } from './joiner-state';
 
@@ -13,7 +13,15 @@ let dataDir: string;
 afterEach(() => rm(dataDir, { recursive: true, force: true }));
 
 /** The data that this host had before it joined, by their paths in the data directory. */
-const OLD = ['ca/cluster-ca.crt', 'ca/cluster-ca.key', 'ca/cluster.key', 'members.json', 'pki/peer.crt', 'etcd/member/wal/0.wal', 'setup-secret'];
+const OLD = [
+  'ca/cluster-ca.crt',
+  'ca/cluster-ca.key',
+  'ca/cluster.key',
+  'members.json',
+  'pki/peer.crt',
+  'etcd/member/wal/0.wal',
+  'setup-secret',
+];
 const FOLDER = '20260101T000000Z';
 
 it('moves the old data back once when the failure here and the word of the cluster meet', async () => {

@@ -3,8 +3,8 @@
  * as a learner this host decides; from then on the cluster does (`takeBack`).
  */
 import { type AppError, errorChain } from '@quorate/core/errors/app-error';
-import type { Here } from '../../../platform/context';
 import { systemClock } from '@quorate/kit/clock';
+import type { Here } from '../../../platform/context';
 import type { InstallPaths } from './install';
 import { hasOldData, releaseReservation, undoLocally } from './join-host';
 import { newJoinerState, readJoinerState, writeJoinerState } from './joiner-state';
@@ -55,9 +55,13 @@ export const createFailedJoin = (deps: FailedJoinDeps): FailedJoin => {
     giveUp: async (error) => {
       try {
         const decision = ending === null ? await decide(deps, error) : 'keep-join';
-        if (ending !== null || decision !== 'keep-join') await once(() => giveUp(deps, error, decision === 'abort-and-restore-data'));
+        if (ending !== null || decision !== 'keep-join')
+          await once(() => giveUp(deps, error, decision === 'abort-and-restore-data'));
       } catch (second) {
-        deps.logger.error({ chain: errorChain(second) }, 'failed to roll back the join completely; the rollback continues at the next start');
+        deps.logger.error(
+          { chain: errorChain(second) },
+          'failed to roll back the join completely; the rollback continues at the next start',
+        );
       }
     },
     takeBack: (found) => once(() => takeBack(deps, found)),
@@ -77,14 +81,19 @@ const decide = async ({ paths, isPushed, holdsLog, identity }: FailedJoinDeps, e
   return state.phase === 'requested' ? 'abort' : 'keep-join';
 };
 
-const giveUp = async ({ paths, request, report, restart, stopEtcd, onJoinFailed }: FailedJoinDeps, error: AppError, goesBack: boolean): Promise<void> => {
+const giveUp = async (
+  { paths, request, report, restart, stopEtcd, onJoinFailed }: FailedJoinDeps,
+  error: AppError,
+  goesBack: boolean,
+): Promise<void> => {
   await stopEtcd();
   const told = await releaseReservation(
     { clock: systemClock },
     { dataDir: paths.dataDir, request: request(), reason: `the joining host aborted the join: ${error.message}` },
   );
   if (told === 'voter') return;
-  if (told === 'untold') report('could not notify the cluster that the join was aborted; the cluster will roll the join back automatically');
+  if (told === 'untold')
+    report('could not notify the cluster that the join was aborted; the cluster will roll the join back automatically');
   if (!goesBack) return;
   await undoLocally(paths);
   report('join aborted: the previous local data was restored');
@@ -93,7 +102,15 @@ const giveUp = async ({ paths, request, report, restart, stopEtcd, onJoinFailed 
 };
 
 /** Reasons of an etcd that did not start which lie on this host; whatever else it says may be the cluster's, and pass. */
-const LOCAL_REASONS: readonly unknown[] = ['address-in-use', 'address-not-here', 'data-dir-in-use', 'disk-full', 'file-limit', 'permission', 'timers'];
+const LOCAL_REASONS: readonly unknown[] = [
+  'address-in-use',
+  'address-not-here',
+  'data-dir-in-use',
+  'disk-full',
+  'file-limit',
+  'permission',
+  'timers',
+];
 
 /** True when the same join may succeed at the next start. */
 const isRetryableJoinError = (error: AppError): boolean => {
@@ -111,9 +128,13 @@ const isRetryableJoinError = (error: AppError): boolean => {
 };
 
 /** Whether etcd failed to start for a reason that lies on this host. */
-export const isLocalFailure = (error: AppError): boolean => error.code === 'ETCD_START_FAILED' && LOCAL_REASONS.includes(error.data.reason);
+export const isLocalFailure = (error: AppError): boolean =>
+  error.code === 'ETCD_START_FAILED' && LOCAL_REASONS.includes(error.data.reason);
 
-const takeBack = async ({ config, paths, report, restart, stopEtcd, onJoinFailed }: FailedJoinDeps, found: Undone): Promise<void> => {
+const takeBack = async (
+  { config, paths, report, restart, stopEtcd, onJoinFailed }: FailedJoinDeps,
+  found: Undone,
+): Promise<void> => {
   await stopEtcd();
   const state = await readJoinerState(paths.dataDir);
   const restored = await undoLocally(paths);
@@ -123,7 +144,9 @@ const takeBack = async ({ config, paths, report, restart, stopEtcd, onJoinFailed
     restart('join-failed');
     return;
   }
-  report(restored ? 'join rolled back: the previous local data was restored' : 'join rolled back: this host is unchanged');
+  report(
+    restored ? 'join rolled back: the previous local data was restored' : 'join rolled back: this host is unchanged',
+  );
   if (!restored) return;
   await onJoinFailed(found.error);
   restart('join-failed');

@@ -1,14 +1,14 @@
 import { setMaxListeners } from 'node:events';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ProgressResponse } from '@quorate/core/join/wire';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { EtcdClient, EtcdProcess } from '@quorate/etcd/api';
 import { startTestCluster, type TestCluster } from '@quorate/etcd/testing/test-cluster';
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import { createClusterKey } from '@quorate/pki/cluster-key';
-import { joinIdOf } from './testing/join-fixtures';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type FollowDeps, fetchCaKey, fetchClusterKey, followJoin } from './follow';
 import { createHastyClock, type HastyClock } from './testing/hasty-clock';
+import { joinIdOf } from './testing/join-fixtures';
 import { createScriptedCluster, type ScriptedReplica } from './testing/scripted-cluster';
 
 const NEVER = new AbortController().signal;
@@ -24,8 +24,15 @@ let one: ScriptedReplica;
 let two: ScriptedReplica;
 let client: ReplicaClient;
 beforeAll(async () => {
-  const [cluster] = await Promise.all([createScriptedCluster(), startTestCluster(['127.0.24.41'], ['127.0.24.42']).then((started) => (etcd = started))]);
-  [one, two, client] = await Promise.all([cluster.replica('127.0.24.43'), cluster.replica('127.0.24.44'), cluster.client('n1')]);
+  const [cluster] = await Promise.all([
+    createScriptedCluster(),
+    startTestCluster(['127.0.24.41'], ['127.0.24.42']).then((started) => (etcd = started)),
+  ]);
+  [one, two, client] = await Promise.all([
+    cluster.replica('127.0.24.43'),
+    cluster.replica('127.0.24.44'),
+    cluster.client('n1'),
+  ]);
   const newcomer = await etcd.newcomer('n1', '127.0.24.42');
   voter = etcd.members[0]?.client ?? newcomer.client;
   await voter.memberAddLearner(newcomer.flags.peerUrl);
@@ -51,7 +58,9 @@ beforeEach(() => {
 });
 
 /** An etcd that has not opened its client port yet. */
-const silent: Pick<EtcdClient, 'status'> = { status: () => Promise.reject(new AppError('ETCD_UNAVAILABLE', { message: 'not yet' })) };
+const silent: Pick<EtcdClient, 'status'> = {
+  status: () => Promise.reject(new AppError('ETCD_UNAVAILABLE', { message: 'not yet' })),
+};
 const deps = (part: Partial<FollowDeps> = {}): FollowDeps => ({
   client: () => client,
   urls: () => [one.url, two.url],
@@ -84,7 +93,11 @@ describe('following a join', () => {
     await followJoin(deps({ etcd: learner }), JOIN, NEVER);
     const { raftAppliedIndex } = await learner.status();
     expect(one.asked.map(({ what, by }) => [what, by])).toEqual([1, 2, 3].map(() => [PROGRESS, 'n1']));
-    expect(one.asked[0]?.body).toEqual({ phase: 'catching-up', appliedIndex: raftAppliedIndex.toString(), dbSizeBytes: expect.any(Number) });
+    expect(one.asked[0]?.body).toEqual({
+      phase: 'catching-up',
+      appliedIndex: raftAppliedIndex.toString(),
+      dbSizeBytes: expect.any(Number),
+    });
   });
 
   it('reports a start as long as nothing is known, then what the log of etcd proves', async () => {
@@ -102,11 +115,14 @@ describe('following a join', () => {
     ]);
   });
 
-  it.each(['catching-up', 'promoted'] as const)('has passed every phase before when the first answer is %s', async (first) => {
-    one.script((_asked, count) => progress(count === 1 ? first : 'promoted'));
-    await followJoin(deps(), JOIN, NEVER);
-    expect(points).toEqual(['joiner:started', 'joiner:catching-up', 'joiner:promoted']);
-  });
+  it.each(['catching-up', 'promoted'] as const)(
+    'has passed every phase before when the first answer is %s',
+    async (first) => {
+      one.script((_asked, count) => progress(count === 1 ? first : 'promoted'));
+      await followJoin(deps(), JOIN, NEVER);
+      expect(points).toEqual(['joiner:started', 'joiner:catching-up', 'joiner:promoted']);
+    },
+  );
 
   it('tells every phase to the failpoints once and every whole percent to the operator once', async () => {
     const script = [
@@ -130,10 +146,13 @@ describe('following a join', () => {
     });
   });
 
-  it.each(['JOIN_NOT_ACTIVE', 'FORBIDDEN'] as const)('takes %s for the end of the join: it is not known any more, or another key has it', async (code) => {
-    one.script(gone(code));
-    await expect(followJoin(deps(), JOIN, NEVER)).rejects.toMatchObject({ code: 'JOIN_ROLLED_BACK' });
-  });
+  it.each(['JOIN_NOT_ACTIVE', 'FORBIDDEN'] as const)(
+    'takes %s for the end of the join: it is not known any more, or another key has it',
+    async (code) => {
+      one.script(gone(code));
+      await expect(followJoin(deps(), JOIN, NEVER)).rejects.toMatchObject({ code: 'JOIN_ROLLED_BACK' });
+    },
+  );
 
   it('asks the next replica while one is down, restarts or has no quorum', async () => {
     const troubles = [
@@ -163,7 +182,9 @@ describe('following a join', () => {
 
 describe('the CA key', () => {
   it('is asked for until somebody gives it: the promotion may not have reached everybody', async () => {
-    one.script((_asked, count) => (count < 3 ? new AppError('CONFLICT', { message: 'n1 is not a voter yet' }) : { keyPem: 'the key' }));
+    one.script((_asked, count) =>
+      count < 3 ? new AppError('CONFLICT', { message: 'n1 is not a voter yet' }) : { keyPem: 'the key' },
+    );
     two.script(() => new AppError('CA_KEY_MISSING', { message: 'I do not hold it myself' }));
     expect(await fetchCaKey(deps(), NEVER)).toEqual({ keyPem: 'the key', clusterKey: null });
     expect(one.asked.map(({ what, by }) => [what, by])).toEqual([1, 2, 3].map(() => [CA_KEY, 'n1']));
@@ -208,6 +229,9 @@ describe('the cluster key', () => {
 
   it('is not taken when it arrives damaged', async () => {
     one.script(() => ({ keyPem: 'the key', clusterKey: right.text.slice(0, -1) }));
-    await expect(fetch()).rejects.toMatchObject({ code: 'CLUSTER_KEY_INVALID', message: expect.stringContaining(one.url) });
+    await expect(fetch()).rejects.toMatchObject({
+      code: 'CLUSTER_KEY_INVALID',
+      message: expect.stringContaining(one.url),
+    });
   });
 });

@@ -4,7 +4,13 @@
  */
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { type JoinPhase, phasesPassed } from '@quorate/core/join/saga';
-import { type CaKeyResponse, CaKeyResponseSchema, type ProgressRequest, type ProgressResponse, ProgressResponseSchema } from '@quorate/core/join/wire';
+import {
+  type CaKeyResponse,
+  CaKeyResponseSchema,
+  type ProgressRequest,
+  type ProgressResponse,
+  ProgressResponseSchema,
+} from '@quorate/core/join/wire';
 import type { EtcdClient, EtcdProcess } from '@quorate/etcd/api';
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import { createBackoff } from '@quorate/kit/backoff';
@@ -34,7 +40,11 @@ const STATUS_TIMEOUT_MS = 300;
  * Reports until this replica is a voter or a standby, and resolves to which. Throws JOIN_ROLLED_BACK when the cluster undid the join (evicted, removed by an operator), with the
  * reason. Rejects with `signal.reason`.
  */
-export const followJoin = async (deps: FollowDeps, joinId: string, signal: AbortSignal): Promise<'voter' | 'standby'> => {
+export const followJoin = async (
+  deps: FollowDeps,
+  joinId: string,
+  signal: AbortSignal,
+): Promise<'voter' | 'standby'> => {
   const { reach, show } = createProgressReport(deps);
   const pauses = createBackoff({ baseMs: FIRST_PAUSE_MS, maxMs: REPORT_EVERY_MS, factor: 1.5, jitter: 0 });
   for (;;) {
@@ -50,9 +60,15 @@ export const followJoin = async (deps: FollowDeps, joinId: string, signal: Abort
       appliedIndex: appliedIndex?.toString() ?? null,
       dbSizeBytes: own === null ? null : Number(own.dbSizeBytes),
     };
-    const answer = await askAny(deps, { path: `/v1/cluster/join/${joinId}/progress`, body: report, schema: ProgressResponseSchema }, signal);
+    const answer = await askAny(
+      deps,
+      { path: `/v1/cluster/join/${joinId}/progress`, body: report, schema: ProgressResponseSchema },
+      signal,
+    );
     if (answer?.phase === 'undone')
-      throw new AppError('JOIN_ROLLED_BACK', { message: `the cluster rolled back this join: ${answer.undoneReason ?? 'no reason recorded'}` });
+      throw new AppError('JOIN_ROLLED_BACK', {
+        message: `the cluster rolled back this join: ${answer.undoneReason ?? 'no reason recorded'}`,
+      });
     if (answer !== null) show(answer);
     if (answer?.phase === 'promoted') return answer.standby ? 'standby' : 'voter';
     await deps.clock.sleep(own === null ? REPORT_EVERY_MS : pauses.next(), signal);
@@ -94,7 +110,11 @@ export const fetchCaKey = async (deps: FollowDeps, signal: AbortSignal): Promise
 };
 
 /** The cluster key of this id, from the first voter that gives it; null when none does. Asks each once. */
-export const fetchClusterKey = async (deps: FollowDeps, keyId: string, signal: AbortSignal): Promise<StoredClusterKey | null> => {
+export const fetchClusterKey = async (
+  deps: FollowDeps,
+  keyId: string,
+  signal: AbortSignal,
+): Promise<StoredClusterKey | null> => {
   for (const url of deps.urls()) {
     const text = (await askForKeys(deps, url, signal))?.clusterKey ?? null;
     const found = text === null ? null : parseClusterKey(text, `the response from ${url}`);

@@ -13,7 +13,14 @@ import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { normalizeFingerprint } from '@quorate/pki/fingerprint';
 import { describeJoiner, releaseReservation } from './join-host';
-import { type JoinerState, loadJoinKey, newJoinerState, readJoinerState, removeJoinerState, writeJoinerState } from './joiner-state';
+import {
+  type JoinerState,
+  loadJoinKey,
+  newJoinerState,
+  readJoinerState,
+  removeJoinerState,
+  writeJoinerState,
+} from './joiner-state';
 import type { JoinHost } from './joining-host';
 import { runPreflight } from './preflight';
 import { adoptedBy, describePushedJoin, type PushedJoin, readPushedJoin, writePushedJoin } from './pushed-join';
@@ -55,7 +62,10 @@ export const createHostJoin = (deps: HostJoinDeps): HostJoin => {
      */
     join: async (input, signal) => {
       if (isBusy)
-        throw new AppError('CONFLICT', { message: 'this host is already processing another join request', hint: 'Wait for the other request to finish.' });
+        throw new AppError('CONFLICT', {
+          message: 'this host is already processing another join request',
+          hint: 'Wait for the other request to finish.',
+        });
       isBusy = true;
       try {
         return await checkAndAccept(deps, input, withTimeout(signal, CHECKS_MS));
@@ -67,7 +77,11 @@ export const createHostJoin = (deps: HostJoinDeps): HostJoin => {
   };
 };
 
-const checkAndAccept = async (deps: HostJoinDeps, input: HostJoinInput, signal: AbortSignal): Promise<HostJoinOutput> => {
+const checkAndAccept = async (
+  deps: HostJoinDeps,
+  input: HostJoinInput,
+  signal: AbortSignal,
+): Promise<HostJoinOutput> => {
   const ask = await readRequest(deps, input);
   const state = await writeJoinerState(deps.dataDir, newJoinerState(ask.name, true));
   try {
@@ -79,10 +93,17 @@ const checkAndAccept = async (deps: HostJoinDeps, input: HostJoinInput, signal: 
     }
     if (failure !== null) {
       const failed = checks.filter((check) => check.verdict === 'fail');
-      throw new AppError(failure.code, { message: failure.message, hint: failure.hint, data: { ...failure.data, failed } });
+      throw new AppError(failure.code, {
+        message: failure.message,
+        hint: failure.hint,
+        data: { ...failure.data, failed },
+      });
     }
     await accept(deps, ask);
-    deps.logger.info({ name: ask.name, tokenId: ask.tokenId, cpUrls: ask.ticket.urls }, 'received a request to join a cluster; restarting to begin the join');
+    deps.logger.info(
+      { name: ask.name, tokenId: ask.tokenId, cpUrls: ask.ticket.urls },
+      'received a request to join a cluster; restarting to begin the join',
+    );
     return { accepted: true, name: ask.name, checks: [...checks] };
   } catch (error) {
     await abandon(deps, ask.ticket);
@@ -90,7 +111,12 @@ const checkAndAccept = async (deps: HostJoinDeps, input: HostJoinInput, signal: 
   }
 };
 
-type Ask = { readonly ticket: JoinTicket; readonly tokenId: string; readonly name: string; readonly clusterToken: string | null };
+type Ask = {
+  readonly ticket: JoinTicket;
+  readonly tokenId: string;
+  readonly name: string;
+  readonly clusterToken: string | null;
+};
 
 /** Refuses what cannot work before anything is asked of the cluster. */
 const readRequest = async (deps: HostJoinDeps, input: HostJoinInput): Promise<Ask> => {
@@ -98,7 +124,10 @@ const readRequest = async (deps: HostJoinDeps, input: HostJoinInput): Promise<As
   const token = parseJoinToken(input.token);
   if (!token.ok) throw new AppError('JOIN_TOKEN_INVALID', { message: 'the join token is malformed or mistyped' });
   if (caFingerprint === deps.ownCaFingerprint())
-    throw new AppError('CONFLICT', { message: `this host is already a replica of that cluster (${deps.ownName})`, hint: 'Specify a different host.' });
+    throw new AppError('CONFLICT', {
+      message: `this host is already a replica of that cluster (${deps.ownName})`,
+      hint: 'Specify a different host.',
+    });
   const earlier = await readJoinerState(deps.dataDir);
   if (earlier !== null && earlier.phase !== 'requested')
     throw new AppError('CONFLICT', {
@@ -114,7 +143,11 @@ const readRequest = async (deps: HostJoinDeps, input: HostJoinInput): Promise<As
   };
 };
 
-const runChecks = async (deps: HostJoinDeps, ask: Ask & { readonly state: JoinerState }, signal: AbortSignal): Promise<readonly JoinCheck[]> => {
+const runChecks = async (
+  deps: HostJoinDeps,
+  ask: Ask & { readonly state: JoinerState },
+  signal: AbortSignal,
+): Promise<readonly JoinCheck[]> => {
   const host = deps.describeHost(ask);
   const session = await openSession(deps, { ...ask.ticket, patienceMs: PATIENCE_MS }, signal);
   try {
@@ -153,7 +186,12 @@ const accept = async (deps: HostJoinDeps, { ticket, tokenId, name, clusterToken 
 
 /** Nothing was spent and nothing has moved: the reservation goes back, the sidecar goes. */
 const abandon = async (deps: HostJoinDeps, ticket: JoinTicket): Promise<void> => {
-  const request = { urls: ticket.urls, caFingerprint: ticket.caFingerprint, token: { text: ticket.token }, patienceMs: 0 };
+  const request = {
+    urls: ticket.urls,
+    caFingerprint: ticket.caFingerprint,
+    token: { text: ticket.token },
+    patienceMs: 0,
+  };
   await releaseReservation(deps, { dataDir: deps.dataDir, request });
   await removeJoinerState(deps.dataDir);
 };

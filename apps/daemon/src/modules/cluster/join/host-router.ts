@@ -12,7 +12,15 @@ declare module '../../../platform/rpc/services' {
 
 /** What became of the last join that was asked of this host over the API. */
 const hostJoinState = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/host/join', status: 200, summary: "Get the status of this host's latest join request", tag: 'cluster' } })
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/host/join',
+      status: 200,
+      summary: "Get the status of this host's latest join request",
+      tag: 'cluster',
+    },
+  })
   .output(HostJoinStateSchema)
   .query(({ ctx }) => ctx.services.host.state());
 

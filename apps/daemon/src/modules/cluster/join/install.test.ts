@@ -2,11 +2,11 @@ import { access, mkdir, readdir, readFile, rename, stat, writeFile } from 'node:
 import { basename, join } from 'node:path';
 import type { CommitResponse } from '@quorate/core/join/wire';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { NOON_MS } from './testing/join-fixtures';
 import { type InstallDeps, type InstallPaths, installAnswer } from './install';
 import { readPendingJoin, undoLocally } from './join-host';
 import { type JoinerState, joinDir, readJoinerState, writeJoinerState } from './joiner-state';
 import { filesOf, makeAnswer, makeDataDir, pathsIn, removeDataDir, writeOldData } from './testing/installing-host';
+import { NOON_MS } from './testing/join-fixtures';
 
 const IDENTITY = 'identity of n1';
 /** In the order in which they are moved. */
@@ -69,7 +69,10 @@ const newFiles = async () => {
   try {
     await mkdir(joinDir(reference));
     await writeFile(join(joinDir(reference), 'join.key'), keyPem);
-    await installAnswer(deps({ paths: pathsIn(reference), writeIdentity: () => writeFile(join(reference, 'identity.json'), IDENTITY) }), stateOf());
+    await installAnswer(
+      deps({ paths: pathsIn(reference), writeIdentity: () => writeFile(join(reference, 'identity.json'), IDENTITY) }),
+      stateOf(),
+    );
     return await filesOf(reference);
   } finally {
     await removeDataDir(reference);
@@ -143,7 +146,8 @@ describe('installing the answer of a cluster', () => {
       'pki/server.key',
     ]);
     expect(files['pki/peer.key']).toBe(keyPem);
-    for (const file of Object.keys(files)) if (file !== 'identity.json') expect((await stat(join(dataDir, file))).mode & 0o777).toBe(0o600);
+    for (const file of Object.keys(files))
+      if (file !== 'identity.json') expect((await stat(join(dataDir, file))).mode & 0o777).toBe(0o600);
   });
 
   it('leaves neither CA key nor cluster key: they come when the replica is a voter', async () => {
@@ -154,7 +158,8 @@ describe('installing the answer of a cluster', () => {
 
   it('shows the CA behind the certificates that others see, and etcd the leaf alone', async () => {
     await installAnswer(deps(), await admitted());
-    const certificates = async (name: string) => ((await readFile(join(paths.pkiDir, name), 'utf8')).match(/BEGIN CERTIFICATE/g) ?? []).length;
+    const certificates = async (name: string) =>
+      ((await readFile(join(paths.pkiDir, name), 'utf8')).match(/BEGIN CERTIFICATE/g) ?? []).length;
     expect(await certificates('peer.crt')).toBe(1);
     expect(await certificates('replica.crt')).toBe(2);
     expect(await certificates('server.crt')).toBe(2);
@@ -173,7 +178,9 @@ describe('installing the answer of a cluster', () => {
   it('does nothing when it is installed already, and cannot begin without an answer', async () => {
     const installed = await admitted({ phase: 'installed' });
     expect(await installAnswer(deps(), installed)).toBe(installed);
-    await expect(installAnswer(deps(), { ...installed, phase: 'requested', answer: null })).rejects.toMatchObject({ code: 'INTERNAL' });
+    await expect(installAnswer(deps(), { ...installed, phase: 'requested', answer: null })).rejects.toMatchObject({
+      code: 'INTERNAL',
+    });
   });
 });
 
@@ -223,23 +230,31 @@ describe('taking a join back', () => {
     expect(await filesOf(dataDir)).toEqual(await oldFiles());
   });
 
-  it.each(ITEMS.map((_item, index) => index))('that was cut short after %i new items went is finished by the next start', async (removed) => {
-    const state = await installed();
-    await writeJoinerState(dataDir, { ...state, phase: 'undoing' });
-    for (const item of ITEMS.slice(0, removed)) await rename(join(dataDir, item), join(joinDir(dataDir), basename(item))).catch(() => undefined);
-    expect(await readPendingJoin(paths)).toBeNull();
-    expect(await filesOf(dataDir)).toEqual(await oldFiles());
-  });
+  it.each(ITEMS.map((_item, index) => index))(
+    'that was cut short after %i new items went is finished by the next start',
+    async (removed) => {
+      const state = await installed();
+      await writeJoinerState(dataDir, { ...state, phase: 'undoing' });
+      for (const item of ITEMS.slice(0, removed))
+        await rename(join(dataDir, item), join(joinDir(dataDir), basename(item))).catch(() => undefined);
+      expect(await readPendingJoin(paths)).toBeNull();
+      expect(await filesOf(dataDir)).toEqual(await oldFiles());
+    },
+  );
 
-  it.each(ITEMS.map((_item, index) => index))('that was cut short after %i old items returned loses none of them', async (returned) => {
-    const state = await installed();
-    const folder = join(dataDir, 'set-aside', state.setAside ?? '');
-    for (const item of ITEMS) await rename(join(dataDir, item), join(joinDir(dataDir), basename(item))).catch(() => undefined);
-    await writeJoinerState(dataDir, { ...state, phase: 'restoring' });
-    for (const item of ITEMS.slice(0, returned)) await rename(join(folder, basename(item)), join(dataDir, item));
-    expect(await readPendingJoin(paths)).toBeNull();
-    expect(await filesOf(dataDir)).toEqual(await oldFiles());
-  });
+  it.each(ITEMS.map((_item, index) => index))(
+    'that was cut short after %i old items returned loses none of them',
+    async (returned) => {
+      const state = await installed();
+      const folder = join(dataDir, 'set-aside', state.setAside ?? '');
+      for (const item of ITEMS)
+        await rename(join(dataDir, item), join(joinDir(dataDir), basename(item))).catch(() => undefined);
+      await writeJoinerState(dataDir, { ...state, phase: 'restoring' });
+      for (const item of ITEMS.slice(0, returned)) await rename(join(folder, basename(item)), join(dataDir, item));
+      expect(await readPendingJoin(paths)).toBeNull();
+      expect(await filesOf(dataDir)).toEqual(await oldFiles());
+    },
+  );
 
   it('is not begun by a mere look at a join that goes on', async () => {
     const state = await installed('installed');

@@ -56,18 +56,27 @@ const itemsOf = (paths: InstallPaths): { dataDir: string; items: string[] } => (
 export const installAnswer = async (deps: InstallDeps, state: JoinerState): Promise<JoinerState> => {
   const { answer } = state;
   if (answer === null)
-    throw new AppError('INTERNAL', { message: 'cannot install the cluster certificates, because the cluster has not responded to the join request yet' });
+    throw new AppError('INTERNAL', {
+      message: 'cannot install the cluster certificates, because the cluster has not responded to the join request yet',
+    });
   if (state.phase === 'installed' || state.phase === 'started') return state;
   const cleared = state.phase === 'cleared' ? state : await clear(deps, state);
   await writeFileAtomic(await inDirectory(deps.paths.caCertFile), answer.caCertPem);
   const keyPem = await loadJoinKey(deps.paths.dataDir, answer.caCertPem);
   const files = leafFiles(deps.paths.pkiDir);
-  const leaves = { peer: answer.certificates.peerPem, replica: answer.certificates.replicaPem, server: answer.certificates.serverPem };
+  const leaves = {
+    peer: answer.certificates.peerPem,
+    replica: answer.certificates.replicaPem,
+    server: answer.certificates.serverPem,
+  };
   await inDirectory(files.peer.certFile);
   await writeFilesAtomic(
     (['peer', 'replica', 'server'] as const).flatMap((kind) => [
       // Behind the leaf the CA, so that whoever knows only its fingerprint can see it; etcd needs no more than the issuer.
-      [files[kind].certFile, kind === 'peer' ? leaves[kind] : `${leaves[kind].trimEnd()}\n${answer.caCertPem}`] as const,
+      [
+        files[kind].certFile,
+        kind === 'peer' ? leaves[kind] : `${leaves[kind].trimEnd()}\n${answer.caCertPem}`,
+      ] as const,
       [files[kind].keyFile, keyPem] as const,
     ]),
   );
@@ -82,7 +91,8 @@ const clear = async (deps: InstallDeps, state: JoinerState): Promise<JoinerState
   const folder = state.setAside ?? nameSetAside(deps.nowMs);
   const named = await writeJoinerState(deps.paths.dataDir, { ...state, setAside: folder });
   const moved = await setAside(itemsOf(deps.paths), folder);
-  if (moved.length > 0) deps.report(`moved the previous local data to ${join(deps.paths.dataDir, 'set-aside', folder)}`);
+  if (moved.length > 0)
+    deps.report(`moved the previous local data to ${join(deps.paths.dataDir, 'set-aside', folder)}`);
   const cleared = await writeJoinerState(deps.paths.dataDir, { ...named, phase: 'cleared' });
   deps.failpoint('joiner:cleared');
   return cleared;
@@ -103,7 +113,8 @@ export const uninstall = async (paths: InstallPaths, state: JoinerState): Promis
 };
 
 /** From `cleared` on, what stands in place is the new member's. */
-const hasNewFiles = ({ phase }: JoinerState): boolean => phase === 'cleared' || phase === 'installed' || phase === 'started' || phase === 'undoing';
+const hasNewFiles = ({ phase }: JoinerState): boolean =>
+  phase === 'cleared' || phase === 'installed' || phase === 'started' || phase === 'undoing';
 
 const inDirectory = async (file: string): Promise<string> => {
   await mkdir(dirname(file), { recursive: true, mode: 0o700 });

@@ -5,17 +5,22 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { failCheck, passCheck } from '@quorate/core/join/check-result';
 import type { JoinCheck } from '@quorate/core/join/saga';
 import type { CommitRequest, CommitResponse, PrepareResponse } from '@quorate/core/join/wire';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { freePorts } from '@quorate/etcd/testing/free-port';
 import { publicKeySha256 } from '@quorate/pki/chain';
 import { readCsr } from '@quorate/pki/csr';
 import { issueLeaf } from '@quorate/pki/leaf';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type JoinHostDeps, type JoinRequest, releaseReservation, runJoin } from './join-host';
 import { readJoinerState } from './joiner-state';
 import type { JoinHost } from './joining-host';
 import { createHastyClock } from './testing/hasty-clock';
 import { filesOf, makeAnswer, makeDataDir, pathsIn, removeDataDir, writeOldData } from './testing/installing-host';
-import { type Asked, createScriptedCluster, type ScriptedCluster, type ScriptedReplica } from './testing/scripted-cluster';
+import {
+  type Asked,
+  createScriptedCluster,
+  type ScriptedCluster,
+  type ScriptedReplica,
+} from './testing/scripted-cluster';
 
 const NEVER = new AbortController().signal;
 setMaxListeners(0, NEVER);
@@ -67,7 +72,12 @@ const prepared = (): PrepareResponse => ({
 const host = (): JoinHost => ({
   paths: pathsIn(dataDir),
   name: 'n1',
-  urls: { peer: `https://${HOST}:${peerPort}`, listenPeer: `https://${HOST}:${peerPort}`, replica: `https://${HOST}:${replicaPort}`, public: null },
+  urls: {
+    peer: `https://${HOST}:${peerPort}`,
+    listenPeer: `https://${HOST}:${peerPort}`,
+    replica: `https://${HOST}:${replicaPort}`,
+    public: null,
+  },
   replicaAddress: { host: HOST, port: replicaPort },
   clusterToken: 'quorate-cluster',
   versions: VERSIONS,
@@ -122,7 +132,13 @@ describe('a join on its host', () => {
     const { state, initialCluster, points, lines } = await run();
     expect(state.phase).toBe('installed');
     expect(initialCluster).toBe(answer.initialCluster);
-    expect(points).toEqual(['joiner:reserved', 'joiner:checked', 'joiner:learner-added', 'joiner:cleared', 'joiner:installed']);
+    expect(points).toEqual([
+      'joiner:reserved',
+      'joiner:checked',
+      'joiner:learner-added',
+      'joiner:cleared',
+      'joiner:installed',
+    ]);
     expect(lines).toContain('pass token (cluster): valid');
     expect(lines.at(-1)).toBe(`admitted as learner ${answer.memberId}`);
     expect(JSON.parse((await filesOf(dataDir))['members.json'] ?? '')).toEqual(answer.members);
@@ -168,7 +184,9 @@ describe('a join on its host', () => {
   it('changes nothing on its host when a check fails, and keeps its id for the next try', async () => {
     await writeOldData(dataDir);
     const before = await filesOf(dataDir);
-    checks = [failCheck({ id: 'name', side: 'cluster', detail: 'n1 is taken', fix: 'choose another', code: 'JOIN_NAME_TAKEN' })];
+    checks = [
+      failCheck({ id: 'name', side: 'cluster', detail: 'n1 is taken', fix: 'choose another', code: 'JOIN_NAME_TAKEN' }),
+    ];
     await expect(run()).rejects.toMatchObject({ code: 'JOIN_NAME_TAKEN', hint: 'choose another' });
     expect(await filesOf(dataDir)).toEqual(before);
     expect(commits()).toEqual([]);
@@ -180,7 +198,12 @@ describe('a join on its host', () => {
 
   it('that the cluster undid meanwhile begins anew, once, under another id and with another key', async () => {
     commit = (_asked, count) =>
-      count === 1 ? new AppError('JOIN_NOT_ACTIVE', { message: 'this join was rolled back: evicted', data: { undoneReason: 'evicted' } }) : answer;
+      count === 1
+        ? new AppError('JOIN_NOT_ACTIVE', {
+            message: 'this join was rolled back: evicted',
+            data: { undoneReason: 'evicted' },
+          })
+        : answer;
     const { lines } = await run();
     expect(lines).toContain('this join was rolled back: evicted; restarting the join');
     const joiners = commits().map(({ joiner }) => joiner);
@@ -203,9 +226,15 @@ describe('the token of a join', () => {
 
   it('that is missing or empty says which file, before anything is asked', async () => {
     const path = join(dataDir, 'join-token');
-    await expect(run({ request: { token: { path } } })).rejects.toMatchObject({ code: 'JOIN_TOKEN_INVALID', message: `the token file ${path} does not exist` });
+    await expect(run({ request: { token: { path } } })).rejects.toMatchObject({
+      code: 'JOIN_TOKEN_INVALID',
+      message: `the token file ${path} does not exist`,
+    });
     await writeFile(path, ' \n');
-    await expect(run({ request: { token: { path } } })).rejects.toMatchObject({ code: 'JOIN_TOKEN_INVALID', message: `the token file ${path} is empty` });
+    await expect(run({ request: { token: { path } } })).rejects.toMatchObject({
+      code: 'JOIN_TOKEN_INVALID',
+      message: `the token file ${path} is empty`,
+    });
     expect(one.asked).toEqual([]);
   });
 
@@ -216,7 +245,8 @@ describe('the token of a join', () => {
 });
 
 describe('giving a join up', () => {
-  const release = (part: Partial<JoinRequest> = {}) => releaseReservation({ clock: createHastyClock() }, { dataDir, request: request(part) });
+  const release = (part: Partial<JoinRequest> = {}) =>
+    releaseReservation({ clock: createHastyClock() }, { dataDir, request: request(part) });
 
   it('tells the cluster, with the token, while it is only asked for', async () => {
     commit = () => new AppError('JOIN_NAME_TAKEN', { message: 'taken' });
@@ -237,7 +267,11 @@ describe('giving a join up', () => {
       await run({ dieAt: point }).catch(() => undefined);
       const { joinId } = (await readJoinerState(dataDir)) ?? {};
       expect(await release({ token: { path: join(dataDir, 'nowhere') } })).toBe('undone');
-      expect(one.asked.at(-1)).toMatchObject({ what: `POST /v1/cluster/join/${joinId}/undo`, body: { token: null }, by: 'n1' });
+      expect(one.asked.at(-1)).toMatchObject({
+        what: `POST /v1/cluster/join/${joinId}/undo`,
+        body: { token: null },
+        by: 'n1',
+      });
     },
   );
 
@@ -245,7 +279,9 @@ describe('giving a join up', () => {
     commit = () => new AppError('JOIN_NAME_TAKEN', { message: 'taken' });
     await run().catch(() => undefined);
     one.reset();
-    one.script((_asked, count) => (count < 3 ? new AppError('NO_LEADER', { message: 'electing' }) : { phase: 'undone' }));
+    one.script((_asked, count) =>
+      count < 3 ? new AppError('NO_LEADER', { message: 'electing' }) : { phase: 'undone' },
+    );
     expect(await release()).toBe('undone');
     expect(one.asked).toHaveLength(3);
   });

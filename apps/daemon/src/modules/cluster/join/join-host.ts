@@ -8,7 +8,14 @@ import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { holdsSetAside } from '@quorate/kit/set-aside';
 import { publicKeySha256 } from '@quorate/pki/chain';
 import { type InstallPaths, installAnswer, uninstall } from './install';
-import { type JoinerState, loadJoinKey, newJoinerState, readJoinerState, removeJoinerState, writeJoinerState } from './joiner-state';
+import {
+  type JoinerState,
+  loadJoinKey,
+  newJoinerState,
+  readJoinerState,
+  removeJoinerState,
+  writeJoinerState,
+} from './joiner-state';
 import type { JoinHost } from './joining-host';
 import { runPreflight } from './preflight';
 import { checksError, type JoinTicket, openSession, type RedeemDeps, redeem } from './redeem';
@@ -48,7 +55,9 @@ export const runJoin = async (
   { host, request }: JoinTask,
   signal: AbortSignal,
 ): Promise<{ state: JoinerState; initialCluster: string }> => {
-  let state = (await readJoinerState(host.paths.dataDir)) ?? (await writeJoinerState(host.paths.dataDir, newJoinerState(host.name, false)));
+  let state =
+    (await readJoinerState(host.paths.dataDir)) ??
+    (await writeJoinerState(host.paths.dataDir, newJoinerState(host.name, false)));
   deps.failpoint('joiner:reserved');
   if (state.phase === 'requested') state = await admit(deps, { host, request, state }, signal);
   const installed = await installAnswer(
@@ -83,8 +92,16 @@ const admit = async (deps: JoinHostDeps, task: AdmitTask, signal: AbortSignal): 
   }
 };
 
-const admitOnce = async (deps: JoinHostDeps, { host, request, state }: AdmitTask, signal: AbortSignal): Promise<JoinerState> => {
-  const ticket: JoinTicket = { urls: request.urls, token: await readToken(request.token), caFingerprint: request.caFingerprint };
+const admitOnce = async (
+  deps: JoinHostDeps,
+  { host, request, state }: AdmitTask,
+  signal: AbortSignal,
+): Promise<JoinerState> => {
+  const ticket: JoinTicket = {
+    urls: request.urls,
+    token: await readToken(request.token),
+    caFingerprint: request.caFingerprint,
+  };
   const first = await openSession(deps, { ...ticket, patienceMs: request.patienceMs }, signal);
   first.client.close();
   const keyPem = await loadJoinKey(host.paths.dataDir, first.caCertPem);
@@ -97,8 +114,13 @@ const admitOnce = async (deps: JoinHostDeps, { host, request, state }: AdmitTask
       keyPem,
       patienceMs: request.patienceMs,
       prepare: async (session) => {
-        const { checks, response } = await runPreflight({ clock: deps.clock }, { session, ticket, joiner, host }, signal);
-        for (const check of checks) deps.report(`${check.verdict.padEnd(4)} ${check.id} (${check.side}): ${check.detail}`);
+        const { checks, response } = await runPreflight(
+          { clock: deps.clock },
+          { session, ticket, joiner, host },
+          signal,
+        );
+        for (const check of checks)
+          deps.report(`${check.verdict.padEnd(4)} ${check.id} (${check.side}): ${check.detail}`);
         const failure = checksError(checks);
         if (failure) throw failure;
         return response;
@@ -132,10 +154,18 @@ export const releaseReservation = async (
     dataDir,
     request,
     reason = GAVE_UP,
-  }: { readonly dataDir: string; readonly request: Pick<JoinRequest, 'urls' | 'caFingerprint' | 'token'>; readonly reason?: string },
+  }: {
+    readonly dataDir: string;
+    readonly request: Pick<JoinRequest, 'urls' | 'caFingerprint' | 'token'>;
+    readonly reason?: string;
+  },
 ): Promise<Told> => {
   const token = await readToken(request.token).catch(() => null);
-  return tellUndone(deps, { dataDir, ticket: { urls: request.urls, caFingerprint: request.caFingerprint, token }, reason });
+  return tellUndone(deps, {
+    dataDir,
+    ticket: { urls: request.urls, caFingerprint: request.caFingerprint, token },
+    reason,
+  });
 };
 
 const readToken = async (token: JoinRequest['token']): Promise<string> => {
@@ -166,5 +196,10 @@ export const undoLocally = async (paths: InstallPaths): Promise<boolean> => {
 };
 
 /** True when this host has something to go back to: data of its own that still stands, or that this join set aside. */
-export const hasOldData = async (paths: InstallPaths, state: JoinerState, identity: { readonly joinId: string | null } | null): Promise<boolean> =>
-  (identity !== null && identity.joinId !== state.joinId) || (state.setAside !== null && (await holdsSetAside(paths.dataDir, state.setAside)));
+export const hasOldData = async (
+  paths: InstallPaths,
+  state: JoinerState,
+  identity: { readonly joinId: string | null } | null,
+): Promise<boolean> =>
+  (identity !== null && identity.joinId !== state.joinId) ||
+  (state.setAside !== null && (await holdsSetAside(paths.dataDir, state.setAside)));

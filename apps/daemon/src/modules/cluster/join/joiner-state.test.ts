@@ -1,12 +1,19 @@
 import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { ClusterCa } from '@quorate/pki/api';
 import { createClusterCa } from '@quorate/pki/ca';
 import { publicKeySha256 } from '@quorate/pki/chain';
 import { keyTypeOf } from '@quorate/pki/keys';
 import { createRsaCa } from '@quorate/pki/testing/rsa-ca';
-import { joinDir, loadJoinKey, newJoinerState, readJoinerState, removeJoinerState, writeJoinerState } from './joiner-state';
+import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import {
+  joinDir,
+  loadJoinKey,
+  newJoinerState,
+  readJoinerState,
+  removeJoinerState,
+  writeJoinerState,
+} from './joiner-state';
 import { makeDataDir, removeDataDir } from './testing/installing-host';
 
 let ca: ClusterCa;
@@ -44,7 +51,8 @@ describe('the sidecar of a join', () => {
     await writeJoinerState(dataDir, newJoinerState('n1', true));
     await loadJoinKey(dataDir, ca.certPem);
     expect((await stat(joinDir(dataDir))).mode & 0o777).toBe(0o700);
-    for (const file of await readdir(joinDir(dataDir))) expect((await stat(join(joinDir(dataDir), file))).mode & 0o777).toBe(0o600);
+    for (const file of await readdir(joinDir(dataDir)))
+      expect((await stat(join(joinDir(dataDir), file))).mode & 0o777).toBe(0o600);
   });
 
   it.each([
@@ -54,7 +62,10 @@ describe('the sidecar of a join', () => {
   ])('that %s is DATA_DIR_CORRUPT with what to remove, never silently a new join', async (_title, text) => {
     await mkdir(joinDir(dataDir), { recursive: true });
     await writeFile(join(joinDir(dataDir), 'state.json'), text);
-    await expect(readJoinerState(dataDir)).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT', hint: expect.stringContaining(joinDir(dataDir)) });
+    await expect(readJoinerState(dataDir)).rejects.toMatchObject({
+      code: 'DATA_DIR_CORRUPT',
+      hint: expect.stringContaining(joinDir(dataDir)),
+    });
   });
 
   it('goes as a whole, key included; going twice is no error', async () => {

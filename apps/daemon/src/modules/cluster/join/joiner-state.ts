@@ -8,11 +8,11 @@ import { MemberNameSchema } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
 import { JoinIdSchema } from '@quorate/core/join/saga';
 import { CommitResponseSchema } from '@quorate/core/join/wire';
-import { z } from 'zod';
 import { readFileIfExists, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { randomHex } from '@quorate/kit/ids';
 import { generateKey } from '@quorate/pki/keys';
 import { leafKeyType } from '@quorate/pki/leaf';
+import { z } from 'zod';
 
 /**
  * - `requested`: asked for; nothing on disk has changed

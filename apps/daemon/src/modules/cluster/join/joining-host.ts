@@ -5,7 +5,12 @@ import type { InstallPaths } from './install';
 export type JoinHost = {
   readonly paths: InstallPaths;
   readonly name: string;
-  readonly urls: { readonly peer: string; readonly listenPeer: string; readonly replica: string; readonly public: string | null };
+  readonly urls: {
+    readonly peer: string;
+    readonly listenPeer: string;
+    readonly replica: string;
+    readonly public: string | null;
+  };
   /** Where the replica listener will listen. */
   readonly replicaAddress: { readonly host: string; readonly port: number };
   readonly clusterToken: string;

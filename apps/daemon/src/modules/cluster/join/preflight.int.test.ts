@@ -6,17 +6,17 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { passCheck } from '@quorate/core/join/check-result';
 import type { CheckId, JoinCheck } from '@quorate/core/join/saga';
 import { type PrepareRequest, PrepareRequestSchema, type PrepareResponse } from '@quorate/core/join/wire';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { EtcdMember } from '@quorate/etcd/api';
 import { freePorts } from '@quorate/etcd/testing/free-port';
 import { dialBack, listenNonce } from '@quorate/host/dial';
 import { systemClock } from '@quorate/kit/clock';
-import { joinIdOf, makeJoin, makeJoiner } from './testing/join-fixtures';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type ClusterChecksDeps, createClusterChecks } from './cluster-checks';
 import type { JoinHost } from './joining-host';
 import { runPreflight } from './preflight';
 import { openSession } from './redeem';
 import { pathsIn } from './testing/installing-host';
+import { joinIdOf, makeJoin, makeJoiner } from './testing/join-fixtures';
 import { createScriptedCluster, type ScriptedCluster, type ScriptedReplica } from './testing/scripted-cluster';
 
 const NEVER = new AbortController().signal;
@@ -47,7 +47,12 @@ beforeEach(() => one.reset());
 const host = (): JoinHost => ({
   paths: { ...pathsIn(join(dataDir, 'data')), ...(etcdDir === null ? {} : { etcdDir }) },
   name: 'n1',
-  urls: { peer: `https://${HOST}:${peerPort}`, listenPeer: `https://${HOST}:${peerPort}`, replica: `https://${HOST}:${replicaPort}`, public: null },
+  urls: {
+    peer: `https://${HOST}:${peerPort}`,
+    listenPeer: `https://${HOST}:${peerPort}`,
+    replica: `https://${HOST}:${replicaPort}`,
+    public: null,
+  },
   replicaAddress: { host: HOST, port: replicaPort },
   clusterToken: 'quorate-cluster',
   versions: VERSIONS,
@@ -69,9 +74,17 @@ const response = (part: Partial<PrepareResponse> = {}): PrepareResponse => ({
 const verdict = (checks: readonly JoinCheck[], id: CheckId, side: JoinCheck['side'] = 'joiner') =>
   checks.find((check) => check.id === id && check.side === side);
 const preflight = async (part: { isDaemonRunning?: boolean } = {}) => {
-  const session = await openSession({ clock: systemClock }, { urls: [one.url], caFingerprint: cluster.ca.fingerprint, patienceMs: 0 }, NEVER);
+  const session = await openSession(
+    { clock: systemClock },
+    { urls: [one.url], caFingerprint: cluster.ca.fingerprint, patienceMs: 0 },
+    NEVER,
+  );
   try {
-    return await runPreflight({ clock: systemClock }, { session, ticket: { token: 'qrt_join_token' }, joiner: joiner(), host: host(), ...part }, NEVER);
+    return await runPreflight(
+      { clock: systemClock },
+      { session, ticket: { token: 'qrt_join_token' }, joiner: joiner(), host: host(), ...part },
+      NEVER,
+    );
   } finally {
     session.client.close();
   }
@@ -124,7 +137,11 @@ describe("the joiner's part of the preflight", () => {
         return response();
       });
       const stranger = verdict((await preflight()).checks, 'listen-peer');
-      expect(stranger).toMatchObject({ verdict: 'fail', code: 'JOIN_CHECK_FAILED', fix: expect.stringContaining(String(peerPort)) });
+      expect(stranger).toMatchObject({
+        verdict: 'fail',
+        code: 'JOIN_CHECK_FAILED',
+        fix: expect.stringContaining(String(peerPort)),
+      });
       expect(verdict((await preflight({ isDaemonRunning: true })).checks, 'listen-peer')?.verdict).toBe('pass');
       expect(nonces).toEqual([null, null]);
     } finally {
@@ -133,10 +150,19 @@ describe("the joiner's part of the preflight", () => {
   });
 
   it('finds a clock that is off, a voter that cannot be reached, and a disk that is too small', async () => {
-    one.script(() => response({ serverTime: new Date(Date.now() - 3_600_000).toISOString(), peerUrls: ['https://127.0.24.53:9'], dbSizeBytes: 10 ** 15 }));
+    one.script(() =>
+      response({
+        serverTime: new Date(Date.now() - 3_600_000).toISOString(),
+        peerUrls: ['https://127.0.24.53:9'],
+        dbSizeBytes: 10 ** 15,
+      }),
+    );
     const { checks } = await preflight();
     expect(verdict(checks, 'clock')).toMatchObject({ verdict: 'fail', code: 'JOIN_CLOCK_SKEW' });
-    expect(verdict(checks, 'dial-peer')).toMatchObject({ verdict: 'fail', detail: expect.stringContaining('127.0.24.53:9') });
+    expect(verdict(checks, 'dial-peer')).toMatchObject({
+      verdict: 'fail',
+      detail: expect.stringContaining('127.0.24.53:9'),
+    });
     expect(verdict(checks, 'free-space')?.verdict).toBe('fail');
   });
 
@@ -147,7 +173,8 @@ describe("the joiner's part of the preflight", () => {
     expect(verdict(together, 'fsync')?.detail).toContain(usual);
     expect(verdict(together, 'free-space')?.detail).not.toContain(' in ');
     const elsewhere = await mkdtemp('/dev/shm/quorate-preflight-').catch(() => null);
-    if (elsewhere === null || (await stat(elsewhere)).dev === (await stat(dataDir)).dev) return context.skip('needs a second file system');
+    if (elsewhere === null || (await stat(elsewhere)).dev === (await stat(dataDir)).dev)
+      return context.skip('needs a second file system');
     try {
       etcdDir = join(elsewhere, 'not', 'yet');
       const apart = (await preflight()).checks;
@@ -166,14 +193,21 @@ describe("the joiner's part of the preflight", () => {
   it('finds old data that cannot be set aside, before anything is spent', async (context) => {
     one.script(() => response());
     await mkdir(join(host().paths.etcdDir, 'member'), { recursive: true });
-    expect(verdict((await preflight()).checks, 'local-data')).toMatchObject({ verdict: 'pass', detail: expect.stringContaining('set-aside') });
+    expect(verdict((await preflight()).checks, 'local-data')).toMatchObject({
+      verdict: 'pass',
+      detail: expect.stringContaining('set-aside'),
+    });
     await rm(host().paths.etcdDir, { recursive: true });
     const elsewhere = await mkdtemp('/dev/shm/quorate-preflight-').catch(() => null);
-    if (elsewhere === null || (await stat(elsewhere)).dev === (await stat(dataDir)).dev) return context.skip('needs a second file system');
+    if (elsewhere === null || (await stat(elsewhere)).dev === (await stat(dataDir)).dev)
+      return context.skip('needs a second file system');
     try {
       await mkdir(join(elsewhere, 'member'));
       etcdDir = elsewhere;
-      expect(verdict((await preflight()).checks, 'local-data')).toMatchObject({ verdict: 'fail', fix: expect.stringContaining(elsewhere) });
+      expect(verdict((await preflight()).checks, 'local-data')).toMatchObject({
+        verdict: 'fail',
+        fix: expect.stringContaining(elsewhere),
+      });
     } finally {
       etcdDir = null;
       await rm(elsewhere, { recursive: true, force: true });
@@ -188,9 +222,20 @@ describe("the joiner's part of the preflight", () => {
 });
 
 describe("the cluster's part of the preflight", () => {
-  const voter: EtcdMember = { id: 0xabcn, name: 'n0', peerUrls: ['https://127.0.24.54:2380'], clientUrls: [], isLearner: false };
+  const voter: EtcdMember = {
+    id: 0xabcn,
+    name: 'n0',
+    peerUrls: ['https://127.0.24.54:2380'],
+    clientUrls: [],
+    isLearner: false,
+  };
   const check = async (
-    part: { request?: Partial<PrepareRequest>; deps?: Partial<ClusterChecksDeps>; members?: readonly EtcdMember[]; queuePosition?: number } = {},
+    part: {
+      request?: Partial<PrepareRequest>;
+      deps?: Partial<ClusterChecksDeps>;
+      members?: readonly EtcdMember[];
+      queuePosition?: number;
+    } = {},
   ) => {
     const request: PrepareRequest = {
       v: 1,
@@ -209,11 +254,19 @@ describe("the cluster's part of the preflight", () => {
       liveJoins: async () => [],
       ...part.deps,
     };
-    return createClusterChecks(deps)(request, { members: part.members ?? [voter], queuePosition: part.queuePosition ?? 1 }, NEVER);
+    return createClusterChecks(deps)(
+      request,
+      { members: part.members ?? [voter], queuePosition: part.queuePosition ?? 1 },
+      NEVER,
+    );
   };
-  const failed = (checks: readonly JoinCheck[]) => checks.filter((one) => one.verdict === 'fail').map(({ id, code }) => [id, code]);
+  const failed = (checks: readonly JoinCheck[]) =>
+    checks.filter((one) => one.verdict === 'fail').map(({ id, code }) => [id, code]);
   const listening = async <T>(act: () => Promise<T>): Promise<T> => {
-    const ports = [await listenNonce({ host: HOST, port: peerPort, nonce: 'p' }), await listenNonce({ host: HOST, port: replicaPort, nonce: 'r' })];
+    const ports = [
+      await listenNonce({ host: HOST, port: peerPort, nonce: 'p' }),
+      await listenNonce({ host: HOST, port: replicaPort, nonce: 'r' }),
+    ];
     try {
       return await act();
     } finally {
@@ -273,13 +326,23 @@ describe("the cluster's part of the preflight", () => {
   });
 
   it('counts names and addresses of those that are about to be members, and never those of the joiner itself', async () => {
-    const own = makeJoin(1, { id: joiner().joinId, joiner: joiner(), admittedAtMs: 1, memberId: 'def', phase: 'learner-added' });
+    const own = makeJoin(1, {
+      id: joiner().joinId,
+      joiner: joiner(),
+      admittedAtMs: 1,
+      memberId: 'def',
+      phase: 'learner-added',
+    });
     const ownEarlier = makeJoin(1, { id: joinIdOf(60), joiner: { ...joiner(), joinId: joinIdOf(60) } });
     const learner: EtcdMember = { id: 0xdefn, name: '', peerUrls: [joiner().peerUrl], clientUrls: [], isLearner: true };
-    const resumed = await listening(() => check({ members: [voter, learner], deps: { liveJoins: async () => [own, ownEarlier] } }));
+    const resumed = await listening(() =>
+      check({ members: [voter, learner], deps: { liveJoins: async () => [own, ownEarlier] } }),
+    );
     expect(failed(resumed)).toEqual([]);
     const rival = makeJoin(2, { joiner: makeJoiner(2, { name: joiner().name }) });
-    expect(failed(await listening(() => check({ deps: { liveJoins: async () => [rival] } })))).toEqual([['name', 'JOIN_NAME_TAKEN']]);
+    expect(failed(await listening(() => check({ deps: { liveJoins: async () => [rival] } })))).toEqual([
+      ['name', 'JOIN_NAME_TAKEN'],
+    ]);
     const over = [
       makeJoin(2, { phase: 'undone', joiner: makeJoiner(2, { name: joiner().name }) }),
       makeJoin(3, { phase: 'reserved', joiner: makeJoiner(3, { name: joiner().name }) }),
@@ -289,7 +352,12 @@ describe("the cluster's part of the preflight", () => {
 
   it('asks whether the voters are up: a new one raises the votes that are needed', async () => {
     const contact = (known: readonly string[]) =>
-      listening(() => check({ members: [voter, { ...voter, id: 0xdefn, name: 'n8', peerUrls: [] }], deps: { isInContact: (id) => known.includes(id) } }));
+      listening(() =>
+        check({
+          members: [voter, { ...voter, id: 0xdefn, name: 'n8', peerUrls: [] }],
+          deps: { isInContact: (id) => known.includes(id) },
+        }),
+      );
     expect(verdict(await contact(['abc', 'def']), 'voters', 'cluster')?.verdict).toBe('pass');
     const down = verdict(await contact(['abc']), 'voters', 'cluster');
     expect(down?.verdict).not.toBe('pass');
@@ -299,6 +367,9 @@ describe("the cluster's part of the preflight", () => {
   it('warns of the queue without keeping anybody from it', async () => {
     const rival = makeJoin(2);
     const checks = await listening(() => check({ queuePosition: 3, deps: { liveJoins: async () => [rival] } }));
-    expect(verdict(checks, 'queue', 'cluster')).toMatchObject({ verdict: 'warn', detail: 'n2 is joining, and this host is at position 2 in the join queue' });
+    expect(verdict(checks, 'queue', 'cluster')).toMatchObject({
+      verdict: 'warn',
+      detail: 'n2 is joining, and this host is at position 2 in the join queue',
+    });
   });
 });

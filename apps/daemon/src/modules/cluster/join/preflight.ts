@@ -44,7 +44,11 @@ export type Preflight = { readonly checks: readonly JoinCheck[]; readonly respon
 const DIAL_TIMEOUT_MS = 2_000;
 
 /** All checks of both sides. Throws what the cluster refuses outright with (wrong token, …). */
-export const runPreflight = async (deps: { readonly clock: Clock }, input: PreflightInput, signal: AbortSignal): Promise<Preflight> => {
+export const runPreflight = async (
+  deps: { readonly clock: Clock },
+  input: PreflightInput,
+  signal: AbortSignal,
+): Promise<Preflight> => {
   const { session, host, joiner } = input;
   await mkdir(host.paths.dataDir, { recursive: true, mode: 0o700 });
   const disks = await findDisks(host);
@@ -67,7 +71,12 @@ export const runPreflight = async (deps: { readonly clock: Clock }, input: Prefl
     const own: JoinCheck[] = [
       await checkLocalData(host),
       ...ports.checks,
-      evaluateClock({ side: 'joiner', joinerMs: sentMs + tookMs / 2, clusterMs: Date.parse(response.serverTime), roundTripMs: tookMs }),
+      evaluateClock({
+        side: 'joiner',
+        joinerMs: sentMs + tookMs / 2,
+        clusterMs: Date.parse(response.serverTime),
+        roundTripMs: tookMs,
+      }),
       evaluateRoundTrip({ rttMs: await measureRoundTrip(session, signal), timers: response.timers }),
       evaluateFsync({ p99Ms: fsync.p99Ms, timers: response.timers, place: host.paths.etcdDir }),
       evaluateFreeSpace({ places: await measureSpace(disks.all), dbSizeBytes: response.dbSizeBytes }),
@@ -103,7 +112,11 @@ const checkLocalData = async ({ paths }: JoinHost): Promise<JoinCheck> => {
   const memberDir = memberDirOf(paths);
   const [home, data] = await Promise.all([stat(paths.dataDir), stat(memberDir).catch(() => null)]);
   if (data === null) return passCheck({ ...common, detail: 'this host has no existing etcd data' });
-  if (data.dev === home.dev) return passCheck({ ...common, detail: `the existing data in ${memberDir} will be moved to ${join(paths.dataDir, 'set-aside')}` });
+  if (data.dev === home.dev)
+    return passCheck({
+      ...common,
+      detail: `the existing data in ${memberDir} will be moved to ${join(paths.dataDir, 'set-aside')}`,
+    });
   return failCheck({
     ...common,
     detail: `the existing data in ${memberDir} cannot be moved to ${paths.dataDir}, which is on a different file system`,
@@ -127,7 +140,8 @@ const listenForDialBack = async ({ host, isDaemonRunning = false }: PreflightInp
   const replica = await listenNonce({ ...host.replicaAddress, nonce: replicaNonce });
   const judge = (id: 'listen-peer' | 'listen-replica', inUse: boolean, port: number): JoinCheck => {
     if (!inUse) return passCheck({ id, side: 'joiner', detail: `port ${port} is free on this host` });
-    if (isDaemonRunning) return passCheck({ id, side: 'joiner', detail: `port ${port} is in use by quorated on this host, as expected` });
+    if (isDaemonRunning)
+      return passCheck({ id, side: 'joiner', detail: `port ${port} is in use by quorated on this host, as expected` });
     return failCheck({
       id,
       side: 'joiner',
@@ -138,7 +152,10 @@ const listenForDialBack = async ({ host, isDaemonRunning = false }: PreflightInp
   };
   return {
     nonces: { peerNonce: peer.inUse ? null : peerNonce, replicaNonce: replica.inUse ? null : replicaNonce },
-    checks: [judge('listen-peer', peer.inUse, peerAddress.port), judge('listen-replica', replica.inUse, host.replicaAddress.port)],
+    checks: [
+      judge('listen-peer', peer.inUse, peerAddress.port),
+      judge('listen-replica', replica.inUse, host.replicaAddress.port),
+    ],
     close: async () => {
       for (const listener of [peer, replica]) if (!listener.inUse) await listener.close();
     },
@@ -154,5 +171,8 @@ const measureRoundTrip = async ({ url, rttMs }: ClusterSession, signal: AbortSig
 const dialPeer = async (url: string, signal: AbortSignal): Promise<Dial> => {
   const result = await dialBack({ ...parsePeerUrl(url), nonce: null, timeoutMs: DIAL_TIMEOUT_MS, signal });
   if (result.ok) return { target: url, result: { kind: 'ok', rttMs: result.rttMs } };
-  return { target: url, result: result.reason === 'refused' ? { kind: 'refused' } : { kind: 'failed', reason: result.reason } };
+  return {
+    target: url,
+    result: result.reason === 'refused' ? { kind: 'refused' } : { kind: 'failed', reason: result.reason },
+  };
 };

@@ -5,22 +5,41 @@ import type { HostJoinState, PullInInput, PullInState } from '@quorate/core/api/
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { toProblem } from '@quorate/core/errors/problem';
 import type { JoinRecord } from '@quorate/core/join/join-record';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { silentLogger } from '@quorate/kit/logger';
-import { makeJoin, makeJoiner } from './testing/join-fixtures';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createPullIn, type PullIn } from './pull-in';
-import { type AdmittingReplica, FINGERPRINT, NEVER, startAdmittingReplica, tokenChange } from './testing/admitting-replica';
+import {
+  type AdmittingReplica,
+  FINGERPRINT,
+  NEVER,
+  startAdmittingReplica,
+  tokenChange,
+} from './testing/admitting-replica';
 import { createHastyClock } from './testing/hasty-clock';
+import { makeJoin, makeJoiner } from './testing/join-fixtures';
 
 const HOST_ADDRESS = '127.0.27.42';
-const NO_JOIN: HostJoinState = { phase: 'none', tokenId: null, name: null, lines: [], error: null, askedAt: null, endedAt: null };
+const NO_JOIN: HostJoinState = {
+  phase: 'none',
+  tokenId: null,
+  name: null,
+  lines: [],
+  error: null,
+  askedAt: null,
+  endedAt: null,
+};
 const ERROR = { code: 'JOIN_CHECK_FAILED', message: 'port 2380 is not reachable', hint: 'Open the port.' };
 
 let replica: AdmittingReplica;
 let ending: AbortController;
 let undone: string[];
 /** What the host says, in JSON or as an error; and what it was asked with. */
-let host: { url: string; join: (token: string, name?: string) => object | AppError; state: () => HostJoinState; close: () => Promise<void> };
+let host: {
+  url: string;
+  join: (token: string, name?: string) => object | AppError;
+  state: () => HostJoinState;
+  close: () => Promise<void>;
+};
 beforeAll(async () => {
   replica = await startAdmittingReplica('127.0.27.31');
 });
@@ -40,7 +59,10 @@ const startHost = async (): Promise<typeof host> => {
   const server = http.createServer(async (request, response) => {
     const chunks: Buffer[] = [];
     for await (const chunk of request) chunks.push(chunk as Buffer);
-    const body = chunks.length === 0 ? {} : (JSON.parse(Buffer.concat(chunks).toString('utf8')) as { token?: string; name?: string });
+    const body =
+      chunks.length === 0
+        ? {}
+        : (JSON.parse(Buffer.concat(chunks).toString('utf8')) as { token?: string; name?: string });
     const answer = request.method === 'POST' ? host.join(body.token ?? '', body.name) : host.state();
     const sent = answer instanceof AppError ? toProblem(answer, 'r') : answer;
     response.writeHead(answer instanceof AppError ? toProblem(answer, 'r').status : 200).end(JSON.stringify(sent));
@@ -70,7 +92,13 @@ const pullInOf = (part: { joins?: () => Promise<readonly JoinRecord[]> } = {}): 
     undo: async (join, signal) => void undone.push(join.joinId, signal.aborted ? 'late' : 'in time'),
     progress: () => null,
   });
-const wish = (part: Partial<PullInInput> = {}): PullInInput => ({ url: host.url, credential: 'secret-of-the-host', force: false, checkOnly: false, ...part });
+const wish = (part: Partial<PullInInput> = {}): PullInInput => ({
+  url: host.url,
+  credential: 'secret-of-the-host',
+  force: false,
+  checkOnly: false,
+  ...part,
+});
 const tokenStates = async () => (await replica.tokenService.list(NEVER)).map(({ state }) => state);
 const until = async (pullIn: PullIn, tokenId: string, phase: PullInState['phase']): Promise<PullInState> => {
   for (const deadline = performance.now() + 20_000; performance.now() < deadline; ) {
@@ -82,14 +110,26 @@ const until = async (pullIn: PullIn, tokenId: string, phase: PullInState['phase'
   throw new Error(`the push did not come to be ${phase}`);
 };
 const recordOf = (tokenId: string, part: Partial<JoinRecord>): JoinRecord =>
-  makeJoin(1, { tokenId, phase: 'catching-up', admittedAtMs: 1, memberId: '1a', joiner: makeJoiner(1, { name: 'fresh' }), ...part });
+  makeJoin(1, {
+    tokenId,
+    phase: 'catching-up',
+    admittedAtMs: 1,
+    memberId: '1a',
+    joiner: makeJoiner(1, { name: 'fresh' }),
+    ...part,
+  });
 
 describe('a host that accepts', () => {
   it('was given a token for itself alone, good once and for a quarter of an hour', async () => {
     const asked = await pullInOf().start(wish(), tokenChange());
     expect(asked).toMatchObject({ phase: 'accepted', name: 'fresh', url: host.url, error: null });
     const [token] = await replica.tokenService.list(NEVER);
-    expect(token).toMatchObject({ id: asked.tokenId, maxUses: 1, state: 'active', name: `remote join of ${new URL(host.url).host}` });
+    expect(token).toMatchObject({
+      id: asked.tokenId,
+      maxUses: 1,
+      state: 'active',
+      name: `remote join of ${new URL(host.url).host}`,
+    });
     expect(Date.parse(token?.expiresAt ?? '') - Date.parse(token?.createdAt ?? '')).toBe(15 * 60_000);
   });
 
@@ -99,7 +139,11 @@ describe('a host that accepts', () => {
     const pullIn = pullInOf({ joins });
     tokenId = (await pullIn.start(wish(), tokenChange())).tokenId;
     expect(await pullIn.state(tokenId, NEVER)).toMatchObject({ phase: 'promoted', url: host.url, error: null });
-    expect(await pullInOf({ joins }).state(tokenId, NEVER)).toMatchObject({ phase: 'promoted', url: null, name: 'fresh' });
+    expect(await pullInOf({ joins }).state(tokenId, NEVER)).toMatchObject({
+      phase: 'promoted',
+      url: null,
+      name: 'fresh',
+    });
   });
 
   it('and fails later is told in its own words, and the token is revoked', async () => {
@@ -120,18 +164,34 @@ describe('a host that accepts', () => {
 
   it('whose join the cluster undid has failed with that reason when the host is silent', async () => {
     let tokenId = '';
-    const joins = async () => (tokenId === '' ? [] : [recordOf(tokenId, { phase: 'undone', undoneReason: 'no progress for 5m' })]);
+    const joins = async () =>
+      tokenId === '' ? [] : [recordOf(tokenId, { phase: 'undone', undoneReason: 'no progress for 5m' })];
     const pullIn = pullInOf({ joins });
     tokenId = (await pullIn.start(wish(), tokenChange())).tokenId;
     const failed = await until(pullIn, tokenId, 'failed');
-    expect(failed.error).toMatchObject({ code: 'JOIN_ROLLED_BACK', message: expect.stringContaining('no progress for 5m') });
+    expect(failed.error).toMatchObject({
+      code: 'JOIN_ROLLED_BACK',
+      message: expect.stringContaining('no progress for 5m'),
+    });
   });
 });
 
 describe('a host with the name of a member', () => {
-  const failed = [{ id: 'name', side: 'cluster', verdict: 'fail', detail: 'n1 is taken', fix: 'Choose another.', code: 'JOIN_NAME_TAKEN' }];
+  const failed = [
+    {
+      id: 'name',
+      side: 'cluster',
+      verdict: 'fail',
+      detail: 'n1 is taken',
+      fix: 'Choose another.',
+      code: 'JOIN_NAME_TAKEN',
+    },
+  ];
   beforeEach(() => {
-    host.join = (_, name) => (name === 'n3' ? { accepted: true, name, checks: [] } : new AppError('JOIN_NAME_TAKEN', { message: 'taken', data: { failed } }));
+    host.join = (_, name) =>
+      name === 'n3'
+        ? { accepted: true, name, checks: [] }
+        : new AppError('JOIN_NAME_TAKEN', { message: 'taken', data: { failed } });
   });
 
   it('gets the next one that is free, unless somebody chose it', async () => {
@@ -143,7 +203,8 @@ describe('a host with the name of a member', () => {
 describe('a host that failed with a place reserved', () => {
   it('gives the place back at once', async () => {
     let tokenId = '';
-    const joins = async () => (tokenId === '' ? [] : [recordOf(tokenId, { phase: 'checked', admittedAtMs: null, memberId: null })]);
+    const joins = async () =>
+      tokenId === '' ? [] : [recordOf(tokenId, { phase: 'checked', admittedAtMs: null, memberId: null })];
     const pullIn = pullInOf({ joins });
     host.state = () => ({ ...NO_JOIN, phase: 'failed', tokenId, error: ERROR });
     tokenId = (await pullIn.start(wish(), tokenChange())).tokenId;
@@ -156,7 +217,11 @@ describe('a host that refuses', () => {
   it('leaves no usable token, and its words', async () => {
     host.join = () => new AppError('JOIN_LOCAL_DATA', { message: 'this host is n1 of cluster x', hint: 'Use force.' });
     const error = await pullInOf().start(wish(), tokenChange()).then(null, toAppError);
-    expect(error).toMatchObject({ code: 'HOST_REFUSED', hint: 'Use force.', data: { host: { code: 'JOIN_LOCAL_DATA' } } });
+    expect(error).toMatchObject({
+      code: 'HOST_REFUSED',
+      hint: 'Use force.',
+      data: { host: { code: 'JOIN_LOCAL_DATA' } },
+    });
     expect(await tokenStates()).toEqual(['revoked']);
   });
 
@@ -171,16 +236,28 @@ describe('a host that refuses', () => {
 
 describe('a check alone', () => {
   it('tells what every failed check stands for, and leaves no usable token', async () => {
-    const failed = { id: 'name', side: 'cluster', verdict: 'fail', detail: 'n1 is taken', fix: 'Choose another.', code: 'JOIN_NAME_TAKEN' };
+    const failed = {
+      id: 'name',
+      side: 'cluster',
+      verdict: 'fail',
+      detail: 'n1 is taken',
+      fix: 'Choose another.',
+      code: 'JOIN_NAME_TAKEN',
+    };
     host.join = () => ({ accepted: false, name: 'n1', checks: [failed] });
     const checked = await pullInOf().start(wish({ checkOnly: true, name: 'n1' }), tokenChange());
-    expect(checked).toMatchObject({ phase: 'checked', checks: [failed], error: { code: 'JOIN_NAME_TAKEN', hint: 'Choose another.' } });
+    expect(checked).toMatchObject({
+      phase: 'checked',
+      checks: [failed],
+      error: { code: 'JOIN_NAME_TAKEN', hint: 'Choose another.' },
+    });
     expect(await tokenStates()).toEqual(['revoked']);
   });
 });
 
 describe('the same request once more, after the replica that had it died', () => {
-  const again = () => tokenChange({ once: { seed: (label) => createHash('sha256').update(label).digest(), isRepeat: true } });
+  const again = () =>
+    tokenChange({ once: { seed: (label) => createHash('sha256').update(label).digest(), isRepeat: true } });
 
   it('does not ask a host that joins already', async () => {
     const { token } = await replica.tokenService.create({ kind: 'cluster' }, again());

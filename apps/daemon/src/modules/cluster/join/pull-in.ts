@@ -84,9 +84,15 @@ export const createPullIn = (deps: PullInDeps): PullIn => {
     start: async (input, change) => {
       const { actor, once, signal } = change;
       refuseOwnHost(deps, input);
-      const host = await openRemoteHost({ url: input.url, credential: input.credential, caFingerprint: input.hostCaFingerprint }, signal);
+      const host = await openRemoteHost(
+        { url: input.url, credential: input.credential, caFingerprint: input.hostCaFingerprint },
+        signal,
+      );
       const note = `remote join of ${new URL(host.url).host}`.slice(0, NOTE_LENGTH);
-      const minted = await deps.tokens.create({ kind: 'cluster', ttl: TOKEN_TTL_MS, maxUses: 1, name: note, standby: input.standby }, change);
+      const minted = await deps.tokens.create(
+        { kind: 'cluster', ttl: TOKEN_TTL_MS, maxUses: 1, name: note, standby: input.standby },
+        change,
+      );
       const tokenId = minted.token.id;
       change.audit.change({ target: host.url });
       const record = once.isRepeat ? await recordOf(deps, tokenId, signal) : null;
@@ -108,9 +114,14 @@ export const createPullIn = (deps: PullInDeps): PullIn => {
         return describe(deps, push, null);
       } catch (error) {
         // The first try of this very request may have been heard: then the host restarts just now.
-        if (once.isRepeat && isAppError(error, 'HOST_UNREACHABLE')) return describeForeign(deps, { tokenId, token: minted.token, record: null });
+        if (once.isRepeat && isAppError(error, 'HOST_UNREACHABLE'))
+          return describeForeign(deps, { tokenId, token: minted.token, record: null });
         // Also when it is not known whether the host has accepted: without the token its join fails, and it goes on as it was.
-        await clear(deps, { tokenId, actor, reason: `the host rejected the join request: ${toAppError(error).message}` });
+        await clear(deps, {
+          tokenId,
+          actor,
+          reason: `the host rejected the join request: ${toAppError(error).message}`,
+        });
         throw error;
       }
     },
@@ -121,7 +132,8 @@ export const createPullIn = (deps: PullInDeps): PullIn => {
       const known = pushes.get(tokenId);
       if (known !== undefined) return describe(deps, known, record);
       const token = (await deps.tokens.list(signal)).find((one) => one.id === tokenId);
-      if (token === undefined && record === null) throw new AppError('NOT_FOUND', { message: `no remote join was started with join token ${tokenId}` });
+      if (token === undefined && record === null)
+        throw new AppError('NOT_FOUND', { message: `no remote join was started with join token ${tokenId}` });
       return describeForeign(deps, { tokenId, token: token ?? null, record });
     },
   };
@@ -135,12 +147,22 @@ const refuseOwnHost = (deps: PullInDeps, { hostCaFingerprint, url }: PullInInput
   });
 };
 
-type Asking = { readonly host: RemoteHost; readonly input: PullInInput; readonly minted: { plaintext: string; replicaUrls: readonly string[] } };
+type Asking = {
+  readonly host: RemoteHost;
+  readonly input: PullInInput;
+  readonly minted: { plaintext: string; replicaUrls: readonly string[] };
+};
 
 /** Under its own name, unless another was chosen; where a member has that one, and nobody chose it, under the next that is free here. */
-const askToJoin = async (deps: PullInDeps, { host, input, minted }: Asking, signal: AbortSignal): Promise<HostJoinOutput> => {
-  const join = (name: string | undefined) => host.join({ ...hostInput(deps, input, minted), ...(name === undefined ? {} : { name }) }, signal);
-  const isTaken = (checks: unknown): boolean => input.name === undefined && Array.isArray(checks) && checks.some(({ code }) => code === 'JOIN_NAME_TAKEN');
+const askToJoin = async (
+  deps: PullInDeps,
+  { host, input, minted }: Asking,
+  signal: AbortSignal,
+): Promise<HostJoinOutput> => {
+  const join = (name: string | undefined) =>
+    host.join({ ...hostInput(deps, input, minted), ...(name === undefined ? {} : { name }) }, signal);
+  const isTaken = (checks: unknown): boolean =>
+    input.name === undefined && Array.isArray(checks) && checks.some(({ code }) => code === 'JOIN_NAME_TAKEN');
   try {
     const answer = await join(input.name);
     if (!isTaken(answer.checks)) return answer;
@@ -163,7 +185,10 @@ const hostInput = (deps: PullInDeps, input: PullInInput, minted: Asking['minted'
  * The host does not join (any more): what its join left here is undone, a place that it had reserved included, and its token revoked. Whatever
  * the request's own signal says; what fails here ends by itself, with the lease of the record and the short life of the token.
  */
-const clear = async (deps: PullInDeps, gone: { readonly tokenId: string; readonly actor: Actor; readonly reason: string }): Promise<void> => {
+const clear = async (
+  deps: PullInDeps,
+  gone: { readonly tokenId: string; readonly actor: Actor; readonly reason: string },
+): Promise<void> => {
   const { tokenId, actor, reason } = gone;
   const signal = withTimeout(deps.signal, CLEAR_TIMEOUT_MS);
   try {
@@ -171,7 +196,10 @@ const clear = async (deps: PullInDeps, gone: { readonly tokenId: string; readonl
     const record = await recordOf(deps, tokenId, signal);
     if (record !== null && isJoinLive(record.phase)) await deps.undo({ joinId: record.id, reason }, signal);
   } catch (error) {
-    deps.logger.warn({ tokenId, chain: errorChain(error) }, 'failed to clean up after a remote join; its token and reservation will expire automatically');
+    deps.logger.warn(
+      { tokenId, chain: errorChain(error) },
+      'failed to clean up after a remote join; its token and reservation will expire automatically',
+    );
   }
 };
 
@@ -179,7 +207,9 @@ const clear = async (deps: PullInDeps, gone: { readonly tokenId: string; readonl
 const UNRECORDED = { once: { seed: () => randomBytes(32), isRepeat: false }, audit: { change: () => undefined } };
 
 const recordOf = async (deps: PullInDeps, tokenId: string, signal: AbortSignal): Promise<JoinRecord | null> =>
-  (await deps.joins(signal)).filter((join) => join.tokenId === tokenId).sort((a, b) => b.startedAtMs - a.startedAtMs)[0] ?? null;
+  (await deps.joins(signal))
+    .filter((join) => join.tokenId === tokenId)
+    .sort((a, b) => b.startedAtMs - a.startedAtMs)[0] ?? null;
 
 type Following = { readonly push: Push; readonly host: RemoteHost; readonly actor: Actor };
 
@@ -189,11 +219,18 @@ const follow = async (deps: PullInDeps, following: Following): Promise<void> => 
   try {
     const failure = await untilOver(deps, following);
     if (failure === null) return;
-    deps.logger.warn({ url: push.url, tokenId: push.tokenId, code: failure.code, reason: failure.message }, 'failed to join a remote host to the cluster');
+    deps.logger.warn(
+      { url: push.url, tokenId: push.tokenId, code: failure.code, reason: failure.message },
+      'failed to join a remote host to the cluster',
+    );
     await clear(deps, { tokenId: push.tokenId, actor, reason: `the host aborted the join: ${failure.message}` });
     push.error = failure;
   } catch (error) {
-    if (!deps.signal.aborted) deps.logger.error({ tokenId: push.tokenId, chain: errorChain(error) }, 'failed to monitor the progress of a remote join');
+    if (!deps.signal.aborted)
+      deps.logger.error(
+        { tokenId: push.tokenId, chain: errorChain(error) },
+        'failed to monitor the progress of a remote join',
+      );
   }
 };
 
@@ -210,7 +247,8 @@ const untilOver = async (deps: PullInDeps, following: Following): Promise<Failur
     const heard = record === undefined || isUnderWay(record) ? null : await hearFailure(deps, following);
     if (heard !== null) return heard;
     undoneSince = record?.phase === 'undone' ? (undoneSince ?? deps.clock.monotonic()) : null;
-    if (record && undoneSince !== null && deps.clock.monotonic() - undoneSince > LAST_WORD_MS) return undoneFailure(record);
+    if (record && undoneSince !== null && deps.clock.monotonic() - undoneSince > LAST_WORD_MS)
+      return undoneFailure(record);
   }
   return {
     code: 'JOIN_TIMEOUT',
@@ -219,7 +257,8 @@ const untilOver = async (deps: PullInDeps, following: Following): Promise<Failur
   };
 };
 
-const isUnderWay = (record: JoinRecord | null): boolean => record !== null && record.admittedAtMs !== null && record.phase !== 'undone';
+const isUnderWay = (record: JoinRecord | null): boolean =>
+  record !== null && record.admittedAtMs !== null && record.phase !== 'undone';
 
 /** What the host says went wrong; null while it says nothing of it (it restarts, or joins). */
 const hearFailure = async (deps: PullInDeps, { push, host }: Following): Promise<Failure | null> => {
@@ -259,9 +298,17 @@ const phaseOf = (error: Failure | null, record: JoinRecord | null): PullInState[
 };
 
 /** On a replica that did not push: what token and record tell. */
-const describeForeign = (deps: PullInDeps, known: { tokenId: string; token: JoinToken | null; record: JoinRecord | null }): PullInState => {
+const describeForeign = (
+  deps: PullInDeps,
+  known: { tokenId: string; token: JoinToken | null; record: JoinRecord | null },
+): PullInState => {
   const { tokenId, token, record } = known;
-  const error = record?.phase === 'undone' ? undoneFailure(record) : record === null && token?.state !== 'active' ? NEVER_JOINED : null;
+  const error =
+    record?.phase === 'undone'
+      ? undoneFailure(record)
+      : record === null && token?.state !== 'active'
+        ? NEVER_JOINED
+        : null;
   return {
     tokenId,
     phase: phaseOf(error, record),

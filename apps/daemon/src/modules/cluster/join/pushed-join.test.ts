@@ -3,7 +3,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Config, ConfigSchema } from '@quorate/core/config/schema';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { adoptedBy, describePushedJoin, endPushedJoin, type PushedJoin, readPushedJoin, withPushedJoin, writePushedJoin } from './pushed-join';
+import {
+  adoptedBy,
+  describePushedJoin,
+  endPushedJoin,
+  type PushedJoin,
+  readPushedJoin,
+  withPushedJoin,
+  writePushedJoin,
+} from './pushed-join';
 
 const CLUSTER_CA = `sha256:${'c1'.repeat(32)}`;
 const OWN_CA = `sha256:${'0f'.repeat(32)}`;
@@ -33,7 +41,8 @@ const pushed = (part: Partial<PushedJoin> = {}): PushedJoin => ({
   lines: [],
   ...part,
 });
-const config = (etcd: object = {}, part: object = {}): Config => ConfigSchema.parse({ ...part, etcd: { name: 'fresh', ...etcd } });
+const config = (etcd: object = {}, part: object = {}): Config =>
+  ConfigSchema.parse({ ...part, etcd: { name: 'fresh', ...etcd } });
 const boot = (facts: { hasSidecar?: boolean; caFingerprint?: string | null; config?: Config }) =>
   withPushedJoin(facts.config ?? config(), {
     nowMs: NOON_MS + 5_000,
@@ -68,7 +77,10 @@ describe('the configuration of a host that was asked to join', () => {
   it('keeps the name and the cluster token that the join gave it', async () => {
     await writePushedJoin(dataDir, pushed({ phase: 'joined' }));
     const file = config({ peer_url: 'https://10.0.0.9:2380' });
-    expect(await boot({ caFingerprint: CLUSTER_CA, config: file })).toEqual({ ...file, etcd: { ...file.etcd, name: 'rack-4', cluster_token: 'blue' } });
+    expect(await boot({ caFingerprint: CLUSTER_CA, config: file })).toEqual({
+      ...file,
+      etcd: { ...file.etcd, name: 'rack-4', cluster_token: 'blue' },
+    });
   });
 
   it('decides by itself again once somebody changed the name in it, or asks for a join of its own', async () => {
@@ -79,14 +91,19 @@ describe('the configuration of a host that was asked to join', () => {
 
   it('is its own again when the join failed', async () => {
     await writePushedJoin(dataDir, pushed());
-    expect(await endPushedJoin(dataDir, { phase: 'failed', nowMs: NOON_MS, error: ERROR, lines: ['fail name'] })).toBe(true);
+    expect(await endPushedJoin(dataDir, { phase: 'failed', nowMs: NOON_MS, error: ERROR, lines: ['fail name'] })).toBe(
+      true,
+    );
     const own = config();
     expect(await boot({ config: own })).toBe(own);
   });
 
   it('is what an earlier pushed join had left when a later one failed', async () => {
     const before = adoptedBy(pushed({ phase: 'joined' }));
-    await writePushedJoin(dataDir, pushed({ phase: 'failed', caFingerprint: OWN_CA, name: 'other', before, error: ERROR }));
+    await writePushedJoin(
+      dataDir,
+      pushed({ phase: 'failed', caFingerprint: OWN_CA, name: 'other', before, error: ERROR }),
+    );
     expect((await boot({ caFingerprint: CLUSTER_CA })).etcd.name).toBe('rack-4');
   });
 

@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { type Failure, FailureSchema, type HostJoinState } from '@quorate/core/api/push-join';
 import { MemberNameSchema } from '@quorate/core/cluster/member';
 import type { Config } from '@quorate/core/config/schema';
-import { z } from 'zod';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { z } from 'zod';
 
 /** What stays of a join that succeeded: the name and cluster token that stand for those of the configuration. */
 const AdoptedSchema = z.object({
@@ -92,7 +92,10 @@ export const withPushedJoin = async (config: Config, facts: PushFacts): Promise<
   if (pushed === null) return config;
   if (pushed.phase === 'pending' && facts.hasSidecar) return joining(config, pushed);
   const hasJoined = pushed.phase !== 'failed' && caFingerprint === pushed.caFingerprint;
-  await endPushedJoin(dataDir, hasJoined ? { phase: 'joined', nowMs } : { phase: 'failed', nowMs, error: TAKEN_BACK, lines: [] });
+  await endPushedJoin(
+    dataDir,
+    hasJoined ? { phase: 'joined', nowMs } : { phase: 'failed', nowMs, error: TAKEN_BACK, lines: [] },
+  );
   const adopted = hasJoined ? pushed : pushed.before;
   return adopted?.caFingerprint === caFingerprint ? joined(config, adopted) : config;
 };
@@ -116,7 +119,12 @@ const joining = (config: Config, pushed: PushedJoin): Config => {
   return {
     ...config,
     etcd: { ...etcd, mode: 'join' },
-    cluster_join: { ...block, cp_url: pushed.cpUrls.join(','), token_path: pushed.tokenPath, ca_fingerprint: pushed.caFingerprint },
+    cluster_join: {
+      ...block,
+      cp_url: pushed.cpUrls.join(','),
+      token_path: pushed.tokenPath,
+      ca_fingerprint: pushed.caFingerprint,
+    },
   };
 };
 
@@ -134,7 +142,8 @@ const DEFAULT_PATIENCE_MS = 30_000;
 
 /** What the API tells of it. `presentLines`: the log of the present run. */
 export const describePushedJoin = (pushed: PushedJoin | null, presentLines: readonly string[]): HostJoinState => {
-  if (pushed === null) return { phase: 'none', tokenId: null, name: null, lines: [], error: null, askedAt: null, endedAt: null };
+  if (pushed === null)
+    return { phase: 'none', tokenId: null, name: null, lines: [], error: null, askedAt: null, endedAt: null };
   return {
     phase: pushed.phase,
     tokenId: pushed.tokenId,

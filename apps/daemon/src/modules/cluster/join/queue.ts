@@ -4,9 +4,9 @@ import type { JoinRecord } from '@quorate/core/join/join-record';
 import { isJoinLive } from '@quorate/core/join/saga';
 import type { Joiner } from '@quorate/core/join/wire';
 import { pluralize } from '@quorate/core/text/format';
-import type { JoinTokenRow } from './tokens-store';
-import type { JoinsStore } from './store';
 import type { Stored } from '../../../platform/store/records';
+import type { JoinsStore } from './store';
+import type { JoinTokenRow } from './tokens-store';
 
 type QueueDeps = { readonly joins: Pick<JoinsStore, 'list'> };
 
@@ -15,21 +15,34 @@ type QueueDeps = { readonly joins: Pick<JoinsStore, 'list'> };
  * id (another name, or after --check-only) has the same key, and must not wait for itself.
  */
 export const isRival = (record: JoinRecord, joiner: Joiner): boolean =>
-  record.phase === 'checked' && record.admittedAtMs === null && record.id !== joiner.joinId && record.joiner.publicKeySha256 !== joiner.publicKeySha256;
+  record.phase === 'checked' &&
+  record.admittedAtMs === null &&
+  record.id !== joiner.joinId &&
+  record.joiner.publicKeySha256 !== joiner.publicKeySha256;
 
 /**
  * A use counts when it is spent, or reserved by another host that came first: of two that prepared in the same moment one goes on.
  * Throws JOIN_TOKEN_EXHAUSTED.
  */
-export const requireFreeUse = async (deps: QueueDeps, { token, joiner }: { token: JoinTokenRow; joiner: Joiner }, signal: AbortSignal): Promise<void> => {
+export const requireFreeUse = async (
+  deps: QueueDeps,
+  { token, joiner }: { token: JoinTokenRow; joiner: Joiner },
+  signal: AbortSignal,
+): Promise<void> => {
   if (token.uses.some((use) => use.joinId === joiner.joinId)) return;
   const { records } = await deps.joins.list({ signal });
   const own = records.find(({ value }) => value.id === joiner.joinId);
   const reserved = records.filter(
-    ({ value, createRevision }) => value.tokenId === token.id && isRival(value, joiner) && (own === undefined || createRevision < own.createRevision),
+    ({ value, createRevision }) =>
+      value.tokenId === token.id &&
+      isRival(value, joiner) &&
+      (own === undefined || createRevision < own.createRevision),
   );
   if (token.uses.length + reserved.length < token.maxUses) return;
-  const by = [...token.uses.map((use) => use.memberName), ...reserved.map(({ value }) => `${value.joiner.name} (reserved)`)];
+  const by = [
+    ...token.uses.map((use) => use.memberName),
+    ...reserved.map(({ value }) => `${value.joiner.name} (reserved)`),
+  ];
   throw new AppError('JOIN_TOKEN_EXHAUSTED', {
     message: `the join token has reached its limit of ${pluralize(token.maxUses, 'use')}; used by ${by.join(', ')}`,
     data: { tokenId: token.id, maxUses: token.maxUses },

@@ -3,14 +3,19 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import { failCheck, passCheck, warnCheck } from '@quorate/core/join/check-result';
 import type { CommitResponse, PrepareResponse } from '@quorate/core/join/wire';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { publicKeySha256 } from '@quorate/pki/chain';
 import { readCsr } from '@quorate/pki/csr';
-import { makeJoiner } from './testing/join-fixtures';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type CommitInput, checksError, openSession, redeem } from './redeem';
 import { createHastyClock, type HastyClock } from './testing/hasty-clock';
 import { makeAnswer } from './testing/installing-host';
-import { type Answer, createScriptedCluster, type ScriptedCluster, type ScriptedReplica } from './testing/scripted-cluster';
+import { makeJoiner } from './testing/join-fixtures';
+import {
+  type Answer,
+  createScriptedCluster,
+  type ScriptedCluster,
+  type ScriptedReplica,
+} from './testing/scripted-cluster';
 
 const NEVER = new AbortController().signal;
 // Each handshake listens for as long as it might have taken.
@@ -67,7 +72,11 @@ const input = (urls: readonly string[], part: Partial<CommitInput> = {}): Commit
   ...part,
 });
 const run = (urls: readonly string[], part: Partial<CommitInput> = {}, signal = NEVER) =>
-  redeem({ clock, failpoint: (point) => void points.push(point), report: (line) => void lines.push(line) }, input(urls, part), signal);
+  redeem(
+    { clock, failpoint: (point) => void points.push(point), report: (line) => void lines.push(line) },
+    input(urls, part),
+    signal,
+  );
 /** Refuses the first `times` commits, then admits. */
 const refuse =
   (code: ErrorCode, times: number, data: Record<string, unknown> = {}) =>
@@ -89,7 +98,9 @@ describe('finding the cluster', () => {
 
   it('refuses another CA at once, before a word of the token was sent; it only asks whether that CA was replaced', async () => {
     const other = `sha256:${'0'.repeat(64)}`;
-    await expect(run([one.url], { ticket: { urls: [one.url], token: 'qrt_join_a_token', caFingerprint: other } })).rejects.toMatchObject({
+    await expect(
+      run([one.url], { ticket: { urls: [one.url], token: 'qrt_join_a_token', caFingerprint: other } }),
+    ).rejects.toMatchObject({
       code: 'JOIN_FINGERPRINT_MISMATCH',
     });
     expect(one.asked).toEqual([{ what: `GET /v1/ca/successor?of=${encodeURIComponent(other)}`, by: null, body: null }]);
@@ -151,7 +162,11 @@ describe('a refusal', () => {
     'RATE_LIMITED',
   ] as const)('with %s is final: repeating cannot change it', async (code) => {
     one.script(refuse(code, 99));
-    await expect(run([one.url])).rejects.toMatchObject({ code, message: `${code} for now`, data: { refusedBy: one.url } });
+    await expect(run([one.url])).rejects.toMatchObject({
+      code,
+      message: `${code} for now`,
+      data: { refusedBy: one.url },
+    });
     expect(one.asked).toHaveLength(1);
     expect(clock.slept()).toBe(0);
   });
@@ -237,7 +252,9 @@ describe('the checks of both sides', () => {
 
   it('are no error while none failed, warnings or not', () => {
     expect(checksError([])).toBeNull();
-    expect(checksError([passCheck({ ...common, id: 'token' }), warnCheck({ ...common, id: 'clock', fix: 'set it' })])).toBeNull();
+    expect(
+      checksError([passCheck({ ...common, id: 'token' }), warnCheck({ ...common, id: 'clock', fix: 'set it' })]),
+    ).toBeNull();
   });
 
   it('are the error of the first failure in the order of the checks, and tell all of them', () => {

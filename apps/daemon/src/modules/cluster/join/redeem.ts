@@ -19,7 +19,12 @@ import { fetchPinnedCa, pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 export type JoinTicket = { readonly urls: readonly string[]; readonly token: string; readonly caFingerprint: string };
 
 /** A replica listener whose CA was proven by the fingerprint. */
-export type ClusterSession = { readonly url: string; readonly client: ReplicaClient; readonly caCertPem: string; readonly rttMs: number };
+export type ClusterSession = {
+  readonly url: string;
+  readonly client: ReplicaClient;
+  readonly caCertPem: string;
+  readonly rttMs: number;
+};
 
 export type RedeemDeps = {
   readonly clock: Clock;
@@ -50,8 +55,18 @@ export const openSession = async (
     for (const url of ticket.urls) {
       try {
         const { hostname, port } = new URL(url);
-        const pinned = await fetchPinnedCa({ host: bareHost(hostname), port: Number(port || 443), fingerprint: ticket.caFingerprint, signal });
-        return { url, client: createReplicaClient(pinnedTlsOptions(pinned.caCertPem)), caCertPem: pinned.caCertPem, rttMs: pinned.rttMs };
+        const pinned = await fetchPinnedCa({
+          host: bareHost(hostname),
+          port: Number(port || 443),
+          fingerprint: ticket.caFingerprint,
+          signal,
+        });
+        return {
+          url,
+          client: createReplicaClient(pinnedTlsOptions(pinned.caCertPem)),
+          caCertPem: pinned.caCertPem,
+          rttMs: pinned.rttMs,
+        };
       } catch (error) {
         if (!isAppError(error, 'JOIN_UNREACHABLE')) throw error;
         failures.push(error);

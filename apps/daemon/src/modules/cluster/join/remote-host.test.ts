@@ -39,8 +39,10 @@ const problem = (error: AppError) => {
   const body = toProblem(error, 'r1');
   return json(body.status, body);
 };
-const open = (url: string, caFingerprint?: string) => openRemoteHost({ url, credential: CREDENTIAL, caFingerprint }, NEVER);
-const refusalOf = (attempt: Promise<unknown>): Promise<AppError> => attempt.then(() => Promise.reject(new Error('it was not refused')), toAppError);
+const open = (url: string, caFingerprint?: string) =>
+  openRemoteHost({ url, credential: CREDENTIAL, caFingerprint }, NEVER);
+const refusalOf = (attempt: Promise<unknown>): Promise<AppError> =>
+  attempt.then(() => Promise.reject(new Error('it was not refused')), toAppError);
 const askRefused = async (url: string): Promise<AppError> => refusalOf((await open(url)).join(ASK, NEVER));
 
 describe('a URL of a host', () => {
@@ -52,16 +54,25 @@ describe('a URL of a host', () => {
     ['file:///etc/passwd', 'https://host:port'],
     ['nonsense', 'https://host:port'],
   ])('%s is refused before anything is connected', async (url, words) => {
-    expect(await refusalOf(open(url))).toMatchObject({ code: 'INVALID_INPUT', message: expect.stringContaining(words) });
+    expect(await refusalOf(open(url))).toMatchObject({
+      code: 'INVALID_INPUT',
+      message: expect.stringContaining(words),
+    });
   });
 
   it('needs the fingerprint of its CA for https, and cannot have one for http', async () => {
-    expect(await refusalOf(open('https://127.0.27.41:9'))).toMatchObject({ code: 'INVALID_INPUT', hint: expect.stringContaining('quorated ca fingerprint') });
+    expect(await refusalOf(open('https://127.0.27.41:9'))).toMatchObject({
+      code: 'INVALID_INPUT',
+      hint: expect.stringContaining('quorated ca fingerprint'),
+    });
     expect(await refusalOf(open('http://127.0.27.41:9', PIN))).toMatchObject({ code: 'INVALID_INPUT' });
   });
 
   it('that nobody answers at is HOST_UNREACHABLE, with what to look at', async () => {
-    expect(await refusalOf(open('https://127.0.27.41:9', PIN))).toMatchObject({ code: 'HOST_UNREACHABLE', hint: expect.stringContaining('8080') });
+    expect(await refusalOf(open('https://127.0.27.41:9', PIN))).toMatchObject({
+      code: 'HOST_UNREACHABLE',
+      hint: expect.stringContaining('8080'),
+    });
     expect(await askRefused('http://127.0.27.41:9')).toMatchObject({ code: 'HOST_UNREACHABLE' });
   });
 });
@@ -73,17 +84,28 @@ describe('a host that is asked', () => {
     expect(seen).toEqual([{ url: '/v1/host/join', authorization: `Bearer ${CREDENTIAL}` }]);
   });
 
-  it.each(['UNAUTHENTICATED', 'FORBIDDEN', 'RATE_LIMITED'] as const)('and says %s is told as its refusal, not as that of the caller', async (code) => {
-    const { url } = await serve(problem(new AppError(code, { message: 'm' })));
-    const error = await askRefused(url);
-    expect(error).toMatchObject({ code: 'HOST_CREDENTIAL_REFUSED' });
-    expect(JSON.stringify([error.message, error.hint, error.data])).not.toContain(CREDENTIAL);
-  });
+  it.each(['UNAUTHENTICATED', 'FORBIDDEN', 'RATE_LIMITED'] as const)(
+    'and says %s is told as its refusal, not as that of the caller',
+    async (code) => {
+      const { url } = await serve(problem(new AppError(code, { message: 'm' })));
+      const error = await askRefused(url);
+      expect(error).toMatchObject({ code: 'HOST_CREDENTIAL_REFUSED' });
+      expect(JSON.stringify([error.message, error.hint, error.data])).not.toContain(CREDENTIAL);
+    },
+  );
 
   it('and refuses is quoted: code, words, remedy and failed checks', async () => {
-    const failed = [{ id: 'name', side: 'cluster', verdict: 'fail', detail: 'taken', fix: 'choose', code: 'JOIN_NAME_TAKEN' }];
+    const failed = [
+      { id: 'name', side: 'cluster', verdict: 'fail', detail: 'taken', fix: 'choose', code: 'JOIN_NAME_TAKEN' },
+    ];
     const { url } = await serve(
-      problem(new AppError('JOIN_NAME_TAKEN', { message: 'taken', hint: 'Choose another.', data: { failed, secret: 'stays there' } })),
+      problem(
+        new AppError('JOIN_NAME_TAKEN', {
+          message: 'taken',
+          hint: 'Choose another.',
+          data: { failed, secret: 'stays there' },
+        }),
+      ),
     );
     expect(await askRefused(url)).toMatchObject({
       code: 'HOST_REFUSED',
@@ -95,7 +117,9 @@ describe('a host that is asked', () => {
 
   it('and sends elsewhere is not followed', async () => {
     const target = await serve(json(202, { accepted: true, name: 'x', checks: [] }));
-    const { url } = await serve((response) => void response.writeHead(307, { location: `${target.url}/v1/host/join` }).end());
+    const { url } = await serve(
+      (response) => void response.writeHead(307, { location: `${target.url}/v1/host/join` }).end(),
+    );
     expect(await askRefused(url)).toMatchObject({ code: 'HOST_UNREACHABLE' });
     expect(target.seen).toEqual([]);
   });

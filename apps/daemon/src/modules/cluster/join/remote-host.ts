@@ -4,14 +4,20 @@
  * schema names.
  */
 
-import { type HostJoinInput, type HostJoinOutput, HostJoinOutputSchema, type HostJoinState, HostJoinStateSchema } from '@quorate/core/api/push-join';
+import {
+  type HostJoinInput,
+  type HostJoinOutput,
+  HostJoinOutputSchema,
+  type HostJoinState,
+  HostJoinStateSchema,
+} from '@quorate/core/api/push-join';
 import { isLoopbackHost } from '@quorate/core/config/address';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { ProblemSchema } from '@quorate/core/errors/problem';
 import { JoinCheckSchema } from '@quorate/core/join/saga';
-import { z } from 'zod';
 import { type JsonResponse, requestJson, type TlsOptions } from '@quorate/kit/http-json';
 import { fetchPinnedCa, pinnedTlsOptions } from '@quorate/pki/pinned-tls';
+import { z } from 'zod';
 
 export type RemoteHostTarget = {
   readonly url: string;
@@ -38,7 +44,8 @@ const MAX_TEXT = 1_000;
 /** Connects once to prove who it is; sends nothing yet. Throws INVALID_INPUT, HOST_UNREACHABLE, HOST_FINGERPRINT_MISMATCH, JOIN_CLOCK_SKEW. */
 export const openRemoteHost = async (target: RemoteHostTarget, signal: AbortSignal): Promise<RemoteHost> => {
   const url = parseHostUrl(target.url);
-  const tls = url.protocol === 'https:' ? await pin(url, target.caFingerprint, signal) : plain(url, target.caFingerprint);
+  const tls =
+    url.protocol === 'https:' ? await pin(url, target.caFingerprint, signal) : plain(url, target.caFingerprint);
   const call = async <S extends z.ZodType>(
     ask: { method: 'GET' | 'POST'; schema: S; body?: unknown; timeoutMs: number },
     at: AbortSignal,
@@ -61,7 +68,13 @@ export const openRemoteHost = async (target: RemoteHostTarget, signal: AbortSign
 
 const parseHostUrl = (text: string): URL => {
   const url = URL.canParse(text) ? new URL(text) : null;
-  if (url === null || (url.protocol !== 'https:' && url.protocol !== 'http:') || url.username !== '' || url.search !== '' || url.pathname !== '/')
+  if (
+    url === null ||
+    (url.protocol !== 'https:' && url.protocol !== 'http:') ||
+    url.username !== '' ||
+    url.search !== '' ||
+    url.pathname !== '/'
+  )
     throw new AppError('INVALID_INPUT', {
       message: 'the host URL must have the form https://host:port, without a path, query or username',
       hint: 'Use a URL such as https://10.0.0.12:8080.',
@@ -97,14 +110,21 @@ const plain = (url: URL, fingerprint: string | undefined): TlsOptions => {
       hint: "Specify the host's HTTPS URL and its CA fingerprint.",
     });
   if (fingerprint === undefined) return {};
-  throw new AppError('INVALID_INPUT', { message: 'a CA fingerprint cannot be verified over plain HTTP', hint: 'Omit the fingerprint, or use an HTTPS URL.' });
+  throw new AppError('INVALID_INPUT', {
+    message: 'a CA fingerprint cannot be verified over plain HTTP',
+    hint: 'Omit the fingerprint, or use an HTTPS URL.',
+  });
 };
 
 const bareHost = (url: URL): string => url.hostname.replace(/^\[|\]$/g, '');
 
 type Line = { readonly url: URL; readonly tls: TlsOptions; readonly credential: string };
 
-const exchange = async (line: Line, ask: { method: 'GET' | 'POST'; body?: unknown; timeoutMs: number }, signal: AbortSignal): Promise<JsonResponse> => {
+const exchange = async (
+  line: Line,
+  ask: { method: 'GET' | 'POST'; body?: unknown; timeoutMs: number },
+  signal: AbortSignal,
+): Promise<JsonResponse> => {
   const { url, tls, credential } = line;
   try {
     return await requestJson({
@@ -129,7 +149,10 @@ const FailedChecksSchema = z.array(JoinCheckSchema).max(64);
 const refusal = (url: URL, response: JsonResponse): AppError => {
   const problem = ProblemSchema.safeParse(response.json);
   if (!problem.success || !/^[A-Z][A-Z_]{1,63}$/.test(problem.data.code))
-    return unreachable(url, `responded with HTTP status ${response.status} and does not appear to be a Quorate replica`);
+    return unreachable(
+      url,
+      `responded with HTTP status ${response.status} and does not appear to be a Quorate replica`,
+    );
   const { code, detail, hint, data } = problem.data;
   if (code === 'UNAUTHENTICATED' || code === 'FORBIDDEN' || code === 'RATE_LIMITED' || code === 'SESSION_EXPIRED')
     return new AppError('HOST_CREDENTIAL_REFUSED', { message: `${url.origin} rejected the credential (${code})` });

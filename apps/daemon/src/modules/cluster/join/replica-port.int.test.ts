@@ -1,7 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { toAppError } from '@quorate/core/errors/app-error';
 import { CommitResponseSchema, PrepareResponseSchema, ReplicaStatusSchema } from '@quorate/core/join/wire';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createClusterClock } from '@quorate/kit/cluster-clock';
 import { silentLogger } from '@quorate/kit/logger';
 import type { ClusterCa, PeerIdentity } from '@quorate/pki/api';
@@ -9,9 +8,10 @@ import { createClusterCa } from '@quorate/pki/ca';
 import { chainIn, identifyPeer, publicKeySha256 } from '@quorate/pki/chain';
 import { createCsr } from '@quorate/pki/csr';
 import { generateKey } from '@quorate/pki/keys';
-import { makeJoiner } from './testing/join-fixtures';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createReplicaPort, type JoinReports } from './replica-port';
 import { type AdmittingReplica, NEVER, prepareRequest, startAdmittingReplica, URLS } from './testing/admitting-replica';
+import { makeJoiner } from './testing/join-fixtures';
 
 const FROM = '127.0.24.200';
 const TIMERS = { heartbeatMs: 100, electionMs: 1_000 };
@@ -42,7 +42,11 @@ beforeEach(async () => {
   clusterKey = 'the cluster key';
   reports = new Map();
   hosts += 1;
-  joiner = makeJoiner(500 + hosts, { name: 'n1', publicKeySha256: publicKeySha256(key.keyPem), publicUrl: 'https://n1.example:8080' });
+  joiner = makeJoiner(500 + hosts, {
+    name: 'n1',
+    publicKeySha256: publicKeySha256(key.keyPem),
+    publicUrl: 'https://n1.example:8080',
+  });
 });
 
 const port = () =>
@@ -73,7 +77,14 @@ const port = () =>
       certificates: async () => [],
       view: () => ({ members: [], joins: [] }),
     },
-    { clock: replica.clock, clusterToken: 'quorate-cluster', timers: TIMERS, versions: () => VERSIONS, isInContact: () => true, liveJoins: async () => [] },
+    {
+      clock: replica.clock,
+      clusterToken: 'quorate-cluster',
+      timers: TIMERS,
+      versions: () => VERSIONS,
+      isInContact: () => true,
+      liveJoins: async () => [],
+    },
     reports,
   );
 /** Reserved by the room itself: nobody listens at the addresses of the joiner, so its checks would fail. */
@@ -102,10 +113,19 @@ describe('the answer to prepare', () => {
   it('tells what the joiner needs to measure itself against, and the checks of the cluster', async () => {
     const { plaintext } = await replica.mint();
     const answer = PrepareResponseSchema.parse(await port().prepare(prepareRequest(joiner, plaintext), FROM, NEVER));
-    expect(answer).toMatchObject({ clusterId: fullCa.clusterId, servedBy: 'test', timers: TIMERS, versions: VERSIONS, replicaUrls: URLS });
+    expect(answer).toMatchObject({
+      clusterId: fullCa.clusterId,
+      servedBy: 'test',
+      timers: TIMERS,
+      versions: VERSIONS,
+      replicaUrls: URLS,
+    });
     expect(answer.peerUrls).toEqual([replica.server.flags.peerUrl]);
     expect(answer.dbSizeBytes).toBeGreaterThan(0);
-    expect(answer.checks.filter(({ verdict }) => verdict === 'fail').map(({ id }) => id)).toEqual(['dial-back-peer', 'dial-back-replica']);
+    expect(answer.checks.filter(({ verdict }) => verdict === 'fail').map(({ id }) => id)).toEqual([
+      'dial-back-peer',
+      'dial-back-replica',
+    ]);
   });
 });
 
@@ -120,7 +140,13 @@ describe('the answer to commit', () => {
       ['server', serverPem],
     ] as const)
       expect(identifyPeer(chainIn(pem), answer.caCertPem)).toEqual(peer({ kind }));
-    expect(answer).toMatchObject({ clusterId: fullCa.clusterId, generation: 3, generationSinceMs: 1_000, caCertPem: fullCa.certPem, replicaUrls: URLS });
+    expect(answer).toMatchObject({
+      clusterId: fullCa.clusterId,
+      generation: 3,
+      generationSinceMs: 1_000,
+      caCertPem: fullCa.certPem,
+      replicaUrls: URLS,
+    });
     expect(answer.memberId).toBe((await replica.record(joiner)).value.memberId);
     expect(answer.initialCluster).toBe(`test=${replica.server.flags.peerUrl},n1=${joiner.peerUrl}`);
   });
@@ -161,7 +187,10 @@ describe('the answer to commit', () => {
 
 describe('the answer to a report', () => {
   const report = (appliedIndex: string | null) =>
-    port().progress({ joinId: joiner.joinId, request: { phase: 'catching-up', appliedIndex, dbSizeBytes: null }, peer: peer() }, NEVER);
+    port().progress(
+      { joinId: joiner.joinId, request: { phase: 'catching-up', appliedIndex, dbSizeBytes: null }, peer: peer() },
+      NEVER,
+    );
   beforeEach(async () => {
     const { plaintext } = await reserved();
     await commit(plaintext);
@@ -198,12 +227,18 @@ describe('the answer to a report', () => {
 
 describe('the CA key', () => {
   it('goes to a voter, with the cluster key', async () => {
-    expect(await port().caKey(peer({ memberName: 'test' }), NEVER)).toEqual({ keyPem: fullCa.keyPem, clusterKey: 'the cluster key' });
+    expect(await port().caKey(peer({ memberName: 'test' }), NEVER)).toEqual({
+      keyPem: fullCa.keyPem,
+      clusterKey: 'the cluster key',
+    });
   });
 
   it('goes alone while the cluster key is not here', async () => {
     clusterKey = null;
-    expect(await port().caKey(peer({ memberName: 'test' }), NEVER)).toEqual({ keyPem: fullCa.keyPem, clusterKey: null });
+    expect(await port().caKey(peer({ memberName: 'test' }), NEVER)).toEqual({
+      keyPem: fullCa.keyPem,
+      clusterKey: null,
+    });
   });
 
   it('goes to nobody who is no member: a certificate alone is not enough', async () => {

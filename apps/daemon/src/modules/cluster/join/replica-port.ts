@@ -96,10 +96,15 @@ export const createReplicaPort = (deps: ReplicaPortDeps, checks: ClusterChecksDe
 
     commit: async (request: CommitRequest, from: string, signal: AbortSignal): Promise<CommitResponse> => {
       // Refused before anything is spent: without the key nothing could be signed afterwards.
-      if (deps.ca().keyPem === null) throw new AppError('CA_KEY_MISSING', { message: `replica ${deps.self().name} does not have the CA private key yet` });
+      if (deps.ca().keyPem === null)
+        throw new AppError('CA_KEY_MISSING', {
+          message: `replica ${deps.self().name} does not have the CA private key yet`,
+        });
       const csr = await readCsr(request.csrPem);
       if (csr.publicKeySha256 !== request.joiner.publicKeySha256)
-        throw new AppError('INVALID_INPUT', { message: 'the public key in the certificate signing request does not match the key of the joining host' });
+        throw new AppError('INVALID_INPUT', {
+          message: 'the public key in the certificate signing request does not match the key of the joining host',
+        });
       const { record, members } = await side.admit(request, from, signal);
       const { answer, serials } = await answerJoiner(deps, { record, members, publicKeyPem: csr.publicKeyPem });
       await side.noteCertificates(record.id, serials, signal);
@@ -127,7 +132,9 @@ export const createReplicaPort = (deps: ReplicaPortDeps, checks: ClusterChecksDe
       };
     },
 
-    undo: async (wish: UndoWish, signal: AbortSignal): Promise<{ phase: JoinPhase }> => ({ phase: await side.undo(wish, signal) }),
+    undo: async (wish: UndoWish, signal: AbortSignal): Promise<{ phase: JoinPhase }> => ({
+      phase: await side.undo(wish, signal),
+    }),
 
     replicaStatus: () => describeReplica({ ...deps, etcdData }),
 
@@ -136,11 +143,16 @@ export const createReplicaPort = (deps: ReplicaPortDeps, checks: ClusterChecksDe
 
     caKey: async (peer: PeerIdentity, signal: AbortSignal): Promise<CaKeyResponse> => {
       const { keyPem } = deps.ca();
-      if (keyPem === null) throw new AppError('CA_KEY_MISSING', { message: `replica ${deps.self().name} does not have the CA private key` });
+      if (keyPem === null)
+        throw new AppError('CA_KEY_MISSING', {
+          message: `replica ${deps.self().name} does not have the CA private key`,
+        });
       const member = (await deps.etcd.memberList({ signal })).find((candidate) => candidate.name === peer.memberName);
       if (!member) throw new AppError('FORBIDDEN', { message: `${peer.memberName} is not a member of this cluster` });
       if (member.isLearner && !member.isStandby)
-        throw new AppError('CONFLICT', { message: `${peer.memberName} is not a voter yet, so it cannot receive the CA private key and the cluster key` });
+        throw new AppError('CONFLICT', {
+          message: `${peer.memberName} is not a voter yet, so it cannot receive the CA private key and the cluster key`,
+        });
       deps.logger.info({ to: peer.memberName }, 'sent the CA private key and the cluster key to a voter');
       return { keyPem, clusterKey: deps.clusterKeyText() };
     },
@@ -201,8 +213,10 @@ const describeReplica = async (deps: ReplicaPortDeps): Promise<ReplicaStatus> =>
 
 const newReport = (before: Report | undefined, request: ProgressRequest, nowMs: number): Report => {
   const index = request.appliedIndex === null ? null : BigInt(request.appliedIndex);
-  const grew = before === undefined || (index !== null && (before.appliedIndex === null || index > before.appliedIndex));
-  const samples = index === null ? (before?.samples ?? []) : addSample(before?.samples ?? [], { atMs: nowMs, appliedIndex: index });
+  const grew =
+    before === undefined || (index !== null && (before.appliedIndex === null || index > before.appliedIndex));
+  const samples =
+    index === null ? (before?.samples ?? []) : addSample(before?.samples ?? [], { atMs: nowMs, appliedIndex: index });
   const servedAtMs = request.dbSizeBytes === null ? null : nowMs;
   return { appliedIndex: index ?? before?.appliedIndex ?? null, atMs: grew ? nowMs : before.atMs, servedAtMs, samples };
 };
@@ -219,7 +233,10 @@ type AnswerDeps = {
 const answerJoiner = async (
   deps: AnswerDeps,
   admitted: { record: JoinRecord; members: readonly EtcdMember[]; publicKeyPem: string },
-): Promise<{ readonly answer: CommitResponse /** Of the certificates in it. */; readonly serials: readonly string[] }> => {
+): Promise<{
+  readonly answer: CommitResponse /** Of the certificates in it. */;
+  readonly serials: readonly string[];
+}> => {
   const { record, members, publicKeyPem } = admitted;
   const { joiner } = record;
   const ca = deps.ca();

@@ -4,13 +4,13 @@ import type { RejoinTicket } from '@quorate/core/join/rejoin';
 import type { JoinPhase } from '@quorate/core/join/saga';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import type { Here } from '../../../platform/context';
+import type { WithClusterStores } from '../stores';
 import { undoJoin } from './cluster-side';
 import { createHostJoin, type HostJoinDeps } from './host-join';
 import { createPullIn } from './pull-in';
 import { createReplicaPort, type JoinReports, type ReplicaPortDeps } from './replica-port';
 import { takeTicket } from './ticket';
 import { createJoinTokens, proveToken } from './tokens';
-import type { WithClusterStores } from '../stores';
 
 /** The answer to the request that asked has left by then. */
 const RESTART_AFTER_MS = 300;
@@ -37,7 +37,10 @@ type JoinHere = Pick<
 
 type Given = Pick<ReplicaPortDeps, 'clusterKeyText' | 'timers' | 'view'> & {
   /** What other rooms have this replica tell of itself in every status. */
-  readonly told: Pick<ReplicaPortDeps, 'certificates' | 'disks' | 'etcdData' | 'etcdTrouble' | 'links' | 'programs' | 'reclaim'>;
+  readonly told: Pick<
+    ReplicaPortDeps,
+    'certificates' | 'disks' | 'etcdData' | 'etcdTrouble' | 'links' | 'programs' | 'reclaim'
+  >;
   /** Of the etcd that this host starts. */
   readonly etcdVersion: string;
   /** This host as one that another cluster asks to join it. */
@@ -68,7 +71,8 @@ export const openJoinRoom = (here: JoinHere, given: Given) => {
   const joins = async (signal: AbortSignal) => (await stores.joins.list({ signal })).records.map(({ value }) => value);
   const versions = () => ({ quorate: QUORATE_VERSION, etcd: observer.etcdStatus()?.version ?? given.etcdVersion });
   const isInContact = (memberId: string) => memberId === self().memberId || observer.isResponding(memberId);
-  const undo = (join: { readonly joinId: string; readonly reason: string }, signal: AbortSignal): Promise<JoinPhase> => undoJoin(side, join, signal);
+  const undo = (join: { readonly joinId: string; readonly reason: string }, signal: AbortSignal): Promise<JoinPhase> =>
+    undoJoin(side, join, signal);
   const tokens = createJoinTokens({
     store: stores.tokens,
     clock,
@@ -122,7 +126,10 @@ export const openJoinRoom = (here: JoinHere, given: Given) => {
     }),
     /** This replica joins its own cluster anew from its next start on, with nothing of its data. */
     joinAnew: (ticket: RejoinTicket): Promise<void> =>
-      takeTicket({ dataDir: here.paths.dataDir, name: self().name, formerName: config.etcd.name, nowMs: clock.now() }, ticket),
+      takeTicket(
+        { dataDir: here.paths.dataDir, name: self().name, formerName: config.etcd.name, nowMs: clock.now() },
+        ticket,
+      ),
   };
 };
 export type JoinRoom = ReturnType<typeof openJoinRoom>;

@@ -1,13 +1,13 @@
 import type { JoinRecord } from '@quorate/core/join/join-record';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
-import { createJoinTokensStore, type JoinTokenRow, type JoinTokensStore } from './tokens-store';
-import { createJoinsStore, type JoinsStore, RESERVATION_TTL_SECONDS } from './store';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import type { Stored } from '../../../platform/store/records';
-import { joinIdOf, makeJoin, makeToken, NOON_MS } from './testing/join-fixtures';
 import { createLossyEtcd } from '../../../platform/store/testing/lossy-etcd';
+import { createJoinsStore, type JoinsStore, RESERVATION_TTL_SECONDS } from './store';
+import { joinIdOf, makeJoin, makeToken, NOON_MS } from './testing/join-fixtures';
+import { createJoinTokensStore, type JoinTokenRow, type JoinTokensStore } from './tokens-store';
 
 const DAY_S = 24 * 3_600;
 
@@ -53,7 +53,12 @@ const reserve = async (part: Partial<JoinRecord> = {}): Promise<Stored<JoinRecor
 const admission = async (join: Stored<JoinRecord>) => {
   const token = await storedToken();
   const use = { joinId: join.value.id, memberName: join.value.joiner.name, atMs: NOON_MS, from: join.value.from };
-  return { join, record: { ...join.value, admittedAtMs: NOON_MS }, token, tokenRow: { ...token.value, uses: [...token.value.uses, use] } };
+  return {
+    join,
+    record: { ...join.value, admittedAtMs: NOON_MS },
+    token,
+    tokenRow: { ...token.value, uses: [...token.value.uses, use] },
+  };
 };
 const admit = async (join: Stored<JoinRecord>): Promise<Stored<JoinRecord>> => {
   expect(await joins.admit(await admission(join))).toBe(true);
@@ -151,7 +156,9 @@ describe('an admission', () => {
     }
     const results = await Promise.all(changes.map((change) => joins.admit(change)));
     expect(results.filter(Boolean)).toHaveLength(1);
-    const uses = await Promise.all(changes.map(async ({ tokenRow }) => need(await tokens.get(tokenRow.id)).value.uses.length));
+    const uses = await Promise.all(
+      changes.map(async ({ tokenRow }) => need(await tokens.get(tokenRow.id)).value.uses.length),
+    );
     expect(uses.reduce((sum, count) => sum + count, 0)).toBe(1);
   });
 
@@ -168,7 +175,9 @@ describe('the end of a join', () => {
     const join = await admit(await reserve());
     const token = await storedToken();
     const record: JoinRecord = { ...join.value, phase: 'undone', undoneReason: 'why not' };
-    expect(await joins.finish({ join, record, token: { stored: token, row: { ...token.value, uses: [] } } })).toBe(true);
+    expect(await joins.finish({ join, record, token: { stored: token, row: { ...token.value, uses: [] } } })).toBe(
+      true,
+    );
     const ended = await storedJoin(record.id);
     const spent = await storedToken();
     expect(ended.value).toMatchObject({ phase: 'undone', undoneReason: 'why not' });
@@ -202,7 +211,13 @@ describe('the end of a join', () => {
     const join = await admit(await reserve());
     const token = await storedToken();
     await tokens.replace(token, { ...token.value, revokedAtMs: NOON_MS });
-    expect(await joins.finish({ join, record: { ...join.value, phase: 'undone' }, token: { stored: token, row: { ...token.value, uses: [] } } })).toBe(false);
+    expect(
+      await joins.finish({
+        join,
+        record: { ...join.value, phase: 'undone' },
+        token: { stored: token, row: { ...token.value, uses: [] } },
+      }),
+    ).toBe(false);
     expect((await storedJoin(join.value.id)).value.phase).toBe('checked');
     expect((await joins.admitted())?.joinId).toBe(join.value.id);
     expect((await storedToken()).value.uses).toHaveLength(1);
@@ -219,19 +234,22 @@ describe('the end of a join', () => {
 });
 
 describe('the admission key', () => {
-  it.each(['older', 'newer'])('of two joins is there until both are over, the %s one first; the second gets it only as it was looked at', async (first) => {
-    const older = await admit(await reserve());
-    const waiting = await reserve();
-    const { modRevision } = need(await joins.admitted());
-    expect(await joins.admit({ ...(await admission(waiting)), admissionAt: modRevision - 1n })).toBe(false);
-    expect(await joins.admit({ ...(await admission(waiting)), admissionAt: modRevision })).toBe(true);
-    const newer = await storedJoin(waiting.value.id);
-    const [one, other] = first === 'older' ? [older, newer] : [newer, older];
-    expect(await joins.finish({ join: one, record: { ...one.value, phase: 'promoted' } })).toBe(true);
-    expect((await joins.admitted())?.joinId).toBe(other.value.id);
-    expect(await joins.finish({ join: other, record: { ...other.value, phase: 'promoted' } })).toBe(true);
-    expect(await joins.admitted()).toBeNull();
-  });
+  it.each(['older', 'newer'])(
+    'of two joins is there until both are over, the %s one first; the second gets it only as it was looked at',
+    async (first) => {
+      const older = await admit(await reserve());
+      const waiting = await reserve();
+      const { modRevision } = need(await joins.admitted());
+      expect(await joins.admit({ ...(await admission(waiting)), admissionAt: modRevision - 1n })).toBe(false);
+      expect(await joins.admit({ ...(await admission(waiting)), admissionAt: modRevision })).toBe(true);
+      const newer = await storedJoin(waiting.value.id);
+      const [one, other] = first === 'older' ? [older, newer] : [newer, older];
+      expect(await joins.finish({ join: one, record: { ...one.value, phase: 'promoted' } })).toBe(true);
+      expect((await joins.admitted())?.joinId).toBe(other.value.id);
+      expect(await joins.finish({ join: other, record: { ...other.value, phase: 'promoted' } })).toBe(true);
+      expect(await joins.admitted()).toBeNull();
+    },
+  );
 });
 
 describe('an admitted join', () => {

@@ -1,11 +1,11 @@
 import { type JoinRecord, JoinRecordSchema } from '@quorate/core/join/join-record';
 import { isJoinLive } from '@quorate/core/join/saga';
 import type { Compare, EtcdClient, Op } from '@quorate/etcd/api';
-import { endSerials } from '../certificates/ended-certificates-store';
-import type { JoinTokenRow, JoinTokensStore } from './tokens-store';
 import { keys } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd, type Stored } from '../../../platform/store/records';
 import { type CommitOptions, commit, grantLease } from '../../../platform/store/txn';
+import { endSerials } from '../certificates/ended-certificates-store';
+import type { JoinTokenRow, JoinTokensStore } from './tokens-store';
 
 /** A reservation that nobody refreshes dies after this; every prepare and commit call of the joiner refreshes it. */
 export const RESERVATION_TTL_SECONDS = 60;
@@ -22,22 +22,39 @@ export const createJoinsStore = (etcd: JoinsEtcd, tokens: Pick<JoinTokensStore, 
   const rows = createRecords(etcd, { schema: JoinRecordSchema, prefix: keys.joins, keyOf: keys.join });
   const grant = (ttl: number, write: CommitOptions) => grantLease({ etcd }, ttl, write);
 
-  const putToken = (row: JoinTokenRow, lease: bigint): Op => ({ kind: 'put', key: keys.joinToken(row.id), value: tokens.codec.encode(row), lease });
+  const putToken = (row: JoinTokenRow, lease: bigint): Op => ({
+    kind: 'put',
+    key: keys.joinToken(row.id),
+    value: tokens.codec.encode(row),
+    lease,
+  });
   const putJoin = (record: JoinRecord, lease?: bigint): Op => ({
     kind: 'put',
     key: keys.join(record.id),
     value: rows.codec.encode(record),
     ...(lease === undefined ? {} : { lease }),
   });
-  const putAdmission = ({ id }: JoinRecord): Op => ({ kind: 'put', key: keys.admission, value: new TextEncoder().encode(id) });
-  const unchanged = (key: string, stored: Stored<unknown>): Compare => ({ kind: 'mod-revision', key, equals: stored.modRevision });
+  const putAdmission = ({ id }: JoinRecord): Op => ({
+    kind: 'put',
+    key: keys.admission,
+    value: new TextEncoder().encode(id),
+  });
+  const unchanged = (key: string, stored: Stored<unknown>): Compare => ({
+    kind: 'mod-revision',
+    key,
+    equals: stored.modRevision,
+  });
 
   return {
     get: (id: string, read: ReadOptions = {}): Promise<Stored<JoinRecord> | null> => rows.get(id, read),
     list: (read: ReadOptions = {}) => rows.list(read),
 
     /** Writes a reservation (new, or again with a fresh lease). False: somebody else changed it. */
-    reserve: async (record: JoinRecord, stored: Stored<JoinRecord> | null, write: CommitOptions = {}): Promise<boolean> => {
+    reserve: async (
+      record: JoinRecord,
+      stored: Stored<JoinRecord> | null,
+      write: CommitOptions = {},
+    ): Promise<boolean> => {
       const lease = await grant(RESERVATION_TTL_SECONDS, write);
       return stored
         ? rows.replace(record.id, { value: record, expected: stored.modRevision, lease }, write)
@@ -52,7 +69,13 @@ export const createJoinsStore = (etcd: JoinsEtcd, tokens: Pick<JoinTokensStore, 
 
     /** Spends a token use and admits the join, in one transaction, only while the admission key is at `admissionAt`. Default: while there is none. */
     admit: async (
-      change: { join: Stored<JoinRecord>; record: JoinRecord; token: Stored<JoinTokenRow>; tokenRow: JoinTokenRow; admissionAt?: bigint },
+      change: {
+        join: Stored<JoinRecord>;
+        record: JoinRecord;
+        token: Stored<JoinTokenRow>;
+        tokenRow: JoinTokenRow;
+        admissionAt?: bigint;
+      },
       write: CommitOptions = {},
     ): Promise<boolean> => {
       const result = await commit(
@@ -72,14 +95,22 @@ export const createJoinsStore = (etcd: JoinsEtcd, tokens: Pick<JoinTokensStore, 
 
     /** Changes an admitted join, which has no lease, or one that is over, which keeps its own. */
     replace: (stored: Stored<JoinRecord>, record: JoinRecord, write: CommitOptions = {}): Promise<boolean> =>
-      rows.replace(record.id, { value: record, expected: stored.modRevision, ...(stored.lease === 0n ? {} : { lease: stored.lease }) }, write),
+      rows.replace(
+        record.id,
+        { value: record, expected: stored.modRevision, ...(stored.lease === 0n ? {} : { lease: stored.lease }) },
+        write,
+      ),
 
     /**
      * Ends a join, promoted or undone, and if it holds the admission passes that to a join beside it, or frees it; `token` gives the use back. The certificates of one that is undone end with it.
      * The record stays for a day.
      */
     finish: async (
-      change: { join: Stored<JoinRecord>; record: JoinRecord; token?: { stored: Stored<JoinTokenRow>; row: JoinTokenRow } | undefined },
+      change: {
+        join: Stored<JoinRecord>;
+        record: JoinRecord;
+        token?: { stored: Stored<JoinTokenRow>; row: JoinTokenRow } | undefined;
+      },
       write: CommitOptions = {},
     ): Promise<boolean> => {
       const lease = await grant(KEEP_FINISHED_SECONDS, write);
@@ -96,7 +127,9 @@ export const createJoinsStore = (etcd: JoinsEtcd, tokens: Pick<JoinTokensStore, 
       ];
       if (holds) {
         const { records } = await rows.list(write.signal ? { signal: write.signal } : {});
-        const beside = records.find(({ value }) => value.id !== change.record.id && value.admittedAtMs !== null && isJoinLive(value.phase));
+        const beside = records.find(
+          ({ value }) => value.id !== change.record.id && value.admittedAtMs !== null && isJoinLive(value.phase),
+        );
         if (beside) compares.push(unchanged(keys.join(beside.value.id), beside));
         then.push(beside ? putAdmission(beside.value) : { kind: 'delete', key: keys.admission });
       }

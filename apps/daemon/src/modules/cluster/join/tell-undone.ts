@@ -60,7 +60,11 @@ const openLine = async (
     return { client: session.client, urls: [...new Set([session.url, ...urls])] };
   }
   const key = await loadJoinKey(notice.dataDir, answer.caCertPem);
-  const client = createReplicaClient({ ...pinnedTlsOptions(answer.caCertPem), cert: answer.certificates.replicaPem, key });
+  const client = createReplicaClient({
+    ...pinnedTlsOptions(answer.caCertPem),
+    cert: answer.certificates.replicaPem,
+    key,
+  });
   return { client, urls: [...new Set([...answer.replicaUrls, ...urls])] };
 };
 
@@ -75,7 +79,15 @@ const askToUndo = async (
     for (const url of line.urls) {
       try {
         const path = `/v1/cluster/join/${joinId}/undo`;
-        const { phase } = await line.client.call({ url, method: 'POST', path, body, schema: UndoResponseSchema, signal, timeoutMs: CALL_TIMEOUT_MS });
+        const { phase } = await line.client.call({
+          url,
+          method: 'POST',
+          path,
+          body,
+          schema: UndoResponseSchema,
+          signal,
+          timeoutMs: CALL_TIMEOUT_MS,
+        });
         return phase === 'promoted' ? 'voter' : 'undone';
       } catch (error) {
         signal.throwIfAborted();
@@ -90,4 +102,5 @@ const askToUndo = async (
 
 /** The proof does not hold: no other replica would take it either. */
 const isFinal = (error: unknown): boolean =>
-  error instanceof AppError && (error.code === 'FORBIDDEN' || error.code === 'UNAUTHENTICATED' || error.code === 'JOIN_TOKEN_INVALID');
+  error instanceof AppError &&
+  (error.code === 'FORBIDDEN' || error.code === 'UNAUTHENTICATED' || error.code === 'JOIN_TOKEN_INVALID');

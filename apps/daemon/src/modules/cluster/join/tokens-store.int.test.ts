@@ -1,8 +1,8 @@
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
-import { createJoinTokensStore, type JoinTokensStore } from './tokens-store';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { joinIdOf, makeToken, NOON_MS } from './testing/join-fixtures';
+import { createJoinTokensStore, type JoinTokensStore } from './tokens-store';
 
 let server: TestEtcd;
 let tokens: JoinTokensStore;
@@ -53,7 +53,10 @@ describe('join tokens', () => {
   });
 
   it('are listed without the unreadable ones, and decoded again only when they have changed', async () => {
-    await server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.joinToken('zz-broken'), value: new Uint8Array([1]) }] });
+    await server.client.txn({
+      compares: [],
+      then: [{ kind: 'put', key: keys.joinToken('zz-broken'), value: new Uint8Array([1]) }],
+    });
     const { signal } = new AbortController();
     const rows = await tokens.list(signal);
     expect(rows.map(({ id }) => id)).toContain('once');

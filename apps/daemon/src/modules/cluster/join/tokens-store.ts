@@ -1,10 +1,18 @@
 import { JoinTokenKindSchema } from '@quorate/core/api/join-tokens';
-import { z } from 'zod';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { rememberLast } from '@quorate/kit/remember';
+import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createMirror } from '../../../platform/store/mirror';
-import { createRecords, createSharedLease, type JoinableRecordWrite, type ReadOptions, type RecordsEtcd, readable, type Stored } from '../../../platform/store/records';
+import {
+  createRecords,
+  createSharedLease,
+  type JoinableRecordWrite,
+  type ReadOptions,
+  type RecordsEtcd,
+  readable,
+  type Stored,
+} from '../../../platform/store/records';
 import type { WriteOutcome } from '../../../platform/store/txn';
 /** A join token at rest: its digest, never the plaintext. Times are wall-clock milliseconds of the replica that wrote them. */
 export const JoinTokenRowSchema = z.object({
@@ -29,7 +37,11 @@ const KEEP_SECONDS = 8 * 24 * 3600;
 export const createJoinTokensStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>) => {
   const rows = createRecords(etcd, { schema: JoinTokenRowSchema, prefix: keys.joinTokens, keyOf: keys.joinToken });
   const shared = createSharedLease(etcd, KEEP_SECONDS);
-  const mirror = createMirror(etcd, { prefix: keys.joinTokens, pageSize: 1_000, keep: (kv) => readable(rows.codec, kv) });
+  const mirror = createMirror(etcd, {
+    prefix: keys.joinTokens,
+    pageSize: 1_000,
+    keep: (kv) => readable(rows.codec, kv),
+  });
   const onlyReadable = rememberLast((all: readonly (JoinTokenRow | null)[]) => all.filter((row) => row !== null));
   return {
     codec: rows.codec,
@@ -44,7 +56,11 @@ export const createJoinTokensStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leas
         throw error;
       });
     },
-    replace: (stored: Stored<JoinTokenRow>, value: JoinTokenRow, write: JoinableRecordWrite = {}): Promise<WriteOutcome> =>
+    replace: (
+      stored: Stored<JoinTokenRow>,
+      value: JoinTokenRow,
+      write: JoinableRecordWrite = {},
+    ): Promise<WriteOutcome> =>
       rows.replaceOrJoin(value.id, { value, expected: stored.modRevision, lease: stored.lease }, write),
   };
 };

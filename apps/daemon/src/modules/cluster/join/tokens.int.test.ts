@@ -3,12 +3,19 @@ import { formatStoredSecret } from '@quorate/core/access/secret';
 import { toAppError } from '@quorate/core/errors/app-error';
 import { parseInvitation } from '@quorate/core/join/invitation';
 import { formatJoinToken, TOKEN_SECRET_BYTES } from '@quorate/core/join/token';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { createEventToPut } from '../../../platform/store/testing/event-to-put';
+import {
+  type AdmittingReplica,
+  FINGERPRINT,
+  NEVER,
+  startAdmittingReplica,
+  tokenChange,
+  URLS,
+} from './testing/admitting-replica';
 import { joinIdOf, NOON_MS } from './testing/join-fixtures';
-import { type AdmittingReplica, FINGERPRINT, NEVER, startAdmittingReplica, tokenChange, URLS } from './testing/admitting-replica';
 import { createJoinTokens, proveToken } from './tokens';
 
 let replica: AdmittingReplica;
@@ -22,21 +29,37 @@ const prove = (plaintext: string, joinId = joinIdOf(1), nowMs = NOON_MS) =>
   proveToken({ store: replica.tokens, clock: createFakeClock(nowMs) }, { plaintext, joinId }, NEVER);
 /** Everything a joiner can see of a refusal. */
 const refusalOf = async (attempt: Promise<unknown>) => {
-  const { code, message, hint, data } = await attempt.then(() => Promise.reject(new Error('it was not refused')), toAppError);
+  const { code, message, hint, data } = await attempt.then(
+    () => Promise.reject(new Error('it was not refused')),
+    toAppError,
+  );
   return { code, message, hint, data };
 };
 const spend = async (id: string, joinId: string) => {
   const stored = await replica.tokens.get(id);
   if (!stored) throw new Error('it was just minted');
-  await replica.tokens.replace(stored, { ...stored.value, uses: [...stored.value.uses, { joinId, memberName: 'n1', atMs: NOON_MS, from: '127.0.24.200' }] });
+  await replica.tokens.replace(stored, {
+    ...stored.value,
+    uses: [...stored.value.uses, { joinId, memberName: 'n1', atMs: NOON_MS, from: '127.0.24.200' }],
+  });
 };
 
 describe('a new join token', () => {
   it('is shown once, with everything that a new host needs in one string', async () => {
     const created = await replica.tokenService.create({ kind: 'cluster', name: 'rack 7' }, tokenChange());
-    expect(parseInvitation(created.invitation)).toMatchObject({ token: created.plaintext, urls: URLS, caFingerprint: FINGERPRINT });
+    expect(parseInvitation(created.invitation)).toMatchObject({
+      token: created.plaintext,
+      urls: URLS,
+      caFingerprint: FINGERPRINT,
+    });
     expect(created.joinCommand).toContain(created.invitation);
-    expect(created.token).toMatchObject({ name: 'rack 7', state: 'active', maxUses: 1, uses: [], createdBy: 'administrator' });
+    expect(created.token).toMatchObject({
+      name: 'rack 7',
+      state: 'active',
+      maxUses: 1,
+      uses: [],
+      createdBy: 'administrator',
+    });
     expect(Date.parse(created.token.expiresAt) - Date.parse(created.token.createdAt)).toBe(3_600_000);
   });
 
@@ -55,7 +78,9 @@ describe('a new join token', () => {
 
   it('is an event that names who made it, without the secret', async () => {
     const { token, plaintext } = await replica.tokenService.create({ kind: 'cluster', maxUses: 3 }, tokenChange());
-    expect(await replica.tokenEvents()).toEqual([{ type: 'token.created', subject: token.id, detail: 'Created by administrator, valid for 3 uses' }]);
+    expect(await replica.tokenEvents()).toEqual([
+      { type: 'token.created', subject: token.id, detail: 'Created by administrator, valid for 3 uses' },
+    ]);
     expect(JSON.stringify(await replica.tokenEvents())).not.toContain(plaintext.slice(-20));
   });
 });
@@ -75,7 +100,10 @@ describe('a join token that is asked for again with the same seed', () => {
   it('is refused when its id belongs to another one', async () => {
     const other = (label: string) => (label.endsWith('secret') ? Buffer.alloc(32, 9) : seed(label));
     await replica.tokenService.create({ kind: 'cluster' }, again(false));
-    const forged = replica.tokenService.create({ kind: 'cluster' }, tokenChange({ once: { seed: other, isRepeat: true } }));
+    const forged = replica.tokenService.create(
+      { kind: 'cluster' },
+      tokenChange({ once: { seed: other, isRepeat: true } }),
+    );
     await expect(forged).rejects.toMatchObject({ code: 'CONFLICT' });
   });
 });
@@ -107,7 +135,9 @@ describe('the list of join tokens', () => {
       [ids[1], 'revoked'],
       [ids[0], 'expired'],
     ]);
-    expect(listed[1]?.uses).toEqual([{ joinId: joinIdOf(1), memberName: 'n1', at: new Date(NOON_MS).toISOString(), from: '127.0.24.200' }]);
+    expect(listed[1]?.uses).toEqual([
+      { joinId: joinIdOf(1), memberName: 'n1', at: new Date(NOON_MS).toISOString(), from: '127.0.24.200' },
+    ]);
   });
 });
 

@@ -1,18 +1,29 @@
 /** Join tokens: minted, listed, revoked, and proven by a joiner. The plaintext is shown once; the store holds its SHA-256. */
 import { hash, timingSafeEqual } from 'node:crypto';
-import { type CreateJoinTokenInput, type CreateJoinTokenOutput, JOIN_TOKEN_TTL_MS, type JoinToken } from '@quorate/core/api/join-tokens';
+import {
+  type CreateJoinTokenInput,
+  type CreateJoinTokenOutput,
+  JOIN_TOKEN_TTL_MS,
+  type JoinToken,
+} from '@quorate/core/api/join-tokens';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
 import { formatInvitation, installCommand } from '@quorate/core/join/invitation';
-import { formatJoinToken, formatTokenId, parseJoinToken, TOKEN_ID_BYTES, TOKEN_SECRET_BYTES } from '@quorate/core/join/token';
+import {
+  formatJoinToken,
+  formatTokenId,
+  parseJoinToken,
+  TOKEN_ID_BYTES,
+  TOKEN_SECRET_BYTES,
+} from '@quorate/core/join/token';
 import { pluralize } from '@quorate/core/text/format';
 import type { Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { lazy } from '@quorate/kit/lazy';
-import type { JoinTokenRow, JoinTokensStore } from './tokens-store';
 import type { Stored } from '../../../platform/store/records';
 import type { AuditedChange } from '../../../platform/store/txn';
+import type { JoinTokenRow, JoinTokensStore } from './tokens-store';
 
 type TokensDeps = {
   readonly store: Pick<JoinTokensStore, 'get' | 'list' | 'create' | 'replace'>;
@@ -33,10 +44,15 @@ type TokensDeps = {
 const defaultClusterToken = lazy(() => ConfigSchema.parse({}).etcd.cluster_token);
 
 export const createJoinTokens = (deps: TokensDeps) => ({
-  create: async (input: CreateJoinTokenInput, { actor, once, audit, signal }: AuditedChange): Promise<CreateJoinTokenOutput> => {
+  create: async (
+    input: CreateJoinTokenInput,
+    { actor, once, audit, signal }: AuditedChange,
+  ): Promise<CreateJoinTokenOutput> => {
     const isNode = input.kind === 'node';
     if (isNode && input.standby)
-      throw new AppError('INVALID_INPUT', { message: 'the standby option applies only to join tokens for replicas, not to tokens for nodes' });
+      throw new AppError('INVALID_INPUT', {
+        message: 'the standby option applies only to join tokens for replicas, not to tokens for nodes',
+      });
     const why = input.standby ? (deps.whyNoStandby?.() ?? null) : null;
     if (why !== null)
       throw new AppError('CONFLICT', {
@@ -61,7 +77,11 @@ export const createJoinTokens = (deps: TokensDeps) => ({
       uses: [],
     };
     const told = await deps.eventToPut(
-      { type: 'token.created', subject: id, detail: `Created by ${actor.name}, valid for ${pluralize(fresh.maxUses, 'use')}` },
+      {
+        type: 'token.created',
+        subject: id,
+        detail: `Created by ${actor.name}, valid for ${pluralize(fresh.maxUses, 'use')}`,
+      },
       signal,
     );
     const outcome = await deps.store.create(fresh, { signal, besides: [told], together: once.together });
@@ -83,7 +103,8 @@ export const createJoinTokens = (deps: TokensDeps) => ({
       caFingerprint: deps.caFingerprint,
       replicaUrls: urls,
       joinCommand: `sudo quorated ${isNode ? 'agent' : 'join'} --invite ${invitation} --name "$(hostname)"`,
-      installCommand: from === undefined || caSha256 === null ? null : installCommand({ from, caSha256, invitation, isNode }),
+      installCommand:
+        from === undefined || caSha256 === null ? null : installCommand({ from, caSha256, invitation, isNode }),
     };
   },
 
@@ -97,7 +118,10 @@ export const createJoinTokens = (deps: TokensDeps) => ({
       if (!stored) throw new AppError('NOT_FOUND', { message: `join token ${id} does not exist`, data: { id } });
       if (stored.value.revokedAtMs !== null) return describeToken(stored.value, deps.clock.now());
       const row = { ...stored.value, revokedAtMs: deps.clock.now() };
-      const told = await deps.eventToPut({ type: 'token.revoked', subject: id, detail: `Revoked by ${actor.name}` }, signal);
+      const told = await deps.eventToPut(
+        { type: 'token.revoked', subject: id, detail: `Revoked by ${actor.name}` },
+        signal,
+      );
       const outcome = await deps.store.replace(stored, row, { signal, besides: [told], together: once.together });
       if (outcome === 'conflict') continue;
       const [before, after] = [stored.value, row].map((one) => describeToken(one, deps.clock.now()));
@@ -113,13 +137,23 @@ export type JoinTokens = ReturnType<typeof createJoinTokens>;
 export const placeOf = ({ createdAt, id }: JoinToken): string => `${createdAt}.${id}`;
 
 const createList = ({ store, clock }: TokensDeps) => {
-  let last: { readonly rows: unknown; readonly sinceMs: number; readonly untilMs: number; readonly tokens: readonly JoinToken[] } | null = null;
+  let last: {
+    readonly rows: unknown;
+    readonly sinceMs: number;
+    readonly untilMs: number;
+    readonly tokens: readonly JoinToken[];
+  } | null = null;
   return async (signal: AbortSignal): Promise<readonly JoinToken[]> => {
     const rows = await store.list(signal);
     const nowMs = clock.now();
     if (last?.rows !== rows || nowMs < last.sinceMs || nowMs >= last.untilMs) {
-      const untilMs = rows.reduce((first, { expiresAtMs }) => (expiresAtMs > nowMs ? Math.min(first, expiresAtMs) : first), Number.POSITIVE_INFINITY);
-      const tokens = rows.map((row) => describeToken(row, nowMs)).sort((one, other) => (placeOf(one) > placeOf(other) ? -1 : 1));
+      const untilMs = rows.reduce(
+        (first, { expiresAtMs }) => (expiresAtMs > nowMs ? Math.min(first, expiresAtMs) : first),
+        Number.POSITIVE_INFINITY,
+      );
+      const tokens = rows
+        .map((row) => describeToken(row, nowMs))
+        .sort((one, other) => (placeOf(one) > placeOf(other) ? -1 : 1));
       last = { rows, sinceMs: nowMs, untilMs, tokens };
     }
     return last.tokens;
@@ -127,9 +161,14 @@ const createList = ({ store, clock }: TokensDeps) => {
 };
 
 /** The token that an earlier try of the same request made: the same id and the same secret. Throws CONFLICT for any other. */
-const madeBefore = async (store: Pick<JoinTokensStore, 'get'>, fresh: JoinTokenRow, signal: AbortSignal): Promise<JoinTokenRow> => {
+const madeBefore = async (
+  store: Pick<JoinTokensStore, 'get'>,
+  fresh: JoinTokenRow,
+  signal: AbortSignal,
+): Promise<JoinTokenRow> => {
   const found = (await store.get(fresh.id, { signal }))?.value;
-  if (found?.sha256 !== fresh.sha256) throw new AppError('CONFLICT', { message: `join token ${fresh.id} already exists` });
+  if (found?.sha256 !== fresh.sha256)
+    throw new AppError('CONFLICT', { message: `join token ${fresh.id} already exists` });
   return found;
 };
 
@@ -167,7 +206,12 @@ export const describeToken = (row: JoinTokenRow, nowMs: number): JoinToken => ({
   expiresAt: new Date(row.expiresAtMs).toISOString(),
   maxUses: row.maxUses,
   ...(row.standby ? { standby: true } : {}),
-  uses: row.uses.map((use) => ({ joinId: use.joinId, memberName: use.memberName, at: new Date(use.atMs).toISOString(), from: use.from })),
+  uses: row.uses.map((use) => ({
+    joinId: use.joinId,
+    memberName: use.memberName,
+    at: new Date(use.atMs).toISOString(),
+    from: use.from,
+  })),
 });
 
 const tokenState = (row: JoinTokenRow, nowMs: number): JoinToken['state'] => {

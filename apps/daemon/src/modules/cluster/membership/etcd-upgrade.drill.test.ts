@@ -1,11 +1,11 @@
 import { judgeEtcdChange } from '@quorate/core/cluster/etcd-change';
-import { afterEach, describe, expect, it } from 'vitest';
 import { readEtcdData } from '@quorate/etcd/etcd-data';
 import { bytes } from '@quorate/etcd/testing/bytes';
 import { otherEtcd } from '@quorate/etcd/testing/etcd-binary';
 import { startTestCluster, type TestCluster } from '@quorate/etcd/testing/test-cluster';
 import type { TestMember } from '@quorate/etcd/testing/test-member';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterEach, describe, expect, it } from 'vitest';
 import { mendMemberRecords } from './member-records';
 
 const MINUTES = 4 * 60_000;
@@ -42,7 +42,8 @@ const dataOf = async ({ flags }: TestMember) => {
   if (data === null) throw new Error(`${flags.name} has a database`);
   return data;
 };
-const flawsOf = async (members: readonly TestMember[]) => (await Promise.all(members.map(dataOf))).flatMap(({ flaws }) => flaws);
+const flawsOf = async (members: readonly TestMember[]) =>
+  (await Promise.all(members.map(dataOf))).flatMap(({ flaws }) => flaws);
 
 /** As the daemon does it: judged first, then exchanged. */
 const exchange = async (member: TestMember, directory: string): Promise<void> => {
@@ -76,7 +77,8 @@ describe('a cluster that began with an etcd that does not record promotions', ()
     'goes on with 3.6 and then 3.7, one after the other, and %s last',
     async (_title, order) => {
       const members = await begin();
-      for (const directory of [otherEtcd('3.6'), otherEtcd('3.7')]) for (const at of order) await exchange(members[at] as TestMember, directory);
+      for (const directory of [otherEtcd('3.6'), otherEtcd('3.7')])
+        for (const at of order) await exchange(members[at] as TestMember, directory);
       await expectWhole(members);
     },
     MINUTES,
@@ -91,7 +93,11 @@ describe('a cluster that began with an etcd that does not record promotions', ()
       await Promise.all(members.map(({ start }) => start()));
       const mend = async () => {
         for (const { client, flags } of members)
-          await mendMemberRecords({ etcd: client, logger: silentLogger }, (await readEtcdData(flags.dataDir))?.flaws ?? [], signal).catch(() => undefined);
+          await mendMemberRecords(
+            { etcd: client, logger: silentLogger },
+            (await readEtcdData(flags.dataDir))?.flaws ?? [],
+            signal,
+          ).catch(() => undefined);
         return flawsOf(members);
       };
       await expect.poll(mend, { timeout: 30_000 }).toEqual([]);

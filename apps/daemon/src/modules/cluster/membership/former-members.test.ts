@@ -6,7 +6,9 @@ describe('connections to the peer port after a removal', () => {
 
   it('belong to a stranger if no member reports them, even at the address of a member', () => {
     const stranger = { ...member, port: 40_001 };
-    expect(unaccountedFor({ unchecked: [member, stranger], open: [member, stranger], reported: [40_000] })).toEqual([stranger]);
+    expect(unaccountedFor({ unchecked: [member, stranger], open: [member, stranger], reported: [40_000] })).toEqual([
+      stranger,
+    ]);
   });
 
   it('are not hidden by using the source port of a member', () => {
@@ -22,7 +24,12 @@ describe('connections to the peer port after a removal', () => {
 describe('the restart of etcd that closes them', () => {
   const restartWith = (voters: number, down: number) => () =>
     requireSafeRestart(
-      Array.from({ length: voters }, (_, at) => ({ name: `n${at}`, isSelf: at === 0, role: 'voter', phase: at >= voters - down ? 'unreachable' : 'ready' })),
+      Array.from({ length: voters }, (_, at) => ({
+        name: `n${at}`,
+        isSelf: at === 0,
+        role: 'voter',
+        phase: at >= voters - down ? 'unreachable' : 'ready',
+      })),
     );
 
   it('waits while the quorum depends on this replica because another voter is down', () => {
@@ -31,6 +38,7 @@ describe('the restart of etcd that closes them', () => {
   });
 
   it('goes ahead if the others keep the quorum, or if no voter is missing', () => {
-    for (const restart of [restartWith(5, 1), restartWith(3, 0), restartWith(2, 0), restartWith(1, 0)]) expect(restart).not.toThrow();
+    for (const restart of [restartWith(5, 1), restartWith(3, 0), restartWith(2, 0), restartWith(1, 0)])
+      expect(restart).not.toThrow();
   });
 });

@@ -12,11 +12,11 @@ import type { Member } from '@quorate/core/cluster/member';
 import { votesNeeded } from '@quorate/core/cluster/quorum';
 import type { EtcdEnding } from '@quorate/core/endings/endings';
 import { PEER_CONNECTIONS_PATH, type PeerConnections, PeerConnectionsSchema } from '@quorate/core/join/wire';
-import type { Here } from '../../../platform/context';
 import { type Endpoint, parsePeerUrl } from '@quorate/host/addresses';
 import { connectionsOf, connectionsTo, type OpenConnection } from '@quorate/host/open-connections';
 import { systemClock } from '@quorate/kit/clock';
 import { runLoop } from '@quorate/kit/loop';
+import type { Here } from '../../../platform/context';
 import type { WithClusterStores } from '../stores';
 
 type Deps = Pick<Here, 'client' | 'logger' | 'observer' | 'signal'> &
@@ -50,7 +50,13 @@ export const cutFormerMembers = async (deps: Deps): Promise<void> => {
       logger.info('verified that no removed member is connected to etcd');
       done.abort();
     };
-    await runLoop({ name: 'removed member connection check', everyMs: RETRY_MS, signal: AbortSignal.any([signal, done.signal]), logger, run }).done;
+    await runLoop({
+      name: 'removed member connection check',
+      everyMs: RETRY_MS,
+      signal: AbortSignal.any([signal, done.signal]),
+      logger,
+      run,
+    }).done;
   }
 };
 
@@ -61,7 +67,10 @@ const closeStrangers = async (deps: Deps, unchecked: readonly OpenConnection[]):
   requireSafeRestart(observer.feed.get().members);
 
   // Defragmentation takes the same lock, so only one etcd in the cluster is unavailable at a time.
-  const lock = await deps.stores.maintenance.begin({ ttlSeconds: LOCK_SECONDS, by: randomBytes(8).toString('hex') }, signal);
+  const lock = await deps.stores.maintenance.begin(
+    { ttlSeconds: LOCK_SECONDS, by: randomBytes(8).toString('hex') },
+    signal,
+  );
   if (lock === null) return false;
   try {
     const connections = await findStrangers(deps, unchecked);
@@ -83,14 +92,27 @@ export const requireSafeRestart = (members: readonly Pick<Member, 'isSelf' | 'na
   const voters = members.filter(({ role }) => role === 'voter');
   const others = voters.filter(({ isSelf }) => !isSelf);
   const down = others.filter(({ phase }) => phase !== 'ready').map(({ name }) => name);
-  if (others.length === voters.length || down.length === 0 || others.length - down.length >= votesNeeded(voters.length)) return;
-  throw new Error(`A removed member may still be connected to etcd, but restarting etcd would cause a loss of quorum. Start or remove ${down.join(', ')}.`);
+  if (others.length === voters.length || down.length === 0 || others.length - down.length >= votesNeeded(voters.length))
+    return;
+  throw new Error(
+    `A removed member may still be connected to etcd, but restarting etcd would cause a loss of quorum. Start or remove ${down.join(', ')}.`,
+  );
 };
 
 /** The connections among `unchecked` that are still open and that no member reports as its own. */
-const findStrangers = async ({ client, observer, peerListener, signal }: Deps, unchecked: readonly OpenConnection[]): Promise<readonly OpenConnection[]> => {
+const findStrangers = async (
+  { client, observer, peerListener, signal }: Deps,
+  unchecked: readonly OpenConnection[],
+): Promise<readonly OpenConnection[]> => {
   const ask = async (url: string): Promise<readonly number[]> => {
-    const call = { url, method: 'GET', path: PEER_CONNECTIONS_PATH, schema: PeerConnectionsSchema, signal, timeoutMs: ASK_MS } as const;
+    const call = {
+      url,
+      method: 'GET',
+      path: PEER_CONNECTIONS_PATH,
+      schema: PeerConnectionsSchema,
+      signal,
+      timeoutMs: ASK_MS,
+    } as const;
     // A member that is down, or older than 0.4.0, accounts for no connection.
     return (
       (
@@ -100,19 +122,27 @@ const findStrangers = async ({ client, observer, peerListener, signal }: Deps, u
       )?.sourcePorts ?? []
     );
   };
-  const urls = observer.feed.get().members.flatMap(({ isSelf, replicaUrl }) => (isSelf || replicaUrl === null ? [] : [replicaUrl]));
+  const urls = observer.feed
+    .get()
+    .members.flatMap(({ isSelf, replicaUrl }) => (isSelf || replicaUrl === null ? [] : [replicaUrl]));
   const reported = (await Promise.all(urls.map(ask))).flat();
   signal.throwIfAborted();
   return unaccountedFor({ unchecked, open: await connectionsTo(peerListener), reported });
 };
 
-type Accounting = { readonly unchecked: readonly OpenConnection[]; readonly open: readonly OpenConnection[]; readonly reported: readonly number[] };
+type Accounting = {
+  readonly unchecked: readonly OpenConnection[];
+  readonly open: readonly OpenConnection[];
+  readonly reported: readonly number[];
+};
 
 /** Each reported source port accounts for one open connection, so a stranger cannot hide behind a member's port number. */
 export const unaccountedFor = ({ unchecked, open, reported }: Accounting): readonly OpenConnection[] =>
   open.filter(({ address, port }) => {
     const isUnchecked = unchecked.some((one) => one.address === address && one.port === port);
-    return isUnchecked && open.filter((one) => one.port === port).length > reported.filter((one) => one === port).length;
+    return (
+      isUnchecked && open.filter((one) => one.port === port).length > reported.filter((one) => one === port).length
+    );
   });
 
 /** Answers another replica's question: the source ports of the connections from this replica's etcd to the asker's etcd. */
@@ -126,6 +156,8 @@ export const reportPeerConnections = async (
     (await lookup(host, { all: true }).catch(() => [])).map(({ address }) => ({ address, port }));
   const targets = (await Promise.all(peerUrls.map((url) => resolve(parsePeerUrl(url))))).flat();
   const connections = await connectionsOf(etcdPid);
-  const toAsker = connections.filter(({ remote }) => targets.some(({ address, port }) => address === remote.address && port === remote.port));
+  const toAsker = connections.filter(({ remote }) =>
+    targets.some(({ address, port }) => address === remote.address && port === remote.port),
+  );
   return { sourcePorts: toAsker.map(({ local }) => local.port) };
 };

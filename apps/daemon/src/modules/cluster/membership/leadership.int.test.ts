@@ -1,16 +1,16 @@
 // @module-tag extended
 import type { Member } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startTestCluster, type TestCluster } from '@quorate/etcd/testing/test-cluster';
 import type { TestMember } from '@quorate/etcd/testing/test-member';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createEventsStore } from '../../../platform/events/store';
-import { createRemovalsStore } from './removals-store';
 import { commit } from '../../../platform/store/txn';
 import { handOverForPeer, handOverHere, type LeadershipDeps, transferLeadership } from './leadership';
 import { removeMember } from './removal';
+import { createRemovalsStore } from './removals-store';
 
 const NEVER = new AbortController().signal;
 
@@ -21,7 +21,11 @@ const events: { type: string; subject: string; detail: string }[] = [];
 const asked: string[] = [];
 beforeAll(async () => {
   cluster = await startTestCluster(['127.0.26.11', '127.0.26.12', '127.0.26.13']);
-  ids = new Map(await Promise.all(cluster.members.map(async (member) => [member, (await member.client.status()).memberId.toString(16)] as const)));
+  ids = new Map(
+    await Promise.all(
+      cluster.members.map(async (member) => [member, (await member.client.status()).memberId.toString(16)] as const),
+    ),
+  );
 });
 afterAll(() => cluster?.stop());
 beforeEach(() => {
@@ -31,7 +35,9 @@ beforeEach(() => {
 
 const idOf = (member: TestMember): string => ids.get(member) ?? '';
 const look = async () => {
-  const found = await Promise.all(cluster.members.map(async (member) => ({ member, status: await member.client.status() })));
+  const found = await Promise.all(
+    cluster.members.map(async (member) => ({ member, status: await member.client.status() })),
+  );
   const leader = found.find(({ status }) => status.leaderId === status.memberId);
   const [one, other] = found.filter((each) => each !== leader);
   if (!leader || !one || !other) throw new Error('the cluster has a leader and two followers');
@@ -63,7 +69,11 @@ const shown = async (part: (id: string) => Partial<Member> = () => ({})): Promis
   }));
 };
 /** The replica of a member, with a picture of the cluster; the wire between replicas is a call. */
-const replica = (member: TestMember, members: readonly Member[], part: Partial<LeadershipDeps> = {}): LeadershipDeps => ({
+const replica = (
+  member: TestMember,
+  members: readonly Member[],
+  part: Partial<LeadershipDeps> = {},
+): LeadershipDeps => ({
   etcd: member.client,
   clock: systemClock,
   logger: silentLogger,
@@ -83,18 +93,26 @@ describe('leadership', () => {
   it('is handed to the best successor through a follower, which then knows the new leader; it costs one term', async () => {
     const { leader, one, term } = await look();
     const members = await shown();
-    const best = members.filter(({ isLeader }) => !isLeader).sort((a, b) => (a.lagEntries ?? 0) - (b.lagEntries ?? 0))[0];
+    const best = members
+      .filter(({ isLeader }) => !isLeader)
+      .sort((a, b) => (a.lagEntries ?? 0) - (b.lagEntries ?? 0))[0];
     const moved = await transferLeadership(replica(one, members), { to: null, reason: 'by alice' }, NEVER);
     expect(moved).toEqual({ leaderId: best?.id, name: best?.name, tookMs: expect.any(Number) });
     const status = await one.client.status();
     expect([status.leaderId.toString(16), status.raftTerm]).toEqual([best?.id, term + 1n]);
     expect(asked).toEqual([`https://${leader.flags.name}`]);
-    expect(events).toEqual([{ type: 'leader.transferred', subject: best?.name, detail: `Transferred from ${leader.flags.name} (by alice)` }]);
+    expect(events).toEqual([
+      { type: 'leader.transferred', subject: best?.name, detail: `Transferred from ${leader.flags.name} (by alice)` },
+    ]);
   });
 
   it('is handed to the one that is named, also by the leader itself', async () => {
     const { leader, other } = await look();
-    const moved = await transferLeadership(replica(leader, await shown()), { to: idOf(other), reason: 'by alice' }, NEVER);
+    const moved = await transferLeadership(
+      replica(leader, await shown()),
+      { to: idOf(other), reason: 'by alice' },
+      NEVER,
+    );
     expect([moved.leaderId, asked]).toEqual([idOf(other), []]);
     expect((await look()).leader).toBe(other);
   });
@@ -102,8 +120,13 @@ describe('leadership', () => {
   it('stays where it is when it is there already, or when the one that should lose it does not lead', async () => {
     const { leader, one, other, term } = await look();
     const members = await shown();
-    expect(await transferLeadership(replica(one, members), { to: idOf(leader), reason: '' }, NEVER)).toMatchObject({ leaderId: idOf(leader), tookMs: 0 });
-    expect(await transferLeadership(replica(one, members), { to: null, from: idOf(other), reason: '' }, NEVER)).toMatchObject({ leaderId: idOf(leader) });
+    expect(await transferLeadership(replica(one, members), { to: idOf(leader), reason: '' }, NEVER)).toMatchObject({
+      leaderId: idOf(leader),
+      tookMs: 0,
+    });
+    expect(
+      await transferLeadership(replica(one, members), { to: null, from: idOf(other), reason: '' }, NEVER),
+    ).toMatchObject({ leaderId: idOf(leader) });
     expect([(await look()).term, events]).toEqual([term, []]);
   });
 
@@ -132,7 +155,9 @@ describe('leadership', () => {
       first = false;
       return deps.askLeader(...call);
     };
-    expect((await transferLeadership({ ...deps, askLeader }, { to: idOf(other), reason: '' }, NEVER)).leaderId).toBe(idOf(other));
+    expect((await transferLeadership({ ...deps, askLeader }, { to: idOf(other), reason: '' }, NEVER)).leaderId).toBe(
+      idOf(other),
+    );
     expect((await look()).leader).toBe(other);
   });
 
@@ -145,9 +170,13 @@ describe('leadership', () => {
       code: 'MEMBER_NOT_READY',
       message: expect.stringContaining('voter'),
     });
-    await expect(refuse(idOf(other), isOther({ phase: 'unreachable' }))).rejects.toMatchObject({ code: 'MEMBER_NOT_READY' });
+    await expect(refuse(idOf(other), isOther({ phase: 'unreachable' }))).rejects.toMatchObject({
+      code: 'MEMBER_NOT_READY',
+    });
     await expect(refuse('ff', () => ({}))).rejects.toMatchObject({ code: 'MEMBER_NOT_FOUND' });
-    await expect(refuse(null, (id) => (id === idOf(leader) ? {} : { phase: 'unreachable' }))).rejects.toMatchObject({ code: 'MEMBER_NOT_READY' });
+    await expect(refuse(null, (id) => (id === idOf(leader) ? {} : { phase: 'unreachable' }))).rejects.toMatchObject({
+      code: 'MEMBER_NOT_READY',
+    });
     await expect(refuse(null, () => ({ replicaUrl: null }))).rejects.toMatchObject({ code: 'DAEMON_UNREACHABLE' });
     expect([(await look()).term, events]).toEqual([term, []]);
   });
@@ -160,7 +189,9 @@ describe('leadership', () => {
       data: { leaderId: idOf(leader) },
     });
     const stranger = { peer: { memberName: 'm9' }, request: { to: null, reason: '' } };
-    await expect(handOverForPeer(replica(leader, members), stranger, NEVER)).rejects.toMatchObject({ code: 'FORBIDDEN' });
+    await expect(handOverForPeer(replica(leader, members), stranger, NEVER)).rejects.toMatchObject({
+      code: 'FORBIDDEN',
+    });
   });
 });
 
@@ -175,7 +206,10 @@ describe('the removal of the leader through a follower', () => {
       while (!writing.signal.aborted) {
         const key = `w/${written}`;
         const then = [{ kind: 'put', key, value: new Uint8Array([1]) } as const];
-        const result = await commit({ etcd: other.client }, { compares: [{ kind: 'create-revision', key, equals: 0n }], then }).catch((error) => error);
+        const result = await commit(
+          { etcd: other.client },
+          { compares: [{ kind: 'create-revision', key, equals: 0n }], then },
+        ).catch((error) => error);
         if (result.ok !== true) failed.push(result);
         written += 1;
       }
@@ -204,9 +238,13 @@ describe('the removal of the leader through a follower', () => {
     writing.abort();
     await traffic;
     expect(failed).toEqual([]);
-    expect((await one.client.memberList()).map(({ name }) => name).sort()).toEqual([one.flags.name, other.flags.name].sort());
+    expect((await one.client.memberList()).map(({ name }) => name).sort()).toEqual(
+      [one.flags.name, other.flags.name].sort(),
+    );
     expect((await one.client.status()).raftTerm).toBe(term + 1n);
-    expect((await store.page({ limit: 10 })).events).toMatchObject([{ type: 'member.removed', subject: leader.flags.name }]);
+    expect((await store.page({ limit: 10 })).events).toMatchObject([
+      { type: 'member.removed', subject: leader.flags.name },
+    ]);
     expect(events.map(({ type, detail }) => [type, detail])).toEqual([
       ['leader.transferred', `Transferred from ${leader.flags.name} (${leader.flags.name} is being removed by alice)`],
     ]);

@@ -39,16 +39,25 @@ const NEWS_TRIES = 50;
 const NEWS_PAUSE_MS = 20;
 
 /** The leader's part: moves leadership from this member. Throws NO_LEADER when it does not lead, MEMBER_NOT_FOUND, MEMBER_NOT_READY. */
-export const handOverHere = async (deps: LeadershipDeps, request: HandOverRequest, signal: AbortSignal): Promise<HandOverResponse> => {
+export const handOverHere = async (
+  deps: LeadershipDeps,
+  request: HandOverRequest,
+  signal: AbortSignal,
+): Promise<HandOverResponse> => {
   const status = await deps.etcd.status({ signal });
   const leaderId = hex(status.leaderId);
-  if (status.leaderId !== status.memberId) throw new AppError('NO_LEADER', { message: 'this replica is not the leader', data: { leaderId } });
+  if (status.leaderId !== status.memberId)
+    throw new AppError('NO_LEADER', { message: 'this replica is not the leader', data: { leaderId } });
   const successor = findSuccessor(deps.members(), request.to, leaderId);
   const answer = { leaderId: successor.id, name: nameOf(deps, successor.id) };
   if (successor.id === leaderId) return answer;
   await moveLeader(deps, successor.id, signal);
   deps.logger.info({ to: answer.name, reason: request.reason }, 'leadership transferred');
-  deps.recordEvent({ type: 'leader.transferred', subject: answer.name, detail: `Transferred from ${nameOf(deps, leaderId)} (${request.reason})` });
+  deps.recordEvent({
+    type: 'leader.transferred',
+    subject: answer.name,
+    detail: `Transferred from ${nameOf(deps, leaderId)} (${request.reason})`,
+  });
   deps.onChange();
   return answer;
 };
@@ -70,18 +79,27 @@ export type TransferWish = { readonly to: string | null; readonly from?: string;
  * Moves leadership, from whichever replica; resolves when this replica's own member knows the new leader. A wish that is fulfilled already
  * is no error. Throws NO_LEADER, NO_QUORUM, MEMBER_NOT_FOUND, MEMBER_NOT_READY, LEARNER_READ_ONLY, DAEMON_UNREACHABLE (the leader's daemon).
  */
-export const transferLeadership = async (deps: LeadershipDeps, wish: TransferWish, signal: AbortSignal): Promise<TransferLeadershipOutput> => {
+export const transferLeadership = async (
+  deps: LeadershipDeps,
+  wish: TransferWish,
+  signal: AbortSignal,
+): Promise<TransferLeadershipOutput> => {
   const startedAt = deps.clock.monotonic();
   let from = wish.from ?? null;
   for (let attempt = 1; ; attempt += 1) {
     const { leaderId, isSelf } = await presentLeader(deps, signal);
     // Asked for anyone else, a repeated question must not move leadership a second time: the first answer may only have been lost.
     from ??= wish.to === null ? leaderId : null;
-    const isDone = wish.to === null ? leaderId !== from : leaderId === wish.to || (wish.from !== undefined && leaderId !== wish.from);
+    const isDone =
+      wish.to === null
+        ? leaderId !== from
+        : leaderId === wish.to || (wish.from !== undefined && leaderId !== wish.from);
     if (isDone) return { leaderId, name: nameOf(deps, leaderId), tookMs: attempt === 1 ? 0 : elapsed(deps, startedAt) };
     try {
       const request = { to: wish.to, reason: wish.reason };
-      const answer = isSelf ? await handOverHere(deps, request, signal) : await deps.askLeader(urlOf(deps, leaderId), request, signal);
+      const answer = isSelf
+        ? await handOverHere(deps, request, signal)
+        : await deps.askLeader(urlOf(deps, leaderId), request, signal);
       const tookMs = elapsed(deps, startedAt);
       await untilKnown(deps, leaderId, signal);
       deps.onChange();
@@ -93,14 +111,23 @@ export const transferLeadership = async (deps: LeadershipDeps, wish: TransferWis
   }
 };
 
-const REPEATABLE: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['NO_LEADER', 'TIMEOUT', 'DAEMON_UNREACHABLE', 'STARTING']);
+const REPEATABLE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  'NO_LEADER',
+  'TIMEOUT',
+  'DAEMON_UNREACHABLE',
+  'STARTING',
+]);
 
 /** As this replica's own member knows it. */
-const presentLeader = async (deps: LeadershipDeps, signal: AbortSignal): Promise<{ leaderId: string; isSelf: boolean }> => {
+const presentLeader = async (
+  deps: LeadershipDeps,
+  signal: AbortSignal,
+): Promise<{ leaderId: string; isSelf: boolean }> => {
   const status = await deps.etcd.status({ signal });
   if (status.isLearner && !deps.members().some(({ isSelf, role }) => isSelf && role === 'standby'))
     throw new AppError('LEARNER_READ_ONLY', { message: 'a learner cannot request a leadership transfer' });
-  if (status.leaderId === 0n) throw new AppError('NO_LEADER', { message: 'cannot transfer leadership, because the cluster has no leader' });
+  if (status.leaderId === 0n)
+    throw new AppError('NO_LEADER', { message: 'cannot transfer leadership, because the cluster has no leader' });
   return { leaderId: hex(status.leaderId), isSelf: status.leaderId === status.memberId };
 };
 
@@ -119,13 +146,19 @@ const findSuccessor = (members: readonly Member[], to: string | null, leaderId: 
   if (to === null) {
     const best = chooseSuccessor(seen);
     if (best) return best;
-    throw new AppError('MEMBER_NOT_READY', { message: 'cannot transfer leadership, because no other voter is reachable', data: { leaderId } });
+    throw new AppError('MEMBER_NOT_READY', {
+      message: 'cannot transfer leadership, because no other voter is reachable',
+      data: { leaderId },
+    });
   }
   const wanted = seen.find((member) => member.id === to);
   if (!wanted) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${to}`, data: { id: to } });
   const why = wanted.isLeader ? null : whyNotLead(wanted);
   if (why === null) return wanted;
-  throw new AppError('MEMBER_NOT_READY', { message: `${wanted.name || wanted.id} cannot become the leader: ${why}`, data: { id: to, reason: why } });
+  throw new AppError('MEMBER_NOT_READY', {
+    message: `${wanted.name || wanted.id} cannot become the leader: ${why}`,
+    data: { id: to, reason: why },
+  });
 };
 
 /** Leadership may have moved although the answer says that there is no leader, or did not come in time: then it is looked up. */
@@ -134,7 +167,10 @@ const moveLeader = async (deps: LeadershipDeps, to: string, signal: AbortSignal)
     await deps.etcd.moveLeader(BigInt(`0x${to}`), { signal, timeoutMs: MOVE_TIMEOUT_MS });
   } catch (error) {
     if (isAppError(error, 'CONFLICT'))
-      throw new AppError('MEMBER_NOT_READY', { message: 'etcd rejected the leadership transfer to this member', cause: error });
+      throw new AppError('MEMBER_NOT_READY', {
+        message: 'etcd rejected the leadership transfer to this member',
+        cause: error,
+      });
     if (!isAppError(error, 'TIMEOUT') && !isAppError(error, 'NO_LEADER')) throw error;
     if ((await newLeader(deps, signal)) !== to) throw error;
   }
@@ -153,9 +189,13 @@ const newLeader = async (deps: LeadershipDeps, signal: AbortSignal): Promise<str
 const urlOf = (deps: LeadershipDeps, leaderId: string): string => {
   const url = deps.members().find((member) => member.id === leaderId)?.replicaUrl;
   if (url) return url;
-  throw new AppError('DAEMON_UNREACHABLE', { message: `the address of the leader (member ${leaderId}) is unknown`, data: { leaderId } });
+  throw new AppError('DAEMON_UNREACHABLE', {
+    message: `the address of the leader (member ${leaderId}) is unknown`,
+    data: { leaderId },
+  });
 };
 
-const nameOf = (deps: LeadershipDeps, id: string): string => deps.members().find((member) => member.id === id)?.name || id;
+const nameOf = (deps: LeadershipDeps, id: string): string =>
+  deps.members().find((member) => member.id === id)?.name || id;
 const elapsed = (deps: LeadershipDeps, startedAt: number): number => Math.round(deps.clock.monotonic() - startedAt);
 const hex = (id: bigint): string => id.toString(16);

@@ -1,6 +1,6 @@
-import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { withMemberNames } from './member-names';
 import { createReplicasStore } from './replicas-store';
 
@@ -25,7 +25,8 @@ it('a voter that etcd does not know by name has that of its replica; a learner w
   await createReplicasStore(etcd.client).save({ ...row, generation: 1, updatedAtMs: 1 });
   const listed = (isLearner: boolean): EtcdClient => ({
     ...etcd.client,
-    memberList: async (call) => (await etcd.client.memberList(call)).map((member) => ({ ...member, name: '', isLearner })),
+    memberList: async (call) =>
+      (await etcd.client.memberList(call)).map((member) => ({ ...member, name: '', isLearner })),
   });
   expect(await withMemberNames(etcd.client).memberList()).toEqual([own]);
   expect(await withMemberNames(listed(false)).memberList()).toMatchObject([{ id, name: 'n1' }]);

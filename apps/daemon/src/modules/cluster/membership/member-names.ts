@@ -15,7 +15,11 @@ export const withMemberNames = (etcd: EtcdClient): EtcdClient => {
     const members = await etcd.memberList(call);
     if (!members.some(({ isLearner }) => isLearner)) return members;
     const { standbys = [] } = (await duties.known(call?.signal ?? new AbortController().signal)).duties;
-    return members.map((one) => (one.isLearner && standbys.some(({ memberId }) => memberId === one.id.toString(16)) ? { ...one, isStandby: true } : one));
+    return members.map((one) =>
+      one.isLearner && standbys.some(({ memberId }) => memberId === one.id.toString(16))
+        ? { ...one, isStandby: true }
+        : one,
+    );
   };
   return {
     ...etcd,
@@ -25,7 +29,9 @@ export const withMemberNames = (etcd: EtcdClient): EtcdClient => {
       if (members.every(({ name, isLearner }) => name !== '' || isLearner)) return members;
       const rows = await replicas.list({ serializable: true, ...(call?.signal ? { signal: call.signal } : {}) });
       const nameOf = (id: bigint): string => rows.find(({ memberId }) => memberId === id.toString(16))?.name ?? '';
-      return members.map((member) => (member.name !== '' || member.isLearner ? member : { ...member, name: nameOf(member.id) }));
+      return members.map((member) =>
+        member.name !== '' || member.isLearner ? member : { ...member, name: nameOf(member.id) },
+      );
     },
   };
 };

@@ -16,7 +16,8 @@ describe('a learner that does not come', () => {
   });
   afterAll(() => cluster?.stop());
   beforeEach(async () => {
-    for (const member of await cluster.etcd.memberList()) if (member.isLearner) await cluster.etcd.memberRemove(member.id);
+    for (const member of await cluster.etcd.memberList())
+      if (member.isLearner) await cluster.etcd.memberRemove(member.id);
     await cluster.etcd.txn({ compares: [], then: [{ kind: 'delete', key: '/quorate/v1/join-admission' }] });
     for (const { value } of (await cluster.joins.list()).records)
       await cluster.etcd.txn({ compares: [], then: [{ kind: 'delete', key: `/quorate/v1/joins/${value.id}` }] });
@@ -29,7 +30,11 @@ describe('a learner that does not come', () => {
     const member = await cluster.admitLearner(number, url(number));
     const rejected = await round();
     const subject = member.id.toString(16);
-    expect(rejected).toContainEqual({ kind: 'promote', subject, reason: 'etcd reports that the learner is not in sync with the leader yet' });
+    expect(rejected).toContainEqual({
+      kind: 'promote',
+      subject,
+      reason: 'etcd reports that the learner is not in sync with the leader yet',
+    });
     expect(await cluster.learners()).toEqual([url(number)]);
     expect(await cluster.record(number)).toMatchObject({ phase: 'learner-added' });
   });
@@ -42,7 +47,10 @@ describe('a learner that does not come', () => {
     await cluster.clock.advance(1_000);
     await round();
     expect(await cluster.learners()).toEqual([]);
-    expect(await cluster.record(number)).toMatchObject({ phase: 'undone', undoneReason: expect.stringContaining('no progress for 300 s') });
+    expect(await cluster.record(number)).toMatchObject({
+      phase: 'undone',
+      undoneReason: expect.stringContaining('no progress for 300 s'),
+    });
     expect(await cluster.uses(number)).toBe(0);
     expect(await cluster.joins.admitted()).toBeNull();
     expect(cluster.events.map(({ type, subject }) => [type, subject])).toEqual([
@@ -78,7 +86,12 @@ describe('a learner that does not come', () => {
   });
 
   it('is not taken for that of an older join of the same host, which was undone before it had one', async () => {
-    const older = makeJoin(1, { phase: 'undone', admittedAtMs: NOON_MS, memberId: null, joiner: makeJoiner(1, { peerUrl: url(number) }) });
+    const older = makeJoin(1, {
+      phase: 'undone',
+      admittedAtMs: NOON_MS,
+      memberId: null,
+      joiner: makeJoiner(1, { peerUrl: url(number) }),
+    });
     const abandoned = makeJoin(2, { joiner: makeJoiner(2, { peerUrl: url(number) }) });
     for (const record of [older, abandoned]) await cluster.joins.reserve(record, null);
     await cluster.admitLearner(number, url(number));
@@ -102,7 +115,10 @@ describe('a learner that does not come', () => {
     expect(await cluster.record(number)).toMatchObject({ phase: 'checked' });
     await cluster.clock.advance(1_000);
     await round();
-    expect(await cluster.record(number)).toMatchObject({ phase: 'undone', undoneReason: expect.stringContaining('never added') });
+    expect(await cluster.record(number)).toMatchObject({
+      phase: 'undone',
+      undoneReason: expect.stringContaining('never added'),
+    });
     expect(await cluster.uses(number)).toBe(0);
   });
 
@@ -111,7 +127,10 @@ describe('a learner that does not come', () => {
     await cluster.etcd.memberRemove(member.id);
     await cluster.clock.advance(61_000);
     await round();
-    expect(await cluster.record(number)).toMatchObject({ phase: 'undone', undoneReason: expect.stringContaining('no longer a member') });
+    expect(await cluster.record(number)).toMatchObject({
+      phase: 'undone',
+      undoneReason: expect.stringContaining('no longer a member'),
+    });
   });
 
   it('waits for its turn when something else has to be done: one change a round', async () => {
@@ -120,7 +139,9 @@ describe('a learner that does not come', () => {
     await cluster.admitLearner(number + 1, url(number + 1));
     await cluster.clock.advance(EVICT_AFTER_MS);
     const rejected = await round();
-    expect(rejected).toContainEqual(expect.objectContaining({ kind: 'undo-join', reason: expect.stringContaining('applied one at a time') }));
+    expect(rejected).toContainEqual(
+      expect.objectContaining({ kind: 'undo-join', reason: expect.stringContaining('applied one at a time') }),
+    );
     expect(await cluster.learners()).toEqual([]);
     expect((await cluster.record(number)).phase).toBe('checked');
     await round();
@@ -151,7 +172,11 @@ describe.each([
     await newcomer.start();
     // Heard of, it is promoted; not heard of for long, it would never be: a dead voter costs quorum.
     await cluster.clock.advance(11_000);
-    expect(await round()).toContainEqual({ kind: 'promote', subject: member.id.toString(16), reason: expect.stringContaining('unreachable') });
+    expect(await round()).toContainEqual({
+      kind: 'promote',
+      subject: member.id.toString(16),
+      reason: expect.stringContaining('unreachable'),
+    });
     await cluster.hear(newcomer);
 
     if (octet === 91) {

@@ -4,8 +4,8 @@ import type { JoinRecord } from '@quorate/core/join/join-record';
 import { isJoinLive } from '@quorate/core/join/saga';
 import type { EtcdClient, EtcdMember } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
-import type { JoinsStore } from '../join/store';
 import type { Stored } from '../../../platform/store/records';
+import type { JoinsStore } from '../join/store';
 
 /** What the other replicas last said of themselves; null where nothing is known. */
 export type Contact = { readonly appliedIndex: bigint | null; readonly isUp: boolean };
@@ -17,7 +17,9 @@ export type ObserveDeps = {
   /** From the health observer, by hex member id. */
   readonly contactOf: (memberId: string) => Contact | null;
   /** Newest report of a joiner to this replica, which may be fresher than the record; null when it reports elsewhere. */
-  readonly reportOf: (joinId: string) => { readonly appliedIndex: bigint | null; readonly atMs: number; readonly servedAtMs?: number | null } | null;
+  readonly reportOf: (
+    joinId: string,
+  ) => { readonly appliedIndex: bigint | null; readonly atMs: number; readonly servedAtMs?: number | null } | null;
   /** As they were last seen, with their versions. */
   readonly members?: () => JoinScene['seen'];
   /** When this replica first saw a learner that no join record names. */
@@ -40,7 +42,12 @@ export const observeMembership = async (deps: ObserveDeps, signal: AbortSignal):
   const admitted = records.filter(({ value }) => value.admittedAtMs !== null && isJoinLive(value.phase));
   const memberOf = (record: JoinRecord) => members.find((member) => idOf(member) === record.memberId);
   const nowMs = deps.clock.now();
-  const scene: JoinScene = { nowMs, memberIds: members.map(idOf), seen: deps.members?.() ?? [], joins: records.map(({ value }) => value) };
+  const scene: JoinScene = {
+    nowMs,
+    memberIds: members.map(idOf),
+    seen: deps.members?.() ?? [],
+    joins: records.map(({ value }) => value),
+  };
   const view: MembershipView = {
     nowMs,
     hasLeader: status.leaderId !== 0n,
@@ -51,12 +58,18 @@ export const observeMembership = async (deps: ObserveDeps, signal: AbortSignal):
       role: member.isStandby ? 'standby' : member.isLearner ? 'learner' : 'voter',
       up: member.id === status.memberId || (deps.contactOf(idOf(member))?.isUp ?? false),
     })),
-    learners: members.filter((member) => member.isLearner && !member.isStandby).map((member) => describeLearner(deps, member, scene)),
+    learners: members
+      .filter((member) => member.isLearner && !member.isStandby)
+      .map((member) => describeLearner(deps, member, scene)),
     orphanedJoins: admitted
       .filter(({ value }) => !memberOf(value))
       .map(({ value }) => ({ joinId: value.id, admittedAtMs: value.admittedAtMs ?? nowMs, memberId: value.memberId })),
   };
-  return { view, joins: records, settled: admitted.filter(({ value }) => memberOf(value)?.isLearner === false || memberOf(value)?.isStandby) };
+  return {
+    view,
+    joins: records,
+    settled: admitted.filter(({ value }) => memberOf(value)?.isLearner === false || memberOf(value)?.isStandby),
+  };
 };
 
 /** The leader's applied index: read from the leader where it is this member, else what it last told; this member's own is a lower bound. */
@@ -72,16 +85,29 @@ const leaderIndex = (deps: ObserveDeps, status: Awaited<ReturnType<EtcdClient['s
  * same host, undone before they had a member, have the same one.
  */
 const recordOf = (values: readonly JoinRecord[], member: EtcdMember): JoinRecord | undefined => {
-  const byUrl = values.filter((value) => value.memberId === null && value.admittedAtMs !== null && member.peerUrls.includes(value.joiner.peerUrl));
-  return values.find((value) => value.memberId === member.id.toString(16)) ?? byUrl.find((value) => isJoinLive(value.phase)) ?? byUrl[0];
+  const byUrl = values.filter(
+    (value) => value.memberId === null && value.admittedAtMs !== null && member.peerUrls.includes(value.joiner.peerUrl),
+  );
+  return (
+    values.find((value) => value.memberId === member.id.toString(16)) ??
+    byUrl.find((value) => isJoinLive(value.phase)) ??
+    byUrl[0]
+  );
 };
 
 const describeLearner = (deps: ObserveDeps, member: EtcdMember, scene: JoinScene): PlannedLearner => {
   const memberId = member.id.toString(16);
   const record = recordOf(scene.joins, member);
   const report = record ? deps.reportOf(record.id) : null;
-  const known = [record?.appliedIndex ? BigInt(record.appliedIndex) : null, deps.contactOf(memberId)?.appliedIndex ?? null, report?.appliedIndex ?? null];
-  const appliedIndex = known.reduce<bigint | null>((best, index) => (index !== null && (best === null || index > best) ? index : best), null);
+  const known = [
+    record?.appliedIndex ? BigInt(record.appliedIndex) : null,
+    deps.contactOf(memberId)?.appliedIndex ?? null,
+    report?.appliedIndex ?? null,
+  ];
+  const appliedIndex = known.reduce<bigint | null>(
+    (best, index) => (index !== null && (best === null || index > best) ? index : best),
+    null,
+  );
   return {
     memberId,
     peerUrl: member.peerUrls[0] ?? '',

@@ -1,10 +1,10 @@
 /** What this replica tells the cluster about itself, in its own row: at each start, and when its certificates are new. */
 import { readFile } from 'node:fs/promises';
 import { QUORATE_VERSION } from '@quorate/core/version';
-import type { Here } from '../../../platform/context';
 import { publicKeySha256 } from '@quorate/pki/chain';
 import { leafFiles } from '@quorate/pki/leaf-files';
 import { ownSerials } from '@quorate/pki/revocation-list';
+import type { Here } from '../../../platform/context';
 import type { WithClusterStores } from '../stores';
 
 type RowHere = Pick<Here, 'clock' | 'generation' | 'self'> & WithClusterStores & { readonly pkiDir: string };
@@ -30,5 +30,6 @@ export const tellCertificates = async (here: RowHere, signal: AbortSignal): Prom
   const present = await ownSerials(here.pkiDir);
   const rows = await here.stores.replicas.list({ serializable: true, signal });
   const known = rows.find(({ memberId }) => memberId === here.self().memberId);
-  if (known !== undefined && !present.every((serial) => known.certificates?.includes(serial))) await writeOwnRow(here, known.etcdVersion, signal);
+  if (known !== undefined && !present.every((serial) => known.certificates?.includes(serial)))
+    await writeOwnRow(here, known.etcdVersion, signal);
 };

@@ -8,14 +8,18 @@ beforeAll(async () => {
   cluster = await startGrowingCluster(['127.0.26.21'], ['127.0.26.22']);
 });
 afterAll(() => cluster?.stop());
-const promote = (id: string, members: readonly Member[] = []) => promoteMember({ ...cluster.deps(), members: () => members }, { id }, NEVER);
+const promote = (id: string, members: readonly Member[] = []) =>
+  promoteMember({ ...cluster.deps(), members: () => members }, { id }, NEVER);
 
 describe('a promotion that somebody asks for', () => {
   it('is refused with the gate that the learner does not pass, and changes nothing', async () => {
     const learner = await cluster.admitLearner(1, 'https://127.0.26.200:1');
     const id = learner.id.toString(16);
     const refused = { code: 'MEMBER_NOT_READY', data: { id } };
-    await expect(promote(id)).rejects.toMatchObject({ ...refused, message: expect.stringContaining('etcd reports that the learner is not in sync') });
+    await expect(promote(id)).rejects.toMatchObject({
+      ...refused,
+      message: expect.stringContaining('etcd reports that the learner is not in sync'),
+    });
     await cluster.clock.advance(60_000);
     await expect(promote(id)).rejects.toMatchObject({ ...refused, message: expect.stringContaining('unreachable') });
     expect(await cluster.learners()).toHaveLength(1);
@@ -36,7 +40,13 @@ describe('a promotion that somebody asks for', () => {
     const id = learner.id.toString(16);
     await expect
       .poll(async () => promote(id).catch((error) => error), { timeout: 10_000 })
-      .toMatchObject({ promotedId: id, name: 'n7', wasVoter: false, before: { voters: 1 }, after: { voters: 2, needed: 2 } });
+      .toMatchObject({
+        promotedId: id,
+        name: 'n7',
+        wasVoter: false,
+        before: { voters: 1 },
+        after: { voters: 2, needed: 2 },
+      });
     expect((await cluster.record(7)).phase).toBe('promoted');
     expect(await cluster.learners()).toEqual([]);
     expect(await promote(id)).toMatchObject({ promotedId: id, wasVoter: true });

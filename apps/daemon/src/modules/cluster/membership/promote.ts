@@ -18,20 +18,31 @@ export const promoteMember = async (
 ): Promise<PromoteMemberOutput> => {
   const { view, joins } = await observeMembership(deps, signal);
   const member = view.members.find((candidate) => candidate.id === input.id);
-  if (!member) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${input.id}`, data: { id: input.id } });
+  if (!member)
+    throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${input.id}`, data: { id: input.id } });
   const shown = deps.members().map(toQuorumMember);
   // The list of etcd is the newer one: who is not shown yet is shown by it.
-  const known = shown.some(({ id }) => id === input.id) ? shown : view.members.map((one) => ({ ...one, isLeader: false }));
+  const known = shown.some(({ id }) => id === input.id)
+    ? shown
+    : view.members.map((one) => ({ ...one, isLeader: false }));
   const { before, after } = previewPromotion(known, input.id);
   const name = deps.members().find(({ id }) => id === input.id)?.name || member.name || input.id;
   if (member.role === 'voter') return { promotedId: input.id, name, wasVoter: true, before, after };
   const gate = planPromotion(view, deps.policy, input.id);
   if (!gate.ok) throw notReady(input.id, name, gate.reason);
   if (joins.some(({ value }) => value.id === gate.change.joinId && value.standby))
-    throw notReady(input.id, name, 'the replica is joining as a standby and can be promoted only after the join has finished');
-  if (!(await applyPromotion(deps, gate.change, signal))) throw notReady(input.id, name, 'etcd reports that the learner is not in sync with the leader yet');
+    throw notReady(
+      input.id,
+      name,
+      'the replica is joining as a standby and can be promoted only after the join has finished',
+    );
+  if (!(await applyPromotion(deps, gate.change, signal)))
+    throw notReady(input.id, name, 'etcd reports that the learner is not in sync with the leader yet');
   return { promotedId: input.id, name, wasVoter: false, before, after };
 };
 
 const notReady = (id: string, name: string, reason: string): AppError =>
-  new AppError('MEMBER_NOT_READY', { message: `${name} cannot be promoted to voter yet: ${reason}`, data: { id, reason } });
+  new AppError('MEMBER_NOT_READY', {
+    message: `${name} cannot be promoted to voter yet: ${reason}`,
+    data: { id, reason },
+  });

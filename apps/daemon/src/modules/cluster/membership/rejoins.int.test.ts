@@ -1,11 +1,11 @@
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { AUTOMATIC_WITHIN_MS } from '@quorate/core/join/rejoin';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { silentLogger } from '@quorate/kit/logger';
 import type { PeerIdentity } from '@quorate/pki/api';
-import { createRejoinsStore } from './rejoins-store';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createRejoins, type RejoinsDeps } from './rejoins';
+import { createRejoinsStore } from './rejoins-store';
 
 const NEVER = new AbortController().signal;
 const ticket = { token: 'qrt_x', tokenId: 'x', cpUrls: ['https://a:8443'], caFingerprint: 'sha256:aa' };
@@ -27,7 +27,17 @@ beforeEach(() => {
   count += 1;
   name = `n${count}`;
   tickets = [];
-  events = [{ v: 1, id: '1', type: 'member.removed', event_src_id: 'n0', at: new Date(NOW - 60_000).toISOString(), subject: name, detail: '' }];
+  events = [
+    {
+      v: 1,
+      id: '1',
+      type: 'member.removed',
+      event_src_id: 'n0',
+      at: new Date(NOW - 60_000).toISOString(),
+      subject: name,
+      detail: '',
+    },
+  ];
 });
 
 const rejoins = (part: Partial<RejoinsDeps> = {}) =>
@@ -54,7 +64,8 @@ const peer = (part: Partial<PeerIdentity> = {}): PeerIdentity => ({
   publicKeySha256: 'aa',
   ...part,
 });
-const ask = (from = rejoins(), who = peer(), reason: 'removed' | 'fenced' = 'removed') => from.ask({ reason }, who, NEVER);
+const ask = (from = rejoins(), who = peer(), reason: 'removed' | 'fenced' = 'removed') =>
+  from.ask({ reason }, who, NEVER);
 const decide = (state: 'approved' | 'refused') => rejoins().decide(name, { state, by: 'ada' }, NEVER);
 
 describe('a replica that asks to come back', () => {
@@ -110,7 +121,17 @@ describe('the policy', () => {
   it('automatic counts from the recovery or the restore that left it behind', async () => {
     const automatic = rejoins({ policy: 'automatic' });
     expect((await ask(automatic, peer(), 'fenced')).verdict).toBe('waiting');
-    events = [{ v: 1, id: '2', type: 'cluster.recovered', event_src_id: 'n0', at: new Date(NOW - 1).toISOString(), subject: 'n0', detail: '' }];
+    events = [
+      {
+        v: 1,
+        id: '2',
+        type: 'cluster.recovered',
+        event_src_id: 'n0',
+        at: new Date(NOW - 1).toISOString(),
+        subject: 'n0',
+        detail: '',
+      },
+    ];
     expect((await ask(automatic, peer(), 'fenced')).verdict).toBe('admitted');
   });
 

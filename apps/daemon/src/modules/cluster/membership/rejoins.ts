@@ -6,7 +6,14 @@ import type { Rejoin } from '@quorate/core/api/rejoins';
 import type { Standby } from '@quorate/core/cluster/duties';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { QuorateEvent } from '@quorate/core/events/event';
-import { decideRejoin, type RejoinAnswer, type RejoinPolicy, type RejoinRequest, type RejoinRow, type RejoinTicket } from '@quorate/core/join/rejoin';
+import {
+  decideRejoin,
+  type RejoinAnswer,
+  type RejoinPolicy,
+  type RejoinRequest,
+  type RejoinRow,
+  type RejoinTicket,
+} from '@quorate/core/join/rejoin';
 import type { EtcdClient } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
@@ -23,7 +30,10 @@ export type RejoinsDeps = {
   readonly events: (subject: string | null, signal: AbortSignal) => Promise<readonly QuorateEvent[]>;
   /** What the duties say of one that stands by, or is to; null: nothing. */
   readonly standbyOf?: (name: string, signal: AbortSignal) => Promise<Standby | null>;
-  readonly makeTicket: (wish: { readonly name: string; readonly standby: boolean }, signal: AbortSignal) => Promise<RejoinTicket>;
+  readonly makeTicket: (
+    wish: { readonly name: string; readonly standby: boolean },
+    signal: AbortSignal,
+  ) => Promise<RejoinTicket>;
   readonly isInContact: (memberId: string) => boolean;
   readonly removeMember: (memberId: string, signal: AbortSignal) => Promise<void>;
 };
@@ -40,18 +50,51 @@ export const createRejoins = (deps: RejoinsDeps) => {
       const row = await store.get(name, { signal });
       const found = (await deps.etcd.memberList({ signal })).find((member) => member.name === name);
       const memberId = found?.id.toString(16) ?? null;
-      const leftAtMs = reason === 'damaged' && memberId !== null ? clock.now() : await leftAt(deps, { name, reason }, signal);
-      const member = memberId === null ? 'none' : deps.isInContact(memberId) ? 'in-contact' : found?.isLearner && !found.isStandby ? 'learner' : 'away';
+      const leftAtMs =
+        reason === 'damaged' && memberId !== null ? clock.now() : await leftAt(deps, { name, reason }, signal);
+      const member =
+        memberId === null
+          ? 'none'
+          : deps.isInContact(memberId)
+            ? 'in-contact'
+            : found?.isLearner && !found.isStandby
+              ? 'learner'
+              : 'away';
       const { demotedAtMs, standsBy } = await standingOf(deps, { name, reason, standby, publicKeySha256 }, signal);
-      const decision = decideRejoin({ policy: deps.policy, reason, nowMs: clock.now(), leftAtMs, demotedAtMs, member, row, publicKeySha256 });
+      const decision = decideRejoin({
+        policy: deps.policy,
+        reason,
+        nowMs: clock.now(),
+        leftAtMs,
+        demotedAtMs,
+        member,
+        row,
+        publicKeySha256,
+      });
       if (decision.kind === 'refuse') return { verdict: 'refused', why: decision.why };
       if (decision.kind === 'wait') {
-        const asked: RejoinRow = { v: 1, name, reason, generation, publicKeySha256, state: 'waiting', askedAtMs: clock.now(), by: null };
+        const asked: RejoinRow = {
+          v: 1,
+          name,
+          reason,
+          generation,
+          publicKeySha256,
+          state: 'waiting',
+          askedAtMs: clock.now(),
+          by: null,
+        };
         // Heard of a moment ago: decided at its next question, and nobody is bothered until then.
         if (member !== 'in-contact')
-          await store.change(name, (found) => (found?.publicKeySha256 === publicKeySha256 && clock.now() - found.askedAtMs < NOTED_EVERY_MS ? null : asked), {
-            signal,
-          });
+          await store.change(
+            name,
+            (found) =>
+              found?.publicKeySha256 === publicKeySha256 && clock.now() - found.askedAtMs < NOTED_EVERY_MS
+                ? null
+                : asked,
+            {
+              signal,
+            },
+          );
         return { verdict: 'waiting' };
       }
       if (memberId !== null) await deps.removeMember(memberId, signal);
@@ -64,14 +107,20 @@ export const createRejoins = (deps: RejoinsDeps) => {
     list: async (signal: AbortSignal): Promise<readonly Rejoin[]> => {
       const rows = await store.list({ signal });
       const members = await deps.etcd.memberList({ signal });
-      const isBack = (name: string) => members.some((member) => member.name === name && deps.isInContact(member.id.toString(16)));
+      const isBack = (name: string) =>
+        members.some((member) => member.name === name && deps.isInContact(member.id.toString(16)));
       return rows.filter(({ name, state }) => state !== 'approved' || !isBack(name)).map(describe);
     },
 
     /** Throws NOT_FOUND when nobody of that name has asked. */
-    decide: async (name: string, wish: { readonly state: 'approved' | 'refused'; readonly by: string }, signal: AbortSignal): Promise<Rejoin> => {
+    decide: async (
+      name: string,
+      wish: { readonly state: 'approved' | 'refused'; readonly by: string },
+      signal: AbortSignal,
+    ): Promise<Rejoin> => {
       const row = await store.change(name, (found) => (found === null ? null : { ...found, ...wish }), { signal });
-      if (row === null) throw new AppError('NOT_FOUND', { message: `there is no rejoin request from replica ${name}`, data: { name } });
+      if (row === null)
+        throw new AppError('NOT_FOUND', { message: `there is no rejoin request from replica ${name}`, data: { name } });
       return describe(row);
     },
   };
@@ -100,7 +149,11 @@ const describe = ({ name, reason, generation, state, askedAtMs, by }: RejoinRow)
 });
 
 /** When the cluster went on without it, as far as its events tell. */
-const leftAt = async (deps: Pick<RejoinsDeps, 'events'>, who: { readonly name: string; readonly reason: RejoinRequest['reason'] }, signal: AbortSignal) => {
+const leftAt = async (
+  deps: Pick<RejoinsDeps, 'events'>,
+  who: { readonly name: string; readonly reason: RejoinRequest['reason'] },
+  signal: AbortSignal,
+) => {
   const isFenced = who.reason === 'fenced';
   const types: readonly string[] = isFenced ? ['cluster.recovered', 'cluster.restored'] : ['member.removed'];
   const events = await deps.events(isFenced ? null : who.name, signal);

@@ -1,18 +1,18 @@
 import type { Member } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { systemClock } from '@quorate/kit/clock';
 import { createEventId } from '@quorate/kit/ids';
 import { silentLogger } from '@quorate/kit/logger';
-import { createEndedCertificatesStore } from '../certificates/ended-certificates-store';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createEventsStore } from '../../../platform/events/store';
 import { keys } from '../../../platform/store/keys';
-import { createRemovalsStore } from './removals-store';
-import { createReplicasStore } from './replicas-store';
+import { createEndedCertificatesStore } from '../certificates/ended-certificates-store';
 import { makeJoin } from '../join/testing/join-fixtures';
 import { transferLeadership } from './leadership';
 import { previewMemberRemoval, type RemovalDeps, removeMember } from './removal';
+import { createRemovalsStore } from './removals-store';
+import { createReplicasStore } from './replicas-store';
 import { type SettleDeps, settleRemovals } from './settle-removals';
 import { type GrowingCluster, NEVER, startGrowingCluster } from './testing/growing-cluster';
 
@@ -43,7 +43,12 @@ const voters = (count: number) => ['a', 'b', 'c', 'd', 'e'].slice(0, count).map(
 describe('a preview of a removal', () => {
   it('shows the member, the tolerance before and after, and the verdict', () => {
     const preview = previewMemberRemoval(voters(5), 'c');
-    expect(preview).toMatchObject({ verdict: 'safe', member: { name: 'name-c' }, before: { toleranceNow: 2 }, after: { toleranceNow: 1 } });
+    expect(preview).toMatchObject({
+      verdict: 'safe',
+      member: { name: 'name-c' },
+      before: { toleranceNow: 2 },
+      after: { toleranceNow: 1 },
+    });
   });
 
   it.each([
@@ -52,7 +57,12 @@ describe('a preview of a removal', () => {
     ['that leaves all data on one voter is unsafe', voters(2), 'a', 'unsafe'],
     ['that costs the last tolerance is unsafe', voters(3), 'a', 'unsafe'],
     ['of a learner is safe', [...voters(1), shown({ id: 'f', role: 'learner', phase: 'stalled' })], 'f', 'safe'],
-    ['of a voter that is down already is safe', [...voters(4).slice(0, 3), shown({ id: 'd', phase: 'unreachable' })], 'd', 'safe'],
+    [
+      'of a voter that is down already is safe',
+      [...voters(4).slice(0, 3), shown({ id: 'd', phase: 'unreachable' })],
+      'd',
+      'safe',
+    ],
   ] as const)('%s', (_title, members, id, verdict) => {
     expect(previewMemberRemoval(members, id)).toMatchObject({ verdict });
   });
@@ -87,7 +97,11 @@ const compose = (name: string) => (event: Parameters<SettleDeps['composeEvent']>
 });
 const settle = (etcd: EtcdClient, name: string, clock = systemClock) =>
   settleRemovals({ etcd, removals: removalsOf(etcd), clock, logger: silentLogger, composeEvent: compose(name) }, NEVER);
-const remove = async (cluster: GrowingCluster, id: string, part: { force?: boolean; members?: readonly Member[]; deps?: Partial<RemovalDeps> } = {}) => {
+const remove = async (
+  cluster: GrowingCluster,
+  id: string,
+  part: { force?: boolean; members?: readonly Member[]; deps?: Partial<RemovalDeps> } = {},
+) => {
   const members = part.members ?? (await observe(cluster.etcd));
   const deps: RemovalDeps = {
     ...cluster.deps(),
@@ -117,12 +131,18 @@ describe('the removal of a learner', () => {
     const id = learner.id.toString(16);
     const join = { joinId: (await cluster.record(3)).id, phase: 'learner-added' } as Member['join'];
     const members = (await observe(cluster.etcd)).map((member) => (member.id === id ? { ...member, join } : member));
-    expect(await remove(cluster, id, { members })).toMatchObject({ removedId: id, before: { voters: 1 }, after: { voters: 1 } });
+    expect(await remove(cluster, id, { members })).toMatchObject({
+      removedId: id,
+      before: { voters: 1 },
+      after: { voters: 1 },
+    });
     expect(await cluster.learners()).toEqual([]);
     expect(await cluster.record(3)).toMatchObject({ phase: 'undone', undoneReason: 'removed by administrator' });
     expect(await cluster.uses(3)).toBe(0);
     expect(cluster.events.map(({ type }) => type)).toEqual(['join.rolled-back']);
-    expect(await told(cluster.etcd)).toMatchObject([{ type: 'learner.evicted', detail: expect.stringContaining('by administrator') }]);
+    expect(await told(cluster.etcd)).toMatchObject([
+      { type: 'learner.evicted', detail: expect.stringContaining('by administrator') },
+    ]);
     expect(await removalsOf(cluster.etcd).list()).toEqual([]);
   });
 
@@ -147,7 +167,9 @@ describe('the removal of a learner', () => {
     expect(ended.map(({ serial }) => serial)).toEqual(['4a01', '4a02']);
     expect(await cluster.learners()).toEqual([]);
     expect((await cluster.etcd.get(keys.replica(id)))?.lease, 'its row goes after a while').not.toBe(0n);
-    expect((await told(cluster.etcd)).filter(({ subject }) => subject === id)).toMatchObject([{ type: 'learner.evicted' }]);
+    expect((await told(cluster.etcd)).filter(({ subject }) => subject === id)).toMatchObject([
+      { type: 'learner.evicted' },
+    ]);
   });
 
   it('waits while etcd settles, and gives up when it does not', async () => {
@@ -169,7 +191,9 @@ describe('the removal of a learner', () => {
         await cluster.etcd.memberRemove(...call);
       },
     });
-    await expect(remove(cluster, learner.id.toString(16), { deps: { etcd: refusing(99), clock } })).rejects.toBe(unsettled);
+    await expect(remove(cluster, learner.id.toString(16), { deps: { etcd: refusing(99), clock } })).rejects.toBe(
+      unsettled,
+    );
     expect([calls, sleptMs]).toEqual([8, 7_000]);
     expect(await removalsOf(cluster.etcd).list()).toEqual([]);
     calls = 0;
@@ -180,7 +204,9 @@ describe('the removal of a learner', () => {
 
   it('that is gone already is no error: the wish is fulfilled', async () => {
     const gone = shown({ id: 'dead', role: 'learner', phase: 'unstarted' });
-    expect((await remove(cluster, 'dead', { members: [...(await observe(cluster.etcd)), gone] })).removedId).toBe('dead');
+    expect((await remove(cluster, 'dead', { members: [...(await observe(cluster.etcd)), gone] })).removedId).toBe(
+      'dead',
+    );
   });
 });
 
@@ -205,8 +231,12 @@ describe('the removal of a voter', () => {
   });
 
   it('that is refused is refused with force, too', async () => {
-    const members = (await observe(cluster.etcd)).map((member) => (member.isLeader ? member : { ...member, phase: 'unreachable' as const }));
-    await expect(remove(cluster, members[0]?.id ?? '', { force: true, members })).rejects.toMatchObject({ code: 'MEMBER_REMOVE_REFUSED' });
+    const members = (await observe(cluster.etcd)).map((member) =>
+      member.isLeader ? member : { ...member, phase: 'unreachable' as const },
+    );
+    await expect(remove(cluster, members[0]?.id ?? '', { force: true, members })).rejects.toMatchObject({
+      code: 'MEMBER_REMOVE_REFUSED',
+    });
     expect(await cluster.etcd.memberList()).toHaveLength(3);
   });
 
@@ -243,7 +273,8 @@ describe('the removal of a voter', () => {
       etcd: own,
       removals: removalsOf(own),
       wasRemoved: async () => !(await other.memberList()).some(({ name }) => name === leader?.name),
-      handOver: (wish: { from: string; reason: string }) => transferLeadership(leadership, { to: null, ...wish }, NEVER),
+      handOver: (wish: { from: string; reason: string }) =>
+        transferLeadership(leadership, { to: null, ...wish }, NEVER),
     };
     const result = await remove(cluster, leader?.id ?? '', { force: true, members, deps });
     expect(result).toMatchObject({ removedId: leader?.id, after: { voters: 2 } });
@@ -252,7 +283,11 @@ describe('the removal of a voter', () => {
     expect(await told(other)).toEqual([]);
     await Promise.all([...others, ...others].map((etcd, index) => settle(etcd, `other-${index}`)));
     expect(await told(other)).toMatchObject([
-      { type: 'member.removed', subject: leader?.name, detail: expect.stringContaining('does not survive another failure') },
+      {
+        type: 'member.removed',
+        subject: leader?.name,
+        detail: expect.stringContaining('does not survive another failure'),
+      },
     ]);
     expect(await removalsOf(other).list()).toEqual([]);
   });
@@ -261,6 +296,8 @@ describe('the removal of a voter', () => {
 describe('a reservation', () => {
   it('is no member: there is nothing to remove', () => {
     const waiting = makeJoin(1);
-    expect(() => previewMemberRemoval(voters(3), waiting.id)).toThrow(expect.objectContaining({ code: 'MEMBER_NOT_FOUND' }));
+    expect(() => previewMemberRemoval(voters(3), waiting.id)).toThrow(
+      expect.objectContaining({ code: 'MEMBER_NOT_FOUND' }),
+    );
   });
 });

@@ -34,7 +34,11 @@ const SETTLE_PAUSE_MS = 1_000;
 const CHANGE_TIMEOUT_MS = 2_000;
 
 /** What removing the member would leave, work that only it may do among it; nothing is changed. Throws MEMBER_NOT_FOUND. */
-export const previewMemberRemoval = (members: readonly Member[], id: string, boundWork: readonly BoundWork[] = []): RemovalPreview => {
+export const previewMemberRemoval = (
+  members: readonly Member[],
+  id: string,
+  boundWork: readonly BoundWork[] = [],
+): RemovalPreview => {
   const { reasons: _, ...preview } = previewRemoval(members.map(toQuorumMember), id);
   const member = members.find((candidate) => candidate.id === id);
   if (!member) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${id}`, data: { id } });
@@ -55,15 +59,36 @@ export const removeMember = async (
 ): Promise<{ removedId: string; before: QuorumReport; after: QuorumReport; revokedCertificates: number | null }> => {
   const preview = previewMemberRemoval(deps.members(), input.id);
   const { member, before, after } = preview;
-  const data = { id: input.id, name: member.name, before: before.summary, after: after.summary, consequences: preview.consequences };
+  const data = {
+    id: input.id,
+    name: member.name,
+    before: before.summary,
+    after: after.summary,
+    consequences: preview.consequences,
+  };
   if (preview.verdict === 'refused')
-    throw new AppError('MEMBER_REMOVE_REFUSED', { message: `cannot remove ${member.name}: ${preview.consequences.join(' ')}`, data });
+    throw new AppError('MEMBER_REMOVE_REFUSED', {
+      message: `cannot remove ${member.name}: ${preview.consequences.join(' ')}`,
+      data,
+    });
   if (preview.verdict === 'unsafe' && !input.force)
-    throw new AppError('MEMBER_REMOVE_UNSAFE', { message: `removing ${member.name} is not safe: ${preview.consequences.join(' ')}`, data });
-  const stored = await deps.removals.begin({ v: 1, memberId: input.id, event: eventOf(preview, input.by), begunAtMs: deps.clock.now() }, { signal });
+    throw new AppError('MEMBER_REMOVE_UNSAFE', {
+      message: `removing ${member.name} is not safe: ${preview.consequences.join(' ')}`,
+      data,
+    });
+  const stored = await deps.removals.begin(
+    { v: 1, memberId: input.id, event: eventOf(preview, input.by), begunAtMs: deps.clock.now() },
+    { signal },
+  );
   // Whether it leads right now is known better by etcd than by the picture above.
-  if (member.role === 'voter') await moveLeadershipAway(deps, { from: member.id, reason: `${member.name} is being removed by ${input.by}` }, signal);
-  if (member.join && isJoinLive(member.join.phase)) await deps.undoJoin({ joinId: member.join.joinId, reason: `removed by ${input.by}` }, signal);
+  if (member.role === 'voter')
+    await moveLeadershipAway(
+      deps,
+      { from: member.id, reason: `${member.name} is being removed by ${input.by}` },
+      signal,
+    );
+  if (member.join && isJoinLive(member.join.phase))
+    await deps.undoJoin({ joinId: member.join.joinId, reason: `removed by ${input.by}` }, signal);
   try {
     await removeSettled(deps, BigInt(`0x${input.id}`), signal);
   } catch (error) {
@@ -78,7 +103,10 @@ export const removeMember = async (
   const revokedCertificates = member.isSelf
     ? null
     : await tellRemoval(deps, stored, signal).catch((error: unknown) => {
-        deps.logger.warn({ err: error, memberId: input.id }, 'failed to record the removal of a member; retrying later');
+        deps.logger.warn(
+          { err: error, memberId: input.id },
+          'failed to record the removal of a member; retrying later',
+        );
         return null;
       });
   deps.onChange();
@@ -92,7 +120,11 @@ const eventOf = ({ member, after }: RemovalPreview, by: string) => ({
 });
 
 /** So that the removal costs no election. A leader that cannot be moved is removed all the same. */
-const moveLeadershipAway = async (deps: RemovalDeps, wish: { from: string; reason: string }, signal: AbortSignal): Promise<void> => {
+const moveLeadershipAway = async (
+  deps: RemovalDeps,
+  wish: { from: string; reason: string },
+  signal: AbortSignal,
+): Promise<void> => {
   try {
     await deps.handOver(wish, signal);
   } catch (error) {
@@ -101,14 +133,16 @@ const moveLeadershipAway = async (deps: RemovalDeps, wish: { from: string; reaso
   }
 };
 
-const isUnknown = (error: unknown): boolean => isAppError(error, 'TIMEOUT') || isAppError(error, 'ETCD_UNAVAILABLE') || isAppError(error, 'CANCELLED');
+const isUnknown = (error: unknown): boolean =>
+  isAppError(error, 'TIMEOUT') || isAppError(error, 'ETCD_UNAVAILABLE') || isAppError(error, 'CANCELLED');
 
 /** Removes the member, waiting while etcd settles; a member that is gone already is no error (an undone join took it along). */
 const removeSettled = async (deps: RemovalDeps, id: bigint, signal: AbortSignal): Promise<void> => {
   for (let attempt = 1; ; attempt += 1) {
     try {
       const members = await deps.etcd.memberList({ signal });
-      if (members.some((member) => member.id === id)) await deps.etcd.memberRemove(id, { signal, timeoutMs: CHANGE_TIMEOUT_MS });
+      if (members.some((member) => member.id === id))
+        await deps.etcd.memberRemove(id, { signal, timeoutMs: CHANGE_TIMEOUT_MS });
       return;
     } catch (error) {
       const isWorthAnother = isAppError(error, 'MEMBERSHIP_NOT_STABLE') || isAppError(error, 'TIMEOUT');

@@ -1,7 +1,7 @@
 import type { QuorateEvent } from '@quorate/core/events/event';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { bytes } from '@quorate/etcd/testing/bytes';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createEventsStore } from '../../../platform/events/store';
 import { keys } from '../../../platform/store/keys';
 import { createRemovalsStore, type RemovalRow } from './removals-store';
@@ -12,8 +12,21 @@ beforeAll(async () => {
 });
 afterAll(() => server?.stop());
 
-const row = (memberId: string): RemovalRow => ({ v: 1, memberId, event: { type: 'member.removed', subject: 'n1', detail: 'by alice' }, begunAtMs: 1 });
-const event = (id: string): QuorateEvent => ({ v: 1, id, type: 'member.removed', event_src_id: 'n2', at: 'now', subject: 'n1', detail: 'by alice' });
+const row = (memberId: string): RemovalRow => ({
+  v: 1,
+  memberId,
+  event: { type: 'member.removed', subject: 'n1', detail: 'by alice' },
+  begunAtMs: 1,
+});
+const event = (id: string): QuorateEvent => ({
+  v: 1,
+  id,
+  type: 'member.removed',
+  event_src_id: 'n2',
+  at: 'now',
+  subject: 'n1',
+  detail: 'by alice',
+});
 const stores = () => {
   const events = createEventsStore(server.client);
   return { events, removals: createRemovalsStore(server.client, events) };
@@ -22,7 +35,10 @@ const stores = () => {
 describe('a removal that is written down', () => {
   it('is told by one of many that find the member gone, and where its replica was is forgotten after a while, readable or not', async () => {
     const { events, removals } = stores();
-    await server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.replica('a1'), value: bytes('not json') }] });
+    await server.client.txn({
+      compares: [],
+      then: [{ kind: 'put', key: keys.replica('a1'), value: bytes('not json') }],
+    });
     const stored = await removals.begin(row('a1'));
     const ids = Array.from({ length: 8 }, (_, index) => `00000000000${index}`);
     const told = await Promise.all(ids.map((id) => removals.finish(stored, event(id))));

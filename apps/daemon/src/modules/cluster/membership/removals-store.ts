@@ -1,14 +1,14 @@
 import { MemberIdSchema } from '@quorate/core/cluster/member';
 import { EventSchema, type QuorateEvent } from '@quorate/core/events/event';
 import { legacyEventType } from '@quorate/core/versions/legacy-names';
-import { z } from 'zod';
 import type { Compare, EtcdClient, Op } from '@quorate/etcd/api';
-import { endCertificates } from '../certificates/ended-certificates-store';
+import { z } from 'zod';
 import type { EventsStore } from '../../../platform/events/store';
 import { keys } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd, type Stored } from '../../../platform/store/records';
-import { FORMER_URL_MS } from './replicas-store';
 import { type CommitOptions, commit, grantLease } from '../../../platform/store/txn';
+import { endCertificates } from '../certificates/ended-certificates-store';
+import { FORMER_URL_MS } from './replicas-store';
 
 /** A removal that somebody began, with the event that tells of it once the member is gone. */
 const RemovalRowSchema = z.object({
@@ -23,15 +23,24 @@ export type RemovalRow = z.infer<typeof RemovalRowSchema>;
  * Removals under way. A replica that removes itself loses its etcd in the act and can tell nobody; so what is to be told is written before,
  * and whoever finds the member gone tells it: row and event change places in one transaction, which has one winner.
  */
-export const createRemovalsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>, events: Pick<EventsStore, 'toPut'>) => {
+export const createRemovalsStore = (
+  etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>,
+  events: Pick<EventsStore, 'toPut'>,
+) => {
   const toStored = (row: RemovalRow) => ({ ...row, event: { ...row.event, type: legacyEventType(row.event.type) } });
   const rows = createRecords(etcd, { schema: RemovalRowSchema, prefix: keys.removals, keyOf: keys.removal, toStored });
-  const unchanged = (stored: Stored<RemovalRow>): Compare => ({ kind: 'mod-revision', key: keys.removal(stored.value.memberId), equals: stored.modRevision });
+  const unchanged = (stored: Stored<RemovalRow>): Compare => ({
+    kind: 'mod-revision',
+    key: keys.removal(stored.value.memberId),
+    equals: stored.modRevision,
+  });
   /** Where its replica was is known for as long as a page that it served may live: that page goes on elsewhere. */
   const leave = async (memberId: string, write: CommitOptions): Promise<Op[]> => {
     const key = keys.replica(memberId);
     const row = await etcd.get(key, write.signal ? { signal: write.signal } : {});
-    return row === null ? [] : [{ kind: 'put', key, value: row.value, lease: await grantLease({ etcd }, FORMER_URL_MS / 1_000, write) }];
+    return row === null
+      ? []
+      : [{ kind: 'put', key, value: row.value, lease: await grantLease({ etcd }, FORMER_URL_MS / 1_000, write) }];
   };
   const gone = (stored: Stored<RemovalRow>): Op => ({ kind: 'delete', key: keys.removal(stored.value.memberId) });
   return {
@@ -54,7 +63,11 @@ export const createRemovalsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseG
      * The member is gone: tells it, ends its certificates, and forgets where its replica was, after a while. Resolves to how many certificates ended; null when
      * somebody else did it.
      */
-    finish: async (stored: Stored<RemovalRow>, event: QuorateEvent, write: CommitOptions = {}): Promise<number | null> => {
+    finish: async (
+      stored: Stored<RemovalRow>,
+      event: QuorateEvent,
+      write: CommitOptions = {},
+    ): Promise<number | null> => {
       const { memberId } = stored.value;
       const ended = await endCertificates(etcd, { memberId, atMs: Date.parse(event.at) }, write);
       // The event first: it is nobody else's, so an answer that was lost is known by it. That the row is gone could be the work of others.

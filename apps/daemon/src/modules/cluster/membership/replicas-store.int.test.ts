@@ -1,6 +1,6 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { bytes } from '@quorate/etcd/testing/bytes';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { createReplicasStore, FORMER_URL_MS, formerSites, type ReplicaRow } from './replicas-store';
 
@@ -11,7 +11,17 @@ beforeAll(async () => {
 afterAll(() => server?.stop());
 
 const row = (memberId: string, publicUrl: string, updatedAtMs: number): ReplicaRow => ({
-  ...{ v: 1, memberId, name: 'n1', replicaUrl: 'https://n1:8443', publicUrl, quorateVersion: '1', etcdVersion: '3', generation: 1, updatedAtMs },
+  ...{
+    v: 1,
+    memberId,
+    name: 'n1',
+    replicaUrl: 'https://n1:8443',
+    publicUrl,
+    quorateVersion: '1',
+    etcdVersion: '3',
+    generation: 1,
+    updatedAtMs,
+  },
 });
 
 describe('where pages may have begun', () => {
@@ -35,7 +45,10 @@ describe('where pages may have begun', () => {
 
   it('is forgotten where it cannot be read, and the row is written all the same', async () => {
     const store = createReplicasStore(server.client);
-    await server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.replica('a2'), value: bytes('not json') }] });
+    await server.client.txn({
+      compares: [],
+      then: [{ kind: 'put', key: keys.replica('a2'), value: bytes('not json') }],
+    });
     await store.save(row('a2', 'https://d', 7));
     expect((await store.list()).find(({ memberId }) => memberId === 'a2')).toEqual(row('a2', 'https://d', 7));
   });

@@ -33,15 +33,23 @@ export type ReplicaRow = z.infer<typeof ReplicaRowSchema>;
 export const createReplicasStore = (etcd: RecordsEtcd) => {
   const rows = createRecords(etcd, { schema: ReplicaRowSchema, prefix: keys.replicas, keyOf: keys.replica });
   return {
-    list: async (read: ReadOptions = {}): Promise<ReplicaRow[]> => (await rows.list(read)).records.map((row) => row.value),
+    list: async (read: ReadOptions = {}): Promise<ReplicaRow[]> =>
+      (await rows.list(read)).records.map((row) => row.value),
     /** Writes the row, whatever it held, readable or not: a replica is the only writer of its own row. */
     save: async (own: Omit<ReplicaRow, 'formerUrls'>, write: CommitOptions = {}): Promise<void> => {
       for (;;) {
         const found = await etcd.get(keys.replica(own.memberId), write.signal ? { signal: write.signal } : {});
         const before = found === null ? null : readable(() => rows.codec.decode(found).value);
         const formerUrls = formerUrlsOf(before, own);
-        const certificates = [...new Set([...(own.certificates ?? []), ...(before?.certificates ?? [])])].slice(0, KNOWN_CERTIFICATES);
-        const row = { ...own, ...(certificates.length === 0 ? {} : { certificates }), ...(formerUrls.length === 0 ? {} : { formerUrls }) };
+        const certificates = [...new Set([...(own.certificates ?? []), ...(before?.certificates ?? [])])].slice(
+          0,
+          KNOWN_CERTIFICATES,
+        );
+        const row = {
+          ...own,
+          ...(certificates.length === 0 ? {} : { certificates }),
+          ...(formerUrls.length === 0 ? {} : { formerUrls }),
+        };
         const saved = found
           ? await rows.replace(row.memberId, { value: row, expected: found.modRevision }, write)
           : await rows.create(row.memberId, row, write);
@@ -62,14 +70,22 @@ const readable = (read: () => ReplicaRow): ReplicaRow | null => {
 
 type FormerUrls = NonNullable<ReplicaRow['formerUrls']>;
 
-const formerUrlsOf = (before: ReplicaRow | null, { publicUrl, updatedAtMs }: Pick<ReplicaRow, 'publicUrl' | 'updatedAtMs'>): FormerUrls => {
+const formerUrlsOf = (
+  before: ReplicaRow | null,
+  { publicUrl, updatedAtMs }: Pick<ReplicaRow, 'publicUrl' | 'updatedAtMs'>,
+): FormerUrls => {
   const left = before?.publicUrl == null ? [] : [{ url: before.publicUrl, untilMs: updatedAtMs + FORMER_URL_MS }];
-  const known = [...left, ...(before?.formerUrls ?? [])].filter(({ url, untilMs }) => url !== publicUrl && untilMs > updatedAtMs);
+  const known = [...left, ...(before?.formerUrls ?? [])].filter(
+    ({ url, untilMs }) => url !== publicUrl && untilMs > updatedAtMs,
+  );
   return known.filter(({ url }, at) => known.findIndex((one) => one.url === url) === at);
 };
 
 /** Public addresses at which pages may have begun that live on: of replicas that are members no more, and those that members had before. */
-export const formerSites = (rows: readonly ReplicaRow[], now: { readonly memberIds: readonly string[]; readonly atMs: number }): readonly string[] =>
+export const formerSites = (
+  rows: readonly ReplicaRow[],
+  now: { readonly memberIds: readonly string[]; readonly atMs: number },
+): readonly string[] =>
   rows.flatMap(({ memberId, publicUrl, formerUrls = [] }) => [
     ...(publicUrl === null || now.memberIds.includes(memberId) ? [] : [publicUrl]),
     ...formerUrls.flatMap(({ url, untilMs }) => (untilMs > now.atMs ? [url] : [])),

@@ -20,22 +20,31 @@ import {
 import { PullInInputSchema, PullInStateInputSchema, PullInStateSchema } from '@quorate/core/api/push-join';
 import { DecideRejoinInputSchema, ListRejoinsOutputSchema, RejoinSchema } from '@quorate/core/api/rejoins';
 import { isAppError } from '@quorate/core/errors/app-error';
+import { lazyFor } from '@quorate/kit/lazy';
 import { type TrackedEnvelope, tracked } from '@trpc/server';
 import { z } from 'zod';
-import { lazyFor } from '@quorate/kit/lazy';
-import { dutiesProcedures } from '../duties/router';
 import { t } from '../../../platform/rpc/init';
-import { adminProcedure, admissionProcedure, changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import {
+  adminProcedure,
+  admissionProcedure,
+  changeOf,
+  operatorProcedure,
+  viewerProcedure,
+} from '../../../platform/rpc/procedures';
 import { streamUntil } from '../../../platform/rpc/stream';
-import type { ClusterView } from './view';
-import type { MembershipRoom } from './service';
 import type { CorruptionRoom } from '../corruption/service';
-import type { OutwardRoom } from '../suspension/outward-room';
+import { dutiesProcedures } from '../duties/router';
 import type { PullIn } from '../join/pull-in';
+import type { OutwardRoom } from '../suspension/outward-room';
 import type { Rejoins } from './rejoins';
+import type { MembershipRoom } from './service';
+import type { ClusterView } from './view';
 
 export type ClusterPort = ClusterView &
-  Pick<MembershipRoom, 'demoteMember' | 'previewLeadership' | 'previewRemoval' | 'promoteMember' | 'removeMember' | 'transferLeadership'> & {
+  Pick<
+    MembershipRoom,
+    'demoteMember' | 'previewLeadership' | 'previewRemoval' | 'promoteMember' | 'removeMember' | 'transferLeadership'
+  > & {
     readonly rebuildMember: CorruptionRoom['rebuild'];
     readonly takeOver: OutwardRoom['takeOver'];
   };
@@ -52,7 +61,13 @@ declare module '../../../platform/rpc/services' {
 /** Members with role, lag, phase and join progress, and what the quorum survives. */
 const clusterMembers = viewerProcedure
   .meta({
-    rest: { method: 'GET', path: '/v1/cluster/members', status: 200, summary: "List the etcd members and the cluster's failure tolerance", tag: 'cluster' },
+    rest: {
+      method: 'GET',
+      path: '/v1/cluster/members',
+      status: 200,
+      summary: "List the etcd members and the cluster's failure tolerance",
+      tag: 'cluster',
+    },
   })
   .output(MemberListSchema)
   .query(({ ctx }) => ctx.services.cluster.members());
@@ -101,7 +116,10 @@ const promoteMember = operatorProcedure
   .input(PromoteMemberInputSchema.strict())
   .output(PromoteMemberOutputSchema)
   .mutation(({ ctx, input, signal }) => {
-    ctx.audit.change({ target: input.id, before: ctx.services.cluster.members().members.find(({ id }) => id === input.id) });
+    ctx.audit.change({
+      target: input.id,
+      before: ctx.services.cluster.members().members.find(({ id }) => id === input.id),
+    });
     return ctx.services.cluster.promoteMember(input, ctx.actor, signal ?? ctx.closing);
   });
 
@@ -175,7 +193,9 @@ const approveRejoin = admissionProcedure
   })
   .input(DecideRejoinInputSchema.strict())
   .output(RejoinSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.rejoins.decide(input.name, { state: 'approved', by: ctx.actor.name }, signal ?? ctx.closing));
+  .mutation(({ ctx, input, signal }) =>
+    ctx.services.rejoins.decide(input.name, { state: 'approved', by: ctx.actor.name }, signal ?? ctx.closing),
+  );
 
 const denyRejoin = operatorProcedure
   .meta({
@@ -189,11 +209,21 @@ const denyRejoin = operatorProcedure
   })
   .input(DecideRejoinInputSchema.strict())
   .output(RejoinSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.rejoins.decide(input.name, { state: 'refused', by: ctx.actor.name }, signal ?? ctx.closing));
+  .mutation(({ ctx, input, signal }) =>
+    ctx.services.rejoins.decide(input.name, { state: 'refused', by: ctx.actor.name }, signal ?? ctx.closing),
+  );
 
 /** Removes a member, dangling learners included; refuses what the quorum would not survive unless forced. */
 const removeMember = operatorProcedure
-  .meta({ rest: { method: 'DELETE', path: '/v1/cluster/members/{id}', status: 200, summary: 'Remove a member from the cluster', tag: 'cluster' } })
+  .meta({
+    rest: {
+      method: 'DELETE',
+      path: '/v1/cluster/members/{id}',
+      status: 200,
+      summary: 'Remove a member from the cluster',
+      tag: 'cluster',
+    },
+  })
   .input(RemoveMemberInputSchema.strict())
   .output(RemoveMemberOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -206,7 +236,8 @@ const removeMember = operatorProcedure
       return await ctx.services.cluster.removeMember(input, ctx.actor, signal ?? ctx.closing);
     } catch (error) {
       // An earlier try of the same request removed it: the wish is fulfilled.
-      if (ctx.once.isRepeat && isAppError(error, 'MEMBER_NOT_FOUND')) return { removedId: input.id, before: quorum, after: quorum, revokedCertificates: null };
+      if (ctx.once.isRepeat && isAppError(error, 'MEMBER_NOT_FOUND'))
+        return { removedId: input.id, before: quorum, after: quorum, revokedCertificates: null };
       throw error;
     }
   });
@@ -228,7 +259,15 @@ const simulate = viewerProcedure
 
 /** The whole cluster as the answering replica sees it; from memory, also without quorum. */
 const clusterStatus = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/cluster', status: 200, summary: 'Get the cluster status as seen by this replica', tag: 'cluster' } })
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/cluster',
+      status: 200,
+      summary: 'Get the cluster status as seen by this replica',
+      tag: 'cluster',
+    },
+  })
   .output(ClusterStatusSchema)
   .query(({ ctx }) => ctx.services.cluster.status());
 
@@ -239,7 +278,8 @@ const takeOver = adminProcedure
       method: 'POST',
       path: '/v1/cluster/take-over',
       status: 200,
-      summary: 'Replace the original cluster with this restored or cloned cluster, and resume suspended jobs, schedules, alerts and uploads',
+      summary:
+        'Replace the original cluster with this restored or cloned cluster, and resume suspended jobs, schedules, alerts and uploads',
       tag: 'cluster',
     },
   })
@@ -253,7 +293,15 @@ const takeOver = adminProcedure
 
 /** Hands leadership to a voter, asked of any replica. */
 const transferLeadership = operatorProcedure
-  .meta({ rest: { method: 'POST', path: '/v1/cluster/leader', status: 200, summary: 'Transfer leadership to another voter', tag: 'cluster' } })
+  .meta({
+    rest: {
+      method: 'POST',
+      path: '/v1/cluster/leader',
+      status: 200,
+      summary: 'Transfer leadership to another voter',
+      tag: 'cluster',
+    },
+  })
   .input(TransferLeadershipInputSchema.strict())
   .output(TransferLeadershipOutputSchema)
   .mutation(async ({ ctx, input, signal }) => {

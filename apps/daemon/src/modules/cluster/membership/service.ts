@@ -1,13 +1,20 @@
 /** Opens the room: what operators do with members and their leader, what the loop does with them, and who may come back. */
 import { randomBytes } from 'node:crypto';
-import type { LeadershipPreview, PromoteMemberOutput, RemovalPreview, TransferLeadershipOutput } from '@quorate/core/api/cluster';
+import type {
+  LeadershipPreview,
+  PromoteMemberOutput,
+  RemovalPreview,
+  TransferLeadershipOutput,
+} from '@quorate/core/api/cluster';
 import { previewLeadership } from '@quorate/core/cluster/leadership';
 import type { BoundWork } from '@quorate/core/jobs/waits-for';
 import type { RejoinTicket } from '@quorate/core/join/rejoin';
 import { type HandOverRequest, type HandOverResponse, HandOverResponseSchema } from '@quorate/core/join/wire';
-import type { Here } from '../../../platform/context';
 import { systemClock } from '@quorate/kit/clock';
 import type { PeerIdentity } from '@quorate/pki/api';
+import type { Here } from '../../../platform/context';
+import type { JoinTokens } from '../join/tokens';
+import type { WithClusterStores } from '../stores';
 import { handOverForPeer, handOverHere, type LeadershipDeps, transferLeadership } from './leadership';
 import { type MembershipDeps, runMembershipRound } from './membership';
 import { promoteMember } from './promote';
@@ -15,14 +22,15 @@ import { createRejoins, type Rejoins } from './rejoins';
 import { previewMemberRemoval, removeMember } from './removal';
 import { settleRemovals } from './settle-removals';
 import { createStandbys, keepStandby, type StandbysHere } from './standbys';
-import type { WithClusterStores } from '../stores';
-import type { JoinTokens } from '../join/tokens';
 
 /** The successor copies what it lacks and wins the vote within milliseconds; the leader itself gives up after three seconds. */
 const HAND_OVER_MS = 5_000;
 
 type MembershipHere = StandbysHere &
-  Pick<Here, 'client' | 'clock' | 'config' | 'etcd' | 'events' | 'failpoint' | 'logger' | 'observer' | 'replicaUrls' | 'signal'> &
+  Pick<
+    Here,
+    'client' | 'clock' | 'config' | 'etcd' | 'events' | 'failpoint' | 'logger' | 'observer' | 'replicaUrls' | 'signal'
+  > &
   WithClusterStores;
 
 type Given = Pick<MembershipDeps, 'onChange' | 'reportOf' | 'undoJoin'> & {
@@ -47,7 +55,17 @@ export const openMembershipRoom = (here: MembershipHere, given: Given) => {
     members,
     recordEvent: events.record,
     askLeader: (url, body, signal) =>
-      here.client().call({ url, method: 'POST', path: '/v1/replica/hand-over', body, schema: HandOverResponseSchema, signal, timeoutMs: HAND_OVER_MS }),
+      here
+        .client()
+        .call({
+          url,
+          method: 'POST',
+          path: '/v1/replica/hand-over',
+          body,
+          schema: HandOverResponseSchema,
+          signal,
+          timeoutMs: HAND_OVER_MS,
+        }),
     onChange,
   };
   const round = roundDeps(here, given);
@@ -59,7 +77,8 @@ export const openMembershipRoom = (here: MembershipHere, given: Given) => {
     composeEvent: events.compose,
     members,
     undoJoin,
-    handOver: (wish: { readonly from: string; readonly reason: string }, signal: AbortSignal) => transferLeadership(leadership, { to: null, ...wish }, signal),
+    handOver: (wish: { readonly from: string; readonly reason: string }, signal: AbortSignal) =>
+      transferLeadership(leadership, { to: null, ...wish }, signal),
     wasRemoved: (signal: AbortSignal) => wasRemoved(given.etcdExit, signal),
     onChange,
   };
@@ -74,14 +93,21 @@ export const openMembershipRoom = (here: MembershipHere, given: Given) => {
     removeMember: remove,
     /** Who leads and who could; `to` null: the best successor. */
     previewLeadership: (to: string | null): LeadershipPreview => previewLeadership(members(), to),
-    transferLeadership: ({ to }: { readonly to?: string | undefined }, by: By, signal: AbortSignal): Promise<TransferLeadershipOutput> =>
+    transferLeadership: (
+      { to }: { readonly to?: string | undefined },
+      by: By,
+      signal: AbortSignal,
+    ): Promise<TransferLeadershipOutput> =>
       transferLeadership(leadership, { to: to ?? null, reason: `requested by ${by.name}` }, signal),
     promoteMember: (input: { readonly id: string }, by: By, signal: AbortSignal): Promise<PromoteMemberOutput> => {
       const standby = members().find(({ id, role }) => id === input.id && role === 'standby');
       return standby ? standbys.promote(standby, by, signal) : promoteMember({ ...round, members }, input, signal);
     },
     /** Replicas that ask to come back. */
-    rejoins: openRejoins(here, { createToken: given.createToken, removeMember: (id, signal) => remove({ id, force: true }, POLICY, signal) }),
+    rejoins: openRejoins(here, {
+      createToken: given.createToken,
+      removeMember: (id, signal) => remove({ id, force: true }, POLICY, signal),
+    }),
     /** One turn of the loop; a standby leaves it to the voters. */
     turn: async (signal: AbortSignal): Promise<void> => {
       if (observer.etcdStatus()?.isLearner) return;
@@ -90,7 +116,8 @@ export const openMembershipRoom = (here: MembershipHere, given: Given) => {
       await standbys.turn(signal);
     },
     /** From this member, while it leads. */
-    handOverHere: (request: HandOverRequest, signal: AbortSignal): Promise<HandOverResponse> => handOverHere(leadership, request, signal),
+    handOverHere: (request: HandOverRequest, signal: AbortSignal): Promise<HandOverResponse> =>
+      handOverHere(leadership, request, signal),
     /** What other replicas may ask of this one when it leads. Throws FORBIDDEN to whom is no voter. */
     handOver: (request: HandOverRequest, peer: PeerIdentity, signal: AbortSignal): Promise<HandOverResponse> =>
       handOverForPeer(leadership, { peer, request }, signal),
@@ -99,7 +126,10 @@ export const openMembershipRoom = (here: MembershipHere, given: Given) => {
 export type MembershipRoom = ReturnType<typeof openMembershipRoom>;
 
 /** Tells when a member has gone: a replica that removed itself leaves it to the others to tell it. Ends with this run. */
-export const watchDepartures = async ({ observer, signal }: Pick<Here, 'observer' | 'signal'>, gone: () => void): Promise<void> => {
+export const watchDepartures = async (
+  { observer, signal }: Pick<Here, 'observer' | 'signal'>,
+  gone: () => void,
+): Promise<void> => {
   let before: readonly string[] = [];
   for await (const { members } of observer.feed.watch(signal)) {
     const present = members.map(({ id }) => id);
@@ -157,7 +187,9 @@ const EVENTS = 200;
 /** In whose name tokens are made; who approved stands in the row and in the audit log. */
 const POLICY: By = { name: 'membership.rejoin' };
 
-type Rejoining = Pick<Given, 'createToken'> & { readonly removeMember: (id: string, signal: AbortSignal) => Promise<unknown> };
+type Rejoining = Pick<Given, 'createToken'> & {
+  readonly removeMember: (id: string, signal: AbortSignal) => Promise<unknown>;
+};
 
 const openRejoins = (here: MembershipHere, { createToken, removeMember }: Rejoining): Rejoins =>
   createRejoins({
@@ -166,14 +198,24 @@ const openRejoins = (here: MembershipHere, { createToken, removeMember }: Rejoin
     clock: here.clock,
     logger: here.logger.child({ component: 'membership' }),
     policy: here.config.membership.rejoin,
-    events: async (subject, signal) => (await here.events.list({ limit: EVENTS, ...(subject === null ? {} : { subject }) }, signal)).events,
+    events: async (subject, signal) =>
+      (await here.events.list({ limit: EVENTS, ...(subject === null ? {} : { subject }) }, signal)).events,
     isInContact: (memberId) => here.observer.isResponding(memberId),
     removeMember: async (id, signal) => void (await removeMember(id, signal)),
-    standbyOf: async (name, signal) => (await here.stores.duties.known(signal)).duties.standbys?.find((one) => one.name === name) ?? null,
+    standbyOf: async (name, signal) =>
+      (await here.stores.duties.known(signal)).duties.standbys?.find((one) => one.name === name) ?? null,
     makeTicket: async ({ name, standby }, signal): Promise<RejoinTicket> => {
       const once = { seed: () => randomBytes(32), isRepeat: false };
       const change = { actor: POLICY, once, audit: { change: () => undefined }, signal };
-      const made = await createToken({ kind: 'cluster', name: `rejoin of ${name}`.slice(0, 63), ttl: TOKEN_TTL_MS, standby }, change);
-      return { token: made.plaintext, tokenId: made.token.id, cpUrls: [...here.replicaUrls()], caFingerprint: made.caFingerprint };
+      const made = await createToken(
+        { kind: 'cluster', name: `rejoin of ${name}`.slice(0, 63), ttl: TOKEN_TTL_MS, standby },
+        change,
+      );
+      return {
+        token: made.plaintext,
+        tokenId: made.token.id,
+        cpUrls: [...here.replicaUrls()],
+        caFingerprint: made.caFingerprint,
+      };
     },
   });

@@ -9,11 +9,18 @@ import type { Duties } from '@quorate/core/cluster/duties';
 import type { Member } from '@quorate/core/cluster/member';
 import { previewPromotion } from '@quorate/core/cluster/preview-change';
 import { toQuorumMember } from '@quorate/core/cluster/quorum';
-import { planStandbys, previewDemotion, type StandbyStep, whyNoStandby, whyNoVote, withStandby } from '@quorate/core/cluster/standby';
+import {
+  planStandbys,
+  previewDemotion,
+  type StandbyStep,
+  whyNoStandby,
+  whyNoVote,
+  withStandby,
+} from '@quorate/core/cluster/standby';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
-import type { Here } from '../../../platform/context';
 import type { PeerIdentity } from '@quorate/pki/api';
+import type { Here } from '../../../platform/context';
 import type { WithClusterStores } from '../stores';
 
 export type StandbysHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'signal'> &
@@ -24,7 +31,11 @@ export type StandbysHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | '
 
 type By = { readonly name: string };
 type Given = {
-  readonly remove: (input: { readonly id: string; readonly force: boolean }, by: By, signal: AbortSignal) => Promise<{ readonly after: QuorumReport }>;
+  readonly remove: (
+    input: { readonly id: string; readonly force: boolean },
+    by: By,
+    signal: AbortSignal,
+  ) => Promise<{ readonly after: QuorumReport }>;
   readonly onChange: () => void;
 };
 type Told = Parameters<RecordEvent>[0];
@@ -33,21 +44,40 @@ const POLICY: By = { name: 'the standby failover policy' };
 const PROMOTE_MS = 3_000;
 
 /** Changes the duties, with an event in the same transaction; null from `decide`: nothing is to change. */
-const note = ({ events, stores }: StandbysHere, decide: (duties: Duties) => { duties: Duties; told: readonly Told[] } | null, signal: AbortSignal) =>
+const note = (
+  { events, stores }: StandbysHere,
+  decide: (duties: Duties) => { duties: Duties; told: readonly Told[] } | null,
+  signal: AbortSignal,
+) =>
   stores.duties.change(async (before) => {
     const next = decide(before);
-    return next && { duties: next.duties, besides: await Promise.all(next.told.map((one) => events.toPut(one, signal))) };
+    return (
+      next && { duties: next.duties, besides: await Promise.all(next.told.map((one) => events.toPut(one, signal))) }
+    );
   }, signal);
 
 const has = ({ standbys = [] }: Duties, name: string) => standbys.find((one) => one.name === name);
-const promoted = (name: string, by: By): Told => ({ type: 'member.promoted', subject: name, detail: `Promoted from standby to voter by ${by.name}` });
+const promoted = (name: string, by: By): Told => ({
+  type: 'member.promoted',
+  subject: name,
+  detail: `Promoted from standby to voter by ${by.name}`,
+});
 
 /** The learner of a join is kept from now on. */
-export const keepStandby = async (here: StandbysHere, { name, memberId }: { name: string; memberId: string }, signal: AbortSignal): Promise<void> => {
-  const told = [{ type: 'member.standby-ready', subject: name, detail: `Member ${memberId} is now a standby` }] as const;
+export const keepStandby = async (
+  here: StandbysHere,
+  { name, memberId }: { name: string; memberId: string },
+  signal: AbortSignal,
+): Promise<void> => {
+  const told = [
+    { type: 'member.standby-ready', subject: name, detail: `Member ${memberId} is now a standby` },
+  ] as const;
   await note(
     here,
-    (duties) => (has(duties, name)?.memberId === memberId ? null : { duties: withStandby(duties, name, { memberId, demotedAtMs: null }), told }),
+    (duties) =>
+      has(duties, name)?.memberId === memberId
+        ? null
+        : { duties: withStandby(duties, name, { memberId, demotedAtMs: null }), told },
     signal,
   );
 };
@@ -66,14 +96,22 @@ export const createStandbys = (here: StandbysHere, { remove, onChange }: Given) 
   /** The note first: who is removed without it would wait for somebody to let it in. */
   const takeVote = async ({ id, name }: Member, { by, heir }: { by: By; heir?: Member }, signal: AbortSignal) => {
     const told: Told[] = [
-      { type: 'member.changed', subject: name, detail: `Demoted from voter to standby by ${by.name}${heir ? `, to be replaced by ${heir.name}` : ''}` },
+      {
+        type: 'member.changed',
+        subject: name,
+        detail: `Demoted from voter to standby by ${by.name}${heir ? `, to be replaced by ${heir.name}` : ''}`,
+      },
     ];
-    const { publicKeySha256 } = (await here.stores.replicas.list({ signal })).find(({ memberId }) => memberId === id) ?? {};
-    const demoted = (duties: Duties) => withStandby(duties, name, { memberId: null, demotedAtMs: Math.round(clock.now()), publicKeySha256 });
+    const { publicKeySha256 } =
+      (await here.stores.replicas.list({ signal })).find(({ memberId }) => memberId === id) ?? {};
+    const demoted = (duties: Duties) =>
+      withStandby(duties, name, { memberId: null, demotedAtMs: Math.round(clock.now()), publicKeySha256 });
     await note(
       here,
       (duties) =>
-        heir ? { duties: withStandby(demoted(duties), heir.name, null), told: [promoted(heir.name, by), ...told] } : { duties: demoted(duties), told },
+        heir
+          ? { duties: withStandby(demoted(duties), heir.name, null), told: [promoted(heir.name, by), ...told] }
+          : { duties: demoted(duties), told },
       signal,
     );
     return remove({ id, force: true }, by, signal);
@@ -82,7 +120,10 @@ export const createStandbys = (here: StandbysHere, { remove, onChange }: Given) 
     if (step.kind === 'forget') return forget(step.name, step.hasStoodBy ? [promoted(step.name, POLICY)] : [], signal);
     if (step.kind === 'remove') return remove({ id: step.away.id, force: true }, POLICY, signal);
     if (step.kind === 'replace') return takeVote(step.away, { by: POLICY, heir: step.standby }, signal);
-    here.logger.warn({ standby: step.standby.name, voter: step.away.name }, 'promoting a standby to replace an unreachable voter');
+    here.logger.warn(
+      { standby: step.standby.name, voter: step.away.name },
+      'promoting a standby to replace an unreachable voter',
+    );
     return giveVote(step.standby, signal);
   };
 
@@ -104,13 +145,24 @@ export const createStandbys = (here: StandbysHere, { remove, onChange }: Given) 
     },
     /** What the leader does by itself. */
     turn: async (signal: AbortSignal): Promise<void> => {
-      while ((observer.duties().standbys ?? []).length > 0 && members().some(({ isSelf, isLeader }) => isSelf && isLeader)) {
+      while (
+        (observer.duties().standbys ?? []).length > 0 &&
+        members().some(({ isSelf, isLeader }) => isSelf && isLeader)
+      ) {
         const listed = await etcd.memberList({ signal });
         const { standbys = [] } = (await here.stores.duties.known(signal)).duties;
         const now = members().flatMap((member) =>
-          listed.flatMap(({ id, isLearner }) => (id.toString(16) === member.id ? [isLearner ? member : { ...member, role: 'voter' as const }] : [])),
+          listed.flatMap(({ id, isLearner }) =>
+            id.toString(16) === member.id ? [isLearner ? member : { ...member, role: 'voter' as const }] : [],
+          ),
         );
-        const step = planStandbys({ members: now, standbys, nowMs: clock.now(), sinceMs, maxLagEntries: config.membership.promote_max_lag });
+        const step = planStandbys({
+          members: now,
+          standbys,
+          nowMs: clock.now(),
+          sinceMs,
+          maxLagEntries: config.membership.promote_max_lag,
+        });
         if (step === null) return;
         await apply(step, signal);
         onChange();
@@ -124,11 +176,17 @@ export const createStandbys = (here: StandbysHere, { remove, onChange }: Given) 
 const requireDemotable = ({ config, observer }: StandbysHere, { id, force }: DemoteMemberInput) => {
   const { members } = observer.feed.get();
   const member = members.find((one) => one.id === id);
-  if (member === undefined) throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${id}`, data: { id } });
-  if (member.role !== 'voter') throw new AppError('CONFLICT', { message: `${member.name || id} is a ${member.role}, and only voters can be demoted` });
+  if (member === undefined)
+    throw new AppError('MEMBER_NOT_FOUND', { message: `no member has the ID ${id}`, data: { id } });
+  if (member.role !== 'voter')
+    throw new AppError('CONFLICT', {
+      message: `${member.name || id} is a ${member.role}, and only voters can be demoted`,
+    });
   const why =
     whyNoStandby(members) ??
-    (config.membership.rejoin === 'never' ? 'Demotion requires the replica to rejoin, but membership.rejoin is set to "never".' : null);
+    (config.membership.rejoin === 'never'
+      ? 'Demotion requires the replica to rejoin, but membership.rejoin is set to "never".'
+      : null);
   if (why !== null) throw new AppError('CONFLICT', { message: `${member.name} cannot become a standby. ${why}` });
   const { before, verdict, reasons } = previewDemotion(members, member);
   if (verdict === 'refused' || (verdict === 'unsafe' && !force))
@@ -139,9 +197,16 @@ const requireDemotable = ({ config, observer }: StandbysHere, { id, force }: Dem
   return { member, before };
 };
 
-const openTunnel = async ({ connectEtcd, etcd, observer, signal: life }: StandbysHere, peer: PeerIdentity, signal: AbortSignal): Promise<Duplex> => {
-  const standby = (await etcd.memberList({ linearizable: false, signal })).find(({ name, isStandby }) => isStandby && name === peer.memberName);
-  if (standby === undefined) throw new AppError('FORBIDDEN', { message: `${peer.memberName} is not a standby of this cluster` });
+const openTunnel = async (
+  { connectEtcd, etcd, observer, signal: life }: StandbysHere,
+  peer: PeerIdentity,
+  signal: AbortSignal,
+): Promise<Duplex> => {
+  const standby = (await etcd.memberList({ linearizable: false, signal })).find(
+    ({ name, isStandby }) => isStandby && name === peer.memberName,
+  );
+  if (standby === undefined)
+    throw new AppError('FORBIDDEN', { message: `${peer.memberName} is not a standby of this cluster` });
   const connection = connectEtcd();
   const closed = new AbortController();
   connection.once('close', () => closed.abort());

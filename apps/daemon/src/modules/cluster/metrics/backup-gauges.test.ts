@@ -14,7 +14,8 @@ const nothing: BackupFigures = {
   targetAgeMs: null,
   isKitCurrent: null,
 };
-const samples = (text: string): readonly string[] => text.split('\n').filter((line) => line !== '' && !line.startsWith('#'));
+const samples = (text: string): readonly string[] =>
+  text.split('\n').filter((line) => line !== '' && !line.startsWith('#'));
 
 describe('the metrics of backups', () => {
   it('leave out what is not known, and count failures from zero', async () => {

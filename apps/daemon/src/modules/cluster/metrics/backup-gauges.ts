@@ -22,15 +22,31 @@ export const registerBackupGauges = (registry: Registry, read: () => BackupFigur
       'Time when this replica last created a cluster backup or confirmed that the latest one is current.',
       (now) => seconds(now.lastSuccessAtMs),
     ],
-    ['last_size_bytes', 'Size of the last cluster backup created by this replica since it started.', (now) => now.lastSizeBytes],
-    ['last_duration_seconds', 'Duration of the last cluster backup created by this replica.', (now) => seconds(now.lastDurationMs)],
-    ['newest_verified_age_seconds', 'Age of the latest verified cluster backup.', (now) => seconds(now.newestVerifiedAgeMs)],
+    [
+      'last_size_bytes',
+      'Size of the last cluster backup created by this replica since it started.',
+      (now) => now.lastSizeBytes,
+    ],
+    [
+      'last_duration_seconds',
+      'Duration of the last cluster backup created by this replica.',
+      (now) => seconds(now.lastDurationMs),
+    ],
+    [
+      'newest_verified_age_seconds',
+      'Age of the latest verified cluster backup.',
+      (now) => seconds(now.newestVerifiedAgeMs),
+    ],
     [
       'newest_off_host_age_seconds',
       'Age of the latest cluster backup that is verified on at least two replicas or stored in the object store.',
       (now) => seconds(now.newestOffHostAgeMs),
     ],
-    ['target_age_seconds', 'Configured maximum age of the latest verified cluster backup (workers.backup.target_age).', (now) => seconds(now.targetAgeMs)],
+    [
+      'target_age_seconds',
+      'Configured maximum age of the latest verified cluster backup (workers.backup.target_age).',
+      (now) => seconds(now.targetAgeMs),
+    ],
     [
       'recovery_kit_current',
       'Whether the latest recovery kit matches the current CA and cluster key. 0 if the kit is outdated or missing.',
@@ -52,8 +68,16 @@ export const registerBackupGauges = (registry: Registry, read: () => BackupFigur
   }
   const counters: readonly [name: string, help: string, read: (now: BackupFigures) => number][] = [
     ['failures', 'Total number of failed cluster backups on this replica.', (now) => now.failures],
-    ['off_site_failures', 'Total number of failed attempts by this replica to copy cluster backups to the object store.', (now) => now.offSiteFailures],
-    ['ping_failures', 'Total number of failed requests from this replica to workers.backup.ping_url.', (now) => now.pingFailures],
+    [
+      'off_site_failures',
+      'Total number of failed attempts by this replica to copy cluster backups to the object store.',
+      (now) => now.offSiteFailures,
+    ],
+    [
+      'ping_failures',
+      'Total number of failed requests from this replica to workers.backup.ping_url.',
+      (now) => now.pingFailures,
+    ],
   ];
   for (const [name, help, count] of counters) {
     const counter: Counter = new Counter({

@@ -27,7 +27,13 @@ const member = (part: Partial<ClusterStatus['members'][number]> = {}): ClusterSt
   join: null,
   ...part,
 });
-const VOTERS = ['n1', 'n2', 'n3'].map((name) => ({ id: name, name, role: 'voter' as const, up: true, isLeader: name === 'n1' }));
+const VOTERS = ['n1', 'n2', 'n3'].map((name) => ({
+  id: name,
+  name,
+  role: 'voter' as const,
+  up: true,
+  isLeader: name === 'n1',
+}));
 const clusterStatus = (part: Partial<ClusterStatus> = {}): ClusterStatus => ({
   clusterId: 'c0ffee',
   caFingerprint: `sha256:${'ab'.repeat(32)}`,
@@ -48,7 +54,16 @@ const clusterStatus = (part: Partial<ClusterStatus> = {}): ClusterStatus => ({
 });
 
 let current = clusterStatus();
-const counts = { scheduled: 0, queued: 2, running: 1, retrying: 0, succeeded: 40, failed: 3, cancelled: 0, quarantined: 0 };
+const counts = {
+  scheduled: 0,
+  queued: 2,
+  running: 1,
+  retrying: 0,
+  succeeded: 40,
+  failed: 3,
+  cancelled: 0,
+  quarantined: 0,
+};
 const ports: ExpositionPorts = {
   clock: { monotonic: () => 0 },
   queues: async () => [{ queue: 'mail', counts }],
@@ -72,7 +87,8 @@ afterEach(() => {
   current = clusterStatus();
 });
 
-const lineOf = (text: string, name: string): string | undefined => text.split('\n').find((line) => line.startsWith(name));
+const lineOf = (text: string, name: string): string | undefined =>
+  text.split('\n').find((line) => line.startsWith(name));
 
 it('tells the figures of the picture of the cluster at the moment it is asked', async () => {
   const metrics = createExposition(() => current, ports);
@@ -116,14 +132,18 @@ it('tells the window of writes and the jobs, under the names of the specificatio
   expect(lineOf(text, 'quorate_write_refused_total ')).toMatch(/ 1$/);
   expect(lineOf(text, 'quorate_jobs{queue="mail",phase="succeeded"}')).toMatch(/ 40$/);
   expect(lineOf(text, 'quorate_jobs_running ')).toMatch(/ 5$/);
-  for (const name of ['queue_size', 'work_timer', 'window_size']) expect(text).toMatch(new RegExp(`^# HELP quorate_write_\\w+ .*\\(${name}\\)`, 'm'));
+  for (const name of ['queue_size', 'work_timer', 'window_size'])
+    expect(text).toMatch(new RegExp(`^# HELP quorate_write_\\w+ .*\\(${name}\\)`, 'm'));
 });
 
 it('has every figure that the alerts and the dashboard of deploy/monitoring ask for', async () => {
   const text = await createExposition(() => clusterStatus(), ports).text();
   const known = new Set([...text.matchAll(/^# TYPE (\w+)/gm)].map(([, name]) => name));
   for (const file of ['alerts.yml', 'grafana-dashboard.json']) {
-    const asked = readFileSync(new URL(`../../../../../../deploy/monitoring/${file}`, import.meta.url), 'utf8').match(/\bquorate_\w+/g) ?? [];
+    const asked =
+      readFileSync(new URL(`../../../../../../deploy/monitoring/${file}`, import.meta.url), 'utf8').match(
+        /\bquorate_\w+/g,
+      ) ?? [];
     expect(asked.length).toBeGreaterThan(5);
     expect(asked.map((name) => name.replace(/_(bucket|count)$/, '')).filter((name) => !known.has(name))).toEqual([]);
   }

@@ -1,8 +1,8 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { SeveritySchema } from '@quorate/core/health/condition';
-import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client';
 import type { Clock } from '@quorate/kit/clock';
 import { lazy } from '@quorate/kit/lazy';
+import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client';
 import { type BackupFigures, registerBackupGauges } from './backup-gauges';
 import { createJobFigures, type JobFigures } from './job-figures';
 import { type QueueFigures, registerQueueGauges } from './queue-gauges';
@@ -41,8 +41,16 @@ export const createExposition = (status: () => ClusterStatus, ports: ExpositionP
     registers: [registry],
   });
   const figures: readonly [name: string, help: string, read: (status: ClusterStatus) => number | null][] = [
-    ['quorate_has_quorum', "Whether the cluster has quorum, according to this replica's etcd member (1 or 0).", ({ quorum }) => Number(quorum.hasQuorum)],
-    ['quorate_is_leader', 'Whether this replica is the etcd leader (1 or 0).', ({ leaderId, servedBy }) => Number(leaderId === servedBy.memberId)],
+    [
+      'quorate_has_quorum',
+      "Whether the cluster has quorum, according to this replica's etcd member (1 or 0).",
+      ({ quorum }) => Number(quorum.hasQuorum),
+    ],
+    [
+      'quorate_is_leader',
+      'Whether this replica is the etcd leader (1 or 0).',
+      ({ leaderId, servedBy }) => Number(leaderId === servedBy.memberId),
+    ],
     ['quorate_voters', 'Number of voting members in the cluster.', ({ quorum }) => quorum.voters],
     ['quorate_voters_reachable', 'Number of reachable voting members.', ({ quorum }) => quorum.reachable],
     [
@@ -61,7 +69,11 @@ export const createExposition = (status: () => ClusterStatus, ports: ExpositionP
       'Number of Raft links between members that are down in one or both directions.',
       ({ links }) => links.filter(({ state }) => state === 'cut' || state === 'one-way').length,
     ],
-    ['quorate_database_size_bytes', 'Size of the etcd database on this replica.', ({ members }) => members.find(({ isSelf }) => isSelf)?.dbSizeBytes ?? null],
+    [
+      'quorate_database_size_bytes',
+      'Size of the etcd database on this replica.',
+      ({ members }) => members.find(({ isSelf }) => isSelf)?.dbSizeBytes ?? null,
+    ],
     [
       'quorate_lag_entries',
       'Number of Raft log entries by which this replica lags behind the leader.',
@@ -97,7 +109,8 @@ export const createExposition = (status: () => ClusterStatus, ports: ExpositionP
     labelNames: ['severity'],
     registers: [registry],
     collect: () => {
-      for (const severity of SeveritySchema.options) conditions.set({ severity }, status().healthChecks.filter((one) => one.severity === severity).length);
+      for (const severity of SeveritySchema.options)
+        conditions.set({ severity }, status().healthChecks.filter((one) => one.severity === severity).length);
     },
   });
   registerBackupGauges(registry, ports.backups);
@@ -133,13 +146,21 @@ const createWindowFigures = (registry: Registry, window: () => Window): WindowFi
     buckets: WORK_BUCKETS,
     registers,
   });
-  const refused = new Counter({ name: 'quorate_write_refused_total', help: 'Total number of write requests rejected with TOO_MANY_UPDATES.', registers });
+  const refused = new Counter({
+    name: 'quorate_write_refused_total',
+    help: 'Total number of write requests rejected with TOO_MANY_UPDATES.',
+    registers,
+  });
   const gauge = (name: string, help: string, read: () => number): void => {
     const own: Gauge = new Gauge({ name, help, registers, collect: () => own.set(read()) });
   };
-  gauge('quorate_write_queue_size', 'Number of pending write requests on this replica, excluding those from administrators (queue_size).', () =>
-    window().waiting(),
+  gauge(
+    'quorate_write_queue_size',
+    'Number of pending write requests on this replica, excluding those from administrators (queue_size).',
+    () => window().waiting(),
   );
-  gauge('quorate_write_window_size', 'Current limit on pending write requests on this replica (window_size).', () => window().size());
+  gauge('quorate_write_window_size', 'Current limit on pending write requests on this replica (window_size).', () =>
+    window().size(),
+  );
   return { worked: (tookMs) => work.observe(tookMs / 1_000), refused: () => refused.inc() };
 };

@@ -2,8 +2,8 @@
 import { randomInt } from 'node:crypto';
 import type { MetricsPoint } from '@quorate/core/api/metrics';
 import { FINISHED_JOB_PHASES, type FinishedJobPhase } from '@quorate/core/jobs/phase';
-import { Counter, Gauge, Histogram, type Registry } from 'prom-client';
 import { percentile } from '@quorate/host/percentile';
+import { Counter, Gauge, Histogram, type Registry } from 'prom-client';
 
 /** Bounds in seconds: at low load a job is picked up within milliseconds, behind a backlog after hours. */
 const PICKUP_BUCKETS = [0.001, 0.002, 0.003, 0.006, 0.0125, 0.025, 0.05, 0.1, 0.25, 1, 5, 30, 300, 3_600];
@@ -44,10 +44,21 @@ export const createJobFigures = (registry: Registry): JobFigures => {
     buckets: DURATION_BUCKETS,
     registers,
   });
-  const running = new Gauge({ name: 'quorate_jobs_running', help: 'Number of jobs currently running on this replica.', registers });
+  const running = new Gauge({
+    name: 'quorate_jobs_running',
+    help: 'Number of jobs currently running on this replica.',
+    registers,
+  });
   for (const phase of FINISHED_JOB_PHASES) finished.inc({ phase }, 0);
 
-  const empty = (now: number) => ({ enqueued: 0, succeeded: 0, failed: 0, running: now, waitsMs: [] as number[], waits: 0 });
+  const empty = (now: number) => ({
+    enqueued: 0,
+    succeeded: 0,
+    failed: 0,
+    running: now,
+    waitsMs: [] as number[],
+    waits: 0,
+  });
   let now = 0;
   let part = empty(0);
   return {
@@ -84,7 +95,8 @@ export const createJobFigures = (registry: Registry): JobFigures => {
 export const summariseJobs = (parts: readonly JobsPart[]): NonNullable<MetricsPoint['jobs']> => {
   const waitsMs = parts.flatMap((part) => part.waitsMs);
   const sum = (of: 'enqueued' | 'succeeded' | 'failed'): number => parts.reduce((total, part) => total + part[of], 0);
-  const at = (share: number): number | null => (waitsMs.length === 0 ? null : Math.round(percentile(waitsMs, share) * 100) / 100);
+  const at = (share: number): number | null =>
+    waitsMs.length === 0 ? null : Math.round(percentile(waitsMs, share) * 100) / 100;
   return {
     enqueued: sum('enqueued'),
     succeeded: sum('succeeded'),

@@ -2,7 +2,16 @@ import { Registry } from 'prom-client';
 import { expect, it } from 'vitest';
 import { type QueueFigures, registerQueueGauges } from './queue-gauges';
 
-const counts = { scheduled: 0, queued: 2, running: 1, retrying: 0, succeeded: 40, failed: 3, cancelled: 0, quarantined: 0 };
+const counts = {
+  scheduled: 0,
+  queued: 2,
+  running: 1,
+  retrying: 0,
+  succeeded: 40,
+  failed: 3,
+  cancelled: 0,
+  quarantined: 0,
+};
 const setUp = (read: () => Promise<QueueFigures>) => {
   const registry = new Registry();
   let nowMs = 0;

@@ -1,6 +1,6 @@
 import type { JobPhase } from '@quorate/core/jobs/phase';
-import { Gauge, type Registry } from 'prom-client';
 import type { Clock } from '@quorate/kit/clock';
+import { Gauge, type Registry } from 'prom-client';
 
 export type QueueFigures = readonly { readonly queue: string; readonly counts: Readonly<Record<JobPhase, number>> }[];
 
@@ -32,7 +32,8 @@ export const registerQueueGauges = (
     collect: async () => {
       const queues = await figures();
       gauge.reset();
-      for (const { queue, counts } of queues ?? []) for (const [phase, count] of Object.entries(counts)) gauge.set({ queue, phase }, count);
+      for (const { queue, counts } of queues ?? [])
+        for (const [phase, count] of Object.entries(counts)) gauge.set({ queue, phase }, count);
     },
   });
 };

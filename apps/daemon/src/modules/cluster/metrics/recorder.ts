@@ -56,7 +56,14 @@ export const createRecorder = (deps: RecorderDeps): Recorder => {
   const readMetrics = async (signal: AbortSignal): Promise<EtcdMetrics | null> => {
     const mark = deps.unwatched?.() ?? null;
     read.turns += 1;
-    if (before !== null && mark !== null && mark === read.mark && read.turns < CALM_TURNS && links.every(({ isUp }) => isUp)) return before;
+    if (
+      before !== null &&
+      mark !== null &&
+      mark === read.mark &&
+      read.turns < CALM_TURNS &&
+      links.every(({ isUp }) => isUp)
+    )
+      return before;
     read = { mark, turns: 0 };
     return deps.readMetrics(signal).catch(() => null);
   };
@@ -95,7 +102,9 @@ export const createRecorder = (deps: RecorderDeps): Recorder => {
         ...taken,
         confirmedReadMs,
         fsyncMs,
-        lag: Object.fromEntries(deps.status().members.flatMap(({ id, lagEntries }) => (lagEntries === null ? [] : [[id, lagEntries]]))),
+        lag: Object.fromEntries(
+          deps.status().members.flatMap(({ id, lagEntries }) => (lagEntries === null ? [] : [[id, lagEntries]])),
+        ),
         dbSizeBytes: etcd === null ? null : Number(etcd.dbSizeBytes),
         dbInUseBytes: etcd === null ? null : Number(etcd.dbInUseBytes),
         leaderId: deps.status().leaderId,
@@ -106,13 +115,19 @@ export const createRecorder = (deps: RecorderDeps): Recorder => {
     },
     history: (span, about) => {
       const isFine = span === '30m';
-      return { ...about, stepSeconds: METRICS_STEPS[isFine ? 'fine' : 'coarse'].stepSeconds, points: [...(isFine ? series.fine() : series.coarse())] };
+      return {
+        ...about,
+        stepSeconds: METRICS_STEPS[isFine ? 'fine' : 'coarse'].stepSeconds,
+        points: [...(isFine ? series.fine() : series.coarse())],
+      };
     },
   };
 };
 
 const sizesOf = (points: readonly MetricsPoint[]): SizePoint[] =>
-  points.flatMap(({ at, dbInUseBytes }) => (dbInUseBytes === null ? [] : [{ atMs: Date.parse(at), inUseBytes: dbInUseBytes }]));
+  points.flatMap(({ at, dbInUseBytes }) =>
+    dbInUseBytes === null ? [] : [{ atMs: Date.parse(at), inUseBytes: dbInUseBytes }],
+  );
 
 const timeRead = async (deps: RecorderDeps, signal: AbortSignal): Promise<number | null> => {
   const startedAt = deps.clock.monotonic();
@@ -131,7 +146,11 @@ const meanFsyncMs = (now: EtcdMetrics, before: EtcdMetrics): number | null => {
 };
 
 /** The same client, with every acknowledged transaction timed. */
-export const timeWrites = <E extends Pick<EtcdClient, 'txn'>>(etcd: E, clock: Clock, note: (durationMs: number) => void): E => ({
+export const timeWrites = <E extends Pick<EtcdClient, 'txn'>>(
+  etcd: E,
+  clock: Clock,
+  note: (durationMs: number) => void,
+): E => ({
   ...etcd,
   txn: async (txn, call) => {
     const startedAt = clock.monotonic();

@@ -10,7 +10,15 @@ declare module '../../../platform/rpc/services' {
 }
 
 const metricsHistory = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/metrics', status: 200, summary: 'Get recent metrics of this replica', tag: 'cluster' } })
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/metrics',
+      status: 200,
+      summary: 'Get recent metrics of this replica',
+      tag: 'cluster',
+    },
+  })
   .input(MetricsInputSchema.strict())
   .output(MetricsOutputSchema)
   .query(({ ctx, input }) => ctx.services.metrics.history(input.span));

@@ -21,18 +21,31 @@ describe('a point', () => {
   });
 
   it('holds percentiles over the writes of all its samples, and the count of those that were not kept too', () => {
-    const point = summarise([sample({ writesMs: [1, 2, 3], writeCount: 3 }), sample({ writesMs: [100], writeCount: 997 })]);
+    const point = summarise([
+      sample({ writesMs: [1, 2, 3], writeCount: 3 }),
+      sample({ writesMs: [100], writeCount: 997 }),
+    ]);
     expect(point?.writes).toEqual({ count: 1000, p50Ms: 2, p99Ms: 100 });
   });
 
   it('shows the worst lag, the last sizes, and a failed read as no figure', () => {
-    const point = summarise([sample({ lag: { a: 7, b: 1 }, confirmedReadMs: 2 }), sample({ lag: { a: 3 }, confirmedReadMs: null, dbSizeBytes: 200 })]);
+    const point = summarise([
+      sample({ lag: { a: 7, b: 1 }, confirmedReadMs: 2 }),
+      sample({ lag: { a: 3 }, confirmedReadMs: null, dbSizeBytes: 200 }),
+    ]);
     expect(point).toMatchObject({ lag: { a: 7, b: 1 }, confirmedReadMs: null, dbSizeBytes: 200 });
   });
 });
 
 it('sums the jobs of its samples', () => {
-  expect(summarise([sample(), sample()])?.jobs).toEqual({ enqueued: 4, succeeded: 2, failed: 0, pickupP50Ms: 3, pickupP99Ms: 3, running: 4 });
+  expect(summarise([sample(), sample()])?.jobs).toEqual({
+    enqueued: 4,
+    succeeded: 2,
+    failed: 0,
+    pickupP50Ms: 3,
+    pickupP99Ms: 3,
+    running: 4,
+  });
 });
 
 describe('the series', () => {

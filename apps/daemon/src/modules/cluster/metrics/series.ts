@@ -3,7 +3,11 @@ import { percentile } from '@quorate/host/percentile';
 import { type JobsPart, summariseJobs } from './job-figures';
 
 /** What is measured in one fine interval. `writesMs` holds at most `MAX_WRITES` durations; `writeCount` counts them all. */
-export type Sample = Omit<MetricsPoint, 'writes' | 'jobs'> & { readonly writesMs: readonly number[]; readonly writeCount: number; readonly jobs: JobsPart };
+export type Sample = Omit<MetricsPoint, 'writes' | 'jobs'> & {
+  readonly writesMs: readonly number[];
+  readonly writeCount: number;
+  readonly jobs: JobsPart;
+};
 
 /** Durations kept per interval: enough for a 99th percentile, bounded under any load. */
 export const MAX_WRITES = 512;
@@ -50,7 +54,10 @@ export const summarise = (samples: readonly Sample[]): MetricsPoint | null => {
   return {
     ...latest,
     at: first.at,
-    writes: count === 0 ? null : { count, p50Ms: round(percentile(durations, 0.5)), p99Ms: round(percentile(durations, 0.99)) },
+    writes:
+      count === 0
+        ? null
+        : { count, p50Ms: round(percentile(durations, 0.5)), p99Ms: round(percentile(durations, 0.99)) },
     confirmedReadMs: worst(samples.map((sample) => sample.confirmedReadMs)),
     fsyncMs: mean(samples.flatMap((sample) => (sample.fsyncMs === null ? [] : [sample.fsyncMs]))),
     lag: worstLag(samples),
@@ -64,11 +71,13 @@ const worst = (values: readonly (number | null)[]): number | null => {
   return known.length < values.length || known.length === 0 ? null : Math.max(...known);
 };
 
-const mean = (values: readonly number[]): number | null => (values.length === 0 ? null : round(values.reduce((sum, value) => sum + value, 0) / values.length));
+const mean = (values: readonly number[]): number | null =>
+  values.length === 0 ? null : round(values.reduce((sum, value) => sum + value, 0) / values.length);
 
 const worstLag = (samples: readonly Sample[]): Record<string, number> => {
   const lag = new Map<string, number>();
-  for (const sample of samples) for (const [id, entries] of Object.entries(sample.lag)) lag.set(id, Math.max(entries, lag.get(id) ?? 0));
+  for (const sample of samples)
+    for (const [id, entries] of Object.entries(sample.lag)) lag.set(id, Math.max(entries, lag.get(id) ?? 0));
   return Object.fromEntries(lag);
 };
 

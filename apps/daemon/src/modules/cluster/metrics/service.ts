@@ -16,7 +16,13 @@ type MetricsContext = Pick<Here, 'config' | 'self'> & {
 };
 
 /** `moduleMetrics` returns the metrics of higher modules in the Prometheus text format. */
-export const createMetricsService = ({ config, exposition, recorder, self }: MetricsContext, moduleMetrics: () => Promise<string>): MetricsService => ({
-  exposition: async () => ({ contentType: exposition.contentType, text: (await Promise.all([exposition.text(), moduleMetrics()])).join('') }),
+export const createMetricsService = (
+  { config, exposition, recorder, self }: MetricsContext,
+  moduleMetrics: () => Promise<string>,
+): MetricsService => ({
+  exposition: async () => ({
+    contentType: exposition.contentType,
+    text: (await Promise.all([exposition.text(), moduleMetrics()])).join(''),
+  }),
   history: (span) => recorder.history(span, { replica: self().name, quotaBytes: config.etcd.quota_backend_bytes }),
 });

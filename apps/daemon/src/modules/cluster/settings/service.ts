@@ -5,7 +5,8 @@ import type { Here } from '../../../platform/context';
 
 export type SettingsService = { readonly show: () => SettingsOutput };
 
-type SettingsContext = Pick<Here, 'clock' | 'config' | 'observer' | 'paths' | 'self'> & Pick<SettingsOutput, 'configFile'>;
+type SettingsContext = Pick<Here, 'clock' | 'config' | 'observer' | 'paths' | 'self'> &
+  Pick<SettingsOutput, 'configFile'>;
 type Installation = Pick<SettingsOutput, 'timers'> & { readonly etcdVersion: string };
 
 /** What the page shows of the installation itself. */
@@ -20,7 +21,11 @@ export const createSettings = (
       replica: self().name,
       configFile,
       dataDir: paths.dataDir,
-      versions: { quorate: QUORATE_VERSION, etcd: observer.etcdStatus()?.version ?? etcdVersion, node: process.versions.node },
+      versions: {
+        quorate: QUORATE_VERSION,
+        etcd: observer.etcdStatus()?.version ?? etcdVersion,
+        node: process.versions.node,
+      },
       timers,
       startedAt,
       settings,

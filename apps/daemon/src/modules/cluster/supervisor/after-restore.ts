@@ -8,14 +8,14 @@ import { begun, lineageOf } from '@quorate/core/outward/lineage';
 import type { EtcdClient, Op } from '@quorate/etcd/api';
 import { randomHex } from '@quorate/kit/ids';
 import { createAuditStore } from '../../../platform/audit/store';
+import { keys } from '../../../platform/store/keys';
+import { createCodec } from '../../../platform/store/records';
+import { keyOfPath } from '../../../platform/store/walk-records';
+import { credentialsCodec, userCodec } from '../../access/users/store';
 import { type CaRow, CaRowSchema } from '../certificates/ca-store';
 import { type ClusterKeyRow, ClusterKeyRowSchema } from '../certificates/cluster-key-store';
-import { keys } from '../../../platform/store/keys';
-import { createOutwardStore } from '../suspension/store';
-import { createCodec } from '../../../platform/store/records';
 import { ReplicaRowSchema } from '../membership/replicas-store';
-import { credentialsCodec, userCodec } from '../../access/users/store';
-import { keyOfPath } from '../../../platform/store/walk-records';
+import { createOutwardStore } from '../suspension/store';
 
 /** Behind every key that begins so. */
 const LAST = '\u{10ffff}';
@@ -45,11 +45,20 @@ export const dropSealed = async (
   const names: string[] = [];
   const put = (key: string, value: Uint8Array): Op => ({ kind: 'put', key, value });
   const clusterKey = put(keys.clusterKey, createCodec(ClusterKeyRowSchema).encode({ v: 1, ...row }));
-  await etcd.txn({ compares: [], then: [clusterKey, below(keys.once), { kind: 'delete', key: keys.keyRotation }] }, { signal });
+  await etcd.txn(
+    { compares: [], then: [clusterKey, below(keys.once), { kind: 'delete', key: keys.keyRotation }] },
+    { signal },
+  );
   for (const kv of (await etcd.range({ prefix: keys.credentials('') }, { signal })).kvs) {
     const { value: credentials } = credentialsCodec.decode(kv);
     if (credentials.secondFactor === null && credentials.pending === null) continue;
-    await etcd.txn({ compares: [], then: [put(kv.key, credentialsCodec.encode({ ...credentials, secondFactor: null, pending: null }))] }, { signal });
+    await etcd.txn(
+      {
+        compares: [],
+        then: [put(kv.key, credentialsCodec.encode({ ...credentials, secondFactor: null, pending: null }))],
+      },
+      { signal },
+    );
     const user = await etcd.get(keys.user(credentials.id), { signal });
     if (user !== null && credentials.secondFactor !== null) names.push(userCodec.decode(user).value.userName);
   }
@@ -67,7 +76,10 @@ export type RestoredFacts = {
 };
 
 /** Whose data these are. Throws RECORD_UNREADABLE. */
-export const readRestored = async (etcd: Pick<EtcdClient, 'get' | 'range'>, signal: AbortSignal): Promise<RestoredFacts> => {
+export const readRestored = async (
+  etcd: Pick<EtcdClient, 'get' | 'range'>,
+  signal: AbortSignal,
+): Promise<RestoredFacts> => {
   const ca = await etcd.get(keys.ca, { signal });
   const clusterKey = await etcd.get(keys.clusterKey, { signal });
   const replicas = await etcd.range({ prefix: keys.replicas, limit: 1_000 }, { signal });
@@ -101,14 +113,29 @@ type Beginning = {
 };
 
 /** Whether the new cluster acts outwards stands in its data before anybody serves them: no replica of a copy can miss it. */
-export const beginLineage = async (etcd: EtcdClient, { file, name, takesOverBy: by, generation, nowMs }: Beginning, signal: AbortSignal): Promise<void> => {
+export const beginLineage = async (
+  etcd: EtcdClient,
+  { file, name, takesOverBy: by, generation, nowMs }: Beginning,
+  signal: AbortSignal,
+): Promise<void> => {
   const what = `restored from ${basename(file)} on ${name}`;
   const hold = by === null ? { why: 'restored' as const, what, sinceMs: nowMs } : null;
   const said = by === null ? null : { by, atMs: nowMs };
-  await createOutwardStore(etcd).change((row) => begun(row, { lineage: lineageOf(generation, randomHex(3)), hold, said }), { signal });
+  await createOutwardStore(etcd).change(
+    (row) => begun(row, { lineage: lineageOf(generation, randomHex(3)), hold, said }),
+    { signal },
+  );
   if (by === null) return;
   const actor = { kind: 'admin-socket' as const, name: by, id: null, role: 'admin' };
-  const entry = { at: new Date(nowMs).toISOString(), actor, from: 'this host', replica: name, action: 'cluster.takeOver', target: '', input: '{}' };
+  const entry = {
+    at: new Date(nowMs).toISOString(),
+    actor,
+    from: 'this host',
+    replica: name,
+    action: 'cluster.takeOver',
+    target: '',
+    input: '{}',
+  };
   await createAuditStore(etcd).append(
     { ...entry, before: null, after: JSON.stringify({ what, generation }), result: 'done', code: null, requestId: '' },
     undefined,

@@ -37,7 +37,13 @@ const observe = () =>
 
 describe('a look at the disk before a boot', () => {
   it('finds nothing on an empty host, and leaves it empty', async () => {
-    expect(await observe()).toMatchObject({ hasWal: false, identity: null, hasCaCert: false, hasCaKey: false, hasClusterKey: false });
+    expect(await observe()).toMatchObject({
+      hasWal: false,
+      identity: null,
+      hasCaCert: false,
+      hasCaKey: false,
+      hasClusterKey: false,
+    });
     expect(await readdir(dataDir)).toEqual([]);
   });
 
@@ -48,7 +54,13 @@ describe('a look at the disk before a boot', () => {
     await writeFile(join(dataDir, 'ca.crt'), '');
     await writeFile(join(dataDir, 'ca.key'), '');
     await writeFile(join(dataDir, 'cluster.key'), '');
-    expect(await observe()).toMatchObject({ hasWal: true, identity: IDENTITY, hasCaCert: true, hasCaKey: true, hasClusterKey: true });
+    expect(await observe()).toMatchObject({
+      hasWal: true,
+      identity: IDENTITY,
+      hasCaCert: true,
+      hasCaKey: true,
+      hasClusterKey: true,
+    });
   });
 
   it('takes a member directory without a write-ahead log for what it is: no member yet', async () => {
@@ -72,6 +84,9 @@ describe('identity.json', () => {
     ['of a name that cannot be', JSON.stringify({ ...IDENTITY, memberName: '-' })],
   ])('that is %s is DATA_DIR_CORRUPT, never a new member', async (_title, text) => {
     await writeFile(join(dataDir, 'identity.json'), text);
-    await expect(observe()).rejects.toMatchObject({ code: 'DATA_DIR_CORRUPT', data: { file: join(dataDir, 'identity.json') } });
+    await expect(observe()).rejects.toMatchObject({
+      code: 'DATA_DIR_CORRUPT',
+      data: { file: join(dataDir, 'identity.json') },
+    });
   });
 });

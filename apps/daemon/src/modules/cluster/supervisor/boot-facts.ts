@@ -3,7 +3,10 @@ import { join } from 'node:path';
 import type { BootFacts } from './boot-plan';
 import { readIdentity } from './identity';
 
-type Places = Pick<BootFacts, 'mode' | 'configuredName' | 'dataDir' | 'etcdDir' | 'caCertFile' | 'caKeyFile' | 'clusterKeyFile' | 'pendingJoin'>;
+type Places = Pick<
+  BootFacts,
+  'mode' | 'configuredName' | 'dataDir' | 'etcdDir' | 'caCertFile' | 'caKeyFile' | 'clusterKeyFile' | 'pendingJoin'
+>;
 
 /** Looks at the disk for `planBoot`. Changes nothing. */
 export const observeBoot = async (places: Places): Promise<BootFacts> => {

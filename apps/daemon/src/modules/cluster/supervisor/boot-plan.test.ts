@@ -17,19 +17,46 @@ const empty: BootFacts = {
   pendingJoin: null,
 };
 const identity = (joinId: string | null, hasServed = true) => ({ memberName: 'quorate-0', joinId, hasServed });
-const withData: BootFacts = { ...empty, hasWal: true, identity: identity(null), hasCaCert: true, hasCaKey: true, hasClusterKey: true };
+const withData: BootFacts = {
+  ...empty,
+  hasWal: true,
+  identity: identity(null),
+  hasCaCert: true,
+  hasCaKey: true,
+  hasClusterKey: true,
+};
 const joining = { joinId: 'a'.repeat(32), name: 'quorate-0' };
 
 describe('planBoot', () => {
   it.each([
     ['an empty host in mode single starts a cluster of one', empty, { kind: 'new-single' }],
     ['an empty host in mode join joins', { ...empty, mode: 'join' }, { kind: 'join' }],
-    ['a host with the shared CA bootstraps', { ...empty, mode: 'bootstrap', hasCaCert: true, hasCaKey: true, hasClusterKey: true }, { kind: 'new-bootstrap' }],
+    [
+      'a host with the shared CA bootstraps',
+      { ...empty, mode: 'bootstrap', hasCaCert: true, hasCaKey: true, hasClusterKey: true },
+      { kind: 'new-bootstrap' },
+    ],
     ['a member with data resumes', withData, { kind: 'resume', modeIgnored: false }],
-    ['a member with data resumes although the mode says bootstrap', { ...withData, mode: 'bootstrap' }, { kind: 'resume', modeIgnored: false }],
-    ['a single member with data resumes although the mode says join, and says so', { ...withData, mode: 'join' }, { kind: 'resume', modeIgnored: true }],
-    ['a member that joined resumes in mode join', { ...withData, mode: 'join', identity: identity('b'.repeat(32)) }, { kind: 'resume', modeIgnored: false }],
-    ['a join that was asked for goes before local data', { ...withData, mode: 'join', pendingJoin: joining }, { kind: 'join' }],
+    [
+      'a member with data resumes although the mode says bootstrap',
+      { ...withData, mode: 'bootstrap' },
+      { kind: 'resume', modeIgnored: false },
+    ],
+    [
+      'a single member with data resumes although the mode says join, and says so',
+      { ...withData, mode: 'join' },
+      { kind: 'resume', modeIgnored: true },
+    ],
+    [
+      'a member that joined resumes in mode join',
+      { ...withData, mode: 'join', identity: identity('b'.repeat(32)) },
+      { kind: 'resume', modeIgnored: false },
+    ],
+    [
+      'a join that was asked for goes before local data',
+      { ...withData, mode: 'join', pendingJoin: joining },
+      { kind: 'join' },
+    ],
     [
       'a join that installed its member and has data resumes',
       { ...withData, mode: 'join', pendingJoin: joining, identity: identity(joining.joinId) },
@@ -70,11 +97,27 @@ describe('planBoot', () => {
       { ...empty, mode: 'bootstrap' },
       ['/var/lib/quorate/ca/cluster-ca.crt', '/var/lib/quorate/ca/cluster-ca.key', '/var/lib/quorate/ca/cluster.key'],
     ],
-    ['the one missing CA file', { ...empty, mode: 'bootstrap', hasCaCert: true, hasClusterKey: true }, ['/var/lib/quorate/ca/cluster-ca.key']],
-    ['a missing cluster key', { ...empty, mode: 'bootstrap', hasCaCert: true, hasCaKey: true }, ['/var/lib/quorate/ca/cluster.key']],
-    ['the files of a partial join', { ...empty, mode: 'join', hasCaCert: true }, ['/var/lib/quorate/ca/cluster-ca.crt']],
+    [
+      'the one missing CA file',
+      { ...empty, mode: 'bootstrap', hasCaCert: true, hasClusterKey: true },
+      ['/var/lib/quorate/ca/cluster-ca.key'],
+    ],
+    [
+      'a missing cluster key',
+      { ...empty, mode: 'bootstrap', hasCaCert: true, hasCaKey: true },
+      ['/var/lib/quorate/ca/cluster.key'],
+    ],
+    [
+      'the files of a partial join',
+      { ...empty, mode: 'join', hasCaCert: true },
+      ['/var/lib/quorate/ca/cluster-ca.crt'],
+    ],
     ['both names', { ...withData, configuredName: 'quorate-9' }, ['quorate-0', 'quorate-9']],
-    ['where data are missing', { ...withData, hasWal: false }, ['/var/lib/quorate/identity.json', '/var/lib/quorate/etcd']],
+    [
+      'where data are missing',
+      { ...withData, hasWal: false },
+      ['/var/lib/quorate/identity.json', '/var/lib/quorate/etcd'],
+    ],
   ] as const)('names %s', (_title, facts, texts) => {
     for (const text of texts) expect(() => planBoot(facts as BootFacts)).toThrow(text);
   });

@@ -13,7 +13,11 @@ export type BootFacts = {
   readonly clusterKeyFile: string;
   /** The etcd member directory holds a write-ahead log. */
   readonly hasWal: boolean;
-  readonly identity: { readonly memberName: string; readonly joinId: string | null; readonly hasServed: boolean } | null;
+  readonly identity: {
+    readonly memberName: string;
+    readonly joinId: string | null;
+    readonly hasServed: boolean;
+  } | null;
   readonly hasCaCert: boolean;
   readonly hasCaKey: boolean;
   readonly hasClusterKey: boolean;

@@ -17,13 +17,18 @@ export type LocalCa = {
  * time before, where it names a former one, the present one takes its place. Resolves to whether the cluster is new, and to the former CAs that
  * the row knows of.
  */
-export const reconcileCa = async (store: CaStore, local: LocalCa, signal: AbortSignal): Promise<{ isNew: boolean; former: readonly string[] }> => {
+export const reconcileCa = async (
+  store: CaStore,
+  local: LocalCa,
+  signal: AbortSignal,
+): Promise<{ isNew: boolean; former: readonly string[] }> => {
   const { ca, trusted = [], former = [] } = local;
   const found = await store.get({ signal });
   const own = { v: 1 as const, certPem: ca.certPem, fingerprint: ca.fingerprint, clusterId: ca.clusterId };
   const isNew = found === null && (await store.create(own, { signal }));
   const row = found ?? (await store.get({ signal }));
-  if (row !== null && (row.fingerprint === ca.fingerprint || trusted.includes(row.fingerprint))) return { isNew, former: row.former ?? [] };
+  if (row !== null && (row.fingerprint === ca.fingerprint || trusted.includes(row.fingerprint)))
+    return { isNew, former: row.former ?? [] };
   if (row !== null && former.includes(row.fingerprint)) {
     // Whoever is first does it for all.
     await store.supersede({ ...own, former: [...former] }, { signal });

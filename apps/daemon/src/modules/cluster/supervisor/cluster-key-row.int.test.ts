@@ -1,7 +1,6 @@
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import {
   createClusterKey,
@@ -12,8 +11,9 @@ import {
   saveClusterKey,
   withKey,
 } from '@quorate/pki/cluster-key';
-import { createClusterKeyStore } from '../certificates/cluster-key-store';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
+import { createClusterKeyStore } from '../certificates/cluster-key-store';
 import { settleClusterKey } from './cluster-key-row';
 
 const NEVER = new AbortController().signal;
@@ -34,9 +34,17 @@ afterEach(() => rm(dir, { recursive: true, force: true }));
 const row = () => createClusterKeyStore(server.client).get();
 const fileOf = (name: string) => join(dir, name, 'cluster.key');
 /** A voter of this name; the others that it could ask hold `others`. */
-const settle = async (name: string, others: readonly StoredClusterKey[] = [], store = createClusterKeyStore(server.client)) => {
+const settle = async (
+  name: string,
+  others: readonly StoredClusterKey[] = [],
+  store = createClusterKeyStore(server.client),
+) => {
   const fetch = async (keyId: string) => others.find(({ key }) => key.keyId === keyId) ?? null;
-  return settleClusterKey({ store, file: fileOf(name), clock: { now: () => NOON_MS }, memberName: name, fetch }, await readClusterKey(fileOf(name)), NEVER);
+  return settleClusterKey(
+    { store, file: fileOf(name), clock: { now: () => NOON_MS }, memberName: name, fetch },
+    await readClusterKey(fileOf(name)),
+    NEVER,
+  );
 };
 
 describe('a voter with a cluster key', () => {
@@ -54,7 +62,9 @@ describe('a voter with a cluster key', () => {
     await settle('a');
     await expect(settle('b', [first])).rejects.toMatchObject({
       code: 'CLUSTER_KEY_DIVERGED',
-      message: expect.stringMatching(new RegExp(`${fileOf('b')}.*${other.key.keyId}.*recorded in etcd.*${first.key.keyId}`)),
+      message: expect.stringMatching(
+        new RegExp(`${fileOf('b')}.*${other.key.keyId}.*recorded in etcd.*${first.key.keyId}`),
+      ),
       hint: expect.stringContaining(fileOf('b')),
       data: { file: fileOf('b'), fileKeyId: other.key.keyId, rowKeyId: first.key.keyId },
     });
@@ -116,7 +126,12 @@ describe('a voter without a cluster key', () => {
 
   it('that died after the row was written, before its file was, goes on with what it offered', async () => {
     const offered = await loadOrCreatePendingKey(fileOf('a'));
-    await createClusterKeyStore(server.client).create({ v: 1, keyId: offered.key.keyId, createdAtMs: NOON_MS, createdBy: 'a' });
+    await createClusterKeyStore(server.client).create({
+      v: 1,
+      keyId: offered.key.keyId,
+      createdAtMs: NOON_MS,
+      createdBy: 'a',
+    });
     expect((await settle('a'))?.text).toBe(offered.text);
   });
 

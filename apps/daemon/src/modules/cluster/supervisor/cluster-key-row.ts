@@ -1,6 +1,13 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
-import { adoptPendingKey, loadOrCreatePendingKey, readPendingKey, type StoredClusterKey, saveClusterKey, withCurrent } from '@quorate/pki/cluster-key';
+import {
+  adoptPendingKey,
+  loadOrCreatePendingKey,
+  readPendingKey,
+  type StoredClusterKey,
+  saveClusterKey,
+  withCurrent,
+} from '@quorate/pki/cluster-key';
 import type { ClusterKeyStore } from '../certificates/cluster-key-store';
 
 export type SettleClusterKeyDeps = {
@@ -20,7 +27,11 @@ export type SettleClusterKeyDeps = {
  * Resolves to the key, on disk by then; null when only others hold it and none of them answers: to be repeated. Throws CLUSTER_KEY_DIVERGED
  * naming file and row: what this replica sealed nobody else could open.
  */
-export const settleClusterKey = async (deps: SettleClusterKeyDeps, local: StoredClusterKey | null, signal: AbortSignal): Promise<StoredClusterKey | null> => {
+export const settleClusterKey = async (
+  deps: SettleClusterKeyDeps,
+  local: StoredClusterKey | null,
+  signal: AbortSignal,
+): Promise<StoredClusterKey | null> => {
   if (local !== null) {
     const decided = await decide(deps, local.key.keyId, signal);
     if (decided === local.key.keyId) return local;
@@ -43,12 +54,20 @@ export const settleClusterKey = async (deps: SettleClusterKeyDeps, local: Stored
 };
 
 /** The id of the cluster's key: the one in the row, which is `offered` when there was none. */
-const decide = async ({ store, clock, memberName }: SettleClusterKeyDeps, offered: string, signal: AbortSignal): Promise<string> => {
+const decide = async (
+  { store, clock, memberName }: SettleClusterKeyDeps,
+  offered: string,
+  signal: AbortSignal,
+): Promise<string> => {
   const row = await store.get({ signal });
   if (row !== null) return row.keyId;
-  if (await store.create({ v: 1, keyId: offered, createdAtMs: clock.now(), createdBy: memberName }, { signal })) return offered;
+  if (await store.create({ v: 1, keyId: offered, createdAtMs: clock.now(), createdBy: memberName }, { signal }))
+    return offered;
   const winner = await store.get({ signal });
-  if (winner === null) throw new AppError('CONFLICT', { message: 'the cluster key record was deleted from etcd while this replica was starting' });
+  if (winner === null)
+    throw new AppError('CONFLICT', {
+      message: 'the cluster key record was deleted from etcd while this replica was starting',
+    });
   return winner.keyId;
 };
 

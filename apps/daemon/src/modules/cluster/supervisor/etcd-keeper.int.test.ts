@@ -4,13 +4,13 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { EtcdProcess } from '@quorate/etcd/api';
 import { waitReady } from '@quorate/etcd/ready';
 import { bytes } from '@quorate/etcd/testing/bytes';
 import { createTestMember, type TestMember, testCerts } from '@quorate/etcd/testing/test-member';
 import { silentLogger } from '@quorate/kit/logger';
 import { isProcessAlive } from '@quorate/kit/process-info';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { type EtcdKeeper, type KeeperDeps, startEtcdKeeper } from './etcd-keeper';
 
 const ADDRESS = '127.0.24.111';
@@ -32,9 +32,17 @@ afterEach(async () => {
 afterAll(() => rm(directory, { recursive: true, force: true }));
 
 let names = 0;
-const createMember = async (flags: Parameters<typeof createTestMember>[0]['flags'] = () => ({})): Promise<TestMember> => {
+const createMember = async (
+  flags: Parameters<typeof createTestMember>[0]['flags'] = () => ({}),
+): Promise<TestMember> => {
   names += 1;
-  const member = await createTestMember({ directory, name: `k${names}`, address: ADDRESS, certs: testCerts(directory, [ADDRESS]), flags });
+  const member = await createTestMember({
+    directory,
+    name: `k${names}`,
+    address: ADDRESS,
+    certs: testCerts(directory, [ADDRESS]),
+    flags,
+  });
   members.push(member);
   return member;
 };
@@ -60,7 +68,8 @@ const createClock = (between: (pause: number) => Promise<void> = async () => und
 const keep = (member: TestMember, part: Partial<KeeperDeps> = {}): EtcdKeeper => {
   const keeper = startEtcdKeeper({
     spawn: member.spawn,
-    waitReady: async (process, signal) => void (await waitReady({ process, client: member.client, signal, timeoutMs: 20_000 })),
+    waitReady: async (process, signal) =>
+      void (await waitReady({ process, client: member.client, signal, timeoutMs: 20_000 })),
     clock: createClock().clock,
     logger: silentLogger,
     ...part,
@@ -69,7 +78,9 @@ const keep = (member: TestMember, part: Partial<KeeperDeps> = {}): EtcdKeeper =>
   return keeper;
 };
 const untilPhase = async (keeper: EtcdKeeper, phase: string, restarts = 0) => {
-  await expect.poll(() => keeper.state.get(), { timeout: 20_000, interval: 20 }).toMatchObject(phase === 'running' ? { phase, restarts } : { phase });
+  await expect
+    .poll(() => keeper.state.get(), { timeout: 20_000, interval: 20 })
+    .toMatchObject(phase === 'running' ? { phase, restarts } : { phase });
   return keeper.state.get();
 };
 
@@ -135,7 +146,8 @@ describe('etcd that is kept running', () => {
     const { hostname, port } = new URL(member.flags.clientUrl);
     const blocker = createServer((socket) => socket.destroy());
     const { clock, pauses } = createClock(async (pause) => {
-      if (pause === 1) await new Promise<void>((resolve) => blocker.listen({ host: hostname, port: Number(port) }, resolve));
+      if (pause === 1)
+        await new Promise<void>((resolve) => blocker.listen({ host: hostname, port: Number(port) }, resolve));
       if (pause === 3) await new Promise<void>((resolve) => blocker.close(() => resolve()));
     });
     const keeper = keep(member, { clock });
@@ -155,7 +167,10 @@ describe('etcd that cannot start', () => {
     try {
       const { clock, pauses } = createClock();
       const keeper = keep(await createMember(() => ({ clientUrl: `https://${ADDRESS}:${port}` })), { clock });
-      await expect(keeper.ready(NEVER)).rejects.toMatchObject({ code: 'ETCD_START_FAILED', data: { reason: 'address-in-use' } });
+      await expect(keeper.ready(NEVER)).rejects.toMatchObject({
+        code: 'ETCD_START_FAILED',
+        data: { reason: 'address-in-use' },
+      });
       expect(keeper.state.get()).toMatchObject({ phase: 'failed', error: { code: 'ETCD_START_FAILED' } });
       expect(pauses).toEqual([]);
     } finally {
@@ -197,7 +212,9 @@ describe('stopping', () => {
   });
 
   it('does not wait for a start that waits for a quorum', async () => {
-    const member = await createMember((own) => ({ initialCluster: `${own.name}=${own.peerUrl},absent=https://${ADDRESS}:9` }));
+    const member = await createMember((own) => ({
+      initialCluster: `${own.name}=${own.peerUrl},absent=https://${ADDRESS}:9`,
+    }));
     const keeper = keep(member);
     await expect.poll(() => keeper.process(), { timeout: 10_000 }).not.toBeNull();
     const startedAt = performance.now();
@@ -209,7 +226,8 @@ describe('stopping', () => {
 
   it('ends the pause before a restart', async () => {
     const member = await createMember();
-    const sleep = (_ms: number, signal: AbortSignal) => new Promise<void>((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
+    const sleep = (_ms: number, signal: AbortSignal) =>
+      new Promise<void>((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
     const keeper = keep(member, { clock: { ...createClock().clock, sleep } });
     await keeper.ready(NEVER);
     process.kill(member.process().pid, 'SIGKILL');
@@ -221,7 +239,9 @@ describe('stopping', () => {
   it('of whoever waits for etcd is told by the signal of the waiting', async () => {
     const reason = new AppError('STOPPING', { message: 'stop' });
     const abort = new AbortController();
-    const member = await createMember((own) => ({ initialCluster: `${own.name}=${own.peerUrl},absent=https://${ADDRESS}:9` }));
+    const member = await createMember((own) => ({
+      initialCluster: `${own.name}=${own.peerUrl},absent=https://${ADDRESS}:9`,
+    }));
     const never = keep(member);
     const waiting = expect(never.ready(abort.signal)).rejects.toBe(reason);
     abort.abort(reason);

@@ -96,8 +96,17 @@ export const startEtcdKeeper = (deps: KeeperDeps): EtcdKeeper => {
       restarts += 1;
       // If no process could be spawned, `child` is still the previous one, and its log is about an earlier failure.
       const lastLines = child === previous ? [] : (child?.lastLines() ?? []);
-      state.set({ phase: 'restarting', restarts, reason: errorChain(error).join(': '), remedy: isKnown(error) ? error.hint : null, lastLines });
-      deps.logger.error({ restarts, chain: errorChain(error), lastLines: lastLines.slice(-5) }, 'etcd exited unexpectedly; restarting');
+      state.set({
+        phase: 'restarting',
+        restarts,
+        reason: errorChain(error).join(': '),
+        remedy: isKnown(error) ? error.hint : null,
+        lastLines,
+      });
+      deps.logger.error(
+        { restarts, chain: errorChain(error), lastLines: lastLines.slice(-5) },
+        'etcd exited unexpectedly; restarting',
+      );
       await deps.clock.sleep(backoff.next(), stopping.signal).catch(() => undefined);
     }
   };
@@ -136,13 +145,19 @@ const isHopeless = (error: AppError): boolean => error.code === 'DATA_DIR_CORRUP
 const isAboutDisk = ({ code, data }: AppError): boolean =>
   code === 'DISK_FULL' || code === 'DISK_READ_ONLY' || data.reason === 'disk-full' || data.reason === 'read-only';
 
-const isKnown = ({ code, data }: AppError): boolean => code !== 'INTERNAL' && data.reason !== undefined && data.reason !== 'unknown';
+const isKnown = ({ code, data }: AppError): boolean =>
+  code !== 'INTERNAL' && data.reason !== undefined && data.reason !== 'unknown';
 
 /** Why an etcd ended that had served, where its last words tell it. */
 const endOf = (exit: EtcdExit): AppError => {
   const why = startFailure(exit);
   const known = isKnown(why) ? { cause: new Error(why.message), hint: why.hint } : {};
-  return new AppError('ETCD_UNAVAILABLE', { message: describeExit(exit), ...known, data: { reason: why.data.reason, lastLines: exit.lastLines } });
+  return new AppError('ETCD_UNAVAILABLE', {
+    message: describeExit(exit),
+    ...known,
+    data: { reason: why.data.reason, lastLines: exit.lastLines },
+  });
 };
 
-const describeExit = (exit: EtcdExit): string => (exit.signal === null ? `etcd exited with status ${exit.code}` : `etcd was terminated by ${exit.signal}`);
+const describeExit = (exit: EtcdExit): string =>
+  exit.signal === null ? `etcd exited with status ${exit.code}` : `etcd was terminated by ${exit.signal}`;

@@ -2,7 +2,6 @@ import { copyFile, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { formatTime } from '@quorate/core/text/format';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startPrivateEtcd } from '@quorate/etcd/private-etcd';
 import { findEtcdTool, testPath } from '@quorate/etcd/testing/etcd-binary';
 import { etcdctl } from '@quorate/etcd/testing/etcdctl';
@@ -13,6 +12,7 @@ import { silentLogger } from '@quorate/kit/logger';
 import type { ClusterCa } from '@quorate/pki/api';
 import { loadOrCreateClusterCa } from '@quorate/pki/ca-files';
 import { createClusterKey, loadOrCreateClusterKey } from '@quorate/pki/cluster-key';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createCaStore } from '../certificates/ca-store';
 import { createClusterKeyStore } from '../certificates/cluster-key-store';
 import { createReplicasStore } from '../membership/replicas-store';
@@ -33,7 +33,8 @@ const keep = () => join(directory, 'keys');
 const caAt = (dir: string) => ({ certFile: join(dir, 'cluster-ca.crt'), keyFile: join(dir, 'cluster-ca.key') });
 const keysTo = async (to: RestorePlaces): Promise<void> => {
   await mkdir(join(to.dataDir, 'ca'), { recursive: true });
-  for (const name of ['cluster-ca.crt', 'cluster-ca.key', 'cluster.key']) await copyFile(join(keep(), name), join(to.dataDir, 'ca', name));
+  for (const name of ['cluster-ca.crt', 'cluster-ca.key', 'cluster.key'])
+    await copyFile(join(keep(), name), join(to.dataDir, 'ca', name));
 };
 const deps = (part: Partial<FreshRestoreDeps> = {}): FreshRestoreDeps => ({
   places,
@@ -59,13 +60,21 @@ const wanted = (part: { replacesData?: boolean; generation?: number; keys?: KitK
   takenAt: null,
   ...part,
 });
-const put = (key: string, text = '{"v":1}') => source.client.txn({ compares: [], then: [{ kind: 'put', key, value: new TextEncoder().encode(text) }] });
+const put = (key: string, text = '{"v":1}') =>
+  source.client.txn({ compares: [], then: [{ kind: 'put', key, value: new TextEncoder().encode(text) }] });
 
 /** Every key that the data in place hold. */
 const keysInPlace = async (): Promise<{ keys: string[]; revision: bigint }> => {
   const { etcdDir, dataDir } = places;
   const etcd = await startPrivateEtcd(
-    { binary: findEtcdTool('etcd'), path: testPath(), dataDir: etcdDir, directory: dataDir, name: 'n1', logger: silentLogger },
+    {
+      binary: findEtcdTool('etcd'),
+      path: testPath(),
+      dataDir: etcdDir,
+      directory: dataDir,
+      name: 'n1',
+      logger: silentLogger,
+    },
     signal,
   );
   try {
@@ -82,13 +91,42 @@ beforeAll(async () => {
   await mkdir(keep());
   ca = await loadOrCreateClusterCa(caAt(keep()));
   const { key } = await loadOrCreateClusterKey(join(keep(), 'cluster.key'));
-  await createCaStore(source.client).create({ v: 1, certPem: ca.certPem, fingerprint: ca.fingerprint, clusterId: ca.clusterId });
+  await createCaStore(source.client).create({
+    v: 1,
+    certPem: ca.certPem,
+    fingerprint: ca.fingerprint,
+    clusterId: ca.clusterId,
+  });
   await createClusterKeyStore(source.client).create({ v: 1, keyId: key.keyId, createdAtMs: 1, createdBy: 'n1' });
-  const row = { v: 1, replicaUrl: 'https://a:8443', publicUrl: null, quorateVersion: '1', etcdVersion: '3.5.16', updatedAtMs: 1 } as const;
+  const row = {
+    v: 1,
+    replicaUrl: 'https://a:8443',
+    publicUrl: null,
+    quorateVersion: '1',
+    etcdVersion: '3.5.16',
+    updatedAtMs: 1,
+  } as const;
   await createReplicasStore(source.client).save({ ...row, memberId: '1', name: 'n1', generation: 2 });
   await createReplicasStore(source.client).save({ ...row, memberId: '2', name: 'n2', generation: 3 });
-  const goes = ['access/sessions/s', 'joins/j', 'join-admission', 'removals/1', 'maintenance/defragmenting', 'jobs/workers/w', 'jobs/owners/00'];
-  const stays = ['access/users/u', 'access/spent/x', 'join-tokens/t', 'jobs/claims/w/1', 'jobs/queues/q', 'schedules/s', 'audit/1', 'replicasx'];
+  const goes = [
+    'access/sessions/s',
+    'joins/j',
+    'join-admission',
+    'removals/1',
+    'maintenance/defragmenting',
+    'jobs/workers/w',
+    'jobs/owners/00',
+  ];
+  const stays = [
+    'access/users/u',
+    'access/spent/x',
+    'join-tokens/t',
+    'jobs/claims/w/1',
+    'jobs/queues/q',
+    'schedules/s',
+    'audit/1',
+    'replicasx',
+  ];
   for (const key of [...goes, ...stays]) await put(`/quorate/v1/${key}`);
   revision = (await source.client.status()).revision;
   file = join(directory, 'a.db');
@@ -116,7 +154,12 @@ describe('restoring into a host without data', () => {
     await keysTo(places);
     const restored = await restoreFresh(deps(), wanted(), signal);
     expect(restored).toMatchObject({ generation: 4, setAside: null });
-    expect(await readIdentity(places.dataDir)).toMatchObject({ clusterId: ca.clusterId, memberName: 'n1', generation: 4, joinId: null });
+    expect(await readIdentity(places.dataDir)).toMatchObject({
+      clusterId: ca.clusterId,
+      memberName: 'n1',
+      generation: 4,
+      joinId: null,
+    });
     expect((await readdir(places.dataDir)).sort()).toEqual(['ca', 'etcd', 'identity.json']);
     const { keys, revision: now } = await keysInPlace();
     expect(keys.map((key) => key.slice('/quorate/v1/'.length))).toEqual([
@@ -139,7 +182,10 @@ describe('restoring into a host without data', () => {
     await keysTo(places);
     const stored = join(directory, 'stored.db');
     await writeFile(stored, await encoded(await readFile(file), way));
-    expect(await restoreFresh(deps(), { ...wanted(), file: stored }, signal)).toMatchObject({ generation: 4, setAside: null });
+    expect(await restoreFresh(deps(), { ...wanted(), file: stored }, signal)).toMatchObject({
+      generation: 4,
+      setAside: null,
+    });
     expect((await keysInPlace()).keys).toHaveLength(11);
     expect((await readdir(places.etcdDir)).filter((name) => name !== 'member')).toEqual([]);
   });
@@ -147,7 +193,12 @@ describe('restoring into a host without data', () => {
   it('begins beyond the revisions of the data that it replaces, and hands a replay the very revision of the snapshot', async () => {
     await keysTo(places);
     const afters: bigint[] = [];
-    const again = { ...wanted(), replacesData: true, revision: String(revision), replay: async ({ after }: { after: bigint }) => void afters.push(after) };
+    const again = {
+      ...wanted(),
+      replacesData: true,
+      revision: String(revision),
+      replay: async ({ after }: { after: bigint }) => void afters.push(after),
+    };
     const first = await restoreFresh(deps(), again, signal);
     const second = await restoreFresh(deps(), again, signal);
     expect(BigInt(second.revision)).toBeGreaterThan(BigInt(first.revision) + 900_000_000n);
@@ -166,13 +217,19 @@ describe('restoring into a host without data', () => {
   ])('refuses without %s, and names the file', async (_what, code, present, file) => {
     await mkdir(join(places.dataDir, 'ca'));
     for (const name of present) await copyFile(join(keep(), name), join(places.dataDir, 'ca', name));
-    await expect(restoreFresh(deps(), wanted(), signal)).rejects.toMatchObject({ code, message: expect.stringContaining(join(places.dataDir, 'ca', file)) });
+    await expect(restoreFresh(deps(), wanted(), signal)).rejects.toMatchObject({
+      code,
+      message: expect.stringContaining(join(places.dataDir, 'ca', file)),
+    });
     expect([await hasData(places), await readdir(places.etcdDir)]).toEqual([false, []]);
   });
 
   it('refuses another CA and another cluster key, and names file and both', async () => {
     await loadOrCreateClusterCa(places.caFiles);
-    await expect(restoreFresh(deps(), wanted(), signal)).rejects.toMatchObject({ code: 'CA_DIVERGED', message: expect.stringContaining(ca.fingerprint) });
+    await expect(restoreFresh(deps(), wanted(), signal)).rejects.toMatchObject({
+      code: 'CA_DIVERGED',
+      message: expect.stringContaining(ca.fingerprint),
+    });
     await keysTo(places);
     await rm(places.clusterKeyFile);
     await loadOrCreateClusterKey(places.clusterKeyFile);
@@ -198,7 +255,13 @@ describe('restoring with a recovery kit', { tags: ['extended'] }, () => {
     const [caCert, caKey, clusterKey] = await Promise.all(
       ['cluster-ca.crt', 'cluster-ca.key', 'cluster.key'].map((name) => readFile(join(keep(), name), 'utf8')),
     );
-    return { caCert: caCert ?? '', caKey: caKey ?? '', clusterKey: clusterKey ?? '', formerCas: [], createdAt: '2026-11-21T16:51:00.000Z' };
+    return {
+      caCert: caCert ?? '',
+      caKey: caKey ?? '',
+      clusterKey: clusterKey ?? '',
+      formerCas: [],
+      createdAt: '2026-11-21T16:51:00.000Z',
+    };
   };
   const caHere = () => readdir(join(places.dataDir, 'ca')).catch(() => []);
   const killedAt = (point: string) => (name: string) => {
@@ -207,25 +270,40 @@ describe('restoring with a recovery kit', { tags: ['extended'] }, () => {
 
   it('puts its CA and cluster key in place together with the data', async () => {
     const keys = await kitKeys();
-    expect(await restoreFresh(deps(), wanted({ keys, generation: 9 }), signal)).toMatchObject({ generation: 10, setAside: null });
+    expect(await restoreFresh(deps(), wanted({ keys, generation: 9 }), signal)).toMatchObject({
+      generation: 10,
+      setAside: null,
+    });
     expect((await caHere()).sort()).toEqual(['cluster-ca.crt', 'cluster-ca.key', 'cluster.key']);
     expect(await readFile(places.caFiles.keyFile, 'utf8')).toBe(keys.caKey);
     expect((await readdir(places.dataDir)).sort()).toEqual(['ca', 'etcd', 'identity.json']);
     expect((await keysInPlace()).keys).toHaveLength(11);
   });
 
-  it.each(['restore:staged', 'restore:decided', 'restore:set-aside', 'restore:placed'])('killed at %s, has both or neither', async (point) => {
-    const keys = await kitKeys();
-    await expect(restoreFresh(deps({ failpoint: killedAt(point) }), wanted({ keys }), signal)).rejects.toThrow('killed');
-    expect(await caHere()).toEqual([]);
-    await finishRestore(deps());
-    await finishRestore(deps());
-    const isBack = point !== 'restore:staged';
-    expect([(await caHere()).length, await hasData(places), await readdir(places.etcdDir)]).toEqual([isBack ? 3 : 0, isBack, isBack ? ['member'] : []]);
-  });
+  it.each(['restore:staged', 'restore:decided', 'restore:set-aside', 'restore:placed'])(
+    'killed at %s, has both or neither',
+    async (point) => {
+      const keys = await kitKeys();
+      await expect(restoreFresh(deps({ failpoint: killedAt(point) }), wanted({ keys }), signal)).rejects.toThrow(
+        'killed',
+      );
+      expect(await caHere()).toEqual([]);
+      await finishRestore(deps());
+      await finishRestore(deps());
+      const isBack = point !== 'restore:staged';
+      expect([(await caHere()).length, await hasData(places), await readdir(places.etcdDir)]).toEqual([
+        isBack ? 3 : 0,
+        isBack,
+        isBack ? ['member'] : [],
+      ]);
+    },
+  );
 
   it('leaves nothing of the kit when it is that of another cluster, and says so', async () => {
-    const other = { caFiles: caAt(join(directory, `other${count}`)), clusterKeyFile: join(directory, `other${count}`, 'cluster.key') };
+    const other = {
+      caFiles: caAt(join(directory, `other${count}`)),
+      clusterKeyFile: join(directory, `other${count}`, 'cluster.key'),
+    };
     const stranger = await loadOrCreateClusterCa(other.caFiles);
     const keys = { ...(await kitKeys()), caCert: stranger.certPem, caKey: stranger.keyPem ?? '' };
     await expect(restoreFresh(deps(), wanted({ keys }), signal)).rejects.toMatchObject({
@@ -239,7 +317,9 @@ describe('restoring with a recovery kit', { tags: ['extended'] }, () => {
     const keys = { ...(await kitKeys()), clusterKey: createClusterKey().text };
     await expect(restoreFresh(deps(), wanted({ keys }), signal)).rejects.toMatchObject({
       code: 'CLUSTER_KEY_DIVERGED',
-      message: expect.stringMatching(/^this recovery kit \(created .+ UTC\) contains the cluster key \w+, but the backup requires the cluster key \w+$/),
+      message: expect.stringMatching(
+        /^this recovery kit \(created .+ UTC\) contains the cluster key \w+, but the backup requires the cluster key \w+$/,
+      ),
       hint: expect.stringContaining('--drop-encrypted'),
     });
     const told: string[] = [];
@@ -272,7 +352,10 @@ describe('restoring over data', () => {
 
   it('refuses, and changes nothing', async () => {
     await live();
-    await expect(restoreFresh(deps(), wanted(), signal)).rejects.toMatchObject({ code: 'CONFLICT', hint: expect.stringContaining('--force') });
+    await expect(restoreFresh(deps(), wanted(), signal)).rejects.toMatchObject({
+      code: 'CONFLICT',
+      hint: expect.stringContaining('--force'),
+    });
     expect(await readFile(join(places.etcdDir, 'member', 'mark'), 'utf8')).toBe('old');
   });
 

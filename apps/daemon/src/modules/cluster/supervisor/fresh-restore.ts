@@ -6,7 +6,6 @@ import { mkdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { highest, revisionBump } from '@quorate/core/restore/revision-bump';
-import { z } from 'zod';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { readRevision } from '@quorate/etcd/database-file';
 import { databaseFileOf } from '@quorate/etcd/etcd-data';
@@ -18,6 +17,7 @@ import type { Failpoint } from '@quorate/kit/failpoint';
 import type { Logger } from '@quorate/kit/logger';
 import { nameSetAside, setAside } from '@quorate/kit/set-aside';
 import { idsOf, readClusterKey } from '@quorate/pki/cluster-key';
+import { z } from 'zod';
 import { beginLineage, dropSealed, type RestoredFacts, readRestored, tidyRestored } from './after-restore';
 import { holdsWal } from './boot-facts';
 import { type Identity, IdentitySchema, readIdentity, writeIdentity } from './identity';
@@ -70,7 +70,11 @@ export type Restored = { readonly generation: number; readonly revision: string;
  * The lock of the data directory must be held. Throws CONFLICT when there are data and they shall not be replaced, CA_MISSING, CA_KEY_MISSING,
  * CA_DIVERGED, CLUSTER_KEY_INVALID or CLUSTER_KEY_DIVERGED naming the file that does not belong to the snapshot, SNAPSHOT_CORRUPT, SNAPSHOT_KEY_UNKNOWN, NO_SPACE.
  */
-export const restoreFresh = async (deps: FreshRestoreDeps, wanted: FreshRestore, signal: AbortSignal): Promise<Restored> => {
+export const restoreFresh = async (
+  deps: FreshRestoreDeps,
+  wanted: FreshRestore,
+  signal: AbortSignal,
+): Promise<Restored> => {
   const { places, failpoint, report } = deps;
   await finishRestore(deps);
   const old = await readIdentity(places.dataDir);
@@ -84,7 +88,10 @@ export const restoreFresh = async (deps: FreshRestoreDeps, wanted: FreshRestore,
     const tools = { ...deps.stored, etcdutl: { binary: deps.tools.etcdutl, path: deps.path } };
     // What is damaged, or not there, tells nothing.
     const here = await readRevision(databaseFileOf(places.etcdDir)).catch(() => 0n);
-    const bumpRevision = revisionBump({ reached: highest([here, wanted.reached ?? 0n]), snapshot: wanted.revision ?? null });
+    const bumpRevision = revisionBump({
+      reached: highest([here, wanted.reached ?? 0n]),
+      snapshot: wanted.revision ?? null,
+    });
     await restoreStored(tools, { file, dataDir: staged, name, peerUrl, clusterToken, bumpRevision }, signal);
     const after = (await readRevision(databaseFileOf(staged))) - bumpRevision;
     const files = wanted.keys === null ? places : await stageKeys(keysDir(places), wanted.keys);
@@ -116,7 +123,10 @@ export const restoreFresh = async (deps: FreshRestoreDeps, wanted: FreshRestore,
 };
 
 /** Throws CONFLICT when data, or keys of another cluster, are in the way and shall not be replaced. Reads no more than that. */
-export const requireRoom = async (places: RestorePlaces, { replacesData, keys }: Pick<FreshRestore, 'replacesData' | 'keys'>): Promise<void> => {
+export const requireRoom = async (
+  places: RestorePlaces,
+  { replacesData, keys }: Pick<FreshRestore, 'replacesData' | 'keys'>,
+): Promise<void> => {
   if (await hasData(places)) await requireReplaceable(places, replacesData);
   if (keys !== null && !replacesData) await requireNoOtherKeys(places, keys);
 };
@@ -126,7 +136,11 @@ export const hasData = async ({ dataDir, etcdDir }: Pick<RestorePlaces, 'dataDir
   (await holdsWal(etcdDir)) || ((await readIdentity(dataDir))?.hasServed ?? false);
 
 /** Ends a restore that was decided and interrupted, and removes one that was not. Repeatable. Resolves to the folder that old data went to, null: there were none. */
-export const finishRestore = async ({ places, failpoint, report }: Pick<FreshRestoreDeps, 'places' | 'failpoint' | 'report'>): Promise<string | null> => {
+export const finishRestore = async ({
+  places,
+  failpoint,
+  report,
+}: Pick<FreshRestoreDeps, 'places' | 'failpoint' | 'report'>): Promise<string | null> => {
   const state = await readState(places.dataDir);
   if (state === null) {
     // What a restore that was not decided has left.
@@ -152,7 +166,12 @@ export const finishRestore = async ({ places, failpoint, report }: Pick<FreshRes
   return (await exists(folder)) ? folder : null;
 };
 
-const StateSchema = z.object({ v: z.literal(1), identity: IdentitySchema, folder: z.string(), bringsKeys: z.boolean().default(false) });
+const StateSchema = z.object({
+  v: z.literal(1),
+  identity: IdentitySchema,
+  folder: z.string(),
+  bringsKeys: z.boolean().default(false),
+});
 type RestoreState = z.infer<typeof StateSchema>;
 
 const stateFile = (dataDir: string): string => join(dataDir, 'restoring.json');
@@ -199,7 +218,10 @@ type Staged = FreshRestore & { readonly files: KeyFiles; readonly old: Identity 
 const tidyStaged = async (deps: FreshRestoreDeps, wanted: Staged, signal: AbortSignal) => {
   const { places, logger, path } = deps;
   const { name, file, files, old } = wanted;
-  const etcd = await startPrivateEtcd({ binary: deps.tools.etcd, path, dataDir: stagedDir(places), directory: stagingDir(places), name, logger }, signal);
+  const etcd = await startPrivateEtcd(
+    { binary: deps.tools.etcd, path, dataDir: stagedDir(places), directory: stagingDir(places), name, logger },
+    signal,
+  );
   try {
     await wanted.replay?.({ etcd: etcd.client, after: wanted.after }, signal);
     const facts = await readRestored(etcd.client, signal);
@@ -218,13 +240,25 @@ const tidyStaged = async (deps: FreshRestoreDeps, wanted: Staged, signal: AbortS
   }
 };
 
-type Dropping = { readonly etcd: EtcdClient; readonly facts: RestoredFacts; readonly wanted: FreshRestore & { readonly files: KeyFiles } };
+type Dropping = {
+  readonly etcd: EtcdClient;
+  readonly facts: RestoredFacts;
+  readonly wanted: FreshRestore & { readonly files: KeyFiles };
+};
 
 /** Only where the key at hand is another one. */
-const dropOthersSealed = async ({ clock, report }: FreshRestoreDeps, { etcd, facts, wanted }: Dropping, signal: AbortSignal): Promise<void> => {
+const dropOthersSealed = async (
+  { clock, report }: FreshRestoreDeps,
+  { etcd, facts, wanted }: Dropping,
+  signal: AbortSignal,
+): Promise<void> => {
   const held = await readClusterKey(wanted.files.clusterKeyFile);
   if (held === null || facts.clusterKeyId === null || idsOf(held).includes(facts.clusterKeyId)) return;
-  const names = await dropSealed(etcd, { keyId: held.key.keyId, createdAtMs: clock.now(), createdBy: wanted.name }, signal);
+  const names = await dropSealed(
+    etcd,
+    { keyId: held.key.keyId, createdAtMs: clock.now(), createdBy: wanted.name },
+    signal,
+  );
   report(
     `dropped the data encrypted with cluster key ${facts.clusterKeyId}; the cluster now uses key ${held.key.keyId}. Set the secrets in the payloads of schedules and queued jobs again`,
   );

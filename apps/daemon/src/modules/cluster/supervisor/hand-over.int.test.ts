@@ -1,6 +1,6 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startTestCluster, type TestCluster } from '@quorate/etcd/testing/test-cluster';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { handOverLeadership, type Successor } from './hand-over';
 
 let cluster: TestCluster;
@@ -10,7 +10,9 @@ beforeAll(async () => {
 afterAll(() => cluster?.stop());
 
 const look = async () => {
-  const found = await Promise.all(cluster.members.map(async (member) => ({ member, status: await member.client.status() })));
+  const found = await Promise.all(
+    cluster.members.map(async (member) => ({ member, status: await member.client.status() })),
+  );
   const leader = found.find(({ status }) => status.leaderId === status.memberId);
   if (!leader) throw new Error('the cluster has a leader');
   const others = found.filter((one) => one !== leader);
@@ -33,7 +35,10 @@ describe('handing leadership over', () => {
 
   it('is nothing to do for a follower, or without a successor', async () => {
     const { leader, others, successors } = await look();
-    await handOverLeadership({ etcd: others[0]?.member.client ?? leader.member.client, logger: silentLogger }, successors);
+    await handOverLeadership(
+      { etcd: others[0]?.member.client ?? leader.member.client, logger: silentLogger },
+      successors,
+    );
     await handOverLeadership({ etcd: leader.member.client, logger: silentLogger }, []);
     expect((await look()).leader.status.memberId).toBe(leader.status.memberId);
   });
@@ -41,10 +46,13 @@ describe('handing leadership over', () => {
   it('never fails the stop it belongs to: not for a stranger, not without etcd', async () => {
     const { leader } = await look();
     await expect(
-      handOverLeadership({ etcd: leader.member.client, logger: silentLogger }, [{ id: 'abc', name: 'stranger', appliedIndex: 1n }]),
+      handOverLeadership({ etcd: leader.member.client, logger: silentLogger }, [
+        { id: 'abc', name: 'stranger', appliedIndex: 1n },
+      ]),
     ).resolves.toBeUndefined();
     const [first] = cluster.members;
     await first?.kill();
-    if (first) await expect(handOverLeadership({ etcd: first.client, logger: silentLogger }, [])).resolves.toBeUndefined();
+    if (first)
+      await expect(handOverLeadership({ etcd: first.client, logger: silentLogger }, [])).resolves.toBeUndefined();
   });
 });

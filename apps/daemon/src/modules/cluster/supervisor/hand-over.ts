@@ -2,7 +2,12 @@ import type { EtcdClient } from '@quorate/etcd/api';
 import type { Logger } from '@quorate/kit/logger';
 
 /** A voter that could lead. `reluctance`: see `reluctanceOf` in core. */
-export type Successor = { readonly id: string; readonly name: string; readonly appliedIndex: bigint; readonly reluctance?: number };
+export type Successor = {
+  readonly id: string;
+  readonly name: string;
+  readonly appliedIndex: bigint;
+  readonly reluctance?: number;
+};
 
 /** etcd itself takes a few milliseconds; longer means that the successor does not answer. */
 const HAND_OVER_MS = 2_000;
@@ -14,7 +19,9 @@ export const handOverLeadership = async (
 ): Promise<void> => {
   const status = await deps.etcd.status({ timeoutMs: 500 }).catch(() => null);
   if (status === null || status.leaderId !== status.memberId) return;
-  const [best] = [...successors].sort((a, b) => (a.reluctance ?? 0) - (b.reluctance ?? 0) || (a.appliedIndex > b.appliedIndex ? -1 : 1));
+  const [best] = [...successors].sort(
+    (a, b) => (a.reluctance ?? 0) - (b.reluctance ?? 0) || (a.appliedIndex > b.appliedIndex ? -1 : 1),
+  );
   if (!best) return;
   await deps.etcd.moveLeader(BigInt(`0x${best.id}`), { timeoutMs: HAND_OVER_MS }).then(
     () => deps.logger.info({ to: best.name }, 'leadership transferred'),

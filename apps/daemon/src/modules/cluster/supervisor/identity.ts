@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { MemberNameSchema } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
 import { DATA_DAMAGED } from '@quorate/etcd/start-failure';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { z } from 'zod';
 
 /** Who this data directory belongs to. Written before etcd first starts, never by anything but a boot or a join. */
 export const IdentitySchema = z.object({
@@ -37,7 +37,11 @@ export const readIdentity = async (dataDir: string): Promise<Identity | null> =>
   try {
     return IdentitySchema.parse(JSON.parse(text));
   } catch (error) {
-    throw new AppError('DATA_DIR_CORRUPT', { message: `cannot parse the replica identity file ${file}`, cause: error, data: { file, reason: DATA_DAMAGED } });
+    throw new AppError('DATA_DIR_CORRUPT', {
+      message: `cannot parse the replica identity file ${file}`,
+      cause: error,
+      data: { file, reason: DATA_DAMAGED },
+    });
   }
 };
 

@@ -15,7 +15,10 @@ export const whyNotServing = (state: KeeperState | null): string | null => {
 /** What others are told in place of the state of this member. */
 export const troubleOf = (state: KeeperState | null): AppError | null =>
   state?.phase === 'restarting'
-    ? new AppError('ETCD_UNAVAILABLE', { message: `etcd is crashing repeatedly: ${state.reason}`, hint: state.remedy ?? undefined })
+    ? new AppError('ETCD_UNAVAILABLE', {
+        message: `etcd is crashing repeatedly: ${state.reason}`,
+        hint: state.remedy ?? undefined,
+      })
     : null;
 
 /** Returns why the local etcd process exited. */

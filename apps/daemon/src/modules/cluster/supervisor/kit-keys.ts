@@ -65,7 +65,10 @@ export const installStagedKeys = async (directory: string, places: KeyFiles): Pr
 };
 
 /** The same error in words for somebody who brought a kit: the files that it names are gone by now. `takenAt`: of the snapshot; null: not known. */
-export const tellOfKit = (error: unknown, { createdAt, takenAt }: { readonly createdAt: string; readonly takenAt: string | null }): unknown => {
+export const tellOfKit = (
+  error: unknown,
+  { createdAt, takenAt }: { readonly createdAt: string; readonly takenAt: string | null },
+): unknown => {
   if (!isAppError(error, 'CA_DIVERGED') && !isAppError(error, 'CLUSTER_KEY_DIVERGED')) return error;
   const { rowFingerprint, fileFingerprint, rowKeyId, fileKeyId } = error.data;
   const isCa = error.code === 'CA_DIVERGED';
@@ -105,9 +108,14 @@ export const otherKit = (
     data: { has, needs, createdAt, takenAt },
   });
 
-export const listOf = ({ caFiles, clusterKeyFile }: KeyFiles): readonly string[] => [caFiles.certFile, caFiles.keyFile, clusterKeyFile];
+export const listOf = ({ caFiles, clusterKeyFile }: KeyFiles): readonly string[] => [
+  caFiles.certFile,
+  caFiles.keyFile,
+  clusterKeyFile,
+];
 
 const pairsOf = (files: KeyFiles, { caCert, caKey, clusterKey }: KitKeys): readonly { file: string; text: string }[] =>
   zip(listOf(files), [caCert, caKey, `${clusterKey.trim()}\n`]).map(([file, text]) => ({ file, text }));
 
-const zip = (left: readonly string[], right: readonly string[]): readonly (readonly [string, string])[] => left.map((one, at) => [one, right[at] ?? '']);
+const zip = (left: readonly string[], right: readonly string[]): readonly (readonly [string, string])[] =>
+  left.map((one, at) => [one, right[at] ?? '']);

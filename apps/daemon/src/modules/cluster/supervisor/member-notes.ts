@@ -3,11 +3,15 @@
  * was on the disk of that member for certain: the newest entry it told of may still have been on its way there, so only the one before counts.
  */
 import { join } from 'node:path';
-import { z } from 'zod';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { z } from 'zod';
 
 const IndexSchema = z.string().regex(/^\d+$/);
-const NotesSchema = z.object({ v: z.literal(1), generation: z.number().int().positive(), members: z.record(z.string(), IndexSchema) });
+const NotesSchema = z.object({
+  v: z.literal(1),
+  generation: z.number().int().positive(),
+  members: z.record(z.string(), IndexSchema),
+});
 
 export type MemberNotes = {
   /** The newest entry that this member surely had; null: never heard of. By its id, hexadecimal. */
@@ -25,7 +29,8 @@ const fileOf = (dataDir: string): string => join(dataDir, 'member-notes.json');
 /** Notes of another generation are about other data. A file that cannot be read is none. */
 export const openMemberNotes = async (dataDir: string, generation: number): Promise<MemberNotes> => {
   const known = new Map<string, { sure: bigint | null; newest: bigint }>();
-  for (const [id, index] of Object.entries(await readNotes(dataDir, generation))) known.set(id, { sure: BigInt(index), newest: BigInt(index) });
+  for (const [id, index] of Object.entries(await readNotes(dataDir, generation)))
+    known.set(id, { sure: BigInt(index), newest: BigInt(index) });
   let isChanged = false;
   return {
     of: (id) => known.get(id)?.sure ?? null,
@@ -41,7 +46,9 @@ export const openMemberNotes = async (dataDir: string, generation: number): Prom
     save: async () => {
       if (!isChanged) return;
       isChanged = false;
-      const members = Object.fromEntries([...known].flatMap(([id, { sure }]) => (sure === null ? [] : [[id, String(sure)]])));
+      const members = Object.fromEntries(
+        [...known].flatMap(([id, { sure }]) => (sure === null ? [] : [[id, String(sure)]])),
+      );
       try {
         await writeFileAtomic(fileOf(dataDir), `${JSON.stringify({ v: 1, generation, members })}\n`);
       } catch (error) {

@@ -1,12 +1,17 @@
 /** Before etcd starts: are these data as new as this member had them once? And what this replica tells others about that, while it runs. */
 import { AppError } from '@quorate/core/errors/app-error';
 import type { KnownMember } from '@quorate/core/join/known-member';
-import { judgeStart, type KnownMemberAnswer, KnownMemberAnswerSchema, newestOf } from '@quorate/core/recovery/went-back';
+import {
+  judgeStart,
+  type KnownMemberAnswer,
+  KnownMemberAnswerSchema,
+  newestOf,
+} from '@quorate/core/recovery/went-back';
 import { DATA_DAMAGED } from '@quorate/etcd/start-failure';
 import { skimWal } from '@quorate/etcd/wal';
-import type { Here } from '../../../platform/context';
 import { systemClock } from '@quorate/kit/clock';
 import { runLoop } from '@quorate/kit/loop';
+import type { Here } from '../../../platform/context';
 import { type MemberNotes, openMemberNotes } from './member-notes';
 
 const ASK_MS = 1_500;
@@ -54,7 +59,8 @@ export const openOlderData = async (here: OlderDataHere): Promise<OlderData> => 
         );
       }
       if (verdict === 'start') return;
-      if (!isTold) report(`${wordsOf({ ownIndex: last.lastIndex, newest })}; checking whether the other replicas have quorum`);
+      if (!isTold)
+        report(`${wordsOf({ ownIndex: last.lastIndex, newest })}; checking whether the other replicas have quorum`);
       await systemClock.sleep(AGAIN_MS, signal);
     }
   };
@@ -63,7 +69,11 @@ export const openOlderData = async (here: OlderDataHere): Promise<OlderData> => 
     check,
     known: (memberId) => {
       const { quorum, leaderId } = observer.feed.get();
-      return { index: notes.of(memberId)?.toString() ?? null, hasQuorum: quorum.hasQuorum && leaderId !== null, wentBack };
+      return {
+        index: notes.of(memberId)?.toString() ?? null,
+        hasQuorum: quorum.hasQuorum && leaderId !== null,
+        wentBack,
+      };
     },
   };
 };
@@ -75,7 +85,14 @@ const askOthers = async (
 ): Promise<readonly KnownMemberAnswer[]> => {
   const ask = async ({ replicaUrl }: KnownMember): Promise<KnownMemberAnswer[]> => {
     if (replicaUrl === null) return [];
-    const call = { url: replicaUrl, method: 'GET', path: `/v1/replica/known/${id}`, schema: KnownMemberAnswerSchema, signal, timeoutMs: ASK_MS } as const;
+    const call = {
+      url: replicaUrl,
+      method: 'GET',
+      path: `/v1/replica/known/${id}`,
+      schema: KnownMemberAnswerSchema,
+      signal,
+      timeoutMs: ASK_MS,
+    } as const;
     return client()
       .call(call)
       .then(
@@ -109,5 +126,11 @@ const olderData = (compared: Compared): AppError =>
   new AppError('DATA_DIR_CORRUPT', {
     message: `${wordsOf(compared)} (the host may have been restored from a snapshot, or the data directory was copied)`,
     hint: 'Join this host again. Its data is moved to the set-aside directory and replaced with the complete data from the other replicas.',
-    data: { reason: DATA_DAMAGED, wentBack: true, lastEntry: String(compared.ownIndex), hadOnce: String(compared.newest), permanent: true },
+    data: {
+      reason: DATA_DAMAGED,
+      wentBack: true,
+      lastEntry: String(compared.ownIndex),
+      hadOnce: String(compared.newest),
+      permanent: true,
+    },
   });

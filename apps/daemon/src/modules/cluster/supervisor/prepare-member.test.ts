@@ -2,10 +2,10 @@ import { X509Certificate } from 'node:crypto';
 import { cp, mkdtemp, readFile, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createClusterCa } from '@quorate/pki/ca';
 import { writeClusterCa } from '@quorate/pki/ca-files';
 import { chainIn, identifyPeer } from '@quorate/pki/chain';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { readIdentity, writeIdentity } from './identity';
 import { type MemberSettings, type PreparedMember, prepareMember } from './prepare-member';
 import type { ReplicaUrls } from './urls';
@@ -51,14 +51,21 @@ const settings = (part: Partial<MemberSettings> = {}): MemberSettings => ({
   ...part,
 });
 const first = (part: Partial<MemberSettings> = {}) => prepareMember(settings(part), { kind: 'new-single' }, null);
-const again = (part: Partial<MemberSettings> = {}) => prepareMember(settings(part), { kind: 'resume', modeIgnored: false }, null);
-const chain = async ({ pkiDir }: { readonly pkiDir: string }) => chainIn(await readFile(join(pkiDir, 'peer.crt'), 'utf8'));
-const certificate = async (prepared: PreparedMember, name: string) => new X509Certificate(await readFile(join(prepared.pkiDir, name)));
+const again = (part: Partial<MemberSettings> = {}) =>
+  prepareMember(settings(part), { kind: 'resume', modeIgnored: false }, null);
+const chain = async ({ pkiDir }: { readonly pkiDir: string }) =>
+  chainIn(await readFile(join(pkiDir, 'peer.crt'), 'utf8'));
+const certificate = async (prepared: PreparedMember, name: string) =>
+  new X509Certificate(await readFile(join(prepared.pkiDir, name)));
 
 describe('a new cluster of one', () => {
   it('gets a CA, certificates for every address, and an identity, all on disk before etcd runs', async () => {
     const prepared = await first();
-    expect(identifyPeer(await chain(prepared), prepared.ca.certPem)).toMatchObject({ kind: 'peer', memberName: 'n1', generation: 1 });
+    expect(identifyPeer(await chain(prepared), prepared.ca.certPem)).toMatchObject({
+      kind: 'peer',
+      memberName: 'n1',
+      generation: 1,
+    });
     expect((await certificate(prepared, 'server.crt')).checkHost('replica.example')).toBeDefined();
     expect(await readIdentity(dataDir)).toEqual({
       v: 1,
@@ -71,13 +78,18 @@ describe('a new cluster of one', () => {
       hasServed: false,
       servedBy: null,
     });
-    for (const file of ['identity.json', 'ca/cluster-ca.key', 'pki/peer.key']) expect((await stat(join(dataDir, file))).mode & 0o777).toBe(0o600);
+    for (const file of ['identity.json', 'ca/cluster-ca.key', 'pki/peer.key'])
+      expect((await stat(join(dataDir, file))).mode & 0o777).toBe(0o600);
   });
 
   it('begins as a cluster of itself, which only peers of its generation may join', async () => {
     await copyPrepared();
     const { flags, ca } = await first();
-    expect(flags).toMatchObject({ initialCluster: `n1=${URLS.peer}`, initialClusterState: 'new', dataDir: join(dataDir, 'etcd') });
+    expect(flags).toMatchObject({
+      initialCluster: `n1=${URLS.peer}`,
+      initialClusterState: 'new',
+      dataDir: join(dataDir, 'etcd'),
+    });
     expect(flags.peer.allowedCn).toBe(`quorate-${ca.clusterId}-g1`);
   });
 
@@ -114,7 +126,10 @@ describe('a member with data', () => {
 
   it('never makes another CA: without the old one it does not start', async () => {
     await rm(join(dataDir, 'ca'), { recursive: true });
-    await expect(again()).rejects.toMatchObject({ code: 'CA_MISSING', message: expect.stringContaining('cluster-ca.crt') });
+    await expect(again()).rejects.toMatchObject({
+      code: 'CA_MISSING',
+      message: expect.stringContaining('cluster-ca.crt'),
+    });
   });
 
   it('does not start with the CA of another cluster, and names both sides', async () => {
@@ -130,7 +145,9 @@ describe('a member with data', () => {
   it('gets new certificates when its addresses change, with the same keys', async () => {
     const before = await first();
     const key = await readFile(before.flags.peer.keyFile, 'utf8');
-    const prepared = await again({ urls: { ...URLS, peer: 'https://127.0.24.201:2380', listenPeer: 'https://127.0.24.201:2380' } });
+    const prepared = await again({
+      urls: { ...URLS, peer: 'https://127.0.24.201:2380', listenPeer: 'https://127.0.24.201:2380' },
+    });
     expect((await certificate(prepared, 'peer.crt')).checkIP('127.0.24.201')).toBeDefined();
     expect(await readFile(prepared.flags.peer.keyFile, 'utf8')).toBe(key);
     expect(prepared.flags.peerUrl).toBe('https://127.0.24.201:2380');
@@ -140,14 +157,19 @@ describe('a member with data', () => {
     await rm(join(dataDir, 'ca', 'cluster-ca.key'));
     await expect(again()).resolves.toBeDefined();
     await rm(join(dataDir, 'pki', 'peer.crt'));
-    await expect(again()).rejects.toMatchObject({ code: 'CERT_INVALID', data: { file: join(dataDir, 'pki', 'peer.crt') } });
+    await expect(again()).rejects.toMatchObject({
+      code: 'CERT_INVALID',
+      data: { file: join(dataDir, 'pki', 'peer.crt') },
+    });
   });
 });
 
 describe('other first starts', () => {
   it('mode bootstrap begins with the full list, and never makes a CA', async () => {
     const initialCluster = `n1=${URLS.peer},n2=https://127.0.24.201:2380`;
-    await expect(prepareMember(settings({ initialCluster }), { kind: 'new-bootstrap' }, null)).rejects.toMatchObject({ code: 'CA_MISSING' });
+    await expect(prepareMember(settings({ initialCluster }), { kind: 'new-bootstrap' }, null)).rejects.toMatchObject({
+      code: 'CA_MISSING',
+    });
     await copyPrepared();
     const { flags } = await prepareMember(settings({ initialCluster }), { kind: 'new-bootstrap' }, null);
     expect(flags).toMatchObject({ initialCluster, initialClusterState: 'new' });

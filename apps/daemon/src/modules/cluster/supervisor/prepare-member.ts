@@ -56,7 +56,11 @@ export type PreparedMember = {
 export const pkiDirOf = (dataDir: string): string => join(dataDir, 'pki');
 
 /** Prepares the start that was planned; `join` comes here after its answer is installed. Throws CA_MISSING, CERT_INVALID, CLUSTER_KEY_INVALID. */
-export const prepareMember = async (settings: MemberSettings, plan: BootPlan, joinedCluster: string | null): Promise<PreparedMember> => {
+export const prepareMember = async (
+  settings: MemberSettings,
+  plan: BootPlan,
+  joinedCluster: string | null,
+): Promise<PreparedMember> => {
   const ca = await loadCa(settings, plan);
   const trust = await readTrust(settings.caFiles.certFile, ca);
   const clusterKey = await loadClusterKey(settings, plan);

@@ -1,12 +1,12 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { ClusterCa } from '@quorate/pki/api';
 import { createClusterCa } from '@quorate/pki/ca';
 import { writeClusterCa } from '@quorate/pki/ca-files';
 import { addFormerCas } from '@quorate/pki/ca-trust';
 import { createClusterKey, saveClusterKey, withKey } from '@quorate/pki/cluster-key';
+import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type KeyFiles, requireKeysOf } from './restored-keys';
 
 let old: ClusterCa;
@@ -20,13 +20,17 @@ let dir = '';
 let files: KeyFiles;
 beforeEach(async () => {
   dir = await mkdtemp(join(tmpdir(), 'quorate-restored-keys-'));
-  files = { caFiles: { certFile: join(dir, 'cluster-ca.crt'), keyFile: join(dir, 'cluster-ca.key') }, clusterKeyFile: join(dir, 'cluster.key') };
+  files = {
+    caFiles: { certFile: join(dir, 'cluster-ca.crt'), keyFile: join(dir, 'cluster-ca.key') },
+    clusterKeyFile: join(dir, 'cluster.key'),
+  };
   await writeClusterCa(files.caFiles, ca);
 });
 afterEach(() => rm(dir, { recursive: true, force: true }));
 
 const rowOf = ({ certPem, fingerprint, clusterId }: ClusterCa) => ({ v: 1 as const, certPem, fingerprint, clusterId });
-const requireOf = (of: ClusterCa, clusterKeyId: string | null) => requireKeysOf({ ca: rowOf(of), clusterKeyId }, { files, snapshot: 's.db' });
+const requireOf = (of: ClusterCa, clusterKeyId: string | null) =>
+  requireKeysOf({ ca: rowOf(of), clusterKeyId }, { files, snapshot: 's.db' });
 
 describe('the keys of restored data', () => {
   it('are those on disk, or those that came before', async () => {

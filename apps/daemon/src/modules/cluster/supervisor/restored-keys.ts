@@ -5,13 +5,20 @@ import { idsOf, readClusterKey } from '@quorate/pki/cluster-key';
 import type { RestoredFacts } from './after-restore';
 
 export type KeyFiles = { readonly caFiles: CaFiles; readonly clusterKeyFile: string };
-type Question = { readonly files: KeyFiles; readonly snapshot: string /** Of another cluster key nothing is asked. */; readonly dropsSealed?: boolean };
+type Question = {
+  readonly files: KeyFiles;
+  readonly snapshot: string /** Of another cluster key nothing is asked. */;
+  readonly dropsSealed?: boolean;
+};
 
 /**
  * CA and cluster key on disk must be those that the restored data were written under: a replica with others could not serve them, and nobody could open
  * what is sealed in them. Resolves to the id of the cluster. Throws an error that names the file that is missing or wrong.
  */
-export const requireKeysOf = async (facts: Pick<RestoredFacts, 'ca' | 'clusterKeyId'>, question: Question): Promise<string> => {
+export const requireKeysOf = async (
+  facts: Pick<RestoredFacts, 'ca' | 'clusterKeyId'>,
+  question: Question,
+): Promise<string> => {
   const { files, snapshot, dropsSealed = false } = question;
   if (facts.ca === null)
     throw new AppError('CONFLICT', {
@@ -20,9 +27,13 @@ export const requireKeysOf = async (facts: Pick<RestoredFacts, 'ca' | 'clusterKe
     });
   const { certFile, keyFile } = files.caFiles;
   const ca = await readClusterCa(files.caFiles);
-  const both = 'Copy cluster-ca.crt, cluster-ca.key and cluster.key from a voter of the original cluster or from its recovery kit, then retry.';
+  const both =
+    'Copy cluster-ca.crt, cluster-ca.key and cluster.key from a voter of the original cluster or from its recovery kit, then retry.';
   if (ca === null)
-    throw new AppError('CA_MISSING', { message: `the backup requires the CA ${facts.ca.fingerprint}, but ${certFile} does not exist`, hint: both });
+    throw new AppError('CA_MISSING', {
+      message: `the backup requires the CA ${facts.ca.fingerprint}, but ${certFile} does not exist`,
+      hint: both,
+    });
   // Data of the time before a CA was replaced are ours as well.
   if (ca.fingerprint !== facts.ca.fingerprint && !(await readFormerCas(certFile)).includes(facts.ca.fingerprint))
     throw new AppError('CA_DIVERGED', {

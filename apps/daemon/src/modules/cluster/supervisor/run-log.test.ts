@@ -1,6 +1,6 @@
 import { AppError } from '@quorate/core/errors/app-error';
-import { describe, expect, it } from 'vitest';
 import { silentLogger } from '@quorate/kit/logger';
+import { describe, expect, it } from 'vitest';
 import { createRunLog } from './run-log';
 
 describe('what a boot tells', () => {

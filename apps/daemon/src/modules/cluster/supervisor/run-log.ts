@@ -16,7 +16,10 @@ export type RunLog = {
 const KEPT_LINES = 200;
 
 /** `onStep` hears each step as it happens. */
-export const createRunLog = (logger: Logger, onStep: (stage: Stage, line: string) => void = () => undefined): RunLog => {
+export const createRunLog = (
+  logger: Logger,
+  onStep: (stage: Stage, line: string) => void = () => undefined,
+): RunLog => {
   let stage: Stage = 'starting';
   let error: AppError | null = null;
   const lines: string[] = [];

@@ -9,9 +9,17 @@ type Part = {
   public?: { address?: string; advertise_url?: string; tls?: 'auto' | 'off' };
 };
 const config = (part: Part = {}): Config =>
-  ConfigSchema.parse({ etcd: part.peer === undefined ? {} : { peer_url: part.peer }, listeners: { replica: part.replica ?? {}, public: part.public ?? {} } });
+  ConfigSchema.parse({
+    etcd: part.peer === undefined ? {} : { peer_url: part.peer },
+    listeners: { replica: part.replica ?? {}, public: part.public ?? {} },
+  });
 const resolve = (part: Part = {}, routable = '192.0.2.7', everyAddress = '::') =>
-  resolveUrls(config(part), { routable, isIp: (host) => isIP(host) !== 0, isHere: (address) => !address.startsWith('203.0.113.'), everyAddress });
+  resolveUrls(config(part), {
+    routable,
+    isIp: (host) => isIP(host) !== 0,
+    isHere: (address) => !address.startsWith('203.0.113.'),
+    everyAddress,
+  });
 
 describe('the addresses of a replica', () => {
   it('are those of its routable address where nothing is configured', () => {
@@ -26,11 +34,16 @@ describe('the addresses of a replica', () => {
   });
 
   it('follow the peer URL where a listener is on all addresses', () => {
-    expect(resolve({ peer: 'https://198.51.100.3:12380' })).toMatchObject({ replica: 'https://198.51.100.3:8443', public: 'https://198.51.100.3:8080' });
+    expect(resolve({ peer: 'https://198.51.100.3:12380' })).toMatchObject({
+      replica: 'https://198.51.100.3:8443',
+      public: 'https://198.51.100.3:8080',
+    });
   });
 
   it('are those of the listener where that has an address of its own', () => {
-    expect(resolve({ replica: { address: '198.51.100.4:9443' }, public: { address: '127.0.0.1:9080', tls: 'off' } })).toMatchObject({
+    expect(
+      resolve({ replica: { address: '198.51.100.4:9443' }, public: { address: '127.0.0.1:9080', tls: 'off' } }),
+    ).toMatchObject({
       peer: 'https://192.0.2.7:2380',
       replica: 'https://198.51.100.4:9443',
       public: 'http://127.0.0.1:9080',
@@ -40,7 +53,10 @@ describe('the addresses of a replica', () => {
   it('are the advertised ones where these are configured', () => {
     const replica = 'https://nat.example:18443';
     const publicUrl = 'https://console.example';
-    expect(resolve({ replica: { advertise_url: replica }, public: { advertise_url: publicUrl } })).toMatchObject({ replica, public: publicUrl });
+    expect(resolve({ replica: { advertise_url: replica }, public: { advertise_url: publicUrl } })).toMatchObject({
+      replica,
+      public: publicUrl,
+    });
   });
 
   it('may be names: etcd listens everywhere then, for it binds to addresses only', () => {
@@ -53,21 +69,27 @@ describe('the addresses of a replica', () => {
   });
 
   it('may not be there yet, or be those of a router: etcd listens on every address then, and on the one alone where the host has it', () => {
-    expect(resolve({ peer: 'https://203.0.113.9:2380' })).toMatchObject({ peer: 'https://203.0.113.9:2380', listenPeer: 'https://[::]:2380' });
+    expect(resolve({ peer: 'https://203.0.113.9:2380' })).toMatchObject({
+      peer: 'https://203.0.113.9:2380',
+      listenPeer: 'https://[::]:2380',
+    });
     expect(resolve({ peer: 'https://198.51.100.3:2380' }).listenPeer).toBe('https://198.51.100.3:2380');
   });
 
   it('are not IPv6 where a listener that is advertised with them takes IPv4 alone', () => {
     const replica = { address: '0.0.0.0:8443' };
-    expect([{}, { replica }, { replica: { ...replica, advertise_url: 'https://n1.example:8443' } }].map((part) => listensOnIpv6(config(part)))).toEqual([
-      true,
-      false,
-      true,
-    ]);
+    expect(
+      [{}, { replica }, { replica: { ...replica, advertise_url: 'https://n1.example:8443' } }].map((part) =>
+        listensOnIpv6(config(part)),
+      ),
+    ).toEqual([true, false, true]);
   });
 
   it('may be IPv6', () => {
-    expect(resolve({}, '2001:db8::7')).toMatchObject({ peer: 'https://[2001:db8::7]:2380', replica: 'https://[2001:db8::7]:8443' });
+    expect(resolve({}, '2001:db8::7')).toMatchObject({
+      peer: 'https://[2001:db8::7]:2380',
+      replica: 'https://[2001:db8::7]:8443',
+    });
     expect(resolve({ peer: 'https://[2001:db8::8]:2380', replica: { address: '[::]:8443' } })).toMatchObject({
       listenPeer: 'https://[2001:db8::8]:2380',
       replica: 'https://[2001:db8::8]:8443',

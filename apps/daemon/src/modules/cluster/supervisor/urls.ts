@@ -44,24 +44,31 @@ export const resolveUrls = (config: Config, host: HostAddresses): ReplicaUrls =>
     listenPeer: isBound ? peer : `https://${bracket(host.everyAddress)}:${new URL(peer).port || PEER_PORT}`,
     client: config.etcd.client_url,
     replica:
-      replica.advertise_url === 'auto' ? `https://${bracket(advertisedHost(replica.address, peerHost))}:${portOf(replica.address)}` : replica.advertise_url,
+      replica.advertise_url === 'auto'
+        ? `https://${bracket(advertisedHost(replica.address, peerHost))}:${portOf(replica.address)}`
+        : replica.advertise_url,
     public:
       publicListener.advertise_url === 'auto'
         ? `${publicScheme}://${bracket(advertisedHost(publicListener.address, peerHost))}:${portOf(publicListener.address)}`
         : publicListener.advertise_url,
-    virtual: virtualAddresses(config.virtual_ip).map((address) => `${publicScheme}://${bracket(address)}:${portOf(publicListener.address)}`),
+    virtual: virtualAddresses(config.virtual_ip).map(
+      (address) => `${publicScheme}://${bracket(address)}:${portOf(publicListener.address)}`,
+    ),
   };
 };
 
 /** Whether everything that is advertised under the address of "auto" listens on IPv6, too. */
 export const listensOnIpv6 = ({ listeners }: Config): boolean =>
-  [listeners.public, listeners.replica].every((listener) => listener.advertise_url !== 'auto' || parseListenAddress(listener.address).host !== '0.0.0.0');
+  [listeners.public, listeners.replica].every(
+    (listener) => listener.advertise_url !== 'auto' || parseListenAddress(listener.address).host !== '0.0.0.0',
+  );
 
 /** "host:port" or "[::1]:port" as a listener wants it. Throws CONFIG_INVALID. */
 export const parseListenAddress = (address: string): { readonly host: string; readonly port: number } => {
   const match = /^\[?([^\]]+?)\]?:(\d{1,5})$/.exec(address);
   const port = Number(match?.[2]);
-  if (!match?.[1] || port > 65_535) throw new AppError('CONFIG_INVALID', { message: `"${address}" is not a valid host:port address` });
+  if (!match?.[1] || port > 65_535)
+    throw new AppError('CONFIG_INVALID', { message: `"${address}" is not a valid host:port address` });
   return { host: match[1], port };
 };
 

@@ -2,16 +2,16 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ORIGINAL, type OutwardRow } from '@quorate/core/outward/lineage';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import type { Machine } from '@quorate/host/machine';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createOutwardGate } from '@quorate/kit/outward-gate';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
-import { createOutwardStore } from './store';
 import { createReplicasStore } from '../membership/replicas-store';
 import { createOutwardRoom } from './outward-room';
+import { createOutwardStore } from './store';
 
 const PATIENCE = { timeout: 10_000, interval: 20 };
 const HERE: Machine = { id: 'here', cards: ['1'] };
@@ -68,8 +68,13 @@ const start = async (name: string, { machine = HERE as Machine | null, beginning
   };
   return { room, gate, store, events, stop, isOpen: () => expect.poll(gate.isOpen, PATIENCE).toBe(true) };
 };
-const set = (row: Partial<OutwardRow>) => createOutwardStore(etcd.client).change((before) => ({ ...before, ...row }), { signal: over.signal });
-const held: Partial<OutwardRow> = { hold: { why: 'restored', what: 'from a.db', sinceMs: 1 }, lineage: 'g2-aaaaaa', former: [''] };
+const set = (row: Partial<OutwardRow>) =>
+  createOutwardStore(etcd.client).change((before) => ({ ...before, ...row }), { signal: over.signal });
+const held: Partial<OutwardRow> = {
+  hold: { why: 'restored', what: 'from a.db', sinceMs: 1 },
+  lineage: 'g2-aaaaaa',
+  former: [''],
+};
 const rowOfReplica = (name: string) =>
   createReplicasStore(etcd.client).save({
     v: 1,
@@ -106,7 +111,10 @@ describe('a copy', () => {
   });
 
   it('is also what cannot be read; the word mends it', async () => {
-    await etcd.client.txn({ compares: [], then: [{ kind: 'put', key: keys.outwardState, value: new TextEncoder().encode('{"v":1}') }] });
+    await etcd.client.txn({
+      compares: [],
+      then: [{ kind: 'put', key: keys.outwardState, value: new TextEncoder().encode('{"v":1}') }],
+    });
     const one = await start('a1');
     expect(one.gate.isOpen()).toBe(false);
     await one.room.takeOver('ada', over.signal);
@@ -131,7 +139,10 @@ describe('data that come back', () => {
   it('by a recovery act at once, as another lineage', async () => {
     const one = await start('a1', { beginning: { ...nothing, isRecovered: true }, generation: 2 });
     await one.isOpen();
-    expect(await one.room.lineage(over.signal)).toMatchObject({ lineage: expect.stringMatching(/^g2-[0-9a-f]{6}$/), former: [''] });
+    expect(await one.room.lineage(over.signal)).toMatchObject({
+      lineage: expect.stringMatching(/^g2-[0-9a-f]{6}$/),
+      former: [''],
+    });
   });
 });
 

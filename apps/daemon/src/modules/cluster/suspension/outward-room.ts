@@ -6,8 +6,14 @@
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { RecordEvent } from '@quorate/core/events/event';
-import { type Hold, lineageOf, type OutwardRow, OutwardRowSchema, recovered, takenOver } from '@quorate/core/outward/lineage';
-import { z } from 'zod';
+import {
+  type Hold,
+  lineageOf,
+  type OutwardRow,
+  OutwardRowSchema,
+  recovered,
+  takenOver,
+} from '@quorate/core/outward/lineage';
 import { isOtherMachine, type Machine, MachineSchema } from '@quorate/host/machine';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
@@ -15,6 +21,7 @@ import { createFeed } from '@quorate/kit/feed';
 import { randomHex } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
 import type { OutwardGate } from '@quorate/kit/outward-gate';
+import { z } from 'zod';
 import type { Moved, Outward, OutwardStore } from './store';
 
 export type OutwardDeps = {
@@ -39,13 +46,21 @@ export type Beginning = {
 };
 
 /** What is known of it now, for people. */
-export type OutwardTold = { readonly hold: (Omit<Hold, 'why'> & { readonly why: Hold['why'] | 'moved' }) | null; readonly contested: OutwardRow['contested'] };
+export type OutwardTold = {
+  readonly hold: (Omit<Hold, 'why'> & { readonly why: Hold['why'] | 'moved' }) | null;
+  readonly contested: OutwardRow['contested'];
+};
 
 /** Another cluster of this identity. `isOlder`: it runs for longer. `place`: where it writes. */
 type Rival = { readonly place: string; readonly what: string; readonly isOlder: boolean };
 
 /** Beside the data: survives a restore in place, which brings back what was true at another time. */
-const NoteSchema = z.object({ v: z.literal(1), clusterId: z.string(), row: OutwardRowSchema.nullable(), machine: MachineSchema.nullable() });
+const NoteSchema = z.object({
+  v: z.literal(1),
+  clusterId: z.string(),
+  row: OutwardRowSchema.nullable(),
+  machine: MachineSchema.nullable(),
+});
 type Note = z.output<typeof NoteSchema>;
 
 export const createOutwardRoom = (deps: OutwardDeps) => {
@@ -64,7 +79,8 @@ export const createOutwardRoom = (deps: OutwardDeps) => {
     const { row = null, machine: known = null } = { ...(await readNote()), ...part };
     const text = `${JSON.stringify({ v: 1, clusterId: deps.clusterId, row, machine: known } satisfies Note)}\n`;
     // What cannot be written is looked at anew the next time.
-    if (text !== (await readFileIfExists(file).catch(() => null))) await writeFileAtomic(file, text).catch(() => undefined);
+    if (text !== (await readFileIfExists(file).catch(() => null)))
+      await writeFileAtomic(file, text).catch(() => undefined);
   };
   const now = (): Outward | null => seen.get();
   const isMoved = (moved: readonly Moved[]): boolean => moved.some(({ memberId }) => memberId === self().memberId);
@@ -74,7 +90,13 @@ export const createOutwardRoom = (deps: OutwardDeps) => {
     const own = moved.find(({ memberId }) => memberId === self().memberId);
     const hold =
       row?.hold ??
-      (own === undefined ? null : { why: 'moved' as const, what: `replica ${own.name} is running on a different host than before`, sinceMs: own.atMs });
+      (own === undefined
+        ? null
+        : {
+            why: 'moved' as const,
+            what: `replica ${own.name} is running on a different host than before`,
+            sinceMs: own.atMs,
+          });
     return { hold, contested: row?.contested ?? null };
   };
 
@@ -87,7 +109,9 @@ export const createOutwardRoom = (deps: OutwardDeps) => {
     if (before !== isOpen)
       logger.warn(
         { reason: told().hold?.what ?? null },
-        isOpen ? 'jobs, schedules, alerts and uploads are enabled' : 'jobs, schedules, alerts and uploads are suspended, because this cluster may be a clone',
+        isOpen
+          ? 'jobs, schedules, alerts and uploads are enabled'
+          : 'jobs, schedules, alerts and uploads are suspended, because this cluster may be a clone',
       );
     if (!isMoved(moved)) {
       await writeNote({ row, ...(machine === null ? {} : { machine }) });
@@ -98,9 +122,15 @@ export const createOutwardRoom = (deps: OutwardDeps) => {
 
   const meet = async ({ place, what, isOlder }: Rival, signal: AbortSignal): Promise<void> => {
     const sinceMs = clock.now();
-    await store.change((row) => (isOlder ? { ...row, hold: row.hold ?? { why: 'cloned', what, sinceMs } } : { ...row, contested: { place, what, sinceMs } }), {
-      signal,
-    });
+    await store.change(
+      (row) =>
+        isOlder
+          ? { ...row, hold: row.hold ?? { why: 'cloned', what, sinceMs } }
+          : { ...row, contested: { place, what, sinceMs } },
+      {
+        signal,
+      },
+    );
   };
 
   return {
@@ -118,12 +148,19 @@ export const createOutwardRoom = (deps: OutwardDeps) => {
     settle: async ({ isRestoredInPlace, isRecovered }: Beginning, signal: AbortSignal): Promise<void> => {
       const note = await readNote();
       const known = note?.row ?? null;
-      if (isRestoredInPlace && known !== null) await store.change((row) => (isDeepStrictEqual(row, known) ? undefined : known), { signal });
-      if (isRecovered) await store.change((row) => recovered(row, { generation: deps.generation, random: randomHex(3) }), { signal });
+      if (isRestoredInPlace && known !== null)
+        await store.change((row) => (isDeepStrictEqual(row, known) ? undefined : known), { signal });
+      if (isRecovered)
+        await store.change((row) => recovered(row, { generation: deps.generation, random: randomHex(3) }), { signal });
       machine = await deps.machine();
       const before = note?.machine ?? null;
-      if (machine !== null && before !== null && isOtherMachine(before, machine)) await store.tellMoved({ ...self(), atMs: clock.now() }, { signal });
-      if (twin !== null) await meet({ place: '', what: `another host at ${twin} has the same identity as this replica`, isOlder: true }, signal);
+      if (machine !== null && before !== null && isOtherMachine(before, machine))
+        await store.tellMoved({ ...self(), atMs: clock.now() }, { signal });
+      if (twin !== null)
+        await meet(
+          { place: '', what: `another host at ${twin} has the same identity as this replica`, isOlder: true },
+          signal,
+        );
       isSettled = true;
     },
     /** Follows what the cluster says, until the signal aborts. Throws as a watch does. */
@@ -131,16 +168,27 @@ export const createOutwardRoom = (deps: OutwardDeps) => {
       for await (const one of store.follow(signal)) await heard(one, signal);
     },
     /** This cluster takes the place of the one that its data are from. Resolves to whether that changed anything. */
-    takeOver: async (by: string, signal: AbortSignal): Promise<{ readonly wasSuspended: boolean; readonly before: OutwardTold }> => {
+    takeOver: async (
+      by: string,
+      signal: AbortSignal,
+    ): Promise<{ readonly wasSuspended: boolean; readonly before: OutwardTold }> => {
       const before = told();
       const said = { by, atMs: clock.now() };
       const wasSuspended = before.hold !== null || before.contested !== null;
       if (!wasSuspended) return { wasSuspended, before };
-      await store.change((row) => takenOver(row, { lineage: lineageOf(deps.generation, randomHex(3)), said }), { signal }, true);
+      await store.change(
+        (row) => takenOver(row, { lineage: lineageOf(deps.generation, randomHex(3)), said }),
+        { signal },
+        true,
+      );
       deps.recordEvent({
         type: 'cluster.taken-over',
         subject: self().name,
-        detail: `Resumed by ${by}. Reason for the suspension: ${before.hold?.what ?? before.contested?.what ?? 'unknown'}`.slice(0, 500),
+        detail:
+          `Resumed by ${by}. Reason for the suspension: ${before.hold?.what ?? before.contested?.what ?? 'unknown'}`.slice(
+            0,
+            500,
+          ),
       });
       return { wasSuspended, before };
     },

@@ -4,12 +4,12 @@ import { networkInterfaces } from 'node:os';
 import { canonicalAddress, isLoopbackHost } from '@quorate/core/config/address';
 import type { KnownMember } from '@quorate/core/join/known-member';
 import { ReplicaStatusSchema } from '@quorate/core/join/wire';
-import type { Here } from '../../../platform/context';
 import { readMachine } from '@quorate/host/machine';
 import { systemClock } from '@quorate/kit/clock';
 import { runLoop } from '@quorate/kit/loop';
-import { type Beginning, createOutwardRoom, type OutwardRoom } from './outward-room';
+import type { Here } from '../../../platform/context';
 import type { WithClusterStores } from '../stores';
+import { type Beginning, createOutwardRoom, type OutwardRoom } from './outward-room';
 
 const FOLLOW_AGAIN_MS = 1_000;
 const TWIN_ASK_MS = 1_500;
@@ -17,7 +17,8 @@ const TWIN_EVERY_MS = 5_000;
 
 /** Closed until `settleOutward` has found out what these data are. */
 export const openOutwardRoom = (
-  here: Pick<Here, 'clock' | 'clusterId' | 'events' | 'gate' | 'generation' | 'logger' | 'paths' | 'self'> & WithClusterStores,
+  here: Pick<Here, 'clock' | 'clusterId' | 'events' | 'gate' | 'generation' | 'logger' | 'paths' | 'self'> &
+    WithClusterStores,
 ): OutwardRoom =>
   createOutwardRoom({
     store: here.stores.outward,
@@ -42,12 +43,22 @@ type Looking = Pick<Here, 'client' | 'self'> & {
  * Before etcd starts. Where this replica was before, another machine may answer in its name: one of the two is a clone. Two voters of one id would break what
  * a quorum promises, so this one waits until the other is gone; a cluster of one starts, held as a copy.
  */
-export const heedTwin = async ({ client, self, outward, remembered, report }: Looking, signal: AbortSignal): Promise<void> => {
+export const heedTwin = async (
+  { client, self, outward, remembered, report }: Looking,
+  signal: AbortSignal,
+): Promise<void> => {
   const { name, replicaUrl } = self();
   const before = remembered.find((member) => member.name === name)?.replicaUrl ?? null;
   if (before === null || before === replicaUrl || isHere(new URL(before).hostname)) return;
   const isThere = async (): Promise<boolean> => {
-    const asked = { url: before, method: 'GET', path: '/v1/replica/status', schema: ReplicaStatusSchema, signal, timeoutMs: TWIN_ASK_MS } as const;
+    const asked = {
+      url: before,
+      method: 'GET',
+      path: '/v1/replica/status',
+      schema: ReplicaStatusSchema,
+      signal,
+      timeoutMs: TWIN_ASK_MS,
+    } as const;
     const answer = await client()
       .call(asked)
       .catch(() => null);
@@ -66,12 +77,19 @@ export const heedTwin = async ({ client, self, outward, remembered, report }: Lo
 /** An address that this host has: then it would ask itself. */
 const isHere = (hostname: string): boolean => {
   const host = canonicalAddress(hostname) ?? hostname;
-  return isLoopbackHost(host) || Object.values(networkInterfaces()).some((entries) => entries?.some(({ address }) => address === host));
+  return (
+    isLoopbackHost(host) ||
+    Object.values(networkInterfaces()).some((entries) => entries?.some(({ address }) => address === host))
+  );
 };
 
 /** As soon as etcd serves, before anything else is written: until then nothing is done outwards. */
 export const settleOutward = async (
-  { logger, outward, signal: life }: Pick<Here, 'logger' | 'signal'> & { readonly outward: Pick<OutwardRoom, 'follow' | 'settle'> },
+  {
+    logger,
+    outward,
+    signal: life,
+  }: Pick<Here, 'logger' | 'signal'> & { readonly outward: Pick<OutwardRoom, 'follow' | 'settle'> },
   beginning: Beginning,
   signal: AbortSignal,
 ): Promise<void> => {

@@ -1,7 +1,7 @@
 /** Whether this cluster acts outside of itself (`core/outward`), and what it knows itself by. */
 import { ORIGINAL, type OutwardRow, OutwardRowSchema } from '@quorate/core/outward/lineage';
-import { z } from 'zod';
 import type { EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
+import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, readable } from '../../../platform/store/records';
@@ -11,7 +11,12 @@ const MovedSchema = z.object({ v: z.literal(1), name: z.string(), atMs: z.number
 const MarksSchema = z.object({ v: z.literal(1), place: z.string(), nonces: z.array(z.string()) });
 
 /** A replica that runs on another machine than before. */
-export type Moved = { readonly memberId: string; readonly name: string; readonly atMs: number; readonly createRevision: bigint };
+export type Moved = {
+  readonly memberId: string;
+  readonly name: string;
+  readonly atMs: number;
+  readonly createRevision: bigint;
+};
 export type Outward = { readonly row: OutwardRow; readonly moved: readonly Moved[] };
 type Etcd = Pick<EtcdClient, 'txn' | 'status' | 'range' | 'get' | 'watch'>;
 type Write = CommitOptions & { readonly signal: AbortSignal };
@@ -25,12 +30,20 @@ const movedRows = createCodec(MovedSchema);
 const marks = createCodec(MarksSchema);
 
 /** What cannot be read holds everything: one word mends it. */
-const UNREADABLE: OutwardRow = { ...ORIGINAL, hold: { why: 'restored', what: 'this version of Quorate cannot read the stored suspension state', sinceMs: 0 } };
+const UNREADABLE: OutwardRow = {
+  ...ORIGINAL,
+  hold: { why: 'restored', what: 'this version of Quorate cannot read the stored suspension state', sinceMs: 0 },
+};
 
 export const createOutwardStore = (etcd: Etcd) => ({
-  find: async (signal: AbortSignal): Promise<OutwardRow> => rowOf(await confirmedRead(etcd, () => etcd.get(keys.outwardState, { signal }))),
+  find: async (signal: AbortSignal): Promise<OutwardRow> =>
+    rowOf(await confirmedRead(etcd, () => etcd.get(keys.outwardState, { signal }))),
   /** Writes what `edit` makes of it; undefined leaves it. `areAll`: with this, no replica counts as moved any more. Resolves to what stood before. */
-  change: async (edit: (row: OutwardRow) => OutwardRow | undefined, write: Write, areAll = false): Promise<OutwardRow> => {
+  change: async (
+    edit: (row: OutwardRow) => OutwardRow | undefined,
+    write: Write,
+    areAll = false,
+  ): Promise<OutwardRow> => {
     for (;;) {
       const found = await confirmedRead(etcd, () => etcd.get(keys.outwardState, { signal: write.signal }));
       const before = rowOf(found);
@@ -38,7 +51,9 @@ export const createOutwardStore = (etcd: Etcd) => ({
       if (after === undefined) return before;
       const then: Op[] = [
         { kind: 'put', key: keys.outwardState, value: rows.encode(after) },
-        ...(areAll ? [{ kind: 'delete' as const, key: keys.movedReplicas, through: `${keys.movedReplicas}\u{10ffff}` }] : []),
+        ...(areAll
+          ? [{ kind: 'delete' as const, key: keys.movedReplicas, through: `${keys.movedReplicas}\u{10ffff}` }]
+          : []),
       ];
       const unchanged = { kind: 'mod-revision' as const, key: keys.outwardState, equals: found?.modRevision ?? 0n };
       if ((await commit({ etcd }, { compares: [unchanged], then }, write)).ok) return before;
@@ -62,14 +77,23 @@ export const createOutwardStore = (etcd: Etcd) => ({
   tellMoved: async ({ memberId, name, atMs }: Omit<Moved, 'createRevision'>, write: Write): Promise<void> => {
     const key = keys.movedReplica(memberId);
     const value = movedRows.encode({ v: 1, name, atMs });
-    await commit({ etcd }, { compares: [{ kind: 'mod-revision', key, equals: 0n }], then: [{ kind: 'put', key, value }] }, write);
+    await commit(
+      { etcd },
+      { compares: [{ kind: 'mod-revision', key, equals: 0n }], then: [{ kind: 'put', key, value }] },
+      write,
+    );
   },
   /** A replica that is where it was has been in this cluster since before that one moved: it vouches for it. */
   vouchFor: async ({ memberId, createRevision }: Moved, by: string, write: Write): Promise<void> => {
-    const own = by === memberId ? null : await confirmedRead(etcd, () => etcd.get(keys.replica(by), { signal: write.signal }));
+    const own =
+      by === memberId ? null : await confirmedRead(etcd, () => etcd.get(keys.replica(by), { signal: write.signal }));
     if (by !== memberId && (own === null || own.createRevision >= createRevision)) return;
     const key = keys.movedReplica(memberId);
-    await commit({ etcd }, { compares: [{ kind: 'mod-revision', key, equals: createRevision }], then: [{ kind: 'delete', key }] }, write);
+    await commit(
+      { etcd },
+      { compares: [{ kind: 'mod-revision', key, equals: createRevision }], then: [{ kind: 'delete', key }] },
+      write,
+    );
   },
 
   /** What this cluster has written there, newest last; empty: nothing that it knows of. */

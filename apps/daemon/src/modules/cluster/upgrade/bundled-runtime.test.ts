@@ -20,7 +20,8 @@ const writeScript = (file: string, text: string): void => {
   writeFileSync(file, text.replaceAll('/usr/lib', root), { mode: 0o755 });
 };
 
-const readDeployFile = (name: string): string => readFileSync(new URL(`../../../../../../deploy/${name}`, import.meta.url), 'utf8');
+const readDeployFile = (name: string): string =>
+  readFileSync(new URL(`../../../../../../deploy/${name}`, import.meta.url), 'utf8');
 const writeFakeNode = (file: string, version: string): void => writeScript(file, `#!/bin/sh\necho ${version}\n`);
 
 const createRelease = (name: string, nodeVersion?: string): string => {
@@ -43,7 +44,8 @@ beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'bundled-runtime-'));
   binDir = join(root, 'bin');
   writeFakeNode(join(root, 'quorate-runtime/bin/node'), 'v20');
-  for (const name of ['quorated', 'quorate']) writeScript(join(binDir, name), START_SCRIPT_0_3_2.replaceAll('NAME', name));
+  for (const name of ['quorated', 'quorate'])
+    writeScript(join(binDir, name), START_SCRIPT_0_3_2.replaceAll('NAME', name));
 });
 afterEach(() => rmSync(root, { recursive: true, force: true }));
 

@@ -8,8 +8,8 @@ import { chmod, copyFile, mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FailedProgramSchema } from '@quorate/core/cluster/programs';
 import type { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { z } from 'zod';
 
 /** `kept`: a copy of what ran. It wins over a path in the configuration, a named one does not. */
 const ChosenSchema = z.object({ file: z.string(), version: z.string(), from: z.enum(['named', 'kept']) });
@@ -63,7 +63,10 @@ export const takeBackTrial = async (dataDir: string, error: Pick<AppError, 'mess
 };
 
 /** Copies the executable of a process that runs, also when its file was replaced since. */
-export const keepExecutable = async (dataDir: string, { pid, version }: { readonly pid: number; readonly version: string }): Promise<ChosenEtcd> => {
+export const keepExecutable = async (
+  dataDir: string,
+  { pid, version }: { readonly pid: number; readonly version: string },
+): Promise<ChosenEtcd> => {
   const directory = keptDir(dataDir);
   const file = join(directory, `etcd-${version}`);
   await mkdir(directory, { recursive: true, mode: 0o700 });
@@ -75,7 +78,8 @@ export const keepExecutable = async (dataDir: string, { pid, version }: { readon
 
 /** No upgrade is under way: copies that nobody starts go. */
 export const dropKept = async (dataDir: string): Promise<void> => {
-  if ((await readEtcdChoice(dataDir)).chosen?.from !== 'kept') await rm(keptDir(dataDir), { recursive: true, force: true });
+  if ((await readEtcdChoice(dataDir)).chosen?.from !== 'kept')
+    await rm(keptDir(dataDir), { recursive: true, force: true });
 };
 
 const fileOf = (dataDir: string): string => join(dataDir, 'etcd-choice.json');

@@ -14,7 +14,11 @@ export type FindDeps = {
   readonly keptDir: string;
 };
 
-export const findEtcds = async (deps: FindDeps, named: readonly string[], signal: AbortSignal): Promise<FoundEtcd[]> => {
+export const findEtcds = async (
+  deps: FindDeps,
+  named: readonly string[],
+  signal: AbortSignal,
+): Promise<FoundEtcd[]> => {
   const kept = await readdir(deps.keptDir).catch(() => []);
   const isPinned = deps.configured.includes('/');
   const look = async (from: FoundEtcd['from'], file: string, check: () => Promise<string>): Promise<FoundEtcd> => {
@@ -30,10 +34,17 @@ export const findEtcds = async (deps: FindDeps, named: readonly string[], signal
     look('configured', deps.configured, () => deps.locate(deps.configured)),
     ...named.map((file) =>
       isPinned
-        ? { from: 'named' as const, file, version: null, problem: `etcd.binary is set to ${deps.configured} on this host, which takes precedence` }
+        ? {
+            from: 'named' as const,
+            file,
+            version: null,
+            problem: `etcd.binary is set to ${deps.configured} on this host, which takes precedence`,
+          }
         : look('named', file, () => trusted(file)),
     ),
-    ...kept.filter((name) => !name.endsWith('.new')).map((name) => look('kept', join(deps.keptDir, name), async () => join(deps.keptDir, name))),
+    ...kept
+      .filter((name) => !name.endsWith('.new'))
+      .map((name) => look('kept', join(deps.keptDir, name), async () => join(deps.keptDir, name))),
   ]);
 };
 
@@ -44,6 +55,7 @@ const trusted = async (file: string): Promise<string> => {
     throw new Error('the file does not exist');
   });
   if (!found.isFile()) throw new Error('the path is not a regular file');
-  if ((found.uid !== 0 && found.uid !== process.getuid?.()) || (found.mode & 0o022) !== 0) throw new Error('the file is writable by users other than root');
+  if ((found.uid !== 0 && found.uid !== process.getuid?.()) || (found.mode & 0o022) !== 0)
+    throw new Error('the file is writable by users other than root');
   return file;
 };

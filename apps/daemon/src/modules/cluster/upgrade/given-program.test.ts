@@ -33,7 +33,10 @@ const archive = (version: string, { isPackage = false, without = '', node = '' }
   else {
     mkdirSync(path.join(root, 'DEBIAN'));
     chmodSync(path.join(root, 'DEBIAN'), 0o755);
-    writeFileSync(path.join(root, 'DEBIAN/control'), `Package: quorate\nVersion: ${version}\nArchitecture: all\nMaintainer: x <x@x.invalid>\nDescription: x\n`);
+    writeFileSync(
+      path.join(root, 'DEBIAN/control'),
+      `Package: quorate\nVersion: ${version}\nArchitecture: all\nMaintainer: x <x@x.invalid>\nDescription: x\n`,
+    );
     execFileSync('dpkg-deb', ['--root-owner-group', '--build', root, file], { stdio: 'ignore' });
   }
   return readFileSync(file);
@@ -54,7 +57,16 @@ const openReplicas = () => {
   const open = (name: string, others: readonly string[]): GivenPrograms & { readonly files: () => number } => {
     const dir = path.join(directory, name);
     const files = () => readdirSync(dir).length;
-    return { files, ...createGivenPrograms({ store, dir, others: () => others, stream: (file) => send(file), clock: { now: () => 1 } }) };
+    return {
+      files,
+      ...createGivenPrograms({
+        store,
+        dir,
+        others: () => others,
+        stream: (file) => send(file),
+        clock: { now: () => 1 },
+      }),
+    };
   };
   async function* send({ url, path: asked }: { readonly url: string; readonly path: string }): AsyncGenerator<Buffer> {
     if (url === 'https://broken') yield Buffer.from('something else');
@@ -90,25 +102,40 @@ it('gives way to the next one', async () => {
 
 it('may come as a Debian package, and is an archive from then on', async () => {
   const { one } = openReplicas();
-  const { version, sha256 } = await one.add({ archive: archive('2.0.0', { isPackage: true }), sha256: undefined, by }, signal);
+  const { version, sha256 } = await one.add(
+    { archive: archive('2.0.0', { isPackage: true }), sha256: undefined, by },
+    signal,
+  );
   writeFileSync(path.join(directory, 'kept'), await one.open(sha256));
   expect(version).toBe('2.0.0');
-  expect(execFileSync('tar', ['-tzf', path.join(directory, 'kept')], { encoding: 'utf8' })).toContain('quorate/quorated.mjs\n');
+  expect(execFileSync('tar', ['-tzf', path.join(directory, 'kept')], { encoding: 'utf8' })).toContain(
+    'quorate/quorated.mjs\n',
+  );
 });
 
 it('verifies a release with the Node.js that it bundles', async () => {
   const bundled = archive('only the bundled Node.js prints a version', { node: '#!/bin/sh\necho 3.0.0\n' });
-  expect(await openReplicas().one.add({ archive: bundled, sha256: undefined, by }, signal)).toMatchObject({ version: '3.0.0' });
+  expect(await openReplicas().one.add({ archive: bundled, sha256: undefined, by }, signal)).toMatchObject({
+    version: '3.0.0',
+  });
 });
 
 it.each([
-  ['whose Node.js cannot be started', () => archive('1.0.0', { node: '#!/missing/loader\n' }), undefined, /bundled Node\.js does not run/],
+  [
+    'whose Node.js cannot be started',
+    () => archive('1.0.0', { node: '#!/missing/loader\n' }),
+    undefined,
+    /bundled Node\.js does not run/,
+  ],
   ['that is no archive', () => Buffer.from('x'), undefined, /tar failed to extract the archive/],
   ['that lacks a part', () => archive('1.0.0', { without: 'launch.sh' }), undefined, /launch\.sh is missing/],
   ['that does not run', () => archive('not a version'), undefined, /does not run on this host/],
   ['that changed on its way', () => archive('1.0.0'), '0'.repeat(64), /checksum mismatch/],
 ])('refuses a file %s, and keeps nothing of it', async (_what, make, sha256, message) => {
   const { one } = openReplicas();
-  await expect(one.add({ archive: make(), sha256, by }, signal)).rejects.toMatchObject({ code: 'INVALID_INPUT', message: expect.stringMatching(message) });
+  await expect(one.add({ archive: make(), sha256, by }, signal)).rejects.toMatchObject({
+    code: 'INVALID_INPUT',
+    message: expect.stringMatching(message),
+  });
   expect(await one.keep(signal)).toBeNull();
 });

@@ -12,8 +12,8 @@ import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { readBytesIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import { exec } from '@quorate/kit/exec';
-import type { GivenProgramStore } from './store';
 import { findBundledNode } from './bundled-runtime';
+import type { GivenProgramStore } from './store';
 
 export type GivenProgramDeps = {
   readonly store: GivenProgramStore;
@@ -21,7 +21,11 @@ export type GivenProgramDeps = {
   readonly dir: string;
   /** Replica listeners of the others. */
   readonly others: () => readonly string[];
-  readonly stream: (file: { readonly url: string; readonly path: string; readonly signal: AbortSignal }) => AsyncIterable<Uint8Array>;
+  readonly stream: (file: {
+    readonly url: string;
+    readonly path: string;
+    readonly signal: AbortSignal;
+  }) => AsyncIterable<Uint8Array>;
   readonly clock: Pick<Clock, 'now'>;
 };
 
@@ -46,7 +50,14 @@ export const createGivenPrograms = ({ store, dir, others, stream, clock }: Given
       const isPacked = parent === scratch;
       if (!isPacked) await run('tar', ['-czf', file, '-C', parent, 'quorate'], signal);
       const kept = isPacked ? archive : await readFile(file);
-      const given: GivenProgram = { v: 1, version, sha256: digestOf(kept), sizeBytes: kept.length, addedAtMs: clock.now(), addedBy: by };
+      const given: GivenProgram = {
+        v: 1,
+        version,
+        sha256: digestOf(kept),
+        sizeBytes: kept.length,
+        addedAtMs: clock.now(),
+        addedBy: by,
+      };
       await writeFileAtomic(archiveOf(dir, given), kept);
       await store.put(given, { signal });
       return given;
@@ -65,10 +76,14 @@ export const createGivenPrograms = ({ store, dir, others, stream, clock }: Given
   keep: async (signal: AbortSignal): Promise<GivenProgram | null> => {
     const given = await store.get({ signal });
     const name = given === null ? null : nameOf(given);
-    for (const left of await readdir(dir).catch(() => [])) if (left.endsWith(ENDING) && left !== name) await rm(join(dir, left), { force: true });
+    for (const left of await readdir(dir).catch(() => []))
+      if (left.endsWith(ENDING) && left !== name) await rm(join(dir, left), { force: true });
     if (given === null || existsSync(archiveOf(dir, given))) return given;
     for (const url of others()) {
-      const archive = await collect(stream({ url, path: `/v1/replica/program/${given.sha256}`, signal }), given.sizeBytes).catch(() => null);
+      const archive = await collect(
+        stream({ url, path: `/v1/replica/program/${given.sha256}`, signal }),
+        given.sizeBytes,
+      ).catch(() => null);
       signal.throwIfAborted();
       if (archive === null || digestOf(archive) !== given.sha256) continue;
       await mkdir(dir, { recursive: true, mode: 0o700 });
@@ -113,24 +128,37 @@ const PARTS = ['build.json', 'quorated.mjs', 'quorated-program.js', 'quorate.mjs
  * Unpacks an archive or a Debian package, and has the program in it tell its version: so it runs on this host. `parent` has it in `quorate`. Throws
  * INVALID_INPUT.
  */
-export const unpackProgram = async (file: string, into: string, signal: AbortSignal): Promise<{ readonly parent: string; readonly version: string }> => {
+export const unpackProgram = async (
+  file: string,
+  into: string,
+  signal: AbortSignal,
+): Promise<{ readonly parent: string; readonly version: string }> => {
   const content = await readFile(file).catch((cause: unknown) => {
-    throw new AppError('INVALID_INPUT', { message: `cannot read ${file}`, hint: 'Specify the path of an existing, readable file.', cause });
+    throw new AppError('INVALID_INPUT', {
+      message: `cannot read ${file}`,
+      hint: 'Specify the path of an existing, readable file.',
+      cause,
+    });
   });
   const isPackage = content.subarray(0, 8).toString('latin1') === '!<arch>\n';
-  await (isPackage ? run('dpkg-deb', ['-x', file, into], signal) : run('tar', ['--no-same-owner', '-xzf', file, '-C', into], signal));
+  await (isPackage
+    ? run('dpkg-deb', ['-x', file, into], signal)
+    : run('tar', ['--no-same-owner', '-xzf', file, '-C', into], signal));
   const parent = isPackage ? join(into, 'usr/lib') : into;
   const missing = PARTS.find((part) => !existsSync(join(parent, 'quorate', part)));
   if (missing !== undefined) throw notQuorate(`${missing} is missing`);
   // The release is verified with the Node.js that will run it.
   const node = findBundledNode(join(parent, 'quorate')) ?? process.execPath;
   const args = [join(parent, 'quorate/quorated.mjs'), '--version'];
-  const { stdout, stderr } = await exec(node, args, { env: {}, signal, timeoutMs: UNPACK_MS }).catch((error: unknown) => {
-    if (toAppError(error).code !== 'UNSUPPORTED') throw error;
-    throw notQuorate('the bundled Node.js does not run on this host');
-  });
+  const { stdout, stderr } = await exec(node, args, { env: {}, signal, timeoutMs: UNPACK_MS }).catch(
+    (error: unknown) => {
+      if (toAppError(error).code !== 'UNSUPPORTED') throw error;
+      throw notQuorate('the bundled Node.js does not run on this host');
+    },
+  );
   const version = /^\d+\.\d+\.\d+\S*$/m.exec(stdout)?.[0];
-  if (version === undefined) throw notQuorate(`the packaged quorated does not run on this host: ${stderr.trim().split('\n')[0]}`);
+  if (version === undefined)
+    throw notQuorate(`the packaged quorated does not run on this host: ${stderr.trim().split('\n')[0]}`);
   return { parent, version };
 };
 

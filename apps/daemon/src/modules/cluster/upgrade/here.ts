@@ -3,13 +3,13 @@ import { join } from 'node:path';
 import type { Programs } from '@quorate/core/cluster/programs';
 import { AppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
-import type { Here } from '../../../platform/context';
 import type { OwnProgram } from '@quorate/host/own-program';
 import { INSTALL_UNIT, startUnit, unitState } from '@quorate/host/systemd';
-import { createGivenProgramStore } from './store';
+import type { Here } from '../../../platform/context';
 import { archiveOf, createGivenPrograms, type GivenPrograms } from './given-program';
 import { writeOrder } from './install-order';
 import type { OwnUpgradeDeps } from './own-upgrade';
+import { createGivenProgramStore } from './store';
 
 type GivenHere = Pick<Here, 'client' | 'clock' | 'etcd' | 'observer' | 'paths'> & {
   /** The program of this process. */
@@ -22,7 +22,10 @@ export const openGivenPrograms = (here: GivenHere): GivenPrograms =>
   createGivenPrograms({
     store: createGivenProgramStore(here.etcd),
     dir: givenDir(here),
-    others: () => here.observer.feed.get().members.flatMap(({ isSelf, replicaUrl }) => (isSelf || replicaUrl === null ? [] : [replicaUrl])),
+    others: () =>
+      here.observer.feed
+        .get()
+        .members.flatMap(({ isSelf, replicaUrl }) => (isSelf || replicaUrl === null ? [] : [replicaUrl])),
     stream: (file) => here.client().stream(file),
     clock: here.clock,
   });
@@ -37,7 +40,12 @@ export const newestHere = async (
   if (onDisk.isNew || !program.isReplaceable) return onDisk;
   // A plan cannot wait for a large download. The upgrade loop downloads the archive before this replica's turn.
   const given = await programs.find(signal);
-  if (given === null || given.version === QUORATE_VERSION || (await unitState({ unit: INSTALL_UNIT, signal })) === 'absent') return onDisk;
+  if (
+    given === null ||
+    given.version === QUORATE_VERSION ||
+    (await unitState({ unit: INSTALL_UNIT, signal })) === 'absent'
+  )
+    return onDisk;
   return { onDisk: given.version, isNew: true };
 };
 
@@ -47,7 +55,8 @@ export const createInstall = (here: GivenHere, programs: GivenPrograms): OwnUpgr
   return async (version, attempt, signal) => {
     if (here.program.onDisk().isNew) return false;
     const given = await programs.keep(signal);
-    if (given?.version !== version) throw new AppError('NOT_FOUND', { message: `the Quorate ${version} package is no longer on this host` });
+    if (given?.version !== version)
+      throw new AppError('NOT_FOUND', { message: `the Quorate ${version} package is no longer on this host` });
     if (ordered !== attempt) {
       await writeOrder({ archive: archiveOf(givenDir(here), given), attempt });
       await startUnit(INSTALL_UNIT, { signal });

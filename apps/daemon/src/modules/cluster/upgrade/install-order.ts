@@ -1,6 +1,7 @@
 /** What the daemon asks `quorate-install.service` to put in place. It lies where the unit looks for it at a boot, too, wherever the data of the replica are. */
-import { z } from 'zod';
+
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { z } from 'zod';
 
 const FILE = '/var/lib/quorate/install-order.json';
 

@@ -4,8 +4,8 @@ import { attemptOf, isUpgrading, type Upgrade, type UpgradeRound } from '@quorat
 import { toAppError } from '@quorate/core/errors/app-error';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import type { Logger } from '@quorate/kit/logger';
-import type { UpgradeStore } from './store';
 import { type ChosenEtcd, type EtcdChoice, keepExecutable, readEtcdChoice, writeEtcdChoice } from './etcd-choice';
+import type { UpgradeStore } from './store';
 
 export type OwnUpgradeDeps = {
   readonly store: Pick<UpgradeStore, 'get'>;
@@ -29,10 +29,18 @@ export type OwnUpgradeDeps = {
 export const followUpgrade = async (deps: OwnUpgradeDeps, signal: AbortSignal): Promise<Upgrade | null> => {
   const upgrade = (await deps.store.get({ signal }))?.value ?? null;
   const round = upgrade?.rounds[upgrade.round];
-  if (upgrade === null || round === undefined || !isUpgrading(upgrade) || upgrade.held !== null || upgrade.turn !== deps.memberId()) return upgrade;
+  if (
+    upgrade === null ||
+    round === undefined ||
+    !isUpgrading(upgrade) ||
+    upgrade.held !== null ||
+    upgrade.turn !== deps.memberId()
+  )
+    return upgrade;
   const running = deps.etcd();
   const choice = await readEtcdChoice(deps.dataDir);
-  if (running === null || choice.failed?.attempt === attemptOf(upgrade) || hasProgram(deps, round, running.version)) return upgrade;
+  if (running === null || choice.failed?.attempt === attemptOf(upgrade) || hasProgram(deps, round, running.version))
+    return upgrade;
   try {
     await takeTurn(deps, { upgrade, round, choice, running }, signal);
   } catch (error) {
@@ -40,7 +48,11 @@ export const followUpgrade = async (deps: OwnUpgradeDeps, signal: AbortSignal): 
     const { message, hint } = toAppError(error);
     const why = `${message}. ${hint}`;
     deps.logger.warn({ ...round, reason: why }, 'failed to upgrade this replica; keeping the current version');
-    await writeEtcdChoice(deps.dataDir, { ...choice, trial: null, failed: { attempt: attemptOf(upgrade), version: round.version, why } });
+    await writeEtcdChoice(deps.dataDir, {
+      ...choice,
+      trial: null,
+      failed: { attempt: attemptOf(upgrade), version: round.version, why },
+    });
   }
   return upgrade;
 };
@@ -55,7 +67,11 @@ type Turn = {
   readonly running: { readonly pid: number; readonly version: string };
 };
 
-const takeTurn = async (deps: OwnUpgradeDeps, { upgrade, round, choice, running }: Turn, signal: AbortSignal): Promise<void> => {
+const takeTurn = async (
+  deps: OwnUpgradeDeps,
+  { upgrade, round, choice, running }: Turn,
+  signal: AbortSignal,
+): Promise<void> => {
   const found = await deps.findEtcds(upgrade.etcdFiles, signal);
   const before = await startableAgain(deps, { choice, running, found });
   if (round.program === 'quorate') {
@@ -71,9 +87,16 @@ const takeTurn = async (deps: OwnUpgradeDeps, { upgrade, round, choice, running 
   if (next === undefined) throw new Error(`etcd ${round.version} is no longer installed on this host`);
   await deps.mayStart(round, next.file, signal);
   const chosen = next.from === 'configured' ? null : { file: next.file, version: round.version, from: next.from };
-  await writeEtcdChoice(deps.dataDir, { chosen, trial: { attempt: attemptOf(upgrade), version: round.version, before }, failed: null });
+  await writeEtcdChoice(deps.dataDir, {
+    chosen,
+    trial: { attempt: attemptOf(upgrade), version: round.version, before },
+    failed: null,
+  });
   deps.failpoint('upgrade:chosen');
-  deps.logger.info({ from: running.version, to: round.version, file: next.file }, 'restarting with a different etcd version');
+  deps.logger.info(
+    { from: running.version, to: round.version, file: next.file },
+    'restarting with a different etcd version',
+  );
   deps.restart('again');
 };
 
@@ -83,7 +106,8 @@ const startableAgain = async (
   { choice, running, found }: Omit<Turn, 'upgrade' | 'round'> & { readonly found: readonly FoundEtcd[] },
 ): Promise<ChosenEtcd | null> => {
   const isThere = found.some(
-    ({ from, file, version }) => version === running.version && (choice.chosen === null ? from === 'configured' : file === choice.chosen.file),
+    ({ from, file, version }) =>
+      version === running.version && (choice.chosen === null ? from === 'configured' : file === choice.chosen.file),
   );
   return isThere ? choice.chosen : keepExecutable(dataDir, running);
 };

@@ -2,10 +2,22 @@
 import type { UpgradePlan, UpgradeWish } from '@quorate/core/api/upgrade';
 import type { Programs } from '@quorate/core/cluster/programs';
 import { whyNoStandbyWith } from '@quorate/core/cluster/standby';
-import { type Gate, goalOf, inOrder, judgeGates, redOf, type UpgradeRound, type UpgradeView } from '@quorate/core/cluster/upgrade';
+import {
+  type Gate,
+  goalOf,
+  inOrder,
+  judgeGates,
+  redOf,
+  type UpgradeRound,
+  type UpgradeView,
+} from '@quorate/core/cluster/upgrade';
 import { planRounds } from '@quorate/core/cluster/upgrade-rounds';
 import { AppError } from '@quorate/core/errors/app-error';
-import { isUnsupportedVersion, OLDEST_SUPPORTED_VERSION, unsupportedUpgradeError } from '@quorate/core/versions/oldest-supported';
+import {
+  isUnsupportedVersion,
+  OLDEST_SUPPORTED_VERSION,
+  unsupportedUpgradeError,
+} from '@quorate/core/versions/oldest-supported';
 import type { Clock } from '@quorate/kit/clock';
 
 const PATIENCE_MS = 5_000;
@@ -15,7 +27,11 @@ export type PlanDeps = {
   /** The cluster as it is seen now. */
   readonly view: () => Promise<Omit<UpgradeView, 'upgrade'>>;
   /** What a member runs, and what is on its host; null: it does not answer, or cannot tell. */
-  readonly programsOf: (memberId: string, etcdFiles: readonly string[], signal: AbortSignal) => Promise<Programs | null>;
+  readonly programsOf: (
+    memberId: string,
+    etcdFiles: readonly string[],
+    signal: AbortSignal,
+  ) => Promise<Programs | null>;
   /** Why no snapshot can be taken; null: one can. */
   readonly snapshotProblem: (signal: AbortSignal) => Promise<string | null>;
   readonly clock: Pick<Clock, 'now' | 'sleep'>;
@@ -23,7 +39,12 @@ export type PlanDeps = {
 
 export const planForUpgrade = async (deps: PlanDeps, wish: UpgradeWish, signal: AbortSignal): Promise<UpgradePlan> => {
   const view = await viewInPeace(deps, signal);
-  const told = await Promise.all(inOrder(view.members).map(async (member) => ({ member, programs: await deps.programsOf(member.id, wish.etcd, signal) })));
+  const told = await Promise.all(
+    inOrder(view.members).map(async (member) => ({
+      member,
+      programs: await deps.programsOf(member.id, wish.etcd, signal),
+    })),
+  );
   const known = told.flatMap(({ programs }) => programs ?? []);
   const offers = known.map(({ name, quorate, etcd }) => ({
     name,
@@ -64,9 +85,12 @@ const viewInPeace = async ({ view, clock }: PlanDeps, signal: AbortSignal): Retu
 
 const withoutName = ({ quorate, etcd }: Programs) => ({ quorate, etcd });
 
-const tellGate = (told: readonly { readonly member: { readonly name: string }; readonly programs: Programs | null }[]): Gate => {
+const tellGate = (
+  told: readonly { readonly member: { readonly name: string }; readonly programs: Programs | null }[],
+): Gate => {
   const mute = told.filter(({ programs }) => programs === null).map(({ member }) => member.name);
-  if (mute.length === 0) return { gate: 'programs', outcome: 'ok', detail: 'all replicas reported their installed versions' };
+  if (mute.length === 0)
+    return { gate: 'programs', outcome: 'ok', detail: 'all replicas reported their installed versions' };
   return {
     gate: 'programs',
     outcome: 'red',
@@ -76,16 +100,27 @@ const tellGate = (told: readonly { readonly member: { readonly name: string }; r
 
 const snapshotGate = async ({ snapshotProblem }: PlanDeps, signal: AbortSignal): Promise<Gate> => {
   const problem = await snapshotProblem(signal);
-  return { gate: 'snapshot', outcome: problem === null ? 'ok' : 'red', detail: problem ?? 'a cluster backup will be created and verified first' };
+  return {
+    gate: 'snapshot',
+    outcome: problem === null ? 'ok' : 'red',
+    detail: problem ?? 'a cluster backup will be created and verified first',
+  };
 };
 
 const notesOn = (programs: readonly Programs[], rounds: readonly UpgradeRound[]): string[] => {
-  const byHand = rounds.some(({ program }) => program === 'quorate') ? programs.filter(({ quorate }) => quorate.restarts === 'person') : [];
+  const byHand = rounds.some(({ program }) => program === 'quorate')
+    ? programs.filter(({ quorate }) => quorate.restarts === 'person')
+    : [];
   const refused = programs.flatMap(({ name, etcd }) =>
-    etcd.found.flatMap(({ from, file, problem }) => (from === 'named' && problem !== null ? [`${name}: ignoring ${file}: ${problem}.`] : [])),
+    etcd.found.flatMap(({ from, file, problem }) =>
+      from === 'named' && problem !== null ? [`${name}: ignoring ${file}: ${problem}.`] : [],
+    ),
   );
   return [
-    ...byHand.map(({ name }) => `${name}: quorated is not run by a service manager. Restart quorated manually when the upgrade reaches this replica.`),
+    ...byHand.map(
+      ({ name }) =>
+        `${name}: quorated is not run by a service manager. Restart quorated manually when the upgrade reaches this replica.`,
+    ),
     ...refused,
   ];
 };
@@ -95,7 +130,9 @@ const standbyGate = ({ members }: Pick<UpgradeView, 'members'>, rounds: readonly
   const name = 'the upgraded cluster';
   const goals = rounds.map(({ program, version }) => ({ name, etcdVersion: program === 'etcd' ? version : null }));
   const why = members.some(({ isStandby }) => isStandby) ? whyNoStandbyWith(goals) : null;
-  return why === null ? null : { gate: 'members', outcome: 'red', detail: `${why} Promote or remove the standby replicas first` };
+  return why === null
+    ? null
+    : { gate: 'members', outcome: 'red', detail: `${why} Promote or remove the standby replicas first` };
 };
 
 /**
@@ -110,5 +147,7 @@ export const unsupportedVersionIn = (plan: Pick<UpgradePlan, 'replicas' | 'round
       message: `a downgrade to Quorate ${downgrade.version} is not supported`,
       hint: `Install Quorate ${OLDEST_SUPPORTED_VERSION} or newer on each host.`,
     });
-  return unsupportedUpgradeError(plan.replicas.flatMap(({ name, programs }) => (programs ? [{ name, version: programs.quorate.running }] : [])));
+  return unsupportedUpgradeError(
+    plan.replicas.flatMap(({ name, programs }) => (programs ? [{ name, version: programs.quorate.running }] : [])),
+  );
 };

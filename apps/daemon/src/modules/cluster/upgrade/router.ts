@@ -19,7 +19,15 @@ declare module '../../../platform/rpc/services' {
 }
 
 const status = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/upgrade', status: 200, summary: 'Get the progress of the latest upgrade on each replica', tag: 'cluster' } })
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/upgrade',
+      status: 200,
+      summary: 'Get the progress of the latest upgrade on each replica',
+      tag: 'cluster',
+    },
+  })
   .output(UpgradeOutputSchema)
   .query(({ ctx, signal }) => ctx.services.upgrade.status(signal ?? ctx.closing));
 
@@ -54,14 +62,28 @@ const uploadPackage = adminProcedure
 
 const start = adminProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/upgrade', status: 202, summary: 'Start a rolling upgrade to the versions installed on the replicas', tag: 'cluster' },
+    rest: {
+      method: 'POST',
+      path: '/v1/upgrade',
+      status: 202,
+      summary: 'Start a rolling upgrade to the versions installed on the replicas',
+      tag: 'cluster',
+    },
   })
   .input(StartUpgradeInputSchema.strict())
   .output(UpgradeOutputSchema)
   .mutation(({ ctx, input, signal }) => ctx.services.upgrade.start(input, changeOf(ctx, signal)));
 
 const pause = adminProcedure
-  .meta({ rest: { method: 'POST', path: '/v1/upgrade/pause', status: 200, summary: 'Pause an upgrade, so that no further replicas restart', tag: 'cluster' } })
+  .meta({
+    rest: {
+      method: 'POST',
+      path: '/v1/upgrade/pause',
+      status: 200,
+      summary: 'Pause an upgrade, so that no further replicas restart',
+      tag: 'cluster',
+    },
+  })
   .output(UpgradeOutputSchema)
   .mutation(({ ctx, signal }) => ctx.services.upgrade.pause(changeOf(ctx, signal)));
 

@@ -9,20 +9,20 @@ import type { HealthView } from '@quorate/core/health/evaluate';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { readEtcdData } from '@quorate/etcd/etcd-data';
 import { etcdVersion } from '@quorate/etcd/version';
-import type { Here } from '../../../platform/context';
 import { findEtcd } from '@quorate/host/executable';
 import type { OwnProgram } from '@quorate/host/own-program';
 import { systemClock } from '@quorate/kit/clock';
 import { onceForEach } from '@quorate/kit/file-mark';
 import { runLoop } from '@quorate/kit/loop';
 import { createOneAtATime } from '@quorate/kit/one-at-a-time';
+import type { Here } from '../../../platform/context';
 import type { AuditedChange } from '../../../platform/store/txn';
-import { createUpgradeStore, watchUpgrade } from './store';
 import { dropKept, type EtcdChoice, endTrial, keptDir, readEtcdChoice, takeBackTrial } from './etcd-choice';
 import { findEtcds } from './find-etcd';
 import type { GivenPrograms } from './given-program';
 import { createInstall, newestHere, openGivenPrograms } from './here';
 import { followUpgrade, type OwnUpgradeDeps } from './own-upgrade';
+import { createUpgradeStore, watchUpgrade } from './store';
 import { createUpgradeRoom, type UpgradeDeps, type UpgradeRoom } from './upgrade';
 
 /** Between turns while one is under way; otherwise the watch says when one begins. */
@@ -42,7 +42,20 @@ const TRIAL_MS = 180_000;
 
 type UpgradeHere = Pick<
   Here,
-  'client' | 'clock' | 'config' | 'etcd' | 'events' | 'failpoint' | 'isServing' | 'logger' | 'observer' | 'paths' | 'restart' | 'searchPath' | 'self' | 'signal'
+  | 'client'
+  | 'clock'
+  | 'config'
+  | 'etcd'
+  | 'events'
+  | 'failpoint'
+  | 'isServing'
+  | 'logger'
+  | 'observer'
+  | 'paths'
+  | 'restart'
+  | 'searchPath'
+  | 'self'
+  | 'signal'
 > & {
   /** The program of this process. */
   readonly program: OwnProgram;
@@ -75,8 +88,16 @@ export const openUpgrades = (here: UpgradeHere, given: Given) => {
   const programs = async ({ etcdFiles }: ProgramsRequest, signal: AbortSignal): Promise<Programs> => ({
     memberId: here.self().memberId,
     name: here.self().name,
-    quorate: { running: QUORATE_VERSION, ...(await newestHere(here, givenPrograms, signal)), restarts: program.restarts },
-    etcd: { running: here.observer.etcdStatus()?.version ?? null, file: given.binary, found: [...(await find(etcdFiles, signal))] },
+    quorate: {
+      running: QUORATE_VERSION,
+      ...(await newestHere(here, givenPrograms, signal)),
+      restarts: program.restarts,
+    },
+    etcd: {
+      running: here.observer.etcdStatus()?.version ?? null,
+      file: given.binary,
+      found: [...(await find(etcdFiles, signal))],
+    },
   });
   const store = createUpgradeStore(here.etcd);
   return {
@@ -133,14 +154,23 @@ const start = (here: UpgradeHere, own: Own) => {
       { archive, sha256 }: { readonly archive: string; readonly sha256?: string | undefined },
       { actor, audit, signal }: AuditedChange,
     ): Promise<GiveProgramOutput> => {
-      const given = await own.givenPrograms.add({ archive: Buffer.from(archive, 'base64'), sha256, by: actor.name }, signal);
+      const given = await own.givenPrograms.add(
+        { archive: Buffer.from(archive, 'base64'), sha256, by: actor.name },
+        signal,
+      );
       audit.change({ target: given.version, after: { sha256: given.sha256, sizeBytes: given.sizeBytes } });
       return { program: given };
     },
     /** Resolves once it has begun; it goes on by itself. */
     start: async (input: StartUpgradeInput, { actor, once, audit, signal }: AuditedChange): Promise<UpgradeOutput> => {
-      const upgrade = await room.start({ ...input, by: actor.name, id: once.seed('upgrade').toString('hex').slice(0, 16) }, signal);
-      audit.change({ target: upgrade.id, after: { rounds: upgrade.rounds.map(({ program, version }) => `${program} ${version}`) } });
+      const upgrade = await room.start(
+        { ...input, by: actor.name, id: once.seed('upgrade').toString('hex').slice(0, 16) },
+        signal,
+      );
+      audit.change({
+        target: upgrade.id,
+        after: { rounds: upgrade.rounds.map(({ program, version }) => `${program} ${version}`) },
+      });
       return status(signal);
     },
     pause: async ({ actor, audit, signal }: AuditedChange): Promise<UpgradeOutput> => {
@@ -175,7 +205,15 @@ const askPrograms = async (
   { url, etcdFiles }: { readonly url: string; readonly etcdFiles: readonly string[] },
   signal: AbortSignal,
 ): Promise<Programs | null> => {
-  const call = { url, method: 'POST' as const, path: '/v1/replica/programs', body: { etcdFiles }, schema: ProgramsSchema, signal, timeoutMs: ASK_MS };
+  const call = {
+    url,
+    method: 'POST' as const,
+    path: '/v1/replica/programs',
+    body: { etcdFiles },
+    schema: ProgramsSchema,
+    signal,
+    timeoutMs: ASK_MS,
+  };
   const answer = await client()
     .call(call)
     .catch(() => null);
@@ -187,15 +225,23 @@ const askPrograms = async (
 const viewNow = async (here: UpgradeHere, own: Own): ReturnType<UpgradeDeps['view']> => {
   const ownData = await readEtcdData(here.paths.etcdDataDir).catch(() => null);
   const { members, joins, healthChecks } = here.observer.feed.get();
-  const titled = (codes: readonly string[]) => healthChecks.flatMap(({ code, title }) => (codes.includes(code) ? [title] : []));
+  const titled = (codes: readonly string[]) =>
+    healthChecks.flatMap(({ code, title }) => (codes.includes(code) ? [title] : []));
   return {
     members: members.map((member) => toUpgrading(here, member, { now: own.now, data: ownData })),
     alarms: titled(['ALARM_NOSPACE', 'ALARM_CORRUPT', 'MEMBER_CORRUPT']),
-    operations: [...titled(['RESTORE_RUNNING', 'CA_ROTATION_RUNNING']), ...joins.map(({ name }) => `${name} is joining`)],
+    operations: [
+      ...titled(['RESTORE_RUNNING', 'CA_ROTATION_RUNNING']),
+      ...joins.map(({ name }) => `${name} is joining`),
+    ],
   };
 };
 
-const toUpgrading = (here: UpgradeHere, member: Member, own: Pick<Own, 'now'> & { readonly data: EtcdData | null }): UpgradingMember => {
+const toUpgrading = (
+  here: UpgradeHere,
+  member: Member,
+  own: Pick<Own, 'now'> & { readonly data: EtcdData | null },
+): UpgradingMember => {
   const { id, name, role, phase, isLeader, isSelf, lagEntries, etcdVersion, quorateVersion } = member;
   const heard = here.observer.heard(id)?.status;
   const now = isSelf ? own.now() : (heard?.programs ?? null);
@@ -212,10 +258,21 @@ const toUpgrading = (here: UpgradeHere, member: Member, own: Pick<Own, 'now'> & 
           restarts: now?.restarts ?? 'person',
           failed: now?.failed ?? null,
         };
-  return { id, name, isVoter: role === 'voter', isStandby: role === 'standby', isReady, isLeader, lagEntries, programs };
+  return {
+    id,
+    name,
+    isVoter: role === 'voter',
+    isStandby: role === 'standby',
+    isReady,
+    isLeader,
+    lagEntries,
+    programs,
+  };
 };
 
-type Following = Own & Pick<UpgradeDeps, 'logger'> & Pick<UpgradeRoom, 'lead'> & { readonly status: (signal: AbortSignal) => Promise<UpgradeOutput> };
+type Following = Own &
+  Pick<UpgradeDeps, 'logger'> &
+  Pick<UpgradeRoom, 'lead'> & { readonly status: (signal: AbortSignal) => Promise<UpgradeOutput> };
 
 const follow = (here: UpgradeHere, { store, logger, lead, status, ...given }: Following): void => {
   const { observer, program, self } = here;
@@ -234,7 +291,8 @@ const follow = (here: UpgradeHere, { store, logger, lead, status, ...given }: Fo
     mayStart: given.mayStart,
     install: createInstall(here, given.givenPrograms),
     restart: (how) => {
-      if (how === 'again' || program.restarts !== 'person') here.restart(how === 'again' ? 'upgraded' : 'version-changed', RESTART_AFTER_MS);
+      if (how === 'again' || program.restarts !== 'person')
+        here.restart(how === 'again' ? 'upgraded' : 'version-changed', RESTART_AFTER_MS);
     },
     failpoint: here.failpoint,
     logger,
@@ -253,7 +311,9 @@ const follow = (here: UpgradeHere, { store, logger, lead, status, ...given }: Fo
     isUnderWay = isUpgrading(upgrade);
     if (isUnderWay) given.failedProgram.now = (await readEtcdChoice(dataDir)).failed;
     if (!isUnderWay) await dropKept(dataDir);
-    here.setUpgrade(upgrade === null || !isUnderWay ? null : toCondition(upgrade, (await status(signal)).upgrade?.now ?? null));
+    here.setUpgrade(
+      upgrade === null || !isUnderWay ? null : toCondition(upgrade, (await status(signal)).upgrade?.now ?? null),
+    );
     if (isUnderWay && observer.feed.get().leaderId === self().memberId) await lead(signal);
   };
   runLoop({
@@ -274,4 +334,5 @@ const toCondition = ({ rounds, roundAtMs, held }: Upgrade, now: string | null) =
   roundAtMs,
 });
 
-const notInTime = () => new AppError('ETCD_START_FAILED', { message: `etcd did not become ready within ${TRIAL_MS / 1_000} seconds` });
+const notInTime = () =>
+  new AppError('ETCD_START_FAILED', { message: `etcd did not become ready within ${TRIAL_MS / 1_000} seconds` });

@@ -5,16 +5,29 @@
  * is decided in core (`cluster/upgrade.ts`). Never: restarts anybody else.
  */
 import type { StartUpgradeInput, UpgradePlan, UpgradeStatus, UpgradeWish } from '@quorate/core/api/upgrade';
-import { attemptOf, isThere, isUpgrading, planUpgrade, type Upgrade, type UpgradeStep, type UpgradeView, wordsOf } from '@quorate/core/cluster/upgrade';
+import {
+  attemptOf,
+  isThere,
+  isUpgrading,
+  planUpgrade,
+  type Upgrade,
+  type UpgradeStep,
+  type UpgradeView,
+  wordsOf,
+} from '@quorate/core/cluster/upgrade';
 import { AppError } from '@quorate/core/errors/app-error';
 import { assertNever } from '@quorate/core/errors/assert-never';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { Logger } from '@quorate/kit/logger';
-import type { UpgradeStore } from './store';
 import { type PlanDeps, planForUpgrade, unsupportedVersionIn } from './plan-upgrade';
+import type { UpgradeStore } from './store';
 
 /** A snapshot on its way: `name` as soon as it is taken. */
-export type SnapshotNow = { readonly state: 'under-way' | 'verified' | 'failed'; readonly name: string | null; readonly why: string };
+export type SnapshotNow = {
+  readonly state: 'under-way' | 'verified' | 'failed';
+  readonly name: string | null;
+  readonly why: string;
+};
 
 export type UpgradeDeps = PlanDeps & {
   readonly store: UpgradeStore;
@@ -40,11 +53,17 @@ export const createUpgradeRoom = (deps: UpgradeDeps) => ({
   },
 
   /** Throws CONFLICT, CONFIRMATION_REQUIRED, UPGRADE_UNSUPPORTED; nothing has changed then. */
-  start: async (input: StartUpgradeInput & { readonly by: string; readonly id: string }, signal: AbortSignal): Promise<Upgrade> => {
+  start: async (
+    input: StartUpgradeInput & { readonly by: string; readonly id: string },
+    signal: AbortSignal,
+  ): Promise<Upgrade> => {
     const before = await deps.store.get({ signal });
     if (before?.value.id === input.id) return before.value;
     if (before !== null && isUpgrading(before.value) && before.value.held === null)
-      throw new AppError('CONFLICT', { message: 'an upgrade is already in progress', hint: 'Run "quorate upgrade status" to see its progress.' });
+      throw new AppError('CONFLICT', {
+        message: 'an upgrade is already in progress',
+        hint: 'Run "quorate upgrade status" to see its progress.',
+      });
     const plan = await planForUpgrade(deps, input, signal);
     const unsupported = unsupportedVersionIn(plan);
     if (unsupported !== null) throw unsupported;
@@ -66,18 +85,28 @@ export const createUpgradeRoom = (deps: UpgradeDeps) => ({
       endedAtMs: null,
     };
     if (!(await deps.store.begin(upgrade, before, { signal })))
-      throw new AppError('CONFLICT', { message: 'cannot start the upgrade, because a replica started joining or another upgrade was started' });
-    deps.recordEvent({ type: 'upgrade.started', subject: upgrade.id, detail: `Upgrade to ${upgrade.rounds.map(wordsOf).join(', ')} started by ${input.by}` });
+      throw new AppError('CONFLICT', {
+        message: 'cannot start the upgrade, because a replica started joining or another upgrade was started',
+      });
+    deps.recordEvent({
+      type: 'upgrade.started',
+      subject: upgrade.id,
+      detail: `Upgrade to ${upgrade.rounds.map(wordsOf).join(', ')} started by ${input.by}`,
+    });
     return upgrade;
   },
 
   /** Whoever restarts comes up; nobody else does until `resume`. Throws NOT_FOUND. */
   pause: (by: string, signal: AbortSignal): Promise<Upgrade> =>
-    change(deps, signal, (upgrade) => (upgrade.held === null ? { ...upgrade, held: { by, why: `paused by ${by}`, atMs: deps.clock.now() } } : upgrade)),
+    change(deps, signal, (upgrade) =>
+      upgrade.held === null ? { ...upgrade, held: { by, why: `paused by ${by}`, atMs: deps.clock.now() } } : upgrade,
+    ),
 
   /** Also after it stopped by itself: what did not come up is tried again. Throws NOT_FOUND. */
   resume: (signal: AbortSignal): Promise<Upgrade> =>
-    change(deps, signal, (upgrade) => (upgrade.held === null ? upgrade : { ...upgrade, held: null, turn: null, attempt: upgrade.attempt + 1 })),
+    change(deps, signal, (upgrade) =>
+      upgrade.held === null ? upgrade : { ...upgrade, held: null, turn: null, attempt: upgrade.attempt + 1 },
+    ),
 
   /** One turn of whoever leads: at most one change. */
   lead: async (signal: AbortSignal): Promise<void> => {
@@ -90,7 +119,10 @@ export const createUpgradeRoom = (deps: UpgradeDeps) => ({
   },
 });
 
-const requireStartable = ({ confirm, rounds, missing, gates }: UpgradePlan, input: Pick<StartUpgradeInput, 'confirm'>): void => {
+const requireStartable = (
+  { confirm, rounds, missing, gates }: UpgradePlan,
+  input: Pick<StartUpgradeInput, 'confirm'>,
+): void => {
   const red = gates.find(({ outcome }) => outcome === 'red');
   if (red !== undefined)
     throw new AppError('CONFLICT', {
@@ -98,7 +130,10 @@ const requireStartable = ({ confirm, rounds, missing, gates }: UpgradePlan, inpu
       hint: 'Run "quorate upgrade plan" to see all preflight checks.',
     });
   if (rounds.length === 0 || confirm === null)
-    throw new AppError('CONFLICT', { message: missing[0] ?? 'there is nothing to upgrade: every replica already runs the version installed on its host' });
+    throw new AppError('CONFLICT', {
+      message:
+        missing[0] ?? 'there is nothing to upgrade: every replica already runs the version installed on its host',
+    });
   if (input.confirm !== confirm)
     throw new AppError('CONFIRMATION_REQUIRED', {
       message: `the confirmation ${JSON.stringify(input.confirm)} does not match the upgrade target ${confirm}`,
@@ -106,10 +141,15 @@ const requireStartable = ({ confirm, rounds, missing, gates }: UpgradePlan, inpu
     });
 };
 
-const change = async (deps: UpgradeDeps, signal: AbortSignal, edit: (upgrade: Upgrade) => Upgrade): Promise<Upgrade> => {
+const change = async (
+  deps: UpgradeDeps,
+  signal: AbortSignal,
+  edit: (upgrade: Upgrade) => Upgrade,
+): Promise<Upgrade> => {
   for (;;) {
     const found = await deps.store.get({ signal });
-    if (found === null || !isUpgrading(found.value)) throw new AppError('NOT_FOUND', { message: 'no upgrade is in progress' });
+    if (found === null || !isUpgrading(found.value))
+      throw new AppError('NOT_FOUND', { message: 'no upgrade is in progress' });
     const next = edit(found.value);
     if (next === found.value || (await deps.store.change(next, found, { signal }))) return next;
   }
@@ -137,7 +177,13 @@ const apply = async (
       const done = upgrade.rounds[upgrade.round];
       if (done?.program === 'quorate') await deps.dropGiven(done.version, signal);
       const round = upgrade.round + 1;
-      return { ...upgrade, round, roundAtMs: atMs, turn: null, endedAtMs: round >= upgrade.rounds.length ? atMs : null };
+      return {
+        ...upgrade,
+        round,
+        roundAtMs: atMs,
+        turn: null,
+        endedAtMs: round >= upgrade.rounds.length ? atMs : null,
+      };
     }
     case 'snapshot':
       return lookAtSnapshot(deps, upgrade, signal);
@@ -149,7 +195,8 @@ const apply = async (
 const lookAtSnapshot = async (deps: UpgradeDeps, upgrade: Upgrade, signal: AbortSignal): Promise<Upgrade> => {
   const { snapshot } = upgrade;
   if (snapshot === null) return upgrade;
-  if (snapshot.jobId === null) return { ...upgrade, snapshot: { ...snapshot, jobId: await deps.takeSnapshot(attemptOf(upgrade), signal) } };
+  if (snapshot.jobId === null)
+    return { ...upgrade, snapshot: { ...snapshot, jobId: await deps.takeSnapshot(attemptOf(upgrade), signal) } };
   const now = await deps.lookAtSnapshot(snapshot.jobId, signal);
   if (now.state === 'failed')
     return {
@@ -162,10 +209,18 @@ const lookAtSnapshot = async (deps: UpgradeDeps, upgrade: Upgrade, signal: Abort
 };
 
 const tell = ({ logger, recordEvent }: UpgradeDeps, upgrade: Upgrade): void => {
-  logger.info({ id: upgrade.id, round: upgrade.round, upgrading: upgrade.turn, pauseReason: upgrade.held?.why }, 'the upgrade advanced to the next step');
-  if (upgrade.held !== null) recordEvent({ type: 'upgrade.stopped', subject: upgrade.id, detail: `The upgrade is paused: ${upgrade.held.why}` });
+  logger.info(
+    { id: upgrade.id, round: upgrade.round, upgrading: upgrade.turn, pauseReason: upgrade.held?.why },
+    'the upgrade advanced to the next step',
+  );
+  if (upgrade.held !== null)
+    recordEvent({ type: 'upgrade.stopped', subject: upgrade.id, detail: `The upgrade is paused: ${upgrade.held.why}` });
   if (upgrade.endedAtMs !== null)
-    recordEvent({ type: 'upgrade.completed', subject: upgrade.id, detail: `Upgraded to ${upgrade.rounds.map(wordsOf).join(', ')}` });
+    recordEvent({
+      type: 'upgrade.completed',
+      subject: upgrade.id,
+      detail: `Upgraded to ${upgrade.rounds.map(wordsOf).join(', ')}`,
+    });
 };
 
 /** The upgrade in the words of the API. */
@@ -202,7 +257,8 @@ const stateOf = ({ held, endedAtMs }: Upgrade): UpgradeStatus['state'] => {
 
 const nowOf = (step: UpgradeStep, snapshot: string | null): string | null => {
   if (step.kind === 'over') return null;
-  if (step.kind === 'snapshot') return snapshot === null ? 'creating the pre-upgrade backup' : `verifying backup ${snapshot}`;
+  if (step.kind === 'snapshot')
+    return snapshot === null ? 'creating the pre-upgrade backup' : `verifying backup ${snapshot}`;
   if (step.kind === 'lead-back') return `downgrading the cluster to etcd ${step.to}`;
   return step.kind === 'next-round' ? 'all replicas have completed this upgrade round' : step.why;
 };

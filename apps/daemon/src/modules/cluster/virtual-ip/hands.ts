@@ -15,7 +15,10 @@ const NOTHING: AddressHands = {
   doubt: async () => null,
 };
 
-export const handsFor = (virtual: Virtual, { name, searchPath }: { readonly name: string; readonly searchPath: string }): AddressHands => {
+export const handsFor = (
+  virtual: Virtual,
+  { name, searchPath }: { readonly name: string; readonly searchPath: string },
+): AddressHands => {
   const { interface: device, script } = virtual;
   if (device === undefined) return NOTHING;
   const addresses = virtualAddresses(virtual);
@@ -26,9 +29,15 @@ export const handsFor = (virtual: Virtual, { name, searchPath }: { readonly name
   const call = (verb: 'add' | 'remove'): Promise<void> =>
     inTurn(async () => {
       for (const address of addresses) {
-        const { code, stderr } = await exec(script, [verb, device, address], { env: { PATH: searchPath }, timeoutMs: SCRIPT_MS, killsGroup: true });
+        const { code, stderr } = await exec(script, [verb, device, address], {
+          env: { PATH: searchPath },
+          timeoutMs: SCRIPT_MS,
+          killsGroup: true,
+        });
         if (code !== 0)
-          throw new AppError('UNSUPPORTED', { message: `the virtual IP script "${script} ${verb}" exited with status ${code}: ${stderr.trim().slice(-200)}` });
+          throw new AppError('UNSUPPORTED', {
+            message: `the virtual IP script "${script} ${verb}" exited with status ${code}: ${stderr.trim().slice(-200)}`,
+          });
       }
     }, never);
   let failure: unknown = null;
@@ -37,7 +46,9 @@ export const handsFor = (virtual: Virtual, { name, searchPath }: { readonly name
     // The lease is renewed while the script runs: that it failed shows with the next renewal.
     hold: async (isNew) => {
       if (!isNew && failure !== null)
-        throw new AppError('UNSUPPORTED', { message: failure instanceof Error ? failure.message : `the virtual IP script ${script} failed` });
+        throw new AppError('UNSUPPORTED', {
+          message: failure instanceof Error ? failure.message : `the virtual IP script ${script} failed`,
+        });
       if (!isNew) return true;
       failure = null;
       call('add').catch((error: unknown) => {

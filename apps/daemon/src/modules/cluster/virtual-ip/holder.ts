@@ -7,8 +7,8 @@ import { type AddressHands, GONE_WITHIN_SECONDS, LIFETIME_SECONDS } from '@quora
 import { withTimeout } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
-import type { ActiveStore } from './store';
 import type { Fence, Held } from '../../../platform/store/held-key';
+import type { ActiveStore } from './store';
 
 export type HolderDeps = {
   readonly name: string;

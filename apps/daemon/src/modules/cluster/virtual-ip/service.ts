@@ -8,21 +8,32 @@ import type { Socket } from 'node:net';
 import { isUp } from '@quorate/core/cluster/member';
 import { canonicalAddress } from '@quorate/core/config/address';
 import { virtualAddresses } from '@quorate/core/config/virtual';
-import type { Here } from '../../../platform/context';
 import { withTimeout } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
 import { runLoop } from '@quorate/kit/loop';
 import type { PeerIdentity } from '@quorate/pki/api';
-import { createActiveStore } from './store';
+import type { Here } from '../../../platform/context';
 import { notActive } from '../../../platform/idempotency/not-active';
 import type { Fence } from '../../../platform/store/held-key';
 import { handsFor } from './hands';
 import { createHolder } from './holder';
+import { createActiveStore } from './store';
 
 type Told = { readonly addresses: string[]; readonly active: string | null; readonly problem: string | null };
 type ActiveHere = Pick<
   Here,
-  'beforeStop' | 'clock' | 'closer' | 'config' | 'etcd' | 'events' | 'gate' | 'logger' | 'observer' | 'searchPath' | 'self' | 'signal'
+  | 'beforeStop'
+  | 'clock'
+  | 'closer'
+  | 'config'
+  | 'etcd'
+  | 'events'
+  | 'gate'
+  | 'logger'
+  | 'observer'
+  | 'searchPath'
+  | 'self'
+  | 'signal'
 > & {
   readonly setVirtual: (told: Told) => void;
 };
@@ -41,7 +52,10 @@ export const openActiveRoom = (here: ActiveHere) => {
   const addresses = [...virtualAddresses(virtual)];
   const { name } = here.self();
   const hands = virtual && handsFor(virtual, { name, searchPath: here.searchPath });
-  const detail = addresses.length === 0 ? 'This replica is now the active replica' : `This replica now holds the virtual IP ${addresses.join(', ')}`;
+  const detail =
+    addresses.length === 0
+      ? 'This replica is now the active replica'
+      : `This replica now holds the virtual IP ${addresses.join(', ')}`;
   const onTaken = () => here.events.record({ type: 'replica.activated', subject: name, detail });
   const untilTurn = async (signal: AbortSignal): Promise<void> => {
     if (leavesItToOthers(here)) await systemClock.sleep(OTHERS_FIRST_MS, signal);
@@ -55,7 +69,18 @@ export const openActiveRoom = (here: ActiveHere) => {
     while (connections.size > 0 && systemClock.monotonic() < untilMs);
     for (const one of connections) one.destroy();
   };
-  const holder = hands && createHolder({ name, store, hands, clock: here.clock, isWilling: () => isWilling(here), untilTurn, onTaken, seeOff });
+  const holder =
+    hands &&
+    createHolder({
+      name,
+      store,
+      hands,
+      clock: here.clock,
+      isWilling: () => isWilling(here),
+      untilTurn,
+      onTaken,
+      seeOff,
+    });
 
   /** As the cluster confirms it after the question came. */
   const isActive = async (signal: AbortSignal): Promise<boolean> => {
@@ -68,7 +93,8 @@ export const openActiveRoom = (here: ActiveHere) => {
     /** Hears of the connection of each request. True: it leads to the address of the cluster. */
     notice: (socket: Socket): boolean => {
       if (!addresses.includes(canonicalAddress(socket.localAddress ?? '') ?? '')) return false;
-      if (!connections.has(socket) && !socket.destroyed) connections.add(socket.once('close', () => connections.delete(socket)));
+      if (!connections.has(socket) && !socket.destroyed)
+        connections.add(socket.once('close', () => connections.delete(socket)));
       return true;
     },
     /** What a change that came in there has to compare. Throws NOT_ACTIVE where this replica knows that it has no lease. */
@@ -82,7 +108,10 @@ export const openActiveRoom = (here: ActiveHere) => {
       if (!(await isActive(here.signal))) throw notActive(name);
     },
     /** The host of a replica whose daemon has died says that the address is gone there. */
-    releaseFor: async ({ memberName }: Pick<PeerIdentity, 'memberName'>, signal: AbortSignal): Promise<{ wasActive: boolean }> => {
+    releaseFor: async (
+      { memberName }: Pick<PeerIdentity, 'memberName'>,
+      signal: AbortSignal,
+    ): Promise<{ wasActive: boolean }> => {
       const found = await store.get(signal);
       if (found?.name === memberName) await store.end(found, signal);
       return { wasActive: found?.name === memberName };
@@ -105,7 +134,8 @@ export const openActiveRoom = (here: ActiveHere) => {
       };
       const loop = runLoop({
         name: 'virtual IP',
-        everyMs: () => (holder.claim() !== null ? TURN_MS.holding : holder.seen().active === null ? TURN_MS.free : TURN_MS.waiting),
+        everyMs: () =>
+          holder.claim() !== null ? TURN_MS.holding : holder.seen().active === null ? TURN_MS.free : TURN_MS.waiting,
         backoff: { baseMs: TURN_MS.retry, maxMs: TURN_MS.retry },
         wake: store.changes(signal),
         signal,
@@ -130,7 +160,10 @@ export type ActiveRoom = ReturnType<typeof openActiveRoom>;
 const isWilling = ({ gate, observer }: ActiveHere): boolean => {
   const able = observer.feed
     .get()
-    .members.filter(({ role, phase, leadership, isSelf }) => role === 'voter' && (isSelf || isUp({ phase })) && leadership !== 'never');
+    .members.filter(
+      ({ role, phase, leadership, isSelf }) =>
+        role === 'voter' && (isSelf || isUp({ phase })) && leadership !== 'never',
+    );
   const rested = able.filter(({ maintenance }) => maintenance === null);
   return gate.isOpen() && (rested.length > 0 ? rested : able).some(({ isSelf }) => isSelf);
 };

@@ -1,5 +1,5 @@
-import { z } from 'zod';
 import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
+import { z } from 'zod';
 import { type HoldingEtcd, holdKey } from '../../../platform/store/held-key';
 import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';

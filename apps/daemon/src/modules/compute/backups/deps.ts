@@ -1,13 +1,14 @@
 /** What the parts of this room are given. Types only. */
-import type { Here } from '../../../platform/context';
-import type { JobQueue } from '../../jobs/queue/service';
+
 import type { NodeLinks } from '@quorate/agent/client/links';
-import type { JobRun } from '../../jobs/job-kind';
-import type { VmBackupsStore } from './store';
-import type { VmsStore } from '../vms/store';
+import type { Here } from '../../../platform/context';
 import type { SnapshotService } from '../../backup/snapshots/service';
+import type { JobRun } from '../../jobs/job-kind';
+import type { JobQueue } from '../../jobs/queue/service';
 import type { NodesRoom } from '../nodes/service';
 import type { PoolsRoom } from '../pools/service';
+import type { VmsStore } from '../vms/store';
+import type { VmBackupsStore } from './store';
 
 export type BackupsHere = Pick<Here, 'clock' | 'clusterKey' | 'etcd' | 'events' | 'gate' | 'observer' | 'snapshots'>;
 

@@ -1,13 +1,29 @@
-import { describe, expect, it } from 'vitest';
 import { createClusterKey, parseClusterKey } from '@quorate/pki/cluster-key';
-import type { VmBackupManifest } from './store';
+import { describe, expect, it } from 'vitest';
 import { readManifest, writeManifest } from './manifest';
+import type { VmBackupManifest } from './store';
 
 const stored = createClusterKey();
 const signing = { key: stored.key, place: { kind: 'object-store' } } as const;
 const disk = { sizeBytes: 1, virtualBytes: 2, sha256: 'a'.repeat(64), key: { keyId: 'one', wrapped: 'key' } };
-const vm = { id: '00000000-0000-4000-8000-000000000001', name: 'web', cpus: 1, memoryBytes: 2 ** 24, networks: [], hasSeed: false };
-const manifest: VmBackupManifest = { v: 1, id: 'backup000001', fence: '7', vm, takenAtMs: 1_000, takenBy: 'ada', wasRunning: true, disks: [disk] };
+const vm = {
+  id: '00000000-0000-4000-8000-000000000001',
+  name: 'web',
+  cpus: 1,
+  memoryBytes: 2 ** 24,
+  networks: [],
+  hasSeed: false,
+};
+const manifest: VmBackupManifest = {
+  v: 1,
+  id: 'backup000001',
+  fence: '7',
+  vm,
+  takenAtMs: 1_000,
+  takenBy: 'ada',
+  wasRunning: true,
+  disks: [disk],
+};
 const text = writeManifest(manifest, signing);
 
 describe('the manifest of a VM backup', () => {

@@ -1,10 +1,10 @@
 /** Signs and verifies the manifests of VM backups, with HMAC-SHA-256 under a key that is derived from the cluster key. */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
 import type { ClusterKey } from '@quorate/pki/seal';
-import { type VmBackupManifest, VmBackupManifestSchema, type VmBackupRow } from './store';
+import { z } from 'zod';
 import type { BackupsDeps } from './deps';
+import { type VmBackupManifest, VmBackupManifestSchema, type VmBackupRow } from './store';
 
 type Signing = { readonly key: ClusterKey; readonly place: Pick<VmBackupRow['place'], 'kind'> };
 
@@ -14,16 +14,28 @@ const KEY_LABEL = 'vm backup manifest v1';
 /** Throws CLUSTER_KEY_MISSING, which lets the job be retried. */
 export const requireClusterKey = ({ clusterKey }: Pick<BackupsDeps, 'clusterKey'>): ClusterKey => {
   const key = clusterKey();
-  if (key === null) throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key yet', data: { isFinal: false } });
+  if (key === null)
+    throw new AppError('CLUSTER_KEY_MISSING', {
+      message: 'this replica does not have the cluster key yet',
+      data: { isFinal: false },
+    });
   return key;
 };
 
 /** Covers every field and the kind of place, so that an unencrypted backup from a pool is not accepted in the object store. */
-const signatureOf = ({ v, id, fence, vm, takenAtMs, takenBy, wasRunning, disks }: VmBackupManifest, { key, place }: Signing): Buffer => {
+const signatureOf = (
+  { v, id, fence, vm, takenAtMs, takenBy, wasRunning, disks }: VmBackupManifest,
+  { key, place }: Signing,
+): Buffer => {
   const signed = [
     [v, place.kind, id, fence, takenAtMs, takenBy, wasRunning],
     [vm.id, vm.name, vm.cpus, vm.memoryBytes, vm.networks, vm.hasSeed, vm.includesSeed ?? false],
-    disks.map((disk) => [disk.sizeBytes, disk.virtualBytes, disk.sha256, disk.key && [disk.key.keyId, disk.key.wrapped]]),
+    disks.map((disk) => [
+      disk.sizeBytes,
+      disk.virtualBytes,
+      disk.sha256,
+      disk.key && [disk.key.keyId, disk.key.wrapped],
+    ]),
   ];
   return createHmac('sha256', key.deriveKey(KEY_LABEL)).update(JSON.stringify(signed)).digest();
 };

@@ -27,14 +27,17 @@ declare module '../../../platform/rpc/services' {
 const ALL = '/v1/vm-backups';
 const ONE = `${ALL}/{id}`;
 
-const read = (path: RestMeta['path'], summary: string) => viewerProcedure.meta({ rest: { method: 'GET', path, status: 200, tag: 'vms', summary } });
+const read = (path: RestMeta['path'], summary: string) =>
+  viewerProcedure.meta({ rest: { method: 'GET', path, status: 200, tag: 'vms', summary } });
 /** Answers when its job is recorded. */
 const task = (method: RestMeta['method'], path: RestMeta['path'], summary: string) =>
   operatorProcedure.meta({ rest: { method, path, status: 202, tag: 'vms', summary } });
 
 /** Console output can contain secrets, so it requires the same role as `vms.consoleLog`. */
 const visibleTo = ({ role }: Actor, backup: VmBackup): VmBackup =>
-  roleAllows(role, 'operator') || backup.verification === null ? backup : { ...backup, verification: { ...backup.verification, consoleText: '' } };
+  roleAllows(role, 'operator') || backup.verification === null
+    ? backup
+    : { ...backup, verification: { ...backup.verification, consoleText: '' } };
 
 export const vmBackupsRouter = t.router({
   list: read(ALL, 'List VM backups, newest first')
@@ -47,7 +50,9 @@ export const vmBackupsRouter = t.router({
   get: read(ONE, 'Get a VM backup and its verification result')
     .input(OneVmBackupSchema.strict())
     .output(VmBackupSchema)
-    .query(async ({ ctx, input, signal }) => visibleTo(ctx.actor, await ctx.services.vmBackups.get(input.id, signal ?? ctx.closing))),
+    .query(async ({ ctx, input, signal }) =>
+      visibleTo(ctx.actor, await ctx.services.vmBackups.get(input.id, signal ?? ctx.closing)),
+    ),
   create: task('POST', ALL, 'Back up a running or stopped VM')
     .input(TakeVmBackupInputSchema.strict())
     .output(VmBackupTaskSchema)
@@ -55,7 +60,11 @@ export const vmBackupsRouter = t.router({
   scan: task('POST', `${ALL}/scan`, 'Scan storage pools and the object store for VM backups and update the backup list')
     .output(ScanVmBackupsOutputSchema)
     .mutation(({ ctx, signal }) => ctx.services.vmBackups.scan(changeOf(ctx, signal))),
-  verify: task('POST', `${ONE}/verify`, 'Verify a VM backup by validating its checksums and booting it in a temporary VM')
+  verify: task(
+    'POST',
+    `${ONE}/verify`,
+    'Verify a VM backup by validating its checksums and booting it in a temporary VM',
+  )
     .input(OneVmBackupSchema.strict())
     .output(VmBackupTaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vmBackups.prove(input.id, changeOf(ctx, signal))),

@@ -3,7 +3,13 @@
  *
  * Owns: which there are, where they lie, and when they go. Never: changes a machine; a restore is a new one, and the machines' room makes it.
  */
-import { backupsOnlyOn, OneVmBackupSchema, VM_BACKUP_KIND, type VmBackup, VmBackupPayloadSchema } from '@quorate/core/api/vm-backups';
+import {
+  backupsOnlyOn,
+  OneVmBackupSchema,
+  VM_BACKUP_KIND,
+  type VmBackup,
+  VmBackupPayloadSchema,
+} from '@quorate/core/api/vm-backups';
 import { z } from 'zod';
 import { machinesKind } from '../vm-job';
 import { createVmsStore } from '../vms/store';
@@ -16,7 +22,12 @@ import { proveBackup, takeBackup } from './take';
 const LONG = { timeoutMs: 24 * 3_600_000, concurrency: 2 };
 
 export const openVmBackupsRoom = (here: BackupsHere, neighbours: Neighbours) => {
-  const deps: BackupsDeps = { ...here, ...neighbours, store: createVmBackupsStore(here.etcd), vms: createVmsStore(here.etcd) };
+  const deps: BackupsDeps = {
+    ...here,
+    ...neighbours,
+    store: createVmBackupsStore(here.etcd),
+    vms: createVmsStore(here.etcd),
+  };
   const { shapeOf, fill, ...forPeople } = createVmBackups(deps);
   return {
     forPeople,
@@ -33,9 +44,18 @@ export const openVmBackupsRoom = (here: BackupsHere, neighbours: Neighbours) => 
         schema: VmBackupPayloadSchema.strict(),
         run: ({ prove, verify = prove, ...input }, run) => takeBackup(deps, { ...input, verify }, run),
       }),
-      machinesKind({ ...LONG, kind: 'vm.backup-prove', schema: OneVmBackupSchema, run: ({ id }, run) => proveBackup(deps, id, run) }),
+      machinesKind({
+        ...LONG,
+        kind: 'vm.backup-prove',
+        schema: OneVmBackupSchema,
+        run: ({ id }, run) => proveBackup(deps, id, run),
+      }),
       machinesKind({ kind: 'vm.backup-scan', schema: z.object({}), run: (_, run) => scanBackups(deps, run) }),
-      machinesKind({ kind: 'vm.backup-delete', schema: OneVmBackupSchema, run: ({ id }, run) => deleteBackup(deps, id, run) }),
+      machinesKind({
+        kind: 'vm.backup-delete',
+        schema: OneVmBackupSchema,
+        run: ({ id }, run) => deleteBackup(deps, id, run),
+      }),
     ],
   };
 };

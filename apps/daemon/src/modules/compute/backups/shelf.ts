@@ -8,10 +8,10 @@ import type { ObjectStore } from '@quorate/host/object-store';
 import type { OutwardPass } from '@quorate/kit/outward-gate';
 import { createRateLimit } from '@quorate/kit/rate-limit';
 import { createFileKey } from '@quorate/pki/snapshot-keys';
-import { diskFileOf, type VmBackupRow } from './store';
+import type { VolumeBytes } from '../pools/carry';
 import type { BackupsDeps, Run } from './deps';
 import { requireClusterKey } from './manifest';
-import type { VolumeBytes } from '../pools/carry';
+import { diskFileOf, type VmBackupRow } from './store';
 
 export type Place = VmBackupRow['place'];
 type Disk = VmBackupRow['disks'][number];
@@ -29,7 +29,8 @@ type Shelf = {
 
 const TEXT_MAX_BYTES = 64 * 1024;
 
-export const inWords = (place: Place): string => (place.kind === 'node' ? `storage pool ${place.pool.name} on node ${place.node}` : 'the object store');
+export const inWords = (place: Place): string =>
+  place.kind === 'node' ? `storage pool ${place.pool.name} on node ${place.node}` : 'the object store';
 
 export const volumeIn = ({ pool }: Extract<Place, { kind: 'node' }>, name: string): Volume => ({
   pool,
@@ -38,23 +39,35 @@ export const volumeIn = ({ pool }: Extract<Place, { kind: 'node' }>, name: strin
 });
 
 /** Who reaches it now: of a shared pool any node. Null: none of the cluster does any more. */
-export const nodeFor = async ({ links, pools }: BackupsDeps, place: Extract<Place, { kind: 'node' }>, signal: AbortSignal): Promise<string | null> => {
+export const nodeFor = async (
+  { links, pools }: BackupsDeps,
+  place: Extract<Place, { kind: 'node' }>,
+  signal: AbortSignal,
+): Promise<string | null> => {
   const pool = (await pools.usable(signal)).find((one) => one.place.name === place.pool.name);
   const having = (pool?.nodes ?? []).flatMap(({ node }) => (pool?.isShared || node === place.node ? [node] : []));
   const linked = having.filter((node) => links.linked().includes(node));
   return linked.find((node) => node === place.node) ?? linked[0] ?? having[0] ?? null;
 };
 
-export const shelfAt = (deps: BackupsDeps, place: Place): Shelf => (place.kind === 'node' ? inPool(deps, place) : inBucket(deps, place.bucket));
+export const shelfAt = (deps: BackupsDeps, place: Place): Shelf =>
+  place.kind === 'node' ? inPool(deps, place) : inBucket(deps, place.bucket);
 
 const inPool = (deps: BackupsDeps, place: Extract<Place, { kind: 'node' }>): Shelf => {
   const { links, pools } = deps;
   const requireNode = async (signal: AbortSignal): Promise<string> =>
     (await nodeFor(deps, place, signal)) ??
-    Promise.reject(new AppError('NODE_UNSCHEDULABLE', { message: `${inWords(place)} is no longer part of this cluster` }));
-  const read = async (name: string, signal: AbortSignal) => pools.readVolume({ node: await requireNode(signal), volume: volumeIn(place, name) }, signal);
+    Promise.reject(
+      new AppError('NODE_UNSCHEDULABLE', { message: `${inWords(place)} is no longer part of this cluster` }),
+    );
+  const read = async (name: string, signal: AbortSignal) =>
+    pools.readVolume({ node: await requireNode(signal), volume: volumeIn(place, name) }, signal);
   return {
-    put: async (name, bytes, run) => pools.writeVolume({ node: await requireNode(run.signal), volume: volumeIn(place, name), as: 'disk', ...bytes }, run),
+    put: async (name, bytes, run) =>
+      pools.writeVolume(
+        { node: await requireNode(run.signal), volume: volumeIn(place, name), as: 'disk', ...bytes },
+        run,
+      ),
     get: async function* (name, signal) {
       yield* (await read(name, signal)).content;
     },
@@ -64,10 +77,16 @@ const inPool = (deps: BackupsDeps, place: Extract<Place, { kind: 'node' }>): She
     },
     remove: async (names, signal) => {
       const node = await nodeFor(deps, place, signal);
-      if (node !== null) for (const name of names) await links.call({ node, call: volumeCalls.remove }, { volume: volumeIn(place, name) }, { signal });
+      if (node !== null)
+        for (const name of names)
+          await links.call({ node, call: volumeCalls.remove }, { volume: volumeIn(place, name) }, { signal });
     },
     list: async (signal) => {
-      const { volumes, isComplete } = await links.call({ node: await requireNode(signal), call: poolCalls.list }, { pool: place.pool }, { signal });
+      const { volumes, isComplete } = await links.call(
+        { node: await requireNode(signal), call: poolCalls.list },
+        { pool: place.pool },
+        { signal },
+      );
       return { names: volumes.map(({ name }) => name), isComplete };
     },
   };
@@ -88,12 +107,20 @@ const inBucket = ({ clock, gate, policy }: BackupsDeps, place: string): Shelf =>
       });
     return { ...bucket, objects: await bucket.open() };
   };
-  const using = async <T>(signal: AbortSignal, use: (bucket: Awaited<ReturnType<typeof connect>>) => Promise<T>): Promise<T> => {
+  const using = async <T>(
+    signal: AbortSignal,
+    use: (bucket: Awaited<ReturnType<typeof connect>>) => Promise<T>,
+  ): Promise<T> => {
     const bucket = await connect(signal);
     return use(bucket).finally(bucket.objects.close);
   };
-  const changing = (signal: AbortSignal, change: (objects: ObjectStore, folder: string, pass: OutwardPass) => Promise<void>) =>
-    using(signal, ({ objects, folder, claim }) => claim(objects, gate.pass(signal)).then(() => change(objects, folder, gate.pass(signal))));
+  const changing = (
+    signal: AbortSignal,
+    change: (objects: ObjectStore, folder: string, pass: OutwardPass) => Promise<void>,
+  ) =>
+    using(signal, ({ objects, folder, claim }) =>
+      claim(objects, gate.pass(signal)).then(() => change(objects, folder, gate.pass(signal))),
+    );
   return {
     put: (name, bytes, { progress, signal }) =>
       changing(signal, async (objects, folder, pass) => {
@@ -101,7 +128,10 @@ const inBucket = ({ clock, gate, policy }: BackupsDeps, place: string): Shelf =>
         let sent = 0;
         const pace = (more: number): Promise<void> => {
           sent += more;
-          progress({ percent: Math.floor((100 * sent) / bytes.sizeBytes), words: 'uploading the backup to the object store' });
+          progress({
+            percent: Math.floor((100 * sent) / bytes.sizeBytes),
+            words: 'uploading the backup to the object store',
+          });
           return limit(more, signal);
         };
         await objects.putStream(folder + name, bytes, { pace, signal: pass });
@@ -156,7 +186,10 @@ export const bringDisks = async (
   const { row, node, volumes } = to;
   for (const [index, { sizeBytes, sha256, key }] of row.disks.entries()) {
     const volume = volumes[index];
-    if (volume === undefined) throw new AppError('INTERNAL', { message: `no target volume was specified for disk ${index} of VM backup ${row.id}` });
+    if (volume === undefined)
+      throw new AppError('INTERNAL', {
+        message: `no target volume was specified for disk ${index} of VM backup ${row.id}`,
+      });
     const stored = shelfAt(deps, row.place).get(diskFileOf(row, index), run.signal);
     const content = key === null ? stored : openChunks(await deps.snapshots.keys.open(key), stored);
     await deps.pools.writeVolume({ node, volume, as: 'standalone', sizeBytes, content, sha256: () => sha256 }, run);

@@ -2,11 +2,16 @@
 import { JobIdSchema } from '@quorate/core/api/jobs';
 import { ComputeNameSchema, PoolPlaceSchema, VmSpecSchema, VolumeSchema } from '@quorate/core/compute/vm';
 import { z } from 'zod';
-import { recordsOf } from '../pools/store';
 import { createCodec, type RecordsEtcd } from '../../../platform/store/records';
+import { recordsOf } from '../pools/store';
 
 /** The result of a boot test, with the field names that 0.3.2 stores. The API calls it `verification`. */
-const VmBackupProofSchema = z.object({ at: z.string(), isGood: z.boolean(), words: z.string(), consoleText: z.string() });
+const VmBackupProofSchema = z.object({
+  at: z.string(),
+  isGood: z.boolean(),
+  words: z.string(),
+  consoleText: z.string(),
+});
 export type VmBackupProof = z.infer<typeof VmBackupProofSchema>;
 
 /** What a backup is. It also lies beside the disks, so that it can be found without a record. */
@@ -50,20 +55,27 @@ const RowSchema = VmBackupManifestSchema.extend({
   /** The record was created from a manifest without a valid signature, so any of its fields can be forged. */
   isUnauthenticated: z.boolean().optional(),
   /** The job that works on it, and what that has put on a node for the while. When the job is over, any other may clear that away. */
-  work: z.object({ jobId: z.string(), scratch: z.object({ node: z.string(), volumes: z.array(VolumeSchema) }).nullable() }).nullable(),
+  work: z
+    .object({ jobId: z.string(), scratch: z.object({ node: z.string(), volumes: z.array(VolumeSchema) }).nullable() })
+    .nullable(),
 });
 export type VmBackupRow = z.infer<typeof RowSchema>;
 export const vmBackupCodec = createCodec(RowSchema);
 
-export const createVmBackupsStore = (etcd: RecordsEtcd) => recordsOf(etcd, { schema: RowSchema, kind: 'compute/vm-backups' });
+export const createVmBackupsStore = (etcd: RecordsEtcd) =>
+  recordsOf(etcd, { schema: RowSchema, kind: 'compute/vm-backups' });
 export type VmBackupsStore = ReturnType<typeof createVmBackupsStore>;
 
 /** Returns the entries of a per-disk list that belong to the VM's disks, without the entry of the seed. */
-export const withoutSeed = <T>({ vm }: Pick<VmBackupRow, 'vm'>, entries: readonly T[]): readonly T[] => (vm.includesSeed ? entries.slice(0, -1) : entries);
+export const withoutSeed = <T>({ vm }: Pick<VmBackupRow, 'vm'>, entries: readonly T[]): readonly T[] =>
+  vm.includesSeed ? entries.slice(0, -1) : entries;
 
 type Named = Pick<VmBackupRow, 'fence' | 'id'>;
 export const backupFileOf = ({ id, fence }: Named, part: string): string => `backup-${id}-${fence}-${part}`;
 export const manifestFileOf = (row: Named): string => backupFileOf(row, 'manifest.json');
 export const diskFileOf = (row: Named, index: number): string => backupFileOf(row, `disk${index}.qcow2`);
 /** The manifest first. */
-export const filesOf = (row: VmBackupRow): readonly string[] => [manifestFileOf(row), ...row.disks.map((_, index) => diskFileOf(row, index))];
+export const filesOf = (row: VmBackupRow): readonly string[] => [
+  manifestFileOf(row),
+  ...row.disks.map((_, index) => diskFileOf(row, index)),
+];

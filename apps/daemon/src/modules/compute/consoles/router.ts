@@ -1,5 +1,5 @@
-import { type VmConsoleInput, VmConsoleInputSchema, VmConsoleSchema } from '@quorate/core/api/vm-console';
 import { CONSOLE_PROTOCOL } from '@quorate/client/console-socket';
+import { type VmConsoleInput, VmConsoleInputSchema, VmConsoleSchema } from '@quorate/core/api/vm-console';
 import { operatorProcedure } from '../../../platform/rpc/procedures';
 import type { Consoles } from './service';
 
@@ -33,5 +33,9 @@ export const openConsole = operatorProcedure
     // A browser is not told why a WebSocket is refused: what can be known before is said here.
     await services.consoles.find(input.name, signal ?? closing);
     const { ticket, expiresAt } = services.authenticate.giveTicket(actor, consolePurpose(input));
-    return { path: `${CONSOLE_SOCKET_PATH.replace('{name}', input.name)}?kind=${input.kind}`, protocols: [CONSOLE_PROTOCOL, ticket], expiresAt };
+    return {
+      path: `${CONSOLE_SOCKET_PATH.replace('{name}', input.name)}?kind=${input.kind}`,
+      protocols: [CONSOLE_PROTOCOL, ticket],
+      expiresAt,
+    };
   });

@@ -1,10 +1,10 @@
 /** The way to the consoles of machines, and how many may look through this replica. It never reads what passes, and keeps nothing. */
 import type { Duplex } from 'node:stream';
+import type { NodeLinks } from '@quorate/agent/client/links';
 import type { VmConsoleInput } from '@quorate/core/api/vm-console';
 import { vmStreams } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Here } from '../../../platform/context';
-import type { NodeLinks } from '@quorate/agent/client/links';
 import { createVmsStore } from '../vms/store';
 
 export const VIEWERS_OF_ONE = 16;
@@ -19,7 +19,10 @@ export type Consoles = {
   readonly open: (machine: Machine, kind: VmConsoleInput['kind'], signal: AbortSignal) => Promise<Duplex>;
 };
 
-export const openConsolesRoom = ({ etcd, gate }: Pick<Here, 'etcd' | 'gate'>, links: Pick<NodeLinks, 'linked' | 'open'>): Consoles => {
+export const openConsolesRoom = (
+  { etcd, gate }: Pick<Here, 'etcd' | 'gate'>,
+  links: Pick<NodeLinks, 'linked' | 'open'>,
+): Consoles => {
   const store = createVmsStore(etcd);
   return createConsoles({
     links,
@@ -30,7 +33,10 @@ export const openConsolesRoom = ({ etcd, gate }: Pick<Here, 'etcd' | 'gate'>, li
   });
 };
 
-type ConsolesDeps = { readonly links: Pick<NodeLinks, 'linked' | 'open'>; readonly machine: (name: string, signal: AbortSignal) => Promise<Machine | null> };
+type ConsolesDeps = {
+  readonly links: Pick<NodeLinks, 'linked' | 'open'>;
+  readonly machine: (name: string, signal: AbortSignal) => Promise<Machine | null>;
+};
 
 export const createConsoles = ({ links, machine }: ConsolesDeps): Consoles => {
   const viewers = new Set<{ readonly id: string }>();
@@ -45,9 +51,15 @@ export const createConsoles = ({ links, machine }: ConsolesDeps): Consoles => {
   return {
     find: async (name, signal) => {
       const found = await machine(name, signal);
-      if (found === null) throw new AppError('NOT_FOUND', { message: `VM ${name} does not exist`, hint: 'Run "quorate vm list" to list the VMs.' });
+      if (found === null)
+        throw new AppError('NOT_FOUND', {
+          message: `VM ${name} does not exist`,
+          hint: 'Run "quorate vm list" to list the VMs.',
+        });
       if (!links.linked().includes(found.node))
-        throw new AppError('NODE_UNREACHABLE', { message: `node ${found.node}, which hosts VM ${name}, is not responding` });
+        throw new AppError('NODE_UNREACHABLE', {
+          message: `node ${found.node}, which hosts VM ${name}, is not responding`,
+        });
       requireSeat(found);
       return found;
     },
@@ -56,7 +68,11 @@ export const createConsoles = ({ links, machine }: ConsolesDeps): Consoles => {
       const seat = { id: found.id };
       viewers.add(seat);
       try {
-        const stream = await links.open({ node: found.node, stream: kind === 'vnc' ? vmStreams.screen : vmStreams.serial }, seat, signal);
+        const stream = await links.open(
+          { node: found.node, stream: kind === 'vnc' ? vmStreams.screen : vmStreams.serial },
+          seat,
+          signal,
+        );
         if (stream.destroyed) viewers.delete(seat);
         return stream.on('error', () => undefined).once('close', () => viewers.delete(seat));
       } catch (error) {

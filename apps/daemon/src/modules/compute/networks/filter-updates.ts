@@ -1,18 +1,22 @@
 /** Sends the protected endpoints and the networks' rules to every node that is linked with this replica. */
+
+import type { NodeLinks } from '@quorate/agent/client/links';
 import { type FilterUpdate, networkCalls } from '@quorate/core/compute/network-calls';
 import type { Endpoints } from '@quorate/core/compute/network-rules';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import { isAppError } from '@quorate/core/errors/app-error';
-import type { Here } from '../../../platform/context';
-import type { NodeLinks } from '@quorate/agent/client/links';
 import { createAddressHistory, isHostName } from '@quorate/host/address-history';
 import { localIpv4Networks } from '@quorate/host/local-addresses';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
-import type { NetworkRulesStore } from './rules-store';
+import type { Here } from '../../../platform/context';
 import { type ObjectStoreAddress, planProtection } from './protection';
+import type { NetworkRulesStore } from './rules-store';
 
-export type FilterUpdatesHere = Pick<Here, 'clock' | 'clusterId' | 'config' | 'generation' | 'logger' | 'observer' | 'self' | 'signal' | 'untilServing'>;
+export type FilterUpdatesHere = Pick<
+  Here,
+  'clock' | 'clusterId' | 'config' | 'generation' | 'logger' | 'observer' | 'self' | 'signal' | 'untilServing'
+>;
 export type FilterSources = {
   readonly links: Pick<NodeLinks, 'call' | 'linked' | 'statusTimeoutMs' | 'onLinked'>;
   readonly nodes: (signal: AbortSignal) => Promise<readonly NodeInfo[]>;
@@ -26,7 +30,10 @@ const SEND_TIMEOUT_MS = 15_000;
 const RESEND_EVERY_MS = 600_000;
 
 /** Starts the loop. The returned function makes it check for changes now. */
-export const startFilterUpdates = (here: FilterUpdatesHere, { links, nodes, objectStore, store }: FilterSources & { readonly store: NetworkRulesStore }) => {
+export const startFilterUpdates = (
+  here: FilterUpdatesHere,
+  { links, nodes, objectStore, store }: FilterSources & { readonly store: NetworkRulesStore },
+) => {
   const { clock, config, logger, observer, signal } = here;
   const addressesOf = createAddressHistory(clock);
   /** For each node, the content that it has received or is receiving. */
@@ -46,7 +53,14 @@ export const startFilterUpdates = (here: FilterUpdatesHere, { links, nodes, obje
     const members = observer.members();
     const selfName = here.self().name;
     const nodeAddresses = allNodes.flatMap(({ addresses }) => addresses ?? []);
-    const { ports, endpoints } = planProtection({ config, selfName, members, ownAddresses, nodeAddresses, objectStore: bucket });
+    const { ports, endpoints } = planProtection({
+      config,
+      selfName,
+      members,
+      ownAddresses,
+      nodeAddresses,
+      objectStore: bucket,
+    });
     const networks = [...byNetwork].map(([network, rules]) => ({ network, ...rules }));
     return {
       replica: selfName,
@@ -77,9 +91,15 @@ export const startFilterUpdates = (here: FilterUpdatesHere, { links, nodes, obje
     if (links.linked().length === 0) return;
     await here.untilServing(at);
     const update = await observe(at);
-    latest = JSON.stringify([update.members, update.protection, update.rules.networks, Math.floor(clock.monotonic() / RESEND_EVERY_MS)]);
+    latest = JSON.stringify([
+      update.members,
+      update.protection,
+      update.rules.networks,
+      Math.floor(clock.monotonic() / RESEND_EVERY_MS),
+    ]);
     // The loop does not wait, so that a slow node does not delay the others.
-    for (const node of links.linked()) if (!sending.has(node) && sent.get(node) !== latest) void send(node, update, latest);
+    for (const node of links.linked())
+      if (!sending.has(node) && sent.get(node) !== latest) void send(node, update, latest);
   };
 
   const loop = runLoop({ name: 'network-filter', everyMs: CHECK_EVERY_MS, calm: observer.calm, signal, logger, run });

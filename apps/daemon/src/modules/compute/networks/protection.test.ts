@@ -4,11 +4,24 @@ import { planProtection } from './protection';
 
 it('protects the management ports on all hosts, the advertised URLs and the object store', () => {
   const { endpoints } = planProtection({
-    config: ConfigSchema.parse({ listeners: { public: { address: '[::]:9080' } }, virtual_ip: { address: '192.0.2.100,2001:db8::1', interface: 'eth0' } }),
+    config: ConfigSchema.parse({
+      listeners: { public: { address: '[::]:9080' } },
+      virtual_ip: { address: '192.0.2.100,2001:db8::1', interface: 'eth0' },
+    }),
     selfName: 'a',
     members: [
-      { name: 'a', peerUrls: ['https://192.0.2.1:2390'], replicaUrl: 'https://192.0.2.1:8443', publicUrl: 'https://quorate.test/path' },
-      { name: '', peerUrls: ['https://joining.test:2380', 'https://[2001:db8::2]:2380'], replicaUrl: null, publicUrl: null },
+      {
+        name: 'a',
+        peerUrls: ['https://192.0.2.1:2390'],
+        replicaUrl: 'https://192.0.2.1:8443',
+        publicUrl: 'https://quorate.test/path',
+      },
+      {
+        name: '',
+        peerUrls: ['https://joining.test:2380', 'https://[2001:db8::2]:2380'],
+        replicaUrl: null,
+        publicUrl: null,
+      },
     ],
     ownAddresses: ['172.17.0.1/32'],
     nodeAddresses: ['192.0.2.50/32'],

@@ -22,7 +22,14 @@ type Seen = {
  * The URLs cover members that cannot report for themselves because they are down, joining or older than 0.4.0. They also cover
  * load balancers. IPv6 addresses are left out, because the switch drops all IPv6 traffic.
  */
-export const planProtection = ({ config, selfName, members, ownAddresses, nodeAddresses, objectStore }: Seen): Protection => {
+export const planProtection = ({
+  config,
+  selfName,
+  members,
+  ownAddresses,
+  nodeAddresses,
+  objectStore,
+}: Seen): Protection => {
   const apiPorts = [parseAddress(config.listeners.public.address)?.port ?? []].flat();
   const etcdUrls = [config.etcd.client_url, ...(members.find(({ name }) => name === selfName)?.peerUrls ?? [])];
   const replicaPort = parseAddress(config.listeners.replica.address)?.port ?? [];
@@ -41,10 +48,18 @@ export const planProtection = ({ config, selfName, members, ownAddresses, nodeAd
       members.map(({ publicUrl }) => publicUrl),
     ),
     ...endpointsOf('object-store', objectStore === undefined ? [] : [objectStore.endpoint]).map((store) =>
-      objectStore?.path_style === false ? { ...store, hosts: store.hosts.flatMap((host) => [host, `${objectStore.bucket}.${host}`]) } : store,
+      objectStore?.path_style === false
+        ? { ...store, hosts: store.hosts.flatMap((host) => [host, `${objectStore.bucket}.${host}`]) }
+        : store,
     ),
   ];
-  return { ports, endpoints: endpoints.map((one) => ({ ...one, hosts: [...new Set(one.hosts)].filter((host) => !host.includes(':')) })) };
+  return {
+    ports,
+    endpoints: endpoints.map((one) => ({
+      ...one,
+      hosts: [...new Set(one.hosts)].filter((host) => !host.includes(':')),
+    })),
+  };
 };
 
 const endpointsOf = (service: string, urls: readonly (string | null)[]): Endpoints[] =>

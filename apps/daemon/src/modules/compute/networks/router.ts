@@ -1,4 +1,10 @@
-import { CreateNetworkInputSchema, ListNetworksOutputSchema, NamedNetworkSchema, NetworkSchema, SetNetworkRulesInputSchema } from '@quorate/core/api/networks';
+import {
+  CreateNetworkInputSchema,
+  ListNetworksOutputSchema,
+  NamedNetworkSchema,
+  NetworkSchema,
+  SetNetworkRulesInputSchema,
+} from '@quorate/core/api/networks';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, changeOf, viewerProcedure } from '../../../platform/rpc/procedures';
 import type { NetworksRoom } from './service';
@@ -31,7 +37,14 @@ export const networksRouter = t.router({
     .mutation(({ ctx, input, signal }) => ctx.services.networks.create(input, changeOf(ctx, signal))),
 
   setRules: adminProcedure
-    .meta({ rest: { ...one, method: 'PUT', path: '/v1/networks/{name}/rules', summary: 'Replace the allow and deny rules of a NAT network' } })
+    .meta({
+      rest: {
+        ...one,
+        method: 'PUT',
+        path: '/v1/networks/{name}/rules',
+        summary: 'Replace the allow and deny rules of a NAT network',
+      },
+    })
     .input(SetNetworkRulesInputSchema.strict())
     .output(NetworkSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.networks.setRules(input, changeOf(ctx, signal))),

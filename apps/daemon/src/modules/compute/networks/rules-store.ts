@@ -1,7 +1,7 @@
 /** The allow and deny rules of networks, by network name. They are separate records because the default network has no record. */
 import { type NetworkRules, NetworkRulesSchema } from '@quorate/core/compute/network-rules';
-import { z } from 'zod';
 import type { Op } from '@quorate/etcd/api';
+import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keysIn } from '../../../platform/store/keys';
 import { createCodec, type RecordsEtcd, readable } from '../../../platform/store/records';
@@ -26,7 +26,11 @@ export const createNetworkRulesStore = (etcd: RecordsEtcd) => ({
     return { byNetwork, revision };
   },
   /** Operations for a transaction that takes the turn of the VMs. */
-  put: (network: string, rules: NetworkRules): Op => ({ kind: 'put', key: RULES.keyOf(network), value: networkRulesCodec.encode({ v: 1, ...rules }) }),
+  put: (network: string, rules: NetworkRules): Op => ({
+    kind: 'put',
+    key: RULES.keyOf(network),
+    value: networkRulesCodec.encode({ v: 1, ...rules }),
+  }),
   remove: (network: string): Op => ({ kind: 'delete', key: RULES.keyOf(network) }),
 });
 export type NetworkRulesStore = ReturnType<typeof createNetworkRulesStore>;

@@ -6,7 +6,13 @@
 import { randomBytes } from 'node:crypto';
 import type { CreateNetworkInput, ListNetworksOutput, Network, SetNetworkRulesInput } from '@quorate/core/api/networks';
 import type { CloudInit, NicWish } from '@quorate/core/api/vms';
-import { clashOfForwards, DEFAULT_NETWORK, type NetworkPlan, natAddressesOf, planNics } from '@quorate/core/compute/network';
+import {
+  clashOfForwards,
+  DEFAULT_NETWORK,
+  type NetworkPlan,
+  natAddressesOf,
+  planNics,
+} from '@quorate/core/compute/network';
 import { networkCalls, type SeedUser } from '@quorate/core/compute/network-calls';
 import { type NetworkRules, NO_RULES } from '@quorate/core/compute/network-rules';
 import type { NodeInfo } from '@quorate/core/compute/node';
@@ -14,14 +20,14 @@ import type { VmNic } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { requireFeature, without } from '@quorate/core/versions/features';
 import type { Op } from '@quorate/etcd/api';
-import type { Here } from '../../../platform/context';
 import { withTimeout } from '@quorate/kit/abort';
-import { createNetworkRulesStore } from './rules-store';
-import { createNetworksStore, type NetworkRow } from './store';
+import type { Here } from '../../../platform/context';
 import { type AuditedChange, commit } from '../../../platform/store/txn';
 import { createVmsStore, type VmRow, type VmsLook } from '../vms/store';
 import { type FilterSources, type FilterUpdatesHere, startFilterUpdates } from './filter-updates';
 import { planNetwork } from './plan-network';
+import { createNetworkRulesStore } from './rules-store';
+import { createNetworksStore, type NetworkRow } from './store';
 
 const MOST_NETWORKS = 200;
 
@@ -39,14 +45,21 @@ export const openNetworksRoom = (here: NetworksHere, sources: FilterSources) => 
     (await commit({ etcd }, { compares: turn.compares, then: [...turn.then, ...ops] }, { signal })).ok;
 
   const show = async (networks: readonly (NetworkPlan | NetworkRow)[], signal: AbortSignal): Promise<Network[]> => {
-    const [look, heard, { byNetwork }] = await Promise.all([vms.look(signal), hear(networks, signal), rulesStore.all({ signal })]);
+    const [look, heard, { byNetwork }] = await Promise.all([
+      vms.look(signal),
+      hear(networks, signal),
+      rulesStore.all({ signal }),
+    ]);
     return networks.map((network) => shown(network, { look, heard, rules: byNetwork.get(network.name) ?? NO_RULES }));
   };
 
   return {
-    list: async (signal: AbortSignal): Promise<ListNetworksOutput> => ({ networks: await show([DEFAULT_NETWORK, ...(await store.all(signal)).rows], signal) }),
+    list: async (signal: AbortSignal): Promise<ListNetworksOutput> => ({
+      networks: await show([DEFAULT_NETWORK, ...(await store.all(signal)).rows], signal),
+    }),
     /** Throws NOT_FOUND. */
-    get: async (name: string, signal: AbortSignal): Promise<Network> => (await show([named(name, (await store.all(signal)).rows)], signal))[0] as Network,
+    get: async (name: string, signal: AbortSignal): Promise<Network> =>
+      (await show([named(name, (await store.all(signal)).rows)], signal))[0] as Network,
     /** Throws INVALID_INPUT, IN_USE, QUOTA_EXCEEDED. */
     create: async (input: CreateNetworkInput, { actor, audit, once, signal }: AuditedChange): Promise<Network> => {
       const { name } = input;
@@ -62,13 +75,25 @@ export const openNetworksRoom = (here: NetworksHere, sources: FilterSources) => 
         if (rows.length >= MOST_NETWORKS) throw tooManyNetworks();
         const plan = planNetwork(input, [DEFAULT_NETWORK, ...rows]);
         audit.change({ after: plan });
-        const row: NetworkRow = { ...plan, v: 1, id, createdAt: new Date(clock.now()).toISOString(), createdBy: actor.name };
-        const told = await events.toPut({ type: 'network.created', subject: name, detail: describeNetwork(plan) }, signal);
+        const row: NetworkRow = {
+          ...plan,
+          v: 1,
+          id,
+          createdAt: new Date(clock.now()).toISOString(),
+          createdBy: actor.name,
+        };
+        const told = await events.toPut(
+          { type: 'network.created', subject: name, detail: describeNetwork(plan) },
+          signal,
+        );
         if (await write(look, [store.put(row), told], signal)) return (await show([row], signal))[0] as Network;
       }
     },
     /** Replaces the rules of a NAT network. Throws NOT_FOUND, INVALID_INPUT for a bridge network, and CONFLICT during an upgrade. */
-    setRules: async ({ name, ...rules }: SetNetworkRulesInput, { actor, audit, signal }: AuditedChange): Promise<Network> => {
+    setRules: async (
+      { name, ...rules }: SetNetworkRulesInput,
+      { actor, audit, signal }: AuditedChange,
+    ): Promise<Network> => {
       audit.change({ target: name });
       requireFeature('network-rules', observer.feed.get().members);
       requireFilteringNodes(await sources.nodes(signal));
@@ -76,7 +101,10 @@ export const openNetworksRoom = (here: NetworksHere, sources: FilterSources) => 
         const look = await vms.look(signal);
         const network = requireNat(named(name, (await store.all(signal)).rows));
         audit.change({ before: (await rulesStore.all({ signal })).byNetwork.get(name) ?? NO_RULES, after: rules });
-        const told = await events.toPut({ type: 'network.rules-changed', subject: name, detail: `Changed by ${actor.name}` }, signal);
+        const told = await events.toPut(
+          { type: 'network.rules-changed', subject: name, detail: `Changed by ${actor.name}` },
+          signal,
+        );
         if (!(await write(look, [rulesStore.put(name, rules), told], signal))) continue;
         updateFilters();
         return (await show([network], signal))[0] as Network;
@@ -85,16 +113,26 @@ export const openNetworksRoom = (here: NetworksHere, sources: FilterSources) => 
     /** Throws NOT_FOUND, IN_USE, INVALID_INPUT. */
     remove: async ({ name }: { readonly name: string }, { actor, audit, once, signal }: AuditedChange) => {
       audit.change({ target: name });
-      if (name === DEFAULT_NETWORK.name) throw new AppError('INVALID_INPUT', { message: `network ${name} is built in and cannot be deleted` });
+      if (name === DEFAULT_NETWORK.name)
+        throw new AppError('INVALID_INPUT', { message: `network ${name} is built in and cannot be deleted` });
       for (;;) {
         const look = await vms.look(signal);
         const { rows, unreadable } = await store.all(signal);
         if (once.isRepeat && !unreadable.includes(name) && !rows.some((row) => row.name === name)) return { name };
         if (!unreadable.includes(name)) audit.change({ before: named(name, rows) });
-        const users = [...new Set(machinesOn(name, look).map((machine) => machine.name)), ...look.unreadable.map((machine) => `possibly ${machine}`)];
+        const users = [
+          ...new Set(machinesOn(name, look).map((machine) => machine.name)),
+          ...look.unreadable.map((machine) => `possibly ${machine}`),
+        ];
         if (users.length > 0)
-          throw new AppError('IN_USE', { message: `network ${name} is in use by these VMs: ${users.slice(0, 10).join(', ')}`, data: { name } });
-        const told = await events.toPut({ type: 'network.deleted', subject: name, detail: `Deleted by ${actor.name}` }, signal);
+          throw new AppError('IN_USE', {
+            message: `network ${name} is in use by these VMs: ${users.slice(0, 10).join(', ')}`,
+            data: { name },
+          });
+        const told = await events.toPut(
+          { type: 'network.deleted', subject: name, detail: `Deleted by ${actor.name}` },
+          signal,
+        );
         if (await write(look, [store.remove(name), rulesStore.remove(name), told], signal)) return { name };
       }
     },
@@ -103,24 +141,38 @@ export const openNetworksRoom = (here: NetworksHere, sources: FilterSources) => 
     networksOf: async (signal: AbortSignal): Promise<(node: string) => readonly string[]> => {
       const { rows } = await store.all(signal);
       const heard = await hear(rows, signal);
-      const has = (node: string, { bridge }: NetworkPlan) => bridge === null || heard.some((one) => one.node === node && one.bridges?.includes(bridge));
+      const has = (node: string, { bridge }: NetworkPlan) =>
+        bridge === null || heard.some((one) => one.node === node && one.bridges?.includes(bridge));
       return (node) => [DEFAULT_NETWORK, ...rows].filter((network) => has(node, network)).map(({ name }) => name);
     },
     /** To be called after the look that `others` are of, and written with its turn. Throws NOT_FOUND, INVALID_INPUT, IN_USE, QUOTA_EXCEEDED. */
-    planNics: async ({ wishes, had, node, others }: Placed & { readonly wishes: readonly NicWish[]; readonly had: readonly VmNic[] }, signal: AbortSignal) => {
-      const rows = wishes.every(({ network }) => network === DEFAULT_NETWORK.name) ? [] : (await store.all(signal)).rows;
+    planNics: async (
+      { wishes, had, node, others }: Placed & { readonly wishes: readonly NicWish[]; readonly had: readonly VmNic[] },
+      signal: AbortSignal,
+    ) => {
+      const rows = wishes.every(({ network }) => network === DEFAULT_NETWORK.name)
+        ? []
+        : (await store.all(signal)).rows;
       const resolved = wishes.map((wish) => ({ ...wish, network: planOf(named(wish.network, rows)) }));
       return planNics({ wishes: resolved, had, node, others: others.map(neighbour), newMac });
     },
     /** Why a machine with these cards cannot be on that node; null: it can. Only about a bridge is the node asked. */
-    lacks: async ({ nics, node, others }: Placed & { readonly nics: readonly VmNic[] }, signal: AbortSignal): Promise<string | null> => {
+    lacks: async (
+      { nics, node, others }: Placed & { readonly nics: readonly VmNic[] },
+      signal: AbortSignal,
+    ): Promise<string | null> => {
       const needed = nics.flatMap(({ network }) => network.bridge ?? []);
       const bridges = needed.length === 0 ? [] : await bridgesOf(node, signal);
       if (bridges === null) return `node ${node} did not report its network bridges`;
       const missing = needed.find((bridge) => !bridges.includes(bridge));
-      return missing === undefined ? clashOfForwards({ node, nics }, others.map(neighbour)) : `node ${node} has no bridge named ${missing}`;
+      return missing === undefined
+        ? clashOfForwards({ node, nics }, others.map(neighbour))
+        : `node ${node} has no bridge named ${missing}`;
     },
-    places: async (signal: AbortSignal): Promise<readonly NetworkPlan[]> => [DEFAULT_NETWORK, ...(await store.all(signal)).rows],
+    places: async (signal: AbortSignal): Promise<readonly NetworkPlan[]> => [
+      DEFAULT_NETWORK,
+      ...(await store.all(signal)).rows,
+    ],
     /** What a seed is given in the place of a password. Throws INVALID_INPUT. */
     seedUserOf: async ({ user, password, sshKeys }: CloudInit): Promise<SeedUser> => ({
       user,
@@ -134,10 +186,12 @@ export type NetworksRoom = ReturnType<typeof openNetworksRoom>;
 const createBridgeQueries = ({ links }: Pick<FilterSources, 'links'>) => {
   /** Null: it does not answer. */
   const bridgesOf = (node: string, signal: AbortSignal): Promise<readonly string[] | null> =>
-    links.call({ node, call: networkCalls.bridges }, {}, { signal: withTimeout(signal, links.statusTimeoutMs(node)) }).then(
-      ({ bridges }) => bridges,
-      () => null,
-    );
+    links
+      .call({ node, call: networkCalls.bridges }, {}, { signal: withTimeout(signal, links.statusTimeoutMs(node)) })
+      .then(
+        ({ bridges }) => bridges,
+        () => null,
+      );
 
   const hear = (networks: readonly NetworkPlan[], signal: AbortSignal) => {
     const asked = networks.some(({ type }) => type === 'bridge') ? [...links.linked()].sort() : [];
@@ -157,7 +211,9 @@ const requireNat = (network: NetworkPlan): NetworkPlan => {
 
 /** An older node would silently ignore the rules. */
 const requireFilteringNodes = (nodes: readonly NodeInfo[]): void => {
-  const alive = nodes.filter(({ isAlive }) => isAlive).map(({ name, quorateVersion }) => ({ name, version: quorateVersion }));
+  const alive = nodes
+    .filter(({ isAlive }) => isAlive)
+    .map(({ name, quorateVersion }) => ({ name, version: quorateVersion }));
   const old = without('network-rules', alive).map(({ name, version }) => `${name} runs ${version}`);
   if (old.length > 0)
     throw new AppError('CONFLICT', {
@@ -178,7 +234,8 @@ const hashOf = async (password: string): Promise<string> => {
 };
 
 /** Of the block that is for local use, beginning as QEMU's own do. */
-const newMac = (): string => ['52', '54', ...[...randomBytes(4)].map((byte) => byte.toString(16).padStart(2, '0'))].join(':');
+const newMac = (): string =>
+  ['52', '54', ...[...randomBytes(4)].map((byte) => byte.toString(16).padStart(2, '0'))].join(':');
 
 const neighbour = ({ spec, node }: VmRow) => ({ name: spec.name, node, nics: spec.nics });
 
@@ -195,12 +252,18 @@ const planOf = ({ name, type, bridge, cidr, gateway, dns, range }: NetworkPlan):
 const named = (name: string, rows: readonly NetworkRow[]): NetworkPlan => {
   const found = [DEFAULT_NETWORK, ...rows].find((network) => network.name === name);
   if (found) return found;
-  throw new AppError('NOT_FOUND', { message: `network ${name} does not exist`, hint: 'Run "quorate network list" to list the networks.', data: { name } });
+  throw new AppError('NOT_FOUND', {
+    message: `network ${name} does not exist`,
+    hint: 'Run "quorate network list" to list the networks.',
+    data: { name },
+  });
 };
 
 const machinesOn = (name: string, { vms }: VmsLook): Network['vms'] =>
   vms.flatMap(({ value: { spec, node } }) =>
-    spec.nics.filter(({ network }) => network.name === name).map(({ mac, address, forwards }) => ({ name: spec.name, node, mac, address, forwards })),
+    spec.nics
+      .filter(({ network }) => network.name === name)
+      .map(({ mac, address, forwards }) => ({ name: spec.name, node, mac, address, forwards })),
   );
 
 type Seen = {
@@ -216,14 +279,20 @@ const shown = (network: NetworkPlan | NetworkRow, { look, heard, rules }: Seen):
     dns: type === 'nat' && cidr !== null ? [natAddressesOf(cidr).dns] : dns,
     rules,
     isBuiltIn: !('id' in network),
-    nodes: bridge === null ? null : heard.flatMap(({ node, bridges }) => (bridges === null ? [] : [{ node, hasBridge: bridges.includes(bridge) }])),
+    nodes:
+      bridge === null
+        ? null
+        : heard.flatMap(({ node, bridges }) =>
+            bridges === null ? [] : [{ node, hasBridge: bridges.includes(bridge) }],
+          ),
     vms: machinesOn(network.name, look),
     createdAt: 'id' in network ? network.createdAt : null,
     createdBy: 'id' in network ? network.createdBy : null,
   };
 };
 
-const describeNetwork = ({ bridge, cidr }: NetworkPlan): string => (bridge === null ? `NAT network with subnet ${cidr}` : `Bridge network on ${bridge}`);
+const describeNetwork = ({ bridge, cidr }: NetworkPlan): string =>
+  bridge === null ? `NAT network with subnet ${cidr}` : `Bridge network on ${bridge}`;
 
 const tooManyNetworks = (): AppError =>
   new AppError('QUOTA_EXCEEDED', {

@@ -1,7 +1,7 @@
 /** Records of networks, by name. They are made and deleted, never changed: each machine carries a copy of those that it is on. */
 import { NetworkPlaceSchema } from '@quorate/core/compute/vm';
-import { z } from 'zod';
 import type { Op } from '@quorate/etcd/api';
+import { z } from 'zod';
 import { keysIn } from '../../../platform/store/keys';
 import { createCodec, createRecords, type RecordsEtcd } from '../../../platform/store/records';
 
@@ -22,9 +22,14 @@ export const createNetworksStore = (etcd: RecordsEtcd) => {
   const records = createRecords(etcd, { schema: RowSchema, ...NETWORKS });
   return {
     /** `unreadable`: their names. */
-    all: async (signal: AbortSignal): Promise<{ readonly rows: readonly NetworkRow[]; readonly unreadable: readonly string[] }> => {
+    all: async (
+      signal: AbortSignal,
+    ): Promise<{ readonly rows: readonly NetworkRow[]; readonly unreadable: readonly string[] }> => {
       const found = await records.list({ signal });
-      return { rows: found.records.map(({ value }) => value), unreadable: found.unreadable.map((key) => key.slice(NETWORKS.prefix.length)) };
+      return {
+        rows: found.records.map(({ value }) => value),
+        unreadable: found.unreadable.map((key) => key.slice(NETWORKS.prefix.length)),
+      };
     },
     /** Parts of a transaction that takes the turn of the machines. */
     put: (row: NetworkRow): Op => ({ kind: 'put', key: NETWORKS.keyOf(row.name), value: networkCodec.encode(row) }),

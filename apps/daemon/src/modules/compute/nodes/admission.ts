@@ -7,7 +7,6 @@ import type { X509Certificate } from 'node:crypto';
 import { BACKDATE_MS } from '@quorate/core/cluster/certificate-life';
 import type { NodeJoinRequest } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { Here } from '../../../platform/context';
 import { stateUnknown } from '@quorate/kit/outward-gate';
 import type { PeerIdentity } from '@quorate/pki/api';
 import { publicKeySha256 } from '@quorate/pki/chain';
@@ -15,11 +14,12 @@ import { readCsr } from '@quorate/pki/csr';
 import { publicKeyOf } from '@quorate/pki/keys';
 import { createIssuer } from '@quorate/pki/leaf';
 import { nodeSerial, subjectOf } from '@quorate/pki/names';
-import type { JoinTokenRow } from '../../cluster/join/tokens-store';
-import type { KnownNodes, NodeRow, NodesStore } from './store';
+import type { Here } from '../../../platform/context';
 import { commit, type Txn } from '../../../platform/store/txn';
-import type { WithClusterStores } from '../../cluster/stores';
 import type { JoinRoom } from '../../cluster/join/service';
+import type { JoinTokenRow } from '../../cluster/join/tokens-store';
+import type { WithClusterStores } from '../../cluster/stores';
+import type { KnownNodes, NodeRow, NodesStore } from './store';
 
 /** `identity` null: the certificate is not a valid one of this cluster. */
 export type Shown = { readonly certificate: X509Certificate; readonly identity: PeerIdentity | null };
@@ -32,7 +32,10 @@ export type Caller = {
   readonly needsNoRecord: boolean;
 };
 
-export type AdmissionHere = Pick<Here, 'ca' | 'clock' | 'clusterId' | 'etcd' | 'events' | 'gate' | 'generation' | 'generationSinceMs' | 'observer' | 'self'> &
+export type AdmissionHere = Pick<
+  Here,
+  'ca' | 'clock' | 'clusterId' | 'etcd' | 'events' | 'gate' | 'generation' | 'generationSinceMs' | 'observer' | 'self'
+> &
   WithClusterStores & {
     readonly ended: { readonly endedAt: (certificate: { readonly serialNumber: string }) => number | null };
   };
@@ -41,11 +44,22 @@ export type ProveToken = JoinRoom['proveNodeToken'];
 export const serialOfKey = (publicKeyPem: string): string => nodeSerial(publicKeySha256(publicKeyPem));
 
 /** Whom a certificate claims to be for; `refusalOf` judges it. */
-export const callerOf = ({ generation, generationSinceMs }: Pick<Here, 'generation' | 'generationSinceMs'>, { certificate, identity }: Shown): Caller => {
+export const callerOf = (
+  { generation, generationSinceMs }: Pick<Here, 'generation' | 'generationSinceMs'>,
+  { certificate, identity }: Shown,
+): Caller => {
   if (identity?.kind === 'replica')
-    return { name: identity.memberName, publicKeyPem: null, serialNumber: certificate.serialNumber, isCertified: true, needsNoRecord: true };
+    return {
+      name: identity.memberName,
+      publicKeyPem: null,
+      serialNumber: certificate.serialNumber,
+      isCertified: true,
+      needsNoRecord: true,
+    };
   const publicKeyPem = publicKeyOf(certificate.toString());
-  const isOfBefore = (identity?.generation ?? generation) < generation || Date.parse(certificate.validFrom) + BACKDATE_MS < (generationSinceMs ?? 0);
+  const isOfBefore =
+    (identity?.generation ?? generation) < generation ||
+    Date.parse(certificate.validFrom) + BACKDATE_MS < (generationSinceMs ?? 0);
   return {
     name: subjectOf(certificate).UID ?? '',
     publicKeyPem,
@@ -56,19 +70,29 @@ export const callerOf = ({ generation, generationSinceMs }: Pick<Here, 'generati
 };
 
 /** Why it may not be linked now; null: it may. */
-export const refusalOf = (here: Pick<AdmissionHere, 'ended' | 'gate'>, known: KnownNodes | null, caller: Caller): AppError | null => {
+export const refusalOf = (
+  here: Pick<AdmissionHere, 'ended' | 'gate'>,
+  known: KnownNodes | null,
+  caller: Caller,
+): AppError | null => {
   if (known === null) return new AppError('STARTING', { message: 'this replica is still starting' });
   const row = known.records.get(caller.name)?.value;
   const isRecorded = row?.publicKeyPem === caller.publicKeyPem;
   if (!isRecorded && !caller.isCertified)
-    return new AppError('UNAUTHENTICATED', { message: 'the client certificate does not belong to a node of this cluster' });
+    return new AppError('UNAUTHENTICATED', {
+      message: 'the client certificate does not belong to a node of this cluster',
+    });
   if (here.ended.endedAt(caller) !== null) return removed(caller.name);
   if (row !== undefined && !isRecorded) return taken(caller.name);
-  if (row === undefined && !caller.needsNoRecord) return new AppError('UNAUTHENTICATED', { message: `node ${caller.name} is not registered in this cluster` });
+  if (row === undefined && !caller.needsNoRecord)
+    return new AppError('UNAUTHENTICATED', { message: `node ${caller.name} is not registered in this cluster` });
   return here.gate.isOpen() ? null : gateClosed(here);
 };
 
-export const createAdmission = (here: AdmissionHere, { store, proveToken }: { readonly store: NodesStore; readonly proveToken: ProveToken }) => {
+export const createAdmission = (
+  here: AdmissionHere,
+  { store, proveToken }: { readonly store: NodesStore; readonly proveToken: ProveToken },
+) => {
   const { clock, clusterId, etcd, generation } = here;
   const certify = async (name: string, publicKeyPem: string): Promise<{ certPem: string }> => {
     const issue = await createIssuer(here.ca(), { memberName: here.self().name, nowMs: Date.now() });
@@ -83,7 +107,11 @@ export const createAdmission = (here: AdmissionHere, { store, proveToken }: { re
   };
 
   /** Throws JOIN_TOKEN_INVALID, JOIN_TOKEN_EXHAUSTED, CONFLICT for a name that is taken, CERTIFICATE_REVOKED for the key of a node that was removed. */
-  const join = async ({ token: plaintext, name, csrPem, facts }: NodeJoinRequest, from: string, signal: AbortSignal): Promise<{ certPem: string }> => {
+  const join = async (
+    { token: plaintext, name, csrPem, facts }: NodeJoinRequest,
+    from: string,
+    signal: AbortSignal,
+  ): Promise<{ certPem: string }> => {
     const { publicKeyPem } = await readCsr(csrPem);
     const serial = serialOfKey(publicKeyPem);
     for (;;) {
@@ -97,9 +125,23 @@ export const createAdmission = (here: AdmissionHere, { store, proveToken }: { re
       const certificate = await certify(name, publicKeyPem);
       if (isRepeat) return certificate;
       const atMs = clock.now();
-      const row: NodeRow = { v: 1, name, publicKeyPem, facts, isAlive: false, sinceMs: atMs, isDrained: false, joinedAtMs: atMs };
-      const told = await here.events.toPut({ type: 'node.joined', subject: name, detail: `Joined from ${from} with join token ${token.value.id}` }, signal);
-      const parts: Txn[] = [{ compares: [store.unchanged(name, found?.modRevision ?? 0n)], then: [told, store.put(found?.value ?? row)] }];
+      const row: NodeRow = {
+        v: 1,
+        name,
+        publicKeyPem,
+        facts,
+        isAlive: false,
+        sinceMs: atMs,
+        isDrained: false,
+        joinedAtMs: atMs,
+      };
+      const told = await here.events.toPut(
+        { type: 'node.joined', subject: name, detail: `Joined from ${from} with join token ${token.value.id}` },
+        signal,
+      );
+      const parts: Txn[] = [
+        { compares: [store.unchanged(name, found?.modRevision ?? 0n)], then: [told, store.put(found?.value ?? row)] },
+      ];
       const used = { ...token.value, uses: [...uses, { joinId: serial, memberName: name, atMs, from }] };
       await here.stores.tokens.replace(token, used, { together: (txn) => parts.push(txn) });
       const txn = { compares: parts.flatMap(({ compares }) => compares), then: parts.flatMap(({ then }) => then) };
@@ -110,10 +152,14 @@ export const createAdmission = (here: AdmissionHere, { store, proveToken }: { re
 };
 
 /** Whether this host has spent a use already; throws when it has not, and cannot. */
-const hasUsed = ({ uses, maxUses }: JoinTokenRow, { serial, name }: { readonly serial: string; readonly name: string }): boolean => {
+const hasUsed = (
+  { uses, maxUses }: JoinTokenRow,
+  { serial, name }: { readonly serial: string; readonly name: string },
+): boolean => {
   const own = uses.find((use) => use.joinId === serial);
   // A use that is repeated outlives the token; it buys no second name.
-  if (own !== undefined && own.memberName !== name) throw new AppError('CONFLICT', { message: `this host has already joined as node ${own.memberName}` });
+  if (own !== undefined && own.memberName !== name)
+    throw new AppError('CONFLICT', { message: `this host has already joined as node ${own.memberName}` });
   if (own === undefined && uses.length >= maxUses)
     throw new AppError('JOIN_TOKEN_EXHAUSTED', { message: 'the join token has reached its maximum number of uses' });
   return own !== undefined;
@@ -135,5 +181,6 @@ const gateClosed = ({ gate }: Pick<AdmissionHere, 'gate'>): AppError =>
   !gate.isKnown()
     ? stateUnknown()
     : new AppError('CLONE_SUSPENDED', {
-        message: 'this cluster is suspended because it was cloned or restored from another cluster, so it does not manage nodes',
+        message:
+          'this cluster is suspended because it was cloned or restored from another cluster, so it does not manage nodes',
       });

@@ -1,17 +1,27 @@
 import { randomUUID } from 'node:crypto';
 import type { Member } from '@quorate/core/cluster/member';
 import type { JoinProgress } from '@quorate/core/join/saga';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
-import { createNodesStore, type NodeRow } from './store';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createVmsStore } from '../vms/store';
 import { removeNodeOf } from './departed-replicas';
+import { createNodesStore, type NodeRow } from './store';
 
 const { signal } = new AbortController();
 const JOIN_STARTED_MS = 1_000_000;
 const VOTER = { role: 'voter', join: null } as const;
-const LEARNER = { role: 'learner', join: { startedAt: new Date(JOIN_STARTED_MS).toISOString() } as JoinProgress } as const;
-const FACTS: NodeRow['facts'] = { cpus: 1, memoryBytes: 2 ** 30, arch: 'x64', accel: 'tcg', qemuVersion: '7.2.0', quorateVersion: '0.4.0' };
+const LEARNER = {
+  role: 'learner',
+  join: { startedAt: new Date(JOIN_STARTED_MS).toISOString() } as JoinProgress,
+} as const;
+const FACTS: NodeRow['facts'] = {
+  cpus: 1,
+  memoryBytes: 2 ** 30,
+  arch: 'x64',
+  accel: 'tcg',
+  qemuVersion: '7.2.0',
+  quorateVersion: '0.4.0',
+};
 
 let server: TestEtcd;
 beforeAll(async () => {
@@ -20,10 +30,24 @@ beforeAll(async () => {
 afterAll(() => server?.stop());
 
 /** Stores a node, lets the member of its name leave, and resolves to whether the node is still there. */
-const staysAfter = async (name: string, member: Pick<Member, 'role' | 'join'>, part: Partial<NodeRow> = {}): Promise<boolean> => {
+const staysAfter = async (
+  name: string,
+  member: Pick<Member, 'role' | 'join'>,
+  part: Partial<NodeRow> = {},
+): Promise<boolean> => {
   const etcd = server.client;
   const store = createNodesStore(etcd);
-  const row: NodeRow = { v: 1, name, publicKeyPem: null, facts: FACTS, isAlive: true, sinceMs: 0, isDrained: false, joinedAtMs: 0, ...part };
+  const row: NodeRow = {
+    v: 1,
+    name,
+    publicKeyPem: null,
+    facts: FACTS,
+    isAlive: true,
+    sinceMs: 0,
+    isDrained: false,
+    joinedAtMs: 0,
+    ...part,
+  };
   await etcd.txn({ compares: [], then: [store.put(row)] });
   const events = { toPut: async () => ({ kind: 'put' as const, key: `event/${name}`, value: Buffer.from(name) }) };
   const backupsOn = async (node: string) => (node === 'with-backup' ? [{ vm: 'web' }] : []);
@@ -42,9 +66,25 @@ describe('the node of a replica that has left', () => {
   });
 
   it('stays when it has a VM', async () => {
-    const rest = { iso: null, seed: null, nics: [], ha: false, startOrder: 100, snapshots: [], createdAt: '2026-01-01T00:00:00.000Z', createdBy: 'admin' };
+    const rest = {
+      iso: null,
+      seed: null,
+      nics: [],
+      ha: false,
+      startOrder: 100,
+      snapshots: [],
+      createdAt: '2026-01-01T00:00:00.000Z',
+      createdBy: 'admin',
+    };
     const spec = { id: randomUUID(), name: 'web', cpus: 1, memoryBytes: 2 ** 24, disks: [], ...rest };
-    const put = createVmsStore(server.client).put({ v: 1, spec, node: 'with-vm', wanted: 'stopped', task: null, generation: 1 });
+    const put = createVmsStore(server.client).put({
+      v: 1,
+      spec,
+      node: 'with-vm',
+      wanted: 'stopped',
+      task: null,
+      generation: 1,
+    });
     await server.client.txn({ compares: [], then: [put] });
     expect(await staysAfter('with-vm', VOTER)).toBe(true);
   });

@@ -34,20 +34,39 @@ export const nodesRouter = t.router({
 
   drain: operatorProcedure
     .meta({
-      rest: { ...rest, method: 'POST', path: '/v1/nodes/{name}/drain', summary: 'Drain a node by marking it unschedulable and migrating or stopping its VMs' },
+      rest: {
+        ...rest,
+        method: 'POST',
+        path: '/v1/nodes/{name}/drain',
+        summary: 'Drain a node by marking it unschedulable and migrating or stopping its VMs',
+      },
     })
     .input(NamedNodeSchema.strict())
     .output(DrainNodeOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.nodes.drain(input.name, changeOf(ctx, signal))),
 
   cordon: operatorProcedure
-    .meta({ rest: { ...rest, method: 'POST', path: '/v1/nodes/{name}/cordon', summary: 'Mark a node as unschedulable, without migrating its VMs' } })
+    .meta({
+      rest: {
+        ...rest,
+        method: 'POST',
+        path: '/v1/nodes/{name}/cordon',
+        summary: 'Mark a node as unschedulable, without migrating its VMs',
+      },
+    })
     .input(NamedNodeSchema.strict())
     .output(NodeSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.nodes.cordon(input.name, changeOf(ctx, signal))),
 
   uncordon: operatorProcedure
-    .meta({ rest: { ...rest, method: 'POST', path: '/v1/nodes/{name}/uncordon', summary: 'Mark a cordoned or drained node as schedulable' } })
+    .meta({
+      rest: {
+        ...rest,
+        method: 'POST',
+        path: '/v1/nodes/{name}/uncordon',
+        summary: 'Mark a cordoned or drained node as schedulable',
+      },
+    })
     .input(NamedNodeSchema.strict())
     .output(NodeSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.nodes.uncordon(input.name, changeOf(ctx, signal))),

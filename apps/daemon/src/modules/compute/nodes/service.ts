@@ -1,26 +1,37 @@
 /** Nodes: who may link with this replica, their records, and whether they are alive. It knows nothing of what other rooms say over the links. */
 import type { Duplex } from 'node:stream';
+import { createLinks } from '@quorate/agent/client/links';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import { ENDED_SERIALS_MAX, type NodeGeneration, nodeAsks, nodeCalls } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { Here } from '../../../platform/context';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { lazy } from '@quorate/kit/lazy';
 import type { Wire } from '@quorate/kit/wire';
-import { createNodesStore } from './store';
-import { type AdmissionHere, type Caller, callerOf, createAdmission, type ProveToken, refusalOf, type Shown } from './admission';
-import { createLinks } from '@quorate/agent/client/links';
-import { infoOf } from './info';
-import { openPresence, type PresenceHere } from './presence';
+import type { Here } from '../../../platform/context';
 import type { CaRoom } from '../../cluster/certificates/open-ca-rotation';
 import { type UndoneHere, undoneGeneration } from '../recovery/undone';
+import {
+  type AdmissionHere,
+  type Caller,
+  callerOf,
+  createAdmission,
+  type ProveToken,
+  refusalOf,
+  type Shown,
+} from './admission';
+import { infoOf } from './info';
+import { openPresence, type PresenceHere } from './presence';
+import { createNodesStore } from './store';
 
 type NodesHere = AdmissionHere &
   PresenceHere &
   UndoneHere &
   Pick<Here, 'replicaUrls'> & {
     readonly isReplacingCa: () => boolean;
-    readonly ended: { readonly serials: () => readonly string[]; readonly revocations: (signal: AbortSignal) => AsyncIterable<unknown> };
+    readonly ended: {
+      readonly serials: () => readonly string[];
+      readonly revocations: (signal: AbortSignal) => AsyncIterable<unknown>;
+    };
   };
 
 type Given = {
@@ -34,7 +45,10 @@ const BRIEF_MS = 10_000;
 export const openNodesRoom = (here: NodesHere, given: Given) => {
   const { signal } = here;
   const store = createNodesStore(here.etcd);
-  const { links, attach } = createLinks(here, (node): boolean => presence.known()?.records.get(node)?.value.isAlive ?? false);
+  const { links, attach } = createLinks(
+    here,
+    (node): boolean => presence.known()?.records.get(node)?.value.isAlive ?? false,
+  );
   const linked = new Map<Wire, Caller>();
   const refusal = (caller: Caller): AppError | null => refusalOf(here, presence.known(), caller);
   const cutRefused = (): void => {
@@ -46,7 +60,12 @@ export const openNodesRoom = (here: NodesHere, given: Given) => {
   const brief = async (node: string, wire: Wire): Promise<void> => {
     try {
       const trustPem = (await given.trusted(signal)).certificates.map(({ certPem }) => certPem).join('');
-      const input = { replicaUrls: here.replicaUrls(), trustPem, caPem: here.ca().certPem, endedSerials: here.ended.serials().slice(-ENDED_SERIALS_MAX) };
+      const input = {
+        replicaUrls: here.replicaUrls(),
+        trustPem,
+        caPem: here.ca().certPem,
+        endedSerials: here.ended.serials().slice(-ENDED_SERIALS_MAX),
+      };
       await wire.request({ name: nodeCalls.brief.name, input }, { signal: withTimeout(signal, BRIEF_MS) });
     } catch (error) {
       // It dials again, and hears it then.
@@ -55,7 +74,8 @@ export const openNodesRoom = (here: NodesHere, given: Given) => {
     }
   };
   const followCluster = lazy(async (): Promise<void> => {
-    const news = () => JSON.stringify([here.replicaUrls(), here.isReplacingCa(), here.ca().fingerprint, here.ended.serials().length]);
+    const news = () =>
+      JSON.stringify([here.replicaUrls(), here.isReplacingCa(), here.ca().fingerprint, here.ended.serials().length]);
     let told = news();
     const follow = async (changes: AsyncIterable<unknown>): Promise<void> => {
       for await (const _ of changes) {
@@ -70,23 +90,34 @@ export const openNodesRoom = (here: NodesHere, given: Given) => {
 
   const callerNamed = (node: string): Caller => {
     const caller = [...linked.values()].find(({ name }) => name === node);
-    if (caller === undefined) throw new AppError('NODE_UNREACHABLE', { message: `the connection to node ${node} was closed` });
+    if (caller === undefined)
+      throw new AppError('NODE_UNREACHABLE', { message: `the connection to node ${node} was closed` });
     return caller;
   };
   links.answer(nodeAsks.heartbeat, ({ facts }, by) => presence.heartbeat(callerNamed(by.node), facts, by.signal));
   links.answer(nodeAsks.renew, async (_nothing, { node }) => {
     const { publicKeyPem } = callerNamed(node);
-    if (publicKeyPem === null) throw new AppError('FORBIDDEN', { message: 'a replica renews its own certificates and cannot request a node certificate' });
+    if (publicKeyPem === null)
+      throw new AppError('FORBIDDEN', {
+        message: 'a replica renews its own certificates and cannot request a node certificate',
+      });
     // With a certificate of this generation it would not be let in again without one.
-    if (!presence.known()?.records.has(node)) throw new AppError('STARTING', { message: `node ${node} is not registered yet` });
+    if (!presence.known()?.records.has(node))
+      throw new AppError('STARTING', { message: `node ${node} is not registered yet` });
     return certify(node, publicKeyPem);
   });
 
   /** Throws why not. Else gives what takes the connection. */
   const link = (shown: Shown): ((socket: Duplex) => void) => {
     const caller = callerOf(here, shown);
-    const isDoubled = [...linked.values()].some(({ name, publicKeyPem }) => name === caller.name && publicKeyPem !== caller.publicKeyPem);
-    const refused = refusal(caller) ?? (isDoubled ? new AppError('CONFLICT', { message: `another host is already connected as node ${caller.name}` }) : null);
+    const isDoubled = [...linked.values()].some(
+      ({ name, publicKeyPem }) => name === caller.name && publicKeyPem !== caller.publicKeyPem,
+    );
+    const refused =
+      refusal(caller) ??
+      (isDoubled
+        ? new AppError('CONFLICT', { message: `another host is already connected as node ${caller.name}` })
+        : null);
     if (refused !== null) throw refused;
     return (socket) => {
       const wire = attach(caller.name, socket, () => refusal(caller));

@@ -1,8 +1,8 @@
 /** Records of nodes, by name, and beside each a key that lives as long as its heartbeats come: they renew its lease, which writes nothing. */
 import { randomUUID } from 'node:crypto';
 import { NodeFactsSchema } from '@quorate/core/compute/node';
-import { z } from 'zod';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
+import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keysIn } from '../../../platform/store/keys';
 import { createCodec, createRecords, type RecordsEtcd, readable, type Stored } from '../../../platform/store/records';
@@ -32,21 +32,28 @@ export type NodeRecord = Pick<Stored<NodeRow>, 'value' | 'modRevision'>;
 export const nodeCodec = createCodec(RowSchema);
 
 /** `leases`: of those whose heartbeats come. */
-export type KnownNodes = { readonly records: ReadonlyMap<string, NodeRecord>; readonly leases: ReadonlyMap<string, bigint> };
+export type KnownNodes = {
+  readonly records: ReadonlyMap<string, NodeRecord>;
+  readonly leases: ReadonlyMap<string, bigint>;
+};
 
-export const createNodesStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'leaseKeepAliveOnce' | 'watch'>) => {
+export const createNodesStore = (
+  etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'leaseKeepAliveOnce' | 'watch'>,
+) => {
   const rows = createRecords(etcd, { schema: RowSchema, ...NODES });
   const absent = (key: string): Compare => ({ kind: 'create-revision', key, equals: 0n });
   return {
     /** Throws RECORD_UNREADABLE. */
     get: (name: string, signal: AbortSignal): Promise<NodeRecord | null> => rows.get(name, { signal }),
-    list: async (signal: AbortSignal): Promise<readonly NodeRow[]> => (await rows.list({ signal })).records.map(({ value }) => value),
+    list: async (signal: AbortSignal): Promise<readonly NodeRow[]> =>
+      (await rows.list({ signal })).records.map(({ value }) => value),
     /** All as this member has them, and again after each change. */
     follow: async function* (signal: AbortSignal): AsyncGenerator<KnownNodes> {
       const known = { records: new Map<string, NodeRecord>(), leases: new Map<string, bigint>() };
       const take = (kv: KeyValue, isThere: boolean): void => {
         const name = kv.key.slice(kv.key.lastIndexOf('/') + 1);
-        if (kv.key.startsWith(ALIVE.prefix)) return void (isThere ? known.leases.set(name, kv.lease) : known.leases.delete(name));
+        if (kv.key.startsWith(ALIVE.prefix))
+          return void (isThere ? known.leases.set(name, kv.lease) : known.leases.delete(name));
         const value = isThere ? readable(nodeCodec, kv) : null;
         if (value === null) known.records.delete(name);
         else known.records.set(name, { value, modRevision: kv.modRevision });
@@ -60,7 +67,8 @@ export const createNodesStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGran
       }
     },
     /** False: it has ended. */
-    keepAlive: async (lease: bigint, signal: AbortSignal): Promise<boolean> => (await etcd.leaseKeepAliveOnce(lease, { signal })).ttlSeconds > 0,
+    keepAlive: async (lease: bigint, signal: AbortSignal): Promise<boolean> =>
+      (await etcd.leaseKeepAliveOnce(lease, { signal })).ttlSeconds > 0,
 
     /** Parts of transactions. 0: there is none. */
     unchanged: (name: string, equals: bigint): Compare => ({ kind: 'mod-revision', key: NODES.keyOf(name), equals }),
@@ -74,7 +82,10 @@ export const createNodesStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGran
       const before = await confirmedRead(etcd, () => etcd.get(key, { signal }));
       const lease = await grantLease({ etcd }, ttlSeconds, { signal });
       const value = Buffer.from(JSON.stringify({ v: 1, by: randomUUID() }));
-      return { compares: [{ kind: 'mod-revision', key, equals: before?.modRevision ?? 0n }], then: [{ kind: 'put', key, value, lease }] };
+      return {
+        compares: [{ kind: 'mod-revision', key, equals: before?.modRevision ?? 0n }],
+        then: [{ kind: 'put', key, value, lease }],
+      };
     },
   };
 };

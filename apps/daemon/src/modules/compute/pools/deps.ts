@@ -1,14 +1,15 @@
 /** What the parts of this room are given, and what all of them ask first: which pools there are, and on which nodes. */
+
+import type { NodeLinks } from '@quorate/agent/client/links';
 import { LOCAL_POOL } from '@quorate/core/api/pools';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Here } from '../../../platform/context';
-import type { JobQueue } from '../../jobs/queue/service';
-import type { NodeLinks } from '@quorate/agent/client/links';
-import type { PoolRow, PoolsStore } from './store';
-import type { VmBackupsStore } from '../backups/store';
-import type { VmsStore } from '../vms/store';
 import type { FilesRoom } from '../../data/files/service';
+import type { JobQueue } from '../../jobs/queue/service';
+import type { VmBackupsStore } from '../backups/store';
 import type { NodesRoom } from '../nodes/service';
+import type { VmsStore } from '../vms/store';
+import type { PoolRow, PoolsStore } from './store';
 
 export type PoolsHere = Pick<Here, 'clock' | 'config' | 'etcd' | 'events' | 'gate' | 'proxySettings' | 'signal'>;
 
@@ -20,23 +21,38 @@ export type Neighbours = {
   readonly queue: Pick<JobQueue, 'maker'>;
 };
 
-export type PoolsDeps = PoolsHere & Neighbours & { readonly store: PoolsStore; readonly vms: VmsStore; readonly backups: VmBackupsStore };
+export type PoolsDeps = PoolsHere &
+  Neighbours & { readonly store: PoolsStore; readonly vms: VmsStore; readonly backups: VmBackupsStore };
 
 /** With a record, or built in. */
-export type KnownPool = Pick<PoolRow, 'place' | 'nodes' | 'isShared' | 'locksHold'> & { readonly createdAt: string | null; readonly createdBy: string | null };
+export type KnownPool = Pick<PoolRow, 'place' | 'nodes' | 'isShared' | 'locksHold'> & {
+  readonly createdAt: string | null;
+  readonly createdBy: string | null;
+};
 
 /** `local` first. A node that was removed has none of them any more. */
 export const knownPools = async ({ nodes, store }: PoolsDeps, signal: AbortSignal): Promise<readonly KnownPool[]> => {
   const [all, records] = await Promise.all([nodes(signal), store.pools.all(signal)]);
   const names = all.map(({ name }) => name);
   return [
-    { place: { name: LOCAL_POOL, type: 'dir', path: null }, nodes: names, isShared: false, locksHold: null, createdAt: null, createdBy: null },
+    {
+      place: { name: LOCAL_POOL, type: 'dir', path: null },
+      nodes: names,
+      isShared: false,
+      locksHold: null,
+      createdAt: null,
+      createdBy: null,
+    },
     ...records.map(({ value }) => ({ ...value, nodes: value.nodes.filter((node) => names.includes(node)) })),
   ];
 };
 
 export const unknownPool = (name: string): AppError =>
-  new AppError('NOT_FOUND', { message: `storage pool ${name} does not exist`, hint: 'Run "quorate pool list" to list the storage pools.', data: { name } });
+  new AppError('NOT_FOUND', {
+    message: `storage pool ${name} does not exist`,
+    hint: 'Run "quorate pool list" to list the storage pools.',
+    data: { name },
+  });
 
 /** Throws NOT_FOUND. */
 export const findPool = async (deps: PoolsDeps, name: string, signal: AbortSignal): Promise<KnownPool> =>
@@ -49,7 +65,11 @@ export const directoriesOf = ({ isShared, nodes }: KnownPool): readonly Director
   isShared && nodes.length > 0 ? [{ node: null, via: nodes }] : nodes.map((node) => ({ node, via: [node] }));
 
 /** What the first of its nodes answers that can, the linked ones first. Throws what the first of them did. */
-export const askDirectory = async <T>({ links }: PoolsDeps, { via }: Directory, ask: (node: string) => Promise<T>): Promise<T> => {
+export const askDirectory = async <T>(
+  { links }: PoolsDeps,
+  { via }: Directory,
+  ask: (node: string) => Promise<T>,
+): Promise<T> => {
   const linked = links.linked();
   const errors: unknown[] = [];
   for (const node of via.toSorted((a, b) => Number(linked.includes(b)) - Number(linked.includes(a)))) {
@@ -63,4 +83,5 @@ export const askDirectory = async <T>({ links }: PoolsDeps, { via }: Directory, 
 };
 
 /** Some names, for a sentence. */
-export const some = (names: readonly string[]): string => names.slice(0, 5).join(', ') + (names.length > 5 ? ` and ${names.length - 5} more` : '');
+export const some = (names: readonly string[]): string =>
+  names.slice(0, 5).join(', ') + (names.length > 5 ? ` and ${names.length - 5} more` : '');

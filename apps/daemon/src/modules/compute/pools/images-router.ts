@@ -1,5 +1,12 @@
 import { scopeAllows } from '@quorate/core/access/role';
-import { AddImageInputSchema, DeleteImageInputSchema, ImageSchema, ImageTaskSchema, ListImagesOutputSchema, NamedImageSchema } from '@quorate/core/api/images';
+import {
+  AddImageInputSchema,
+  DeleteImageInputSchema,
+  ImageSchema,
+  ImageTaskSchema,
+  ListImagesOutputSchema,
+  NamedImageSchema,
+} from '@quorate/core/api/images';
 import { AppError } from '@quorate/core/errors/app-error';
 import { t } from '../../../platform/rpc/init';
 import { changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
@@ -26,19 +33,32 @@ export const imagesRouter = t.router({
     .query(({ ctx, input, signal }) => ctx.services.images.get(input.name, signal ?? ctx.closing)),
 
   add: operatorProcedure
-    .meta({ rest: { ...rest, method: 'POST', path: '/v1/images', status: 202, summary: 'Start a job that imports an image from an uploaded file or a URL' } })
+    .meta({
+      rest: {
+        ...rest,
+        method: 'POST',
+        path: '/v1/images',
+        status: 202,
+        summary: 'Start a job that imports an image from an uploaded file or a URL',
+      },
+    })
     .input(AddImageInputSchema.strict())
     .output(ImageTaskSchema)
     .mutation(({ ctx, input, signal }) => {
       const change = changeOf(ctx, signal);
       // A guest can read any file that is made an image.
       if (input.file !== undefined && !scopeAllows(change.actor.scopes, 'files'))
-        throw new AppError('FORBIDDEN', { message: `the API token ${change.actor.name} does not have the files scope`, data: { neededScope: 'files' } });
+        throw new AppError('FORBIDDEN', {
+          message: `the API token ${change.actor.name} does not have the files scope`,
+          data: { neededScope: 'files' },
+        });
       return ctx.services.images.add(input, change);
     }),
 
   delete: operatorProcedure
-    .meta({ rest: { ...rest, method: 'DELETE', status: 202, summary: 'Delete an unused image from all storage pools' } })
+    .meta({
+      rest: { ...rest, method: 'DELETE', status: 202, summary: 'Delete an unused image from all storage pools' },
+    })
     .input(DeleteImageInputSchema.strict())
     .output(ImageTaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.images.remove(input, changeOf(ctx, signal))),

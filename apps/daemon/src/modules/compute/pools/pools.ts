@@ -13,12 +13,12 @@ import { poolCalls } from '@quorate/core/compute/pool-calls';
 import { ownVolumesOf, type PoolPlace } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
-import { MACHINES_RETRY, machinesJob } from '../vm-job';
-import { type PoolRow, type ScanRow, scanIdOf } from './store';
 import { type AuditedChange, commit } from '../../../platform/store/txn';
+import { MACHINES_RETRY, machinesJob } from '../vm-job';
 import type { VmRecord } from '../vms/store';
 import { findPool, type KnownPool, knownPools, type PoolsDeps, some, unknownPool } from './deps';
 import { lookIntoPool } from './scan';
+import { type PoolRow, type ScanRow, scanIdOf } from './store';
 import { provePool, unmark } from './trial';
 
 type OnNode = Pool['nodes'][number];
@@ -34,20 +34,26 @@ export const createPools = (deps: PoolsDeps) => {
   const { clock, links, store } = deps;
   const heard = new Map<string, { readonly freeBytes: number | null; readonly atMs: number }>();
   const askSpace = async (pool: PoolPlace, node: string, signal: AbortSignal): Promise<OnNode> => {
-    const now = await links.call({ node, call: poolCalls.space }, { pool }, { signal: withTimeout(signal, links.statusTimeoutMs(node)) }).then(
-      (space): OnNode => ({ node, state: 'ready', problem: null, ...space }),
-      (thrown: unknown): OnNode => {
-        const { code, message } = toAppError(thrown);
-        const [state, problem] = code === 'POOL_UNUSABLE' ? (['unusable', message] as const) : (['unknown', 'the node is not responding'] as const);
-        return { node, state, problem, freeBytes: null, totalBytes: null, volumes: null };
-      },
-    );
+    const now = await links
+      .call({ node, call: poolCalls.space }, { pool }, { signal: withTimeout(signal, links.statusTimeoutMs(node)) })
+      .then(
+        (space): OnNode => ({ node, state: 'ready', problem: null, ...space }),
+        (thrown: unknown): OnNode => {
+          const { code, message } = toAppError(thrown);
+          const [state, problem] =
+            code === 'POOL_UNUSABLE'
+              ? (['unusable', message] as const)
+              : (['unknown', 'the node is not responding'] as const);
+          return { node, state, problem, freeBytes: null, totalBytes: null, volumes: null };
+        },
+      );
     heard.set(`${pool.name} ${node}`, { freeBytes: now.freeBytes, atMs: clock.monotonic() });
     return now;
   };
   const freeBytesOf = async (pool: PoolPlace, node: string, signal: AbortSignal): Promise<number | null> => {
     const last = heard.get(`${pool.name} ${node}`);
-    if (last === undefined || (last.freeBytes ?? LOW_BYTES) < LOW_BYTES) return (await askSpace(pool, node, signal)).freeBytes;
+    if (last === undefined || (last.freeBytes ?? LOW_BYTES) < LOW_BYTES)
+      return (await askSpace(pool, node, signal)).freeBytes;
     if (clock.monotonic() - last.atMs > HEARD_MS) void askSpace(pool, node, deps.signal);
     return last.freeBytes;
   };
@@ -71,20 +77,33 @@ export const createPools = (deps: PoolsDeps) => {
       Promise.all(
         (await knownPools(deps, signal)).map(async ({ place, isShared, locksHold, nodes }) => ({
           ...{ place, isShared, locksHold },
-          nodes: await Promise.all(nodes.map(async (node) => ({ node, freeBytes: await freeBytesOf(place, node, signal) }))),
+          nodes: await Promise.all(
+            nodes.map(async (node) => ({ node, freeBytes: await freeBytesOf(place, node, signal) })),
+          ),
         })),
       ),
-    list: async (signal: AbortSignal): Promise<ListPoolsOutput> => ({ pools: await describe(await knownPools(deps, signal), signal) }),
+    list: async (signal: AbortSignal): Promise<ListPoolsOutput> => ({
+      pools: await describe(await knownPools(deps, signal), signal),
+    }),
     /** With what lies in it now. Throws NOT_FOUND. */
     get: async (name: string, signal: AbortSignal): Promise<GetPoolOutput> => {
       const known = await findPool(deps, name, signal);
-      const [pool, looks] = await Promise.all([show(name, signal), lookIntoPool(deps, { pool: known, withinMs: LIST_MS }, signal)]);
-      return { pool, volumes: looks.flatMap(({ volumes }) => volumes), isComplete: looks.every(({ isComplete }) => isComplete) };
+      const [pool, looks] = await Promise.all([
+        show(name, signal),
+        lookIntoPool(deps, { pool: known, withinMs: LIST_MS }, signal),
+      ]);
+      return {
+        pool,
+        volumes: looks.flatMap(({ volumes }) => volumes),
+        isComplete: looks.every(({ isComplete }) => isComplete),
+      };
     },
     /** Throws CONFLICT, NOT_FOUND, QUOTA_EXCEEDED, and as the trial does. */
-    create: (input: CreatePoolInput, change: AuditedChange): Promise<Pool> => create(deps, input, change).then(() => show(input.name, change.signal)),
+    create: (input: CreatePoolInput, change: AuditedChange): Promise<Pool> =>
+      create(deps, input, change).then(() => show(input.name, change.signal)),
     /** Throws the same, and IN_USE. */
-    edit: (input: EditPoolInput, change: AuditedChange): Promise<Pool> => edit(deps, input, change).then(() => show(input.name, change.signal)),
+    edit: (input: EditPoolInput, change: AuditedChange): Promise<Pool> =>
+      edit(deps, input, change).then(() => show(input.name, change.signal)),
     /** Throws NOT_FOUND, CONFIRMATION_REQUIRED, IN_USE. */
     remove: (input: DeletePoolInput, change: AuditedChange): Promise<{ name: string }> => remove(deps, input, change),
     /** Throws NOT_FOUND. */
@@ -92,17 +111,33 @@ export const createPools = (deps: PoolsDeps) => {
       await findPool(deps, name, signal);
       audit.change({ target: name });
       const asking = { by: actor.name, idempotencyKey: once.seed('scan').toString('hex'), signal };
-      return { name, jobId: (await deps.queue.maker.enqueue({ ...machinesJob('storage-pool.scan', { pool: name }), retry: MACHINES_RETRY }, asking)).job.id };
+      return {
+        name,
+        jobId: (
+          await deps.queue.maker.enqueue(
+            { ...machinesJob('storage-pool.scan', { pool: name }), retry: MACHINES_RETRY },
+            asking,
+          )
+        ).job.id,
+      };
     },
   };
 };
 
 const usersOf = (pool: string, vms: readonly VmRecord[]): readonly VmRecord[] =>
-  vms.filter(({ value: { spec } }) => [...ownVolumesOf(spec), spec.iso?.volume].some((volume) => volume?.pool.name === pool));
+  vms.filter(({ value: { spec } }) =>
+    [...ownVolumesOf(spec), spec.iso?.volume].some((volume) => volume?.pool.name === pool),
+  );
 
 const summaryOf = (scans: readonly ScanRow[]): Pool['lastScan'] => {
   const at = scans.map((one) => one.at).sort()[scans.length - 1];
-  return at === undefined ? null : { at, appeared: scans.flatMap(({ appeared }) => appeared).length, missing: scans.flatMap(({ missing }) => missing).length };
+  return at === undefined
+    ? null
+    : {
+        at,
+        appeared: scans.flatMap(({ appeared }) => appeared).length,
+        missing: scans.flatMap(({ missing }) => missing).length,
+      };
 };
 
 /** Before anything is asked of these nodes. */
@@ -110,15 +145,25 @@ const requireNodes = async (deps: PoolsDeps, nodes: readonly string[], signal: A
   const all = await deps.nodes(deps.gate.pass(signal));
   const stranger = nodes.find((node) => !all.some(({ name }) => name === node));
   if (stranger !== undefined)
-    throw new AppError('NOT_FOUND', { message: `node ${stranger} does not exist`, hint: 'Run "quorate node list" to list the nodes.' });
+    throw new AppError('NOT_FOUND', {
+      message: `node ${stranger} does not exist`,
+      hint: 'Run "quorate node list" to list the nodes.',
+    });
 };
 
 const inWords = ({ place, nodes, isShared, locksHold }: PoolRow): string =>
   `${isShared ? 'Shared directory' : 'Directory'} ${place.path} on ${nodes.join(', ')}${locksHold === null ? '' : `; file locks ${locksHold ? 'work' : 'do not work'} across nodes`}`;
 
-const create = async (deps: PoolsDeps, { name, path, nodes, shared: isShared }: CreatePoolInput, { actor, audit, once, signal }: AuditedChange) => {
+const create = async (
+  deps: PoolsDeps,
+  { name, path, nodes, shared: isShared }: CreatePoolInput,
+  { actor, audit, once, signal }: AuditedChange,
+) => {
   const { store } = deps;
-  const taken = new AppError('CONFLICT', { message: `storage pool ${name} already exists`, hint: 'Choose a different name.' });
+  const taken = new AppError('CONFLICT', {
+    message: `storage pool ${name} already exists`,
+    hint: 'Choose a different name.',
+  });
   await requireNodes(deps, nodes, signal);
   const others = await knownPools(deps, signal);
   const same = others.find(({ place }) => place.name === name);
@@ -132,8 +177,25 @@ const create = async (deps: PoolsDeps, { name, path, nodes, shared: isShared }: 
     });
   const place = { name, type: 'dir', path } as const;
   const record = async (locksHold: boolean | null): Promise<void> => {
-    const row: PoolRow = { v: 1, place, nodes, isShared, locksHold, createdAt: new Date(deps.clock.now()).toISOString(), createdBy: actor.name };
-    if (!(await commit(deps, { compares: [store.pools.unchanged(name, 0n)], then: [store.pools.put(name, row)] }, { signal })).ok) throw taken;
+    const row: PoolRow = {
+      v: 1,
+      place,
+      nodes,
+      isShared,
+      locksHold,
+      createdAt: new Date(deps.clock.now()).toISOString(),
+      createdBy: actor.name,
+    };
+    if (
+      !(
+        await commit(
+          deps,
+          { compares: [store.pools.unchanged(name, 0n)], then: [store.pools.put(name, row)] },
+          { signal },
+        )
+      ).ok
+    )
+      throw taken;
     audit.change({ after: row });
     deps.events.record({ type: 'pool.created', subject: name, detail: inWords(row) });
   };
@@ -141,23 +203,41 @@ const create = async (deps: PoolsDeps, { name, path, nodes, shared: isShared }: 
 };
 
 const findOwn = async ({ store }: PoolsDeps, name: string, signal: AbortSignal) => {
-  if (name === LOCAL_POOL) throw new AppError('INVALID_INPUT', { message: `storage pool ${name} is built into every node and cannot be changed or deleted` });
+  if (name === LOCAL_POOL)
+    throw new AppError('INVALID_INPUT', {
+      message: `storage pool ${name} is built into every node and cannot be changed or deleted`,
+    });
   return store.pools.get(name, signal);
 };
 
 /** Nothing that the cluster knows of may lie in it on these nodes; null: on any. Resolves to what makes that hold for a transaction. */
-const requireUnused = async (deps: PoolsDeps, { name, nodes }: { readonly name: string; readonly nodes: readonly string[] | null }, signal: AbortSignal) => {
+const requireUnused = async (
+  deps: PoolsDeps,
+  { name, nodes }: { readonly name: string; readonly nodes: readonly string[] | null },
+  signal: AbortSignal,
+) => {
   const { vms, turn } = await deps.vms.look(signal);
-  const users = usersOf(name, vms).flatMap(({ value: { node, spec } }) => (nodes?.includes(node) === false ? [] : [spec.name]));
-  if (users.length > 0) throw new AppError('IN_USE', { message: `storage pool ${name} contains the disks of ${some(users)}`, data: { vms: users } });
+  const users = usersOf(name, vms).flatMap(({ value: { node, spec } }) =>
+    nodes?.includes(node) === false ? [] : [spec.name],
+  );
+  if (users.length > 0)
+    throw new AppError('IN_USE', {
+      message: `storage pool ${name} contains the disks of ${some(users)}`,
+      data: { vms: users },
+    });
   const kept = (await deps.backups.all(signal)).flatMap(({ value: { place, vm } }) =>
     place.kind === 'node' && place.pool.name === name && nodes?.includes(place.node) !== false ? [vm.name] : [],
   );
-  if (kept.length > 0) throw new AppError('IN_USE', { message: `storage pool ${name} contains backups of ${some([...new Set(kept)])}` });
+  if (kept.length > 0)
+    throw new AppError('IN_USE', { message: `storage pool ${name} contains backups of ${some([...new Set(kept)])}` });
   return turn;
 };
 
-const edit = async (deps: PoolsDeps, { name, nodes }: EditPoolInput, { audit, signal }: AuditedChange): Promise<void> => {
+const edit = async (
+  deps: PoolsDeps,
+  { name, nodes }: EditPoolInput,
+  { audit, signal }: AuditedChange,
+): Promise<void> => {
   const { store } = deps;
   const found = await findOwn(deps, name, signal);
   if (found === null) throw unknownPool(name);
@@ -171,13 +251,22 @@ const edit = async (deps: PoolsDeps, { name, nodes }: EditPoolInput, { audit, si
     throw new AppError('INVALID_INPUT', {
       message: `at least one of the pool's current nodes (${some(before.nodes)}) must remain, so that Quorate can verify that new nodes see the same directory`,
     });
-  for (const node of staying) await deps.links.call({ node, call: poolCalls.space }, { pool: before.place }, { signal: withTimeout(signal, LIST_MS) });
+  for (const node of staying)
+    await deps.links.call(
+      { node, call: poolCalls.space },
+      { pool: before.place },
+      { signal: withTimeout(signal, LIST_MS) },
+    );
   const record = async (locksHold: boolean | null): Promise<void> => {
     const row = { ...before, nodes, locksHold };
     const turn = await requireUnused(deps, { name, nodes: left }, signal);
     const scans = left.map((node) => store.scans.remove(scanIdOf({ pool: name, node })));
-    const txn = { compares: [store.pools.unchanged(name, modRevision), ...turn.compares], then: [...turn.then, store.pools.put(name, row), ...scans] };
-    if (!(await commit(deps, txn, { signal })).ok) throw new AppError('STALE_EDIT', { message: `storage pool ${name} or a VM was modified concurrently` });
+    const txn = {
+      compares: [store.pools.unchanged(name, modRevision), ...turn.compares],
+      then: [...turn.then, store.pools.put(name, row), ...scans],
+    };
+    if (!(await commit(deps, txn, { signal })).ok)
+      throw new AppError('STALE_EDIT', { message: `storage pool ${name} or a VM was modified concurrently` });
     audit.change({ target: name, before, after: row });
     deps.events.record({ type: 'pool.changed', subject: name, detail: inWords(row) });
   };
@@ -185,7 +274,11 @@ const edit = async (deps: PoolsDeps, { name, nodes }: EditPoolInput, { audit, si
   if (!before.isShared) await unmark(deps, { pool: before.place, nodes: left });
 };
 
-const remove = async (deps: PoolsDeps, { name, confirm }: DeletePoolInput, { audit, once, signal }: AuditedChange): Promise<{ name: string }> => {
+const remove = async (
+  deps: PoolsDeps,
+  { name, confirm }: DeletePoolInput,
+  { audit, once, signal }: AuditedChange,
+): Promise<{ name: string }> => {
   const { store } = deps;
   for (;;) {
     const found = await findOwn(deps, name, signal);
@@ -193,12 +286,22 @@ const remove = async (deps: PoolsDeps, { name, confirm }: DeletePoolInput, { aud
     if (found === null) throw unknownPool(name);
     const { place, nodes } = found.value;
     const turn = await requireUnused(deps, { name, nodes: null }, signal);
-    if (confirm !== name) throw new AppError('CONFIRMATION_REQUIRED', { message: `to delete storage pool ${name}, enter the pool name as confirmation` });
+    if (confirm !== name)
+      throw new AppError('CONFIRMATION_REQUIRED', {
+        message: `to delete storage pool ${name}, enter the pool name as confirmation`,
+      });
     audit.change({ target: name, before: found.value });
     const scans = [null, ...nodes].map((node) => store.scans.remove(scanIdOf({ pool: name, node })));
-    const txn = { compares: [store.pools.unchanged(name, found.modRevision), ...turn.compares], then: [...turn.then, store.pools.remove(name), ...scans] };
+    const txn = {
+      compares: [store.pools.unchanged(name, found.modRevision), ...turn.compares],
+      then: [...turn.then, store.pools.remove(name), ...scans],
+    };
     if (!(await commit(deps, txn, { signal })).ok) continue;
-    deps.events.record({ type: 'pool.deleted', subject: name, detail: `The directory ${place.path} and its contents were not deleted` });
+    deps.events.record({
+      type: 'pool.deleted',
+      subject: name,
+      detail: `The directory ${place.path} and its contents were not deleted`,
+    });
     // A copy of a cluster forgets the pool; the original still uses it.
     if (deps.gate.isOpen()) await unmark(deps, { pool: place, nodes });
     return { name };

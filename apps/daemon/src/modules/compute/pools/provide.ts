@@ -4,10 +4,10 @@ import { type ImageFormat, TINY_IMAGE } from '@quorate/core/api/images';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { PoolPlace, Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { JobRun } from '../../jobs/job-kind';
 import { lazy } from '@quorate/kit/lazy';
 import { createOneAtATime } from '@quorate/kit/one-at-a-time';
 import { tinyGuestImage } from '@quorate/qemu/tiny-guest';
+import type { JobRun } from '../../jobs/job-kind';
 import { writeVolume } from './carry';
 import type { PoolsDeps } from './deps';
 
@@ -24,10 +24,18 @@ type Wish = { readonly image: string; readonly node: string; readonly pool: Pool
 type Named = Pick<ReadyImage, 'format' | 'name' | 'sha256'>;
 
 export const baseNameOf = ({ name, sha256, format }: Named): string => `image-${name}@${sha256.slice(0, 16)}.${format}`;
-export const baseOf = (image: Named, pool: PoolPlace): Volume => ({ pool, name: baseNameOf(image), format: image.format === 'qcow2' ? 'qcow2' : 'raw' });
+export const baseOf = (image: Named, pool: PoolPlace): Volume => ({
+  pool,
+  name: baseNameOf(image),
+  format: image.format === 'qcow2' ? 'qcow2' : 'raw',
+});
 
 export const unknownImage = (name: string): AppError =>
-  new AppError('NOT_FOUND', { message: `image ${name} does not exist`, hint: 'Run "quorate image list" to list the images.', data: { name } });
+  new AppError('NOT_FOUND', {
+    message: `image ${name} does not exist`,
+    hint: 'Run "quorate image list" to list the images.',
+    data: { name },
+  });
 
 export const tinyImage = lazy((): ReadyImage => {
   const bytes = tinyGuestImage();
@@ -40,7 +48,11 @@ export const bytesOf = ({ files }: PoolsDeps, { file, sha256, sizeBytes }: Ready
   const builtIn = async function* () {
     yield tinyGuestImage();
   };
-  return { sizeBytes, sha256: () => sha256, content: file === null ? builtIn() : files.read({ name: file, sha256, sizeBytes }, sizeBytes, signal) };
+  return {
+    sizeBytes,
+    sha256: () => sha256,
+    content: file === null ? builtIn() : files.read({ name: file, sha256, sizeBytes }, sizeBytes, signal),
+  };
 };
 
 const findReady = async ({ store }: PoolsDeps, name: string, signal: AbortSignal): Promise<ReadyImage> => {
@@ -48,7 +60,10 @@ const findReady = async ({ store }: PoolsDeps, name: string, signal: AbortSignal
   const row = (await store.images.get(name, signal))?.value;
   if (row === undefined || row.phase === 'deleting') throw unknownImage(name);
   if (row.phase === 'ready' && row.content !== null) return { ...row, ...row.content };
-  throw new AppError('CONFLICT', { message: `image ${name} is not ready yet`, hint: `Check the progress of the import with "quorate job show ${row.jobId}".` });
+  throw new AppError('CONFLICT', {
+    message: `image ${name} is not ready yet`,
+    hint: `Check the progress of the import with "quorate job show ${row.jobId}".`,
+  });
 };
 
 export const createProviding = (deps: PoolsDeps) => {
@@ -66,11 +81,13 @@ export const createProviding = (deps: PoolsDeps) => {
       const { signal } = run;
       const image = await findReady(deps, name, signal);
       const volume = baseOf(image, pool);
-      const isThere = async () => (await links.call({ node, call: volumeCalls.look }, { volume }, { signal })).sizeBytes !== null;
+      const isThere = async () =>
+        (await links.call({ node, call: volumeCalls.look }, { volume }, { signal })).sizeBytes !== null;
       if (await isThere()) return volume;
       const key = `${node} ${pool.name} ${volume.name}`;
       const lane = lanes.get(key) ?? createOneAtATime();
-      const bring = async () => (await isThere()) || writeVolume(links, { node, volume, as: 'image', ...bytesOf(deps, image, signal) }, run);
+      const bring = async () =>
+        (await isThere()) || writeVolume(links, { node, volume, as: 'image', ...bytesOf(deps, image, signal) }, run);
       lanes.set(key, lane);
       await lane(bring, signal).finally(() => lanes.delete(key));
       return volume;

@@ -23,7 +23,14 @@ const rest = { status: 200, tag: 'storage pools', path: '/v1/storage-pools/{name
 /** A pool names a directory of hosts: so only admins make one. */
 export const poolsRouter = t.router({
   list: viewerProcedure
-    .meta({ rest: { ...rest, method: 'GET', path: '/v1/storage-pools', summary: 'List storage pools with their free space on each node' } })
+    .meta({
+      rest: {
+        ...rest,
+        method: 'GET',
+        path: '/v1/storage-pools',
+        summary: 'List storage pools with their free space on each node',
+      },
+    })
     .output(ListPoolsOutputSchema)
     .query(({ ctx, signal }) => ctx.services.pools.list(signal ?? ctx.closing)),
 
@@ -34,13 +41,23 @@ export const poolsRouter = t.router({
     .query(({ ctx, input, signal }) => ctx.services.pools.get(input.name, signal ?? ctx.closing)),
 
   create: adminProcedure
-    .meta({ rest: { ...rest, method: 'POST', path: '/v1/storage-pools', status: 201, summary: 'Create a storage pool from a directory on one or more nodes' } })
+    .meta({
+      rest: {
+        ...rest,
+        method: 'POST',
+        path: '/v1/storage-pools',
+        status: 201,
+        summary: 'Create a storage pool from a directory on one or more nodes',
+      },
+    })
     .input(CreatePoolInputSchema.strict())
     .output(PoolSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.pools.create(input, changeOf(ctx, signal))),
 
   edit: adminProcedure
-    .meta({ rest: { ...rest, method: 'PATCH', summary: 'Change the nodes of a storage pool and test its directory again' } })
+    .meta({
+      rest: { ...rest, method: 'PATCH', summary: 'Change the nodes of a storage pool and test its directory again' },
+    })
     .input(EditPoolInputSchema.strict())
     .output(PoolSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.pools.edit(input, changeOf(ctx, signal))),

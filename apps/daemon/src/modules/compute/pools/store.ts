@@ -2,8 +2,8 @@
 import { Sha256Schema } from '@quorate/core/api/files';
 import { ImageFormatSchema } from '@quorate/core/api/images';
 import { PoolPlaceSchema } from '@quorate/core/compute/vm';
-import { z } from 'zod';
 import type { Compare, Op } from '@quorate/etcd/api';
+import { z } from 'zod';
 import { keysIn } from '../../../platform/store/keys';
 import { createCodec, createRecords, type RecordsEtcd } from '../../../platform/store/records';
 
@@ -40,7 +40,9 @@ const ImageRowSchema = z.object({
   sha256: Sha256Schema,
   file: z.string(),
   url: z.string().nullable(),
-  content: z.object({ format: ImageFormatSchema, sizeBytes: z.number(), virtualBytes: z.number().nullable() }).nullable(),
+  content: z
+    .object({ format: ImageFormatSchema, sizeBytes: z.number(), virtualBytes: z.number().nullable() })
+    .nullable(),
   jobId: z.string(),
   createdAt: z.string(),
   createdBy: z.string(),
@@ -49,7 +51,10 @@ export type ImageRow = z.infer<typeof ImageRowSchema>;
 export const imageCodec = createCodec(ImageRowSchema);
 
 /** Reads of one kind of record, and parts of transactions. */
-export const recordsOf = <S extends z.ZodType>(etcd: RecordsEtcd, { schema, kind }: { readonly schema: S; readonly kind: Parameters<typeof keysIn>[0] }) => {
+export const recordsOf = <S extends z.ZodType>(
+  etcd: RecordsEtcd,
+  { schema, kind }: { readonly schema: S; readonly kind: Parameters<typeof keysIn>[0] },
+) => {
   const { prefix, keyOf } = keysIn(kind);
   const records = createRecords(etcd, { schema, prefix, keyOf });
   return {
@@ -71,8 +76,13 @@ export const createPoolsStore = (etcd: RecordsEtcd) => ({
 });
 export type PoolsStore = ReturnType<typeof createPoolsStore>;
 
-export const scanIdOf = ({ pool, node }: Pick<ScanRow, 'pool' | 'node'>): string => (node === null ? pool : `${pool}@${node}`);
+export const scanIdOf = ({ pool, node }: Pick<ScanRow, 'pool' | 'node'>): string =>
+  node === null ? pool : `${pool}@${node}`;
 
 /** Returns the names of the images whose content is stored in this file. */
-export const imagesUsingFile = async (etcd: Parameters<typeof createPoolsStore>[0], file: string, signal: AbortSignal): Promise<readonly string[]> =>
+export const imagesUsingFile = async (
+  etcd: Parameters<typeof createPoolsStore>[0],
+  file: string,
+  signal: AbortSignal,
+): Promise<readonly string[]> =>
   (await createPoolsStore(etcd).images.all(signal)).flatMap(({ value }) => (value.file === file ? [value.name] : []));

@@ -22,7 +22,11 @@ const LOOKS = { times: 4, apartMs: 400 };
  * Marks the directory as the pool's on each node, proves that it is shared or not as was said, and hands `record` whether locks hold. When anything is
  * refused, the marks that are new go again. Throws POOL_UNUSABLE, CONFLICT, QEMU_MISSING, NODE_UNREACHABLE, and what `record` does.
  */
-export const provePool = async (deps: TrialDeps, wish: Wish & { readonly record: (locksHold: boolean | null) => Promise<void> }, until: AbortSignal) => {
+export const provePool = async (
+  deps: TrialDeps,
+  wish: Wish & { readonly record: (locksHold: boolean | null) => Promise<void> },
+  until: AbortSignal,
+) => {
   const { place: pool, nodes, record } = wish;
   const signal = withTimeout(until, TRIAL_MS);
   const marked: string[] = [];
@@ -42,27 +46,48 @@ export const provePool = async (deps: TrialDeps, wish: Wish & { readonly record:
 };
 
 /** As far as the nodes answer. */
-export const unmark = ({ links }: TrialDeps, { pool, nodes }: { readonly pool: PoolPlace; readonly nodes: readonly string[] }): Promise<unknown> =>
-  Promise.allSettled(nodes.map((node) => links.call({ node, call: poolCalls.unmark }, { pool }, { signal: AbortSignal.timeout(UNDO_MS) })));
+export const unmark = (
+  { links }: TrialDeps,
+  { pool, nodes }: { readonly pool: PoolPlace; readonly nodes: readonly string[] },
+): Promise<unknown> =>
+  Promise.allSettled(
+    nodes.map((node) =>
+      links.call({ node, call: poolCalls.unmark }, { pool }, { signal: AbortSignal.timeout(UNDO_MS) }),
+    ),
+  );
 
 /** Says which node it was. */
 const at = <T>(node: string, asked: Promise<T>): Promise<T> =>
   asked.catch((thrown: unknown) => {
     const { code, message, hint, data } = toAppError(thrown);
-    throw new AppError(code === 'TIMEOUT' ? 'NODE_UNREACHABLE' : code, { message: message.includes(node) ? message : `${node}: ${message}`, hint, data });
+    throw new AppError(code === 'TIMEOUT' ? 'NODE_UNREACHABLE' : code, {
+      message: message.includes(node) ? message : `${node}: ${message}`,
+      hint,
+      data,
+    });
   });
 
-const watchTrial = async ({ clock, links }: TrialDeps, { place: pool, nodes, isShared }: Wish, until: AbortSignal): Promise<readonly Sight[]> => {
+const watchTrial = async (
+  { clock, links }: TrialDeps,
+  { place: pool, nodes, isShared }: Wish,
+  until: AbortSignal,
+): Promise<readonly Sight[]> => {
   const trial = randomHex(8);
   const over = new AbortController();
   const signal = AbortSignal.any([until, over.signal]);
   const look = async (node: string): Promise<Sight> => {
     const { seen } = await at(node, links.call({ node, call: poolCalls.witness }, { pool, trial }, { signal }));
-    return { node, sees: seen.flatMap(({ part }) => nodes[part] ?? []), isRefusedAtAll: seen.every(({ isLocked }) => isLocked) };
+    return {
+      node,
+      sees: seen.flatMap(({ part }) => nodes[part] ?? []),
+      isRefusedAtAll: seen.every(({ isLocked }) => isLocked),
+    };
   };
   try {
     const hold = async (node: string, part: number) =>
-      (await at(node, links.open({ node, stream: poolStreams.trial }, { pool, trial, part }, signal))).on('error', () => undefined).resume();
+      (await at(node, links.open({ node, stream: poolStreams.trial }, { pool, trial, part }, signal)))
+        .on('error', () => undefined)
+        .resume();
     await Promise.all(nodes.map(hold));
     for (let times = 1; ; times += 1) {
       const sights = await Promise.all(nodes.map(look));
@@ -86,7 +111,10 @@ const judge = ({ place: { path }, nodes, isShared }: Wish, sights: readonly Sigh
             message: `${path} is not shared between ${node} and ${other}: a test file written on ${other} is not visible on ${node}`,
             hint: 'Mount the same shared file system at this path on both nodes.',
           }
-        : { message: `${path} is shared between ${node} and ${other}, but the pool is not marked as shared`, hint: 'Create the pool with --shared.' },
+        : {
+            message: `${path} is shared between ${node} and ${other}, but the pool is not marked as shared`,
+            hint: 'Create the pool with --shared.',
+          },
     );
   }
   return isShared ? sights.every(({ isRefusedAtAll }) => isRefusedAtAll) : null;

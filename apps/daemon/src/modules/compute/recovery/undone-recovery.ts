@@ -1,7 +1,7 @@
 /** What must change in the old data after a recovery is undone. The generation number is the same as before the recovery. */
 import type { EtcdClient } from '@quorate/etcd/api';
-import { createClaimsStore } from '../vms/claims-store';
 import { commit } from '../../../platform/store/txn';
+import { createClaimsStore } from '../vms/claims-store';
 import { createVmsStore, type VmRow } from '../vms/store';
 
 /** No cluster has this generation, so a record or task that names it is never taken for a current one. */
@@ -21,7 +21,11 @@ type Undone = {
  * cluster served. Each record is compared with the nodes before its next task, and no highly available VM starts until
  * the claims of the recovered cluster have expired. Safe to repeat. Throws as an etcd write does.
  */
-export const unconfirmVmRecords = async (etcd: EtcdClient, { generation, recoveredAtMs, claimSeconds }: Undone, signal: AbortSignal): Promise<void> => {
+export const unconfirmVmRecords = async (
+  etcd: EtcdClient,
+  { generation, recoveredAtMs, claimSeconds }: Undone,
+  signal: AbortSignal,
+): Promise<void> => {
   const store = createVmsStore(etcd);
   await createClaimsStore(etcd).close(claimSeconds, signal);
   // The recovered cluster issued tokens from its start time in microseconds upwards.
@@ -29,10 +33,23 @@ export const unconfirmVmRecords = async (etcd: EtcdClient, { generation, recover
 
   for (const { value } of (await store.look(signal)).vms) {
     const { name } = value.spec;
-    for (let found = await store.get(name, signal); found?.value.generation === generation; found = await store.get(name, signal)) {
+    for (
+      let found = await store.get(name, signal);
+      found?.value.generation === generation;
+      found = await store.get(name, signal)
+    ) {
       const task = found.value.task && { ...found.value.task, generation: NO_GENERATION };
       const row: VmRow = { ...found.value, generation: NO_GENERATION, task, trueUpToFence };
-      if ((await commit({ etcd }, { compares: [store.unchanged(name, found.modRevision)], then: [store.put(row)] }, { signal })).ok) break;
+      if (
+        (
+          await commit(
+            { etcd },
+            { compares: [store.unchanged(name, found.modRevision)], then: [store.put(row)] },
+            { signal },
+          )
+        ).ok
+      )
+        break;
     }
   }
 };

@@ -1,18 +1,29 @@
 /** What the parts of this room are given. */
-import type { Fencing } from '../../jobs/fencing/service';
-import type { Here } from '../../../platform/context';
+
 import type { NodeLinks } from '@quorate/agent/client/links';
-import type { VmsStore } from './store';
-import type { Claims } from './claims';
+import type { Here } from '../../../platform/context';
+import type { Fencing } from '../../jobs/fencing/service';
 import type { JobQueue } from '../../jobs/queue/service';
 import type { VmBackupsRoom } from '../backups/service';
 import type { NetworksRoom } from '../networks/service';
 import type { NodesRoom } from '../nodes/service';
 import type { PoolsRoom } from '../pools/service';
+import type { Claims } from './claims';
+import type { VmsStore } from './store';
 
 export type VmsHere = Pick<
   Here,
-  'clock' | 'config' | 'etcd' | 'events' | 'failpoint' | 'gate' | 'generation' | 'logger' | 'observer' | 'signal' | 'untilServing'
+  | 'clock'
+  | 'config'
+  | 'etcd'
+  | 'events'
+  | 'failpoint'
+  | 'gate'
+  | 'generation'
+  | 'logger'
+  | 'observer'
+  | 'signal'
+  | 'untilServing'
 >;
 
 export type UsablePool = Awaited<ReturnType<PoolsRoom['usable']>>[number];

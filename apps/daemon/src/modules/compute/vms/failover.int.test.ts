@@ -2,11 +2,11 @@
 import { randomUUID } from 'node:crypto';
 import { RESTARTS } from '@quorate/core/compute/claims';
 import type { VmSpec } from '@quorate/core/compute/vm';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { createLatch } from '@quorate/kit/abort';
-import { createClaimsStore } from './claims-store';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createEventsStore } from '../../../platform/events/store';
+import { createClaimsStore } from './claims-store';
 import { createVmsStore, type VmRow } from './store';
 import { type FakeNode, fakeNode, LEASE_SECONDS, SHARED_POOL, startReplica } from './testing/fake-nodes';
 
@@ -34,13 +34,26 @@ const claims = () => createClaimsStore(server.client);
 const rowOf = async ({ name }: VmSpec) => (await vms().get(name, signal))?.value;
 const holderOf = async ({ id }: VmSpec) => (await claims().get(id, signal))?.value.node;
 const eventsOf = async (type: string) =>
-  (await createEventsStore(server.client).page({ limit: 100 })).events.flatMap((event) => (event.type === type ? [event.detail] : []));
+  (await createEventsStore(server.client).page({ limit: 100 })).events.flatMap((event) =>
+    event.type === type ? [event.detail] : [],
+  );
 
 /** Records a high-availability VM that n1 runs, without a lease. */
 const recordVm = async (change: Partial<VmRow> = {}): Promise<VmSpec> => {
-  const disks = [{ volume: { pool: SHARED_POOL, name: 'web.qcow2', format: 'qcow2' } as const, sizeBytes: 2 ** 20, image: null }];
+  const disks = [
+    { volume: { pool: SHARED_POOL, name: 'web.qcow2', format: 'qcow2' } as const, sizeBytes: 2 ** 20, image: null },
+  ];
   const hardware = { cpus: 1, memoryBytes: 2 ** 30, disks, iso: null, seed: null, nics: [] };
-  const spec: VmSpec = { id: randomUUID(), name: 'web', ...hardware, ha: true, startOrder: 100, snapshots: [], createdAt: '', createdBy: 'ada' };
+  const spec: VmSpec = {
+    id: randomUUID(),
+    name: 'web',
+    ...hardware,
+    ha: true,
+    startOrder: 100,
+    snapshots: [],
+    createdAt: '',
+    createdBy: 'ada',
+  };
   n1.vms.set(spec.id, { spec, fence: '1', state: 'running' });
   const row: VmRow = { v: 1, spec, node: 'n1', wanted: 'running', task: null, generation: 1, isMade: true, ...change };
   await server.client.txn({ compares: [], then: [vms().put(row)] }, { signal });
@@ -49,7 +62,8 @@ const recordVm = async (change: Partial<VmRow> = {}): Promise<VmSpec> => {
 const firstRun = ({ id }: VmSpec, isHeld = false) => ({ id, run: 'first', isHeld });
 
 /** Has the same effect in etcd as an expiry. */
-const expireLease = async ({ id }: VmSpec): Promise<void> => claims().release((await claims().get(id, signal))?.lease ?? 0n, signal);
+const expireLease = async ({ id }: VmSpec): Promise<void> =>
+  claims().release((await claims().get(id, signal))?.lease ?? 0n, signal);
 
 /** Starts a replica, and gives n1 the lease of a VM. */
 const runVm = async (options: Omit<Parameters<typeof startReplica>[1], 'nodes'> = {}, change: Partial<VmRow> = {}) => {
@@ -59,7 +73,9 @@ const runVm = async (options: Omit<Parameters<typeof startReplica>[1], 'nodes'> 
   return { spec, replica };
 };
 const untilRestartedOn = (node: string, spec: VmSpec) =>
-  expect.poll(async () => [await rowOf(spec), await holderOf(spec)], PATIENT).toMatchObject([{ node, task: { kind: 'vm.start', isDone: true } }, node]);
+  expect
+    .poll(async () => [await rowOf(spec), await holderOf(spec)], PATIENT)
+    .toMatchObject([{ node, task: { kind: 'vm.start', isDone: true } }, node]);
 
 describe('the lease of a VM', () => {
   it('is renewed for its holder through any replica, and refused to another node and to another process', async () => {
@@ -67,14 +83,20 @@ describe('the lease of a VM', () => {
     const other = startReplica(server.client, { nodes });
     expect(await other.hold('n1', firstRun(spec, true))).toEqual({ ttlSeconds: LEASE_SECONDS });
     await expect(other.hold('n2', firstRun(spec, true))).rejects.toMatchObject({ code: 'VM_BUSY' });
-    await expect(other.hold('n1', { id: spec.id, run: 'second', isHeld: false })).rejects.toMatchObject({ code: 'VM_BUSY' });
+    await expect(other.hold('n1', { id: spec.id, run: 'second', isHeld: false })).rejects.toMatchObject({
+      code: 'VM_BUSY',
+    });
   });
 
   it('goes to exactly one of several processes that ask two replicas at once', async () => {
     const { id } = await recordVm();
     const replicas = [startReplica(server.client, { nodes }), startReplica(server.client, { nodes })];
-    const asks = replicas.flatMap((replica) => [1, 2, 3].map(() => replica.hold('n1', { id, run: randomUUID(), isHeld: false })));
-    const outcomes = (await Promise.allSettled(asks)).map((outcome) => (outcome.status === 'fulfilled' ? 'granted' : outcome.reason.code));
+    const asks = replicas.flatMap((replica) =>
+      [1, 2, 3].map(() => replica.hold('n1', { id, run: randomUUID(), isHeld: false })),
+    );
+    const outcomes = (await Promise.allSettled(asks)).map((outcome) =>
+      outcome.status === 'fulfilled' ? 'granted' : outcome.reason.code,
+    );
     expect(outcomes.sort()).toEqual([...Array(5).fill('VM_BUSY'), 'granted']);
   });
 
@@ -91,7 +113,9 @@ describe('the lease of a VM', () => {
     const spec = await recordVm({ wanted: 'stopped' });
     const replica = startReplica(server.client, { nodes });
     await expect(replica.hold('n2', firstRun(spec, true))).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
-    await expect(replica.hold('n1', { id: randomUUID(), run: 'first', isHeld: true })).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
+    await expect(replica.hold('n1', { id: randomUUID(), run: 'first', isHeld: true })).rejects.toMatchObject({
+      code: 'JOB_LEASE_LOST',
+    });
     await expect(replica.hold('n1', firstRun(spec))).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
     expect(await holderOf(spec)).toBeUndefined();
   });
@@ -102,7 +126,8 @@ describe('the lease of a VM', () => {
     let isArmed = false;
     // The replica asks etcd for a lease after it has read the record and before it writes the claim.
     const leaseGrant: typeof server.client.leaseGrant = async (ttlSeconds, options) => {
-      if (isArmed && ttlSeconds === LEASE_SECONDS) await server.client.txn({ compares: [], then: [vms().put({ ...row, node: 'n2' })] }, { signal });
+      if (isArmed && ttlSeconds === LEASE_SECONDS)
+        await server.client.txn({ compares: [], then: [vms().put({ ...row, node: 'n2' })] }, { signal });
       return server.client.leaseGrant(ttlSeconds, options);
     };
     const replica = startReplica({ ...server.client, leaseGrant }, { nodes });
@@ -120,7 +145,9 @@ describe('failover', () => {
     n1.isAlive = false;
     const replica = startReplica(server.client, { nodes });
     await untilRestartedOn('n2', spec);
-    expect(await eventsOf('vm.restarted')).toEqual(["Restarting VM web on node n2 because its node n1 is unreachable and the VM's lease has expired"]);
+    expect(await eventsOf('vm.restarted')).toEqual([
+      "Restarting VM web on node n2 because its node n1 is unreachable and the VM's lease has expired",
+    ]);
     await expect(replica.hold('n1', firstRun(spec, true))).rejects.toMatchObject({ code: 'VM_BUSY' });
   });
 
@@ -160,11 +187,17 @@ describe('failover', () => {
   });
 
   it('drops a planned restart when the old holder regains the lease before the transaction', async () => {
-    const { spec, replica } = await runVm({ beforeCommit: (): Promise<unknown> => replica.hold('n1', firstRun(spec, true)) });
+    const { spec, replica } = await runVm({
+      beforeCommit: (): Promise<unknown> => replica.hold('n1', firstRun(spec, true)),
+    });
     n1.isAlive = false;
     await expireLease(spec);
     await expect.poll(replica.commitAttempts, PATIENT).toBe(1);
-    expect([await rowOf(spec), await holderOf(spec), await eventsOf('vm.restarted')]).toMatchObject([{ node: 'n1', task: null }, 'n1', []]);
+    expect([await rowOf(spec), await holderOf(spec), await eventsOf('vm.restarted')]).toMatchObject([
+      { node: 'n1', task: null },
+      'n1',
+      [],
+    ]);
   });
 
   it('reports once that no node can take the VM, and restarts it when one can', async () => {
@@ -177,7 +210,9 @@ describe('failover', () => {
     n2.memoryBytes = 2 ** 32;
     await untilRestartedOn('n2', spec);
     expect(await eventsOf('vm.failed')).toEqual([
-      expect.stringMatching(/until a suitable node is available: .*n1 is not ready; n2 has 384 MiB of unallocated memory/),
+      expect.stringMatching(
+        /until a suitable node is available: .*n1 is not ready; n2 has 384 MiB of unallocated memory/,
+      ),
     ]);
   });
 
@@ -194,7 +229,9 @@ describe('after a restore of the cluster, which contains no leases', () => {
   it('a running process gets its lease back at once, but a new process does not', async () => {
     const spec = await recordVm();
     const replica = startReplica(server.client, { nodes, generation: 2 });
-    await expect(replica.hold('n1', { id: spec.id, run: 'new', isHeld: false })).rejects.toMatchObject({ code: 'VM_BUSY' });
+    await expect(replica.hold('n1', { id: spec.id, run: 'new', isHeld: false })).rejects.toMatchObject({
+      code: 'VM_BUSY',
+    });
     await replica.hold('n1', firstRun(spec, true));
     expect(await holderOf(spec)).toBe('n1');
   });

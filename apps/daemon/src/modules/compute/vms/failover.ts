@@ -6,8 +6,8 @@ import { decideRestart, RESTARTS, type Unclaimed } from '@quorate/core/compute/c
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { runLoop } from '@quorate/kit/loop';
 import { commit, type Txn } from '../../../platform/store/txn';
-import type { VmRecord, VmRow } from './store';
 import type { VmsDeps } from './deps';
+import type { VmRecord, VmRow } from './store';
 import { needsOf, type Survey, survey } from './survey';
 import { beginTask, isAlive, openJobOf } from './tasks';
 import { askNodes } from './view';
@@ -30,12 +30,26 @@ export const superviseClaims = (deps: VmsDeps): void => {
     await deps.gate.opened(at);
     againMs = await lookAtAll(deps, at);
   };
-  const loop = runLoop({ name: 'ha', everyMs: () => againMs, backoff: { baseMs: SOON_MS, maxMs: LATER_MS }, signal, logger, run });
+  const loop = runLoop({
+    name: 'ha',
+    everyMs: () => againMs,
+    backoff: { baseMs: SOON_MS, maxMs: LATER_MS },
+    signal,
+    logger,
+    run,
+  });
   const follow = async (at: AbortSignal): Promise<void> => {
     await deps.untilServing(at);
     for await (const _ of claims.changes(at)) loop.wake();
   };
-  runLoop({ name: 'claims', everyMs: SOON_MS, backoff: { baseMs: SOON_MS, maxMs: LATER_MS }, signal, logger, run: follow });
+  runLoop({
+    name: 'claims',
+    everyMs: SOON_MS,
+    backoff: { baseMs: SOON_MS, maxMs: LATER_MS },
+    signal,
+    logger,
+    run: follow,
+  });
 };
 
 /** Resolves to when it has to look again. */
@@ -53,7 +67,9 @@ const lookAtAll = async (deps: VmsDeps, signal: AbortSignal): Promise<number> =>
     if (spec.startOrder > upTo) return SOON_MS;
     const isNodeAlive = alive.has(node);
     // The claim of a lost node is about to run out.
-    const looked = claimed.has(spec.id) ? { againMs: NEVER_MS, holdsUp: !isNodeAlive } : await lookAt(deps, { record, isNodeAlive }, signal);
+    const looked = claimed.has(spec.id)
+      ? { againMs: NEVER_MS, holdsUp: !isNodeAlive }
+      : await lookAt(deps, { record, isNodeAlive }, signal);
     if (looked.holdsUp) upTo = spec.startOrder;
     againMs = Math.min(againMs, looked.againMs);
   }
@@ -68,7 +84,10 @@ const lookAt = async (
   const { value: row } = record;
   const job = await openJobOf(deps, row, signal);
   const open = row.task?.isDone === false && row.task.generation === deps.generation ? row.task : null;
-  const task: Unclaimed['task'] = open && { kind: open.kind, job: job?.phase === 'cancelled' ? 'cancelled' : isAlive(job) ? 'alive' : 'over' };
+  const task: Unclaimed['task'] = open && {
+    kind: open.kind,
+    job: job?.phase === 'cancelled' ? 'cancelled' : isAlive(job) ? 'alive' : 'over',
+  };
   const nowMs = deps.clock.now();
   // Others wait for a restart alone, and not for ever.
   const isRestarting = task?.kind === 'vm.start' && nowMs - (row.restartsMs?.at(-1) ?? 0) < deps.config.node.lease;
@@ -81,7 +100,10 @@ const lookAt = async (
   if (decision === 'leave') return { againMs: NEVER_MS };
   if (decision === 'wait') return { againMs: SOON_MS };
   if (decision === 'start') return restart(deps, { record, state, restartsMs: [...restartsMs, nowMs] }, signal);
-  const told = decision === 'give-up' ? `was restarted ${RESTARTS.most} times within 10 minutes and will not be restarted again automatically` : null;
+  const told =
+    decision === 'give-up'
+      ? `was restarted ${RESTARTS.most} times within 10 minutes and will not be restarted again automatically`
+      : null;
   await note(deps, { record, change: { wanted: 'stopped' }, told }, signal);
   return { againMs: SOON_MS };
 };
@@ -99,7 +121,9 @@ const restart = async (deps: VmsDeps, { record, state, restartsMs }: Restart, si
     // It is not started into a full pool.
     const wish = { ...needs, pools: needs.pools.map((pool) => ({ ...pool, bytes: 0 })) };
     // Where it has just failed twice is the last place to try.
-    const node = await now.place(restartsMs.length === 1 ? { ...wish, node: row.node } : { ...wish, notOn: [row.node] }).catch(() => now.place(wish));
+    const node = await now
+      .place(restartsMs.length === 1 ? { ...wish, node: row.node } : { ...wish, notOn: [row.node] })
+      .catch(() => now.place(wish));
     const detail = `Restarting VM ${name} on node ${node} because ${restartReason(state, row.node)}`;
     const told = await deps.events.toPut({ type: 'vm.restarted', subject: name, detail }, signal);
     const turn = whileUnclaimed(deps, row, now);
@@ -113,7 +137,15 @@ const restart = async (deps: VmsDeps, { record, state, restartsMs }: Restart, si
   } catch (error) {
     if (isAppError(error) && REFUSALS.includes(error.code)) {
       if (!row.isStranded)
-        await note(deps, { record, change: { isStranded: true }, told: `cannot be restarted until a suitable node is available: ${error.message}` }, signal);
+        await note(
+          deps,
+          {
+            record,
+            change: { isStranded: true },
+            told: `cannot be restarted until a suitable node is available: ${error.message}`,
+          },
+          signal,
+        );
       return { againMs: LATER_MS };
     }
     if (isAppError(error, 'VM_BUSY')) return { againMs: LATER_MS };
@@ -131,13 +163,23 @@ const restartReason = (state: Unclaimed['state'], node: string): string => {
 
 type Note = { readonly record: VmRecord; readonly change: Partial<VmRow>; readonly told: string | null };
 
-const note = async (deps: VmsDeps, { record: { value, modRevision }, change, told }: Note, signal: AbortSignal): Promise<void> => {
+const note = async (
+  deps: VmsDeps,
+  { record: { value, modRevision }, change, told }: Note,
+  signal: AbortSignal,
+): Promise<void> => {
   const { claims, events, store } = deps;
   const { name, id } = value.spec;
-  const event = told === null ? [] : [await events.toPut({ type: 'vm.failed', subject: name, detail: `VM ${name} ${told}` }, signal)];
+  const event =
+    told === null
+      ? []
+      : [await events.toPut({ type: 'vm.failed', subject: name, detail: `VM ${name} ${told}` }, signal)];
   await commit(
     deps,
-    { compares: [store.unchanged(name, modRevision), claims.unclaimed(id)], then: [...event, store.put({ ...value, ...change })] },
+    {
+      compares: [store.unchanged(name, modRevision), claims.unclaimed(id)],
+      then: [...event, store.put({ ...value, ...change })],
+    },
     { signal },
   );
 };
@@ -152,7 +194,11 @@ export const hasLostItsNode = async (deps: VmsDeps, { spec, node }: VmRow, signa
   spec.ha && !(await deps.nodes(signal)).some((one) => one.name === node && one.isAlive);
 
 /** For what people ask of such a machine: another node, which has `memoryBytes` for it. Throws VM_BUSY until the claim is over, and as `placeVm` does. */
-export const planElsewhere = async (deps: VmsDeps, { row, memoryBytes }: { readonly row: VmRow; readonly memoryBytes: number }, signal: AbortSignal) => {
+export const planElsewhere = async (
+  deps: VmsDeps,
+  { row, memoryBytes }: { readonly row: VmRow; readonly memoryBytes: number },
+  signal: AbortSignal,
+) => {
   await deps.claims.requireUnclaimed(row, { but: null, signal });
   const now = await survey(deps, signal);
   const node = await now.place({ ...needsOf(row.spec), memoryBytes, ...(memoryBytes === 0 ? { nics: [] } : {}) });

@@ -1,7 +1,7 @@
 /** Machines for monitoring, in the Prometheus text format: asked of their nodes when somebody reads them. */
 import { vmCalls } from '@quorate/core/compute/vm-calls';
-import { Counter, Gauge, Registry } from 'prom-client';
 import { withTimeout } from '@quorate/kit/abort';
+import { Counter, Gauge, Registry } from 'prom-client';
 import type { VmsDeps } from './deps';
 import { askNodesPatiently } from './view';
 
@@ -12,7 +12,11 @@ const COUNTERS = [
   ['cpuSeconds', 'quorate_vm_cpu_seconds_total', "Total CPU time used by the VM's QEMU process, in seconds."],
   ['diskReadBytes', 'quorate_vm_disk_read_bytes_total', 'Total bytes that the VM has read from its disks.'],
   ['diskWrittenBytes', 'quorate_vm_disk_written_bytes_total', 'Total bytes that the VM has written to its disks.'],
-  ['networkReceivedBytes', 'quorate_vm_network_received_bytes_total', 'Total bytes that the VM has received over the network.'],
+  [
+    'networkReceivedBytes',
+    'quorate_vm_network_received_bytes_total',
+    'Total bytes that the VM has received over the network.',
+  ],
   ['networkSentBytes', 'quorate_vm_network_sent_bytes_total', 'Total bytes that the VM has sent over the network.'],
 ] as const;
 
@@ -21,7 +25,9 @@ export const vmMetricsText = async (deps: VmsDeps): Promise<string> => {
   const { links } = deps;
   const nodes = links.linked();
   const countersOf = (node: string) =>
-    links.call({ node, call: vmCalls.counters }, {}, { signal: withTimeout(deps.signal, links.statusTimeoutMs(node)) }).catch(() => ({ vms: [] }));
+    links
+      .call({ node, call: vmCalls.counters }, {}, { signal: withTimeout(deps.signal, links.statusTimeoutMs(node)) })
+      .catch(() => ({ vms: [] }));
   const [look, heard, answers] = await Promise.all([
     deps.store.look(withTimeout(deps.signal, READ_MS)).catch(() => null),
     askNodesPatiently(deps, nodes, deps.signal),
@@ -36,9 +42,15 @@ export const vmMetricsText = async (deps: VmsDeps): Promise<string> => {
     help: 'State of the VM as reported by its node. The value is 1 for the current state.',
     labelNames: ['vm', 'node', 'state'],
   });
-  const memory = new Gauge({ ...common, name: 'quorate_vm_memory_bytes', help: "Host memory used by the VM's QEMU process, in bytes." });
+  const memory = new Gauge({
+    ...common,
+    name: 'quorate_vm_memory_bytes',
+    help: "Host memory used by the VM's QEMU process, in bytes.",
+  });
   const counters = COUNTERS.map(([field, name, help]) => [field, new Counter({ ...common, name, help })] as const);
-  const samples = new Map(answers.flatMap(({ node, vms }) => vms.map((sample) => [`${node} ${sample.id}`, sample] as const)));
+  const samples = new Map(
+    answers.flatMap(({ node, vms }) => vms.map((sample) => [`${node} ${sample.id}`, sample] as const)),
+  );
   for (const { spec, node } of look.vms.map(({ value }) => value)) {
     const labels = { vm: spec.name, node };
     state.set({ ...labels, state: heard.get(node)?.get(spec.id)?.state ?? 'unknown' }, 1);

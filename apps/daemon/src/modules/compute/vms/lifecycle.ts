@@ -1,12 +1,19 @@
 /** What is done to a machine that is there: each a request that records a task, and the kind of job that does it. */
-import type { DeleteVmInput, EditVmInput, GrowVmInput, RebootVmInput, StopVmInput, VmSnapshotInput, VmTask } from '@quorate/core/api/vms';
+import type {
+  DeleteVmInput,
+  EditVmInput,
+  GrowVmInput,
+  RebootVmInput,
+  StopVmInput,
+  VmSnapshotInput,
+  VmTask,
+} from '@quorate/core/api/vms';
 import { hasTaskTrait, type TaskKindName } from '@quorate/core/compute/task-kinds';
 import { ComputeNameSchema, nicAddressesOf, type VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { z } from 'zod';
-import type { VmRecord, VmRow } from './store';
 import { wantedBy } from './confirm';
 import type { VmsDeps } from './deps';
 import { hasLostItsNode, planElsewhere } from './failover';
@@ -14,8 +21,18 @@ import { requireImage } from './make';
 import { requireQuota } from './quota';
 import { requireRebootable } from './reboot';
 import { remove, requireNowhereElse } from './remove';
+import type { VmRecord, VmRow } from './store';
 import { needsOf, survey } from './survey';
-import { type Asking, beginTask, requireIdle, type TaskKind, type TaskPlan, taskKind, throwVmNotFound, type Working } from './tasks';
+import {
+  type Asking,
+  beginTask,
+  requireIdle,
+  type TaskKind,
+  type TaskPlan,
+  taskKind,
+  throwVmNotFound,
+  type Working,
+} from './tasks';
 import { requireStopped } from './view';
 
 const BUTTON_MS = 120_000;
@@ -27,12 +44,16 @@ type Plan = Omit<TaskPlan, 'records'> & { readonly row?: VmRow };
 export const createLifecycle = (deps: VmsDeps) => {
   /** A request about a machine that no other job works on. */
   const request =
-    <Input extends Named>(kind: TaskKindName, plan: (row: VmRow, input: Input, signal: AbortSignal) => Promise<Plan> | Plan = () => ({})) =>
+    <Input extends Named>(
+      kind: TaskKindName,
+      plan: (row: VmRow, input: Input, signal: AbortSignal) => Promise<Plan> | Plan = () => ({}),
+    ) =>
     (input: Input, asking: Asking): Promise<VmTask> => {
       const planned = async (found: VmRecord | null): Promise<TaskPlan> => {
         const { value, modRevision } = found ?? throwVmNotFound(input.name);
         const isForced = 'force' in input && input.force === true;
-        if (!(isForced && hasTaskTrait(value.task?.kind, 'interruptible'))) await requireIdle(deps, value, asking.signal);
+        if (!(isForced && hasTaskTrait(value.task?.kind, 'interruptible')))
+          await requireIdle(deps, value, asking.signal);
         const { row = value, ...rest } = await plan(value, input, asking.signal);
         return { ...rest, records: [{ value: row, modRevision }] };
       };
@@ -41,8 +62,13 @@ export const createLifecycle = (deps: VmsDeps) => {
 
   return {
     start: request('vm.start', async (row, _input: Named, signal) => {
-      const wanted: VmRow = { ...row, wanted: 'running', ...(row.spec.ha ? { restartsMs: [], isStranded: false } : {}) };
-      if (await hasLostItsNode(deps, row, signal)) return planElsewhere(deps, { row: wanted, memoryBytes: row.spec.memoryBytes }, signal);
+      const wanted: VmRow = {
+        ...row,
+        wanted: 'running',
+        ...(row.spec.ha ? { restartsMs: [], isStranded: false } : {}),
+      };
+      if (await hasLostItsNode(deps, row, signal))
+        return planElsewhere(deps, { row: wanted, memoryBytes: row.spec.memoryBytes }, signal);
       const { look, place } = await survey(deps, signal);
       await place({ ...needsOf(row.spec), node: row.node });
       return { row: wanted, turn: look.turn };
@@ -62,7 +88,11 @@ export const createLifecycle = (deps: VmsDeps) => {
     edit: request('vm.edit', (row, input: EditVmInput, signal) => planEdit(deps, { row, input }, signal)),
     grow: request('vm.grow', async ({ spec }, { disk, sizeBytes }: GrowVmInput, signal) => {
       const hasBytes = spec.disks[disk]?.sizeBytes;
-      if (hasBytes === undefined) throw new AppError('NOT_FOUND', { message: `VM ${spec.name} has no disk ${disk}`, hint: 'Disks are numbered from 0.' });
+      if (hasBytes === undefined)
+        throw new AppError('NOT_FOUND', {
+          message: `VM ${spec.name} has no disk ${disk}`,
+          hint: 'Disks are numbered from 0.',
+        });
       if (sizeBytes <= hasBytes)
         throw new AppError('INVALID_INPUT', {
           message: `the new size must be larger than the current disk size of ${formatBytes(hasBytes)}`,
@@ -86,10 +116,13 @@ export const createLifecycle = (deps: VmsDeps) => {
     }),
     revert: request('vm.revert', async (row, { snapshot }: VmSnapshotInput, signal) => {
       const { hasMemory } = snapshotOf(row.spec, snapshot);
-      if (hasMemory && row.wanted === 'stopped') await (await survey(deps, signal)).place({ ...needsOf(row.spec), node: row.node });
+      if (hasMemory && row.wanted === 'stopped')
+        await (await survey(deps, signal)).place({ ...needsOf(row.spec), node: row.node });
       return { payload: { snapshot, hasMemory } };
     }),
-    deleteSnapshot: request('vm.delete-snapshot', ({ spec }, { snapshot }: VmSnapshotInput) => ({ payload: { snapshot: snapshotOf(spec, snapshot).name } })),
+    deleteSnapshot: request('vm.delete-snapshot', ({ spec }, { snapshot }: VmSnapshotInput) => ({
+      payload: { snapshot: snapshotOf(spec, snapshot).name },
+    })),
     remove: request('vm.delete', async (found, { name, confirm }: DeleteVmInput, signal) => {
       if (confirm !== name)
         throw new AppError('CONFIRMATION_REQUIRED', {
@@ -117,7 +150,11 @@ const grown = (spec: VmSpec, { disk, sizeBytes }: Omit<GrowVmInput, 'name'>): Vm
 });
 
 /** Recorded at once, so that nobody else is given its addresses; the job tells the node. */
-const planEdit = async (deps: VmsDeps, { row, input }: { readonly row: VmRow; readonly input: EditVmInput }, signal: AbortSignal): Promise<Plan> => {
+const planEdit = async (
+  deps: VmsDeps,
+  { row, input }: { readonly row: VmRow; readonly input: EditVmInput },
+  signal: AbortSignal,
+): Promise<Plan> => {
   const { node, spec: had } = row;
   const { cpus = had.cpus, memoryBytes = had.memoryBytes, ha = had.ha, startOrder = had.startOrder } = input;
   const { look, othersThan, place, pool } = await survey(deps, signal);
@@ -130,9 +167,14 @@ const planEdit = async (deps: VmsDeps, { row, input }: { readonly row: VmRow; re
     });
   if (typeof input.iso === 'string') await requireImage(deps, { name: input.iso, kind: 'iso' }, signal);
   const others = othersThan(had.name);
-  const nics = input.nics === undefined ? had.nics : [...(await deps.networks.planNics({ wishes: input.nics, had: had.nics, node, others }, signal))];
+  const nics =
+    input.nics === undefined
+      ? had.nics
+      : [...(await deps.networks.planNics({ wishes: input.nics, had: had.nics, node, others }, signal))];
   // Memory snapshots of 0.3.2 do not record their NICs. A revert must know whether this edit changed them.
-  const snapshots = had.snapshots.map((one) => (one.hasMemory ? { ...one, nics: one.nics ?? nicAddressesOf(had.nics) } : one));
+  const snapshots = had.snapshots.map((one) =>
+    one.hasMemory ? { ...one, nics: one.nics ?? nicAddressesOf(had.nics) } : one,
+  );
   const spec = { ...had, cpus, memoryBytes, ha, startOrder, nics, snapshots, iso: input.iso === null ? null : had.iso };
   requireQuota(deps.config, look, spec);
   if (row.wanted === 'running' && memoryBytes > had.memoryBytes) await place({ ...needsOf(spec), node });
@@ -141,7 +183,11 @@ const planEdit = async (deps: VmsDeps, { row, input }: { readonly row: VmRow; re
 
 export const lifecycleKinds = (deps: VmsDeps): readonly TaskKind[] => {
   const tell = (type: 'vm.started' | 'vm.stopped', { spec, node }: VmRow, how = '') =>
-    deps.events.record({ type, subject: spec.name, detail: `VM ${spec.name} ${type === 'vm.started' ? 'started' : 'stopped'} on node ${node}${how}` });
+    deps.events.record({
+      type,
+      subject: spec.name,
+      detail: `VM ${spec.name} ${type === 'vm.started' ? 'started' : 'stopped'} on node ${node}${how}`,
+    });
   const plain = (kind: TaskKindName, call: typeof vmCalls.reset) =>
     taskKind(deps, { kind, shape: {}, work: async (_, at) => void (await at.call(call, at.fenced)) });
   const snapshot = ComputeNameSchema;
@@ -161,7 +207,8 @@ export const lifecycleKinds = (deps: VmsDeps): readonly TaskKind[] => {
       work: async (how, at) => {
         if (how.waitMs > 0) at.run.progress({ percent: null, words: 'waiting for the guest to shut down' });
         // The guard of a lost node has ended it when its claim is over.
-        if (await hasLostItsNode(deps, at.row, at.run.signal)) await deps.claims.requireUnclaimed(at.row, { but: null, signal: at.run.signal });
+        if (await hasLostItsNode(deps, at.row, at.run.signal))
+          await deps.claims.requireUnclaimed(at.row, { but: null, signal: at.run.signal });
         else await at.call(vmCalls.stop, { ...at.fenced, ...how });
         tell('vm.stopped', at.row, how.isForced ? ' (forced power-off)' : '');
         return (row) => ({ ...row, wanted: 'stopped' });
@@ -177,7 +224,10 @@ export const lifecycleKinds = (deps: VmsDeps): readonly TaskKind[] => {
         const { spec, node } = at.row;
         const pool = spec.disks[0]?.volume.pool;
         if (image === null || pool === undefined) return defined(at, spec);
-        return defined(at, { ...spec, iso: { image, volume: await deps.pools.provideImage({ image, node, pool }, at.run) } });
+        return defined(at, {
+          ...spec,
+          iso: { image, volume: await deps.pools.provideImage({ image, node, pool }, at.run) },
+        });
       },
     }),
     taskKind(deps, {

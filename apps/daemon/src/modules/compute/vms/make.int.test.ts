@@ -1,8 +1,8 @@
 /** A request to create a VM that reaches several replicas, against real etcd and with a fake node. */
 import { createHash } from 'node:crypto';
 import { CreateVmInputSchema } from '@quorate/core/api/vms';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createVmsStore } from './store';
 import { fakeNode, startReplica } from './testing/fake-nodes';
 
@@ -21,7 +21,8 @@ const requestWithKey = (key: string) => {
   return { actor: { name: 'ada' }, signal, once: { seed, isRepeat: false } };
 };
 const readTask = async () => (await createVmsStore(server.client).get('web', signal))?.value.task;
-const untilCreatedBy = (jobId: string) => expect.poll(readTask, { timeout: 45_000 }).toMatchObject({ jobId, isDone: true });
+const untilCreatedBy = (jobId: string) =>
+  expect.poll(readTask, { timeout: 45_000 }).toMatchObject({ jobId, isDone: true });
 
 describe('a request to create a VM', () => {
   it('returns the first job when it is retried on another replica before its response was stored', async () => {

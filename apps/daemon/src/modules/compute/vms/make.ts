@@ -10,14 +10,26 @@ import { ComputeNameSchema, ownVolumesOf, type PoolPlace, type VmSpec, type Volu
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
-import type { VmRecord } from './store';
 import { confirm, isConfirmed } from './confirm';
 import type { UsableImage, VmsDeps } from './deps';
 import { waitForFirstNode } from './own-node';
 import { requireQuota } from './quota';
 import { orNothing } from './remove';
+import type { VmRecord } from './store';
 import { type Survey, survey } from './survey';
-import { type Asking, beginTask, done, findVm, requireIdle, saveUnder, type TaskKind, type TaskPlan, type TaskWork, taskKind, type Working } from './tasks';
+import {
+  type Asking,
+  beginTask,
+  done,
+  findVm,
+  requireIdle,
+  saveUnder,
+  type TaskKind,
+  type TaskPlan,
+  type TaskWork,
+  taskKind,
+  type Working,
+} from './tasks';
 import { requireStopped } from './view';
 
 const MIB = 2 ** 20;
@@ -25,11 +37,19 @@ const EMPTY_DISK_BYTES = 1024 * MIB;
 const DEFAULT_NICS = [{ network: 'default', forwards: [] }];
 
 /** Throws NOT_FOUND, and IMAGE_INVALID for one of the other kind. */
-export const requireImage = async ({ pools }: VmsDeps, { name, kind }: Pick<UsableImage, 'name' | 'kind'>, signal: AbortSignal): Promise<UsableImage> => {
+export const requireImage = async (
+  { pools }: VmsDeps,
+  { name, kind }: Pick<UsableImage, 'name' | 'kind'>,
+  signal: AbortSignal,
+): Promise<UsableImage> => {
   const image = await pools.image(name, signal);
   if (image.kind === kind) return image;
-  const [is, option] = image.kind === 'iso' ? ['an ISO image, not a disk image', 'iso'] : ['a disk image, not an ISO image', 'image'];
-  throw new AppError('IMAGE_INVALID', { message: `image ${name} is ${is}`, hint: `Pass the image with the "${option}" option instead.` });
+  const [is, option] =
+    image.kind === 'iso' ? ['an ISO image, not a disk image', 'iso'] : ['a disk image, not an ISO image', 'image'];
+  throw new AppError('IMAGE_INVALID', {
+    message: `image ${name} is ${is}`,
+    hint: `Pass the image with the "${option}" option instead.`,
+  });
 };
 
 /**
@@ -44,12 +64,23 @@ const uuidFromBytes = (bytes: Buffer): string => {
 /** Id and the fields that tell of its making; the same for each repeat of a request. */
 const birthOf = ({ clock }: VmsDeps, name: string, { actor, once }: Asking) => {
   const id = uuidFromBytes(once?.seed('machine') ?? randomBytes(16));
-  const volume = (pool: PoolPlace, part: string, format: Volume['format']): Volume => ({ pool, name: `${name}-${id.slice(0, 8)}-${part}.${format}`, format });
-  return { volume, fields: { id, name, snapshots: [], createdAt: new Date(clock.now()).toISOString(), createdBy: actor.name } };
+  const volume = (pool: PoolPlace, part: string, format: Volume['format']): Volume => ({
+    pool,
+    name: `${name}-${id.slice(0, 8)}-${part}.${format}`,
+    format,
+  });
+  return {
+    volume,
+    fields: { id, name, snapshots: [], createdAt: new Date(clock.now()).toISOString(), createdBy: actor.name },
+  };
 };
 
 const requireFree = (found: VmRecord | null): void => {
-  if (found !== null) throw new AppError('CONFLICT', { message: `VM ${found.value.spec.name} already exists`, hint: 'Choose a different name.' });
+  if (found !== null)
+    throw new AppError('CONFLICT', {
+      message: `VM ${found.value.spec.name} already exists`,
+      hint: 'Choose a different name.',
+    });
 };
 
 const fresh = (spec: VmSpec, node: string, isStarted: boolean): VmRecord => ({
@@ -60,7 +91,10 @@ const fresh = (spec: VmSpec, node: string, isStarted: boolean): VmRecord => ({
 /** Throws INVALID_INPUT when `ha` has no shared one. */
 const poolFor = ({ pool: name, ha }: CreateVmInput, { pool, pools }: Survey): PoolPlace => {
   const roomOf = ({ nodes }: (typeof pools)[number]) => Math.max(0, ...nodes.map(({ freeBytes }) => freeBytes ?? 0));
-  const chosen = name !== undefined || !ha ? pool(name ?? 'local') : pools.filter(({ isShared }) => isShared).sort((a, b) => roomOf(b) - roomOf(a))[0];
+  const chosen =
+    name !== undefined || !ha
+      ? pool(name ?? 'local')
+      : pools.filter(({ isShared }) => isShared).sort((a, b) => roomOf(b) - roomOf(a))[0];
   if (chosen !== undefined && (chosen.isShared || !ha)) return chosen.place;
   throw new AppError('INVALID_INPUT', {
     message: `high availability requires a shared storage pool, but ${chosen === undefined ? 'the cluster has none' : `pool ${chosen.place.name} is not shared`}`,
@@ -83,7 +117,17 @@ const needsSeed = (image: UsableImage | null): boolean => image !== null && imag
 
 const planCreate = async (deps: VmsDeps, input: CreateVmInput, asking: Asking): Promise<TaskPlan> => {
   const { signal } = asking;
-  const { name, cpus, memoryBytes, ha, startOrder, start, spread, cloudInit = null, nics: wishes = DEFAULT_NICS } = input;
+  const {
+    name,
+    cpus,
+    memoryBytes,
+    ha,
+    startOrder,
+    start,
+    spread,
+    cloudInit = null,
+    nics: wishes = DEFAULT_NICS,
+  } = input;
   const now = await survey(deps, signal);
   const [image, iso, nics, user] = await Promise.all([
     input.image === undefined ? null : requireImage(deps, { name: input.image, kind: 'disk' }, signal),
@@ -96,11 +140,18 @@ const planCreate = async (deps: VmsDeps, input: CreateVmInput, asking: Asking): 
   const pools = [{ name: pool.name, bytes: 0 }];
   const node = await now.place({ name, memoryBytes: start ? memoryBytes : 0, pools, nics, node: input.node, spread });
   const { fields, volume } = birthOf(deps, name, asking);
-  const disks = [{ volume: volume(pool, 'disk0', 'qcow2'), sizeBytes: diskBytesOf(input, image), image: image?.name ?? null }];
+  const disks = [
+    { volume: volume(pool, 'disk0', 'qcow2'), sizeBytes: diskBytesOf(input, image), image: image?.name ?? null },
+  ];
   const seed = cloudInit !== null || needsSeed(image) ? volume(pool, 'seed', 'raw') : null;
   const spec = { ...fields, cpus, memoryBytes, disks, iso: null, seed, nics: [...nics], ha, startOrder };
   requireQuota(deps.config, now.look, spec);
-  return { records: [fresh(spec, node, start)], payload: { iso: iso?.name ?? null, user }, secrets: ['user'], turn: now.look.turn };
+  return {
+    records: [fresh(spec, node, start)],
+    payload: { iso: iso?.name ?? null, user },
+    secrets: ['user'],
+    turn: now.look.turn,
+  };
 };
 
 /** On the node and in the pools of the original, which is held still meanwhile. It has addresses of its own, and no forwards: those are taken. */
@@ -108,7 +159,8 @@ const planClone = async (deps: VmsDeps, { name, as, start }: CloneVmInput, askin
   const { signal } = asking;
   const now = await survey(deps, signal);
   let original = await findVm(deps, name, signal);
-  for (; !isConfirmed(deps, original.value); original = await findVm(deps, name, signal)) await confirm(deps, original, signal);
+  for (; !isConfirmed(deps, original.value); original = await findVm(deps, name, signal))
+    await confirm(deps, original, signal);
   const { spec: from, node } = original.value;
   await requireIdle(deps, original.value, signal);
   await requireStopped(deps, { row: original.value, to: 'clone it' }, signal);
@@ -117,7 +169,10 @@ const planClone = async (deps: VmsDeps, { name, as, start }: CloneVmInput, askin
   const nics = [...(await deps.networks.planNics({ wishes, had: [], node, others: now.othersThan(as) }, signal))];
   await now.place({ name: as, memoryBytes: start ? from.memoryBytes : 0, pools, nics, node });
   const { fields, volume } = birthOf(deps, as, asking);
-  const disks = from.disks.map((disk, at) => ({ ...disk, volume: volume(disk.volume.pool, `disk${at}`, disk.volume.format) }));
+  const disks = from.disks.map((disk, at) => ({
+    ...disk,
+    volume: volume(disk.volume.pool, `disk${at}`, disk.volume.format),
+  }));
   const spec = { ...from, ...fields, disks, nics, seed: from.seed && volume(from.seed.pool, 'seed', from.seed.format) };
   requireQuota(deps.config, now.look, spec);
   return { records: [fresh(spec, node, start), original], payload: { from: name }, turn: now.look.turn };
@@ -135,7 +190,11 @@ const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, asking: A
   const pools = [{ name: pool.name, bytes: kept.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) }];
   const node = await now.place({ name, memoryBytes: start ? memoryBytes : 0, pools, nics, node: input.node });
   const { fields, volume } = birthOf(deps, name, asking);
-  const disks = kept.map(({ virtualBytes }, at) => ({ volume: volume(pool, `disk${at}`, 'qcow2'), sizeBytes: virtualBytes, image: null }));
+  const disks = kept.map(({ virtualBytes }, at) => ({
+    volume: volume(pool, `disk${at}`, 'qcow2'),
+    sizeBytes: virtualBytes,
+    image: null,
+  }));
   const seed = hasSeed ? volume(pool, 'seed', includesSeed ? 'qcow2' : 'raw') : null;
   const spec = { ...fields, cpus, memoryBytes, disks, iso: null, seed, nics, ha: false, startOrder: 100 };
   requireQuota(deps.config, now.look, spec);
@@ -148,7 +207,11 @@ const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, asking: A
 
 /** `watch`: told of each new machine, to take it out again if its job does not make it. */
 export const createMaking = (deps: VmsDeps, watch: (task: VmTask) => void) => {
-  const request = async (wish: { readonly name: string; readonly kind: TaskKindName }, plan: () => Promise<TaskPlan>, asking: Asking): Promise<VmTask> => {
+  const request = async (
+    wish: { readonly name: string; readonly kind: TaskKindName },
+    plan: () => Promise<TaskPlan>,
+    asking: Asking,
+  ): Promise<VmTask> => {
     const planned = (found: VmRecord | null) => {
       requireFree(found);
       return plan();
@@ -160,16 +223,23 @@ export const createMaking = (deps: VmsDeps, watch: (task: VmTask) => void) => {
   };
   return {
     /** Throws CONFLICT, NOT_FOUND, IMAGE_INVALID, QUOTA_EXCEEDED, and as `placeVm` does. */
-    create: (input: CreateVmInput, asking: Asking) => request({ name: input.name, kind: 'vm.create' }, () => planCreate(deps, input, asking), asking),
+    create: (input: CreateVmInput, asking: Asking) =>
+      request({ name: input.name, kind: 'vm.create' }, () => planCreate(deps, input, asking), asking),
     /** Throws as `create` does. */
-    restore: (input: RestoreVmBackupInput, asking: Asking) => request({ name: input.as, kind: 'vm.restore' }, () => planRestore(deps, input, asking), asking),
+    restore: (input: RestoreVmBackupInput, asking: Asking) =>
+      request({ name: input.as, kind: 'vm.restore' }, () => planRestore(deps, input, asking), asking),
     /** Throws the same, VM_BUSY and VM_STATE. */
-    clone: (input: CloneVmInput, asking: Asking) => request({ name: input.as, kind: 'vm.clone' }, () => planClone(deps, input, asking), asking),
+    clone: (input: CloneVmInput, asking: Asking) =>
+      request({ name: input.as, kind: 'vm.clone' }, () => planClone(deps, input, asking), asking),
   };
 };
 
-const writeSeed = async ({ row: { spec }, call }: Working, { instanceId, cloudInit }: Pick<Seed, 'cloudInit' | 'instanceId'>): Promise<void> => {
-  if (spec.seed !== null) await call(seedCalls.write, { volume: spec.seed, instanceId, hostname: spec.name, cloudInit, nics: spec.nics });
+const writeSeed = async (
+  { row: { spec }, call }: Working,
+  { instanceId, cloudInit }: Pick<Seed, 'cloudInit' | 'instanceId'>,
+): Promise<void> => {
+  if (spec.seed !== null)
+    await call(seedCalls.write, { volume: spec.seed, instanceId, hostname: spec.name, cloudInit, nics: spec.nics });
 };
 
 /** Gives the seed of a copy its own identity. A node of 0.3.2 rejects this, instead of booting with the original's. */
@@ -200,7 +270,8 @@ export const makingKinds = (deps: VmsDeps, watch: (task: VmTask) => void): reado
       const { row, run, call } = at;
       // The replica that accepted the request may have died, so this replica also watches for a failure of the job.
       watch({ name: row.spec.name, node: row.node, jobId: run.id });
-      const provideImage = (image: string, { pool }: Volume) => deps.pools.provideImage({ image, node: row.node, pool }, run);
+      const provideImage = (image: string, { pool }: Volume) =>
+        deps.pools.provideImage({ image, node: row.node, pool }, run);
       let { spec } = row;
       for (const { volume, sizeBytes, image } of spec.disks) {
         const base = image === null ? null : await provideImage(image, volume);
@@ -232,8 +303,10 @@ export const makingKinds = (deps: VmsDeps, watch: (task: VmTask) => void): reado
     work: async ({ from }, at) => {
       const { row, run, call } = at;
       const { value: original } = await findVm(deps, from, run.signal);
-      if (original.task?.jobId !== run.id) throw new AppError('CONFLICT', { message: `VM ${from} was modified after the clone was requested` });
-      if (original.spec.seed !== null && row.spec.seed !== null) await call(volumeCalls.copy, { from: original.spec.seed, to: row.spec.seed });
+      if (original.task?.jobId !== run.id)
+        throw new AppError('CONFLICT', { message: `VM ${from} was modified after the clone was requested` });
+      if (original.spec.seed !== null && row.spec.seed !== null)
+        await call(volumeCalls.copy, { from: original.spec.seed, to: row.spec.seed });
       await adoptSeed(at);
       for (const [index, { volume: to }] of row.spec.disks.entries()) {
         const volume = original.spec.disks[index]?.volume;

@@ -2,8 +2,8 @@
 import type { MoveMark, MoveVerdict } from '@quorate/core/compute/move-calls';
 import { isAmong, ownVolumesOf } from '@quorate/core/compute/vm';
 import { commit } from '../../../platform/store/txn';
-import type { VmRow } from './store';
 import type { VmsDeps } from './deps';
+import type { VmRow } from './store';
 import { isAlive, openJobOf } from './tasks';
 import { askNodes } from './view';
 
@@ -18,12 +18,19 @@ const recordOf = async ({ store }: VmsDeps, id: string, signal: AbortSignal) => 
 };
 
 /** After this the attempt has decided, or never will. */
-export const abandon = async (deps: VmsDeps, { id, attempt }: { readonly id: string; readonly attempt: string }, signal: AbortSignal): Promise<void> => {
+export const abandon = async (
+  deps: VmsDeps,
+  { id, attempt }: { readonly id: string; readonly attempt: string },
+  signal: AbortSignal,
+): Promise<void> => {
   const { store } = deps;
   for (;;) {
     const { found } = await recordOf(deps, id, signal);
     if (found?.value.move?.attempt !== attempt) return;
-    const txn = { compares: [store.unchanged(found.value.spec.name, found.modRevision)], then: [store.put({ ...found.value, move: undefined })] };
+    const txn = {
+      compares: [store.unchanged(found.value.spec.name, found.modRevision)],
+      then: [store.put({ ...found.value, move: undefined })],
+    };
     if ((await commit(deps, txn, { signal })).ok) return;
   }
 };
@@ -36,7 +43,12 @@ export const judge = async (deps: VmsDeps, asked: Asked): Promise<MoveVerdict> =
   if (row === undefined && !isSure) return OPEN;
   if (row === undefined && (await deps.store.wasDeleted(id, signal))) return elsewhere(mark, row);
   if (row?.move?.attempt !== mark.attempt) return BY_ROLE[mark.role](deps, asked, row);
-  if (row.task?.kind === 'vm.move' && row.task.generation === deps.generation && isAlive(await openJobOf(deps, row, signal))) return OPEN;
+  if (
+    row.task?.kind === 'vm.move' &&
+    row.task.generation === deps.generation &&
+    isAlive(await openJobOf(deps, row, signal))
+  )
+    return OPEN;
   await abandon(deps, { id, attempt: mark.attempt }, signal);
   return judge(deps, asked);
 };
@@ -61,7 +73,9 @@ const BY_ROLE = {
     if (!isRestored && row !== undefined && row.node !== mark.peer) {
       if (row.node !== node) return elsewhere(mark, row);
       // With ha it may be back after it had left, on other volumes.
-      const hasLeft = row.movedBy?.attempt === mark.attempt || mark.volumes.some((volume) => !isAmong(ownVolumesOf(row.spec), volume));
+      const hasLeft =
+        row.movedBy?.attempt === mark.attempt ||
+        mark.volumes.some((volume) => !isAmong(ownVolumesOf(row.spec), volume));
       return hasLeft ? { is: 'here', spec: row.spec, isStale: true } : HERE;
     }
     // It keeps its disks until the target has taken the machine up: so one of them has all of it, whatever a restored record says.
@@ -72,4 +86,7 @@ const BY_ROLE = {
     // The target was given up, and the record with it: what is here is all that is left. It stays stopped, and gets a record again.
     return (await deps.nodes(signal)).some(({ name }) => name === mark.peer) ? OPEN : { ...HERE, isStale: true };
   },
-} satisfies Record<MoveMark['role'], (deps: VmsDeps, asked: Asked, row: VmRow | undefined) => Promise<MoveVerdict> | MoveVerdict>;
+} satisfies Record<
+  MoveMark['role'],
+  (deps: VmsDeps, asked: Asked, row: VmRow | undefined) => Promise<MoveVerdict> | MoveVerdict
+>;

@@ -7,16 +7,27 @@ import { moveCalls } from '@quorate/core/compute/move-calls';
 import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
 import { withTimeout } from '@quorate/kit/abort';
 import { randomHex } from '@quorate/kit/ids';
+import { z } from 'zod';
 import { commit } from '../../../platform/store/txn';
-import type { VmRecord, VmRow } from './store';
 import type { VmsDeps } from './deps';
 import { type Attempt, type Brought, bring, resumeIfPausedByJob } from './move-transfer';
 import { abandon } from './move-verdict';
+import type { VmRecord, VmRow } from './store';
 import { needsOf, survey } from './survey';
-import { type Asking, beginTask, isAlive, openJobOf, requireIdle, saveUnder, type TaskPlan, taskKind, throwVmNotFound, type Working } from './tasks';
+import {
+  type Asking,
+  beginTask,
+  isAlive,
+  openJobOf,
+  requireIdle,
+  saveUnder,
+  type TaskPlan,
+  taskKind,
+  throwVmNotFound,
+  type Working,
+} from './tasks';
 
 /** For taking a move back, when its job has no time left. Nodes that miss it ask by themselves. */
 const TAKE_BACK_MS = 15_000;
@@ -46,17 +57,31 @@ const planTask = async (
       message: `VM ${spec.name} has high availability enabled, which requires a shared storage pool, but pool ${name} is not shared`,
       hint: 'Choose a shared pool, or disable high availability for the VM.',
     });
-  const pools = spec.disks.map(({ volume }) => ({ name: name ?? volume.pool.name, bytes: isNewPool || !pool(volume.pool.name).isShared ? 0 : null }));
+  const pools = spec.disks.map(({ volume }) => ({
+    name: name ?? volume.pool.name,
+    bytes: isNewPool || !pool(volume.pool.name).isShared ? 0 : null,
+  }));
   const wish = { ...needsOf(spec), pools, memoryBytes: wanted === 'running' ? spec.memoryBytes : 0 };
   const here = () => place({ ...wish, node: from });
   const away = () => place({ ...wish, node, notOn: [from] });
   // Into another pool: only on another node can it go on running meanwhile.
-  const to = await (node !== undefined || !isNewPool ? away() : wanted === 'running' ? away().catch(here) : here().catch(away));
+  const to = await (node !== undefined || !isNewPool
+    ? away()
+    : wanted === 'running'
+      ? away().catch(here)
+      : here().catch(away));
   const payload: Way = { from, to, pool: isNewPool ? name : null };
-  return { records: [{ value: { ...row, move: { to, attempt: null } }, modRevision }], payload, turn: look.turn } satisfies TaskPlan;
+  return {
+    records: [{ value: { ...row, move: { to, attempt: null } }, modRevision }],
+    payload,
+    turn: look.turn,
+  } satisfies TaskPlan;
 };
 
-export const createMoves = (deps: VmsDeps, stop: (input: { name: string; force: false }, asking: Asking) => Promise<VmTask>) => {
+export const createMoves = (
+  deps: VmsDeps,
+  stop: (input: { name: string; force: false }, asking: Asking) => Promise<VmTask>,
+) => {
   /** Throws NOT_FOUND, VM_BUSY, INVALID_INPUT, and as `placeVm` does. */
   const move = async (input: MoveVmInput, asking: Asking): Promise<VmTask> => {
     const { signal } = asking;
@@ -82,12 +107,16 @@ export const createMoves = (deps: VmsDeps, stop: (input: { name: string; force: 
   const drain = async (node: string, asking: Asking): Promise<VmTask[]> => {
     // Nothing can be fetched from it.
     if (!deps.links.linked().includes(node)) return [];
-    const rows = (await deps.store.look(asking.signal)).vms.flatMap(({ value }) => (value.node === node ? [value] : []));
+    const rows = (await deps.store.look(asking.signal)).vms.flatMap(({ value }) =>
+      value.node === node ? [value] : [],
+    );
     const tasks: VmTask[] = [];
     const busy: unknown[] = [];
     // The largest first: the small ones fit into what is left.
     for (const row of rows.sort((one, other) => other.spec.memoryBytes - one.spec.memoryBytes)) {
-      const task = await clear(row, asking).catch((error: unknown) => (isAppError(error, 'VM_BUSY') ? void busy.push(error) : Promise.reject(error)));
+      const task = await clear(row, asking).catch((error: unknown) =>
+        isAppError(error, 'VM_BUSY') ? void busy.push(error) : Promise.reject(error),
+      );
       if (task) tasks.push(task);
     }
     if (busy.length > 0) throw busy[0];
@@ -103,8 +132,10 @@ export const moveKind = (deps: VmsDeps) =>
     work: async (way, at) => {
       const { row, run } = at;
       const { id, name, disks } = row.spec;
-      const settle = (node: string, signal: AbortSignal) => deps.links.call({ node, call: moveCalls.settle }, { id }, { signal });
-      const isThere = row.node === way.to && disks.every(({ volume }) => volume.pool.name === (way.pool ?? volume.pool.name));
+      const settle = (node: string, signal: AbortSignal) =>
+        deps.links.call({ node, call: moveCalls.settle }, { id }, { signal });
+      const isThere =
+        row.node === way.to && disks.every(({ volume }) => volume.pool.name === (way.pool ?? volume.pool.name));
       if (!isThere) {
         const attempt = randomHex(4);
         try {
@@ -121,14 +152,19 @@ export const moveKind = (deps: VmsDeps) =>
         }
       }
       deps.failpoint('move.decided');
-      const letGo = () => (way.from === way.to ? null : settle(way.from, withTimeout(run.signal, LET_GO_MS)).catch(() => null));
+      const letGo = () =>
+        way.from === way.to ? null : settle(way.from, withTimeout(run.signal, LET_GO_MS)).catch(() => null);
       // A source that is not reached never goes on by itself.
       await letGo();
       deps.failpoint('move.let-go');
       await settle(way.to, run.signal).catch((error: unknown) => {
         // The claim of a machine with ha may be the source's still.
         const isPassing = row.spec.ha && isAppError(error) && error.code !== 'QEMU_FAILED';
-        throw isPassing ? new AppError('NODE_UNREACHABLE', { message: `VM ${name} cannot resume on node ${way.to} yet: ${error.message}` }) : error;
+        throw isPassing
+          ? new AppError('NODE_UNREACHABLE', {
+              message: `VM ${name} cannot resume on node ${way.to} yet: ${error.message}`,
+            })
+          : error;
       });
       await letGo();
       return undefined;
@@ -136,7 +172,11 @@ export const moveKind = (deps: VmsDeps) =>
   });
 
 /** The one write. */
-const decide = async (deps: VmsDeps, { from, to, pool, attempt, run }: Attempt & Pick<Working, 'run'>, { spec, how }: Brought): Promise<void> => {
+const decide = async (
+  deps: VmsDeps,
+  { from, to, pool, attempt, run }: Attempt & Pick<Working, 'run'>,
+  { spec, how }: Brought,
+): Promise<void> => {
   const { events, store } = deps;
   const { name } = spec;
   const detail = `VM ${name} was migrated ${from === to ? `on node ${to}` : `from ${from} to ${to}`}${pool === null ? '' : ` and now uses storage pool ${pool}`}${how}`;
@@ -146,7 +186,18 @@ const decide = async (deps: VmsDeps, { from, to, pool, attempt, run }: Attempt &
     const found = await store.get(name, run.signal);
     if (found?.value.task?.jobId !== run.id || found.value.move?.attempt !== attempt)
       throw new AppError('JOB_LEASE_LOST', { message: `this attempt to migrate VM ${name} is no longer active` });
-    const then = [store.put({ ...found.value, node: to, spec, move: undefined, pausedByJobId: undefined, movedBy: { jobId: run.id, attempt } }), told];
-    if ((await commit(deps, { compares: [store.unchanged(name, found.modRevision)], then }, { signal: run.signal })).ok) return;
+    const then = [
+      store.put({
+        ...found.value,
+        node: to,
+        spec,
+        move: undefined,
+        pausedByJobId: undefined,
+        movedBy: { jobId: run.id, attempt },
+      }),
+      told,
+    ];
+    if ((await commit(deps, { compares: [store.unchanged(name, found.modRevision)], then }, { signal: run.signal })).ok)
+      return;
   }
 };

@@ -1,7 +1,7 @@
 import type { NodeInfo } from '@quorate/core/compute/node';
 import { ConfigSchema } from '@quorate/core/config/schema';
-import { describe, expect, it } from 'vitest';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
+import { describe, expect, it } from 'vitest';
 import { waitForFirstNode } from './own-node';
 
 const { signal } = new AbortController();
@@ -35,6 +35,9 @@ describe('creating a VM in a cluster without nodes', () => {
   it('says that the node has not registered, instead of advising a setting that is already made', async () => {
     const { clock, outcome } = arrange(true);
     await clock.advance(31_000);
-    expect(await outcome).toMatchObject({ code: 'STARTING', message: expect.stringContaining('has not registered yet') });
+    expect(await outcome).toMatchObject({
+      code: 'STARTING',
+      message: expect.stringContaining('has not registered yet'),
+    });
   });
 });

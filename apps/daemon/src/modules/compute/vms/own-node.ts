@@ -12,7 +12,10 @@ const POLL_MS = 200;
  *
  * @throws AppError `STARTING` if no node has registered after 30 seconds.
  */
-export const waitForFirstNode = async (deps: Pick<VmsDeps, 'config' | 'nodes'> & { readonly clock: Clock }, signal: AbortSignal): Promise<void> => {
+export const waitForFirstNode = async (
+  deps: Pick<VmsDeps, 'config' | 'nodes'> & { readonly clock: Clock },
+  signal: AbortSignal,
+): Promise<void> => {
   const { clock, config } = deps;
   if (!config.node.enabled) return;
   const deadline = clock.monotonic() + WAIT_MS;

@@ -7,9 +7,9 @@ import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { requireFeature } from '@quorate/core/versions/features';
 import { z } from 'zod';
-import type { VmRow } from './store';
 import type { VmsDeps } from './deps';
 import { requireNowhereElse } from './remove';
+import type { VmRow } from './store';
 import { saveUnder, type TaskKind, taskKind } from './tasks';
 
 /**
@@ -17,7 +17,11 @@ import { saveUnder, type TaskKind, taskKind } from './tasks';
  *
  * @throws AppError `CONFLICT` until every replica supports reboot jobs, `NODE_UNREACHABLE`, or `VM_STATE` if the VM is not running.
  */
-export const requireRebootable = async ({ links, observer }: VmsDeps, { spec, node }: VmRow, signal: AbortSignal): Promise<void> => {
+export const requireRebootable = async (
+  { links, observer }: VmsDeps,
+  { spec, node }: VmRow,
+  signal: AbortSignal,
+): Promise<void> => {
   requireFeature('vm-reboot', observer.feed.get().members);
   const { vms } = await links.call({ node, call: vmCalls.list }, {}, { signal });
   if (hasProcess(vms.find(({ id }) => id === spec.id)?.state ?? 'stopped')) return;
@@ -46,7 +50,11 @@ export const rebootKind = (deps: VmsDeps): TaskKind =>
       await requireNowhereElse(deps, working);
       await call(vmCalls.start, { ...fenced, spec: row.spec });
       deps.failpoint('reboot.started');
-      deps.events.record({ type: 'vm.rebooted', subject: name, detail: `VM ${name} was rebooted on node ${row.node}.` });
+      deps.events.record({
+        type: 'vm.rebooted',
+        subject: name,
+        detail: `VM ${name} was rebooted on node ${row.node}.`,
+      });
       return (current) => ({ ...current, wanted: 'running' });
     },
   });

@@ -3,16 +3,16 @@
 import { randomUUID } from 'node:crypto';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { ConfigSchema } from '@quorate/core/config/schema';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Op } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
-import { createClaimsStore } from './claims-store';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createFenceOffsetStore } from '../../jobs/fencing/store';
 import { unconfirmVmRecords } from '../recovery/undone-recovery';
-import { createVmsStore, type VmRecord, type VmRow } from './store';
+import { createClaimsStore } from './claims-store';
 import type { VmsDeps } from './deps';
 import { requireQuota, usedAmounts } from './quota';
 import { reconcile } from './reconcile';
+import { createVmsStore, type VmRecord, type VmRow } from './store';
 import { type Asking, beginTask } from './tasks';
 
 const { signal } = new AbortController();
@@ -24,7 +24,16 @@ beforeAll(async () => {
 afterAll(() => server?.stop());
 
 const specOf = (name: string): VmSpec => {
-  const rest = { iso: null, seed: null, nics: [], ha: false, startOrder: 100, snapshots: [], createdAt: '2026-01-01T00:00:00.000Z', createdBy: 'ada' };
+  const rest = {
+    iso: null,
+    seed: null,
+    nics: [],
+    ha: false,
+    startOrder: 100,
+    snapshots: [],
+    createdAt: '2026-01-01T00:00:00.000Z',
+    createdBy: 'ada',
+  };
   return { id: randomUUID(), name, cpus: 1, memoryBytes: 2 ** 24, disks: [], ...rest };
 };
 const record = (spec: VmSpec, node: string, generation: number) => {
@@ -33,10 +42,18 @@ const record = (spec: VmSpec, node: string, generation: number) => {
 };
 
 /** Compares `node` with the records, where each node has these machines and never forgets one; others are silent. Resolves to who was told to forget what. */
-const compare = async (node: string, has: Readonly<Record<string, readonly VmSpec[]>>, state = 'running'): Promise<string[]> => {
+const compare = async (
+  node: string,
+  has: Readonly<Record<string, readonly VmSpec[]>>,
+  state = 'running',
+): Promise<string[]> => {
   const forgotten: string[] = [];
   const call = async (to: { node: string; call: { name: string } }, { id }: { id?: string }) => {
-    const kept = has[to.node]?.map((spec) => ({ spec, status: { id: spec.id, state }, fence: String(1e9 + spec.cpus) }));
+    const kept = has[to.node]?.map((spec) => ({
+      spec,
+      status: { id: spec.id, state },
+      fence: String(1e9 + spec.cpus),
+    }));
     if (kept === undefined) throw new Error('silent');
     if (to.call.name === 'vm.undefine') forgotten.push(`${to.node} ${id}`);
     return { vms: to.call.name === 'vm.list' ? kept.map(({ status }) => status) : kept };
@@ -81,21 +98,40 @@ describe('the machines that a node tells of', () => {
     const ofNode = { ...look, vms: look.vms.filter(({ value }) => value.node === 'n3') };
     expect(() => requireQuota(config, ofNode, specOf('new'))).not.toThrow();
     expect(() => requireQuota(config, ofNode, { ...planted, cpus: 499 })).not.toThrow();
-    expect(() => requireQuota(config, ofNode, { ...planted, cpus: 501 })).toThrow(expect.objectContaining({ code: 'QUOTA_EXCEEDED' }));
+    expect(() => requireQuota(config, ofNode, { ...planted, cpus: 501 })).toThrow(
+      expect.objectContaining({ code: 'QUOTA_EXCEEDED' }),
+    );
   });
 
   it('count toward the quota once a user starts them, but not after a failover', async () => {
     const store = createVmsStore(server.client);
     await compare('n4', { n4: [specOf('accepted')] });
-    const enqueue = async ({ ops }: { ops: (id: string) => Op[] }) => server.client.txn({ compares: [], then: ops('job1') }, { signal }).then(() => 'job1');
+    const enqueue = async ({ ops }: { ops: (id: string) => Op[] }) =>
+      server.client.txn({ compares: [], then: ops('job1') }, { signal }).then(() => 'job1');
     const queue = { maker: { prepare: async () => ({ enqueue }) } };
-    const deps = { store, generation: GENERATION, observer: { feed: { get: () => ({ members: [] }) } }, queue } as unknown as VmsDeps;
+    const deps = {
+      store,
+      generation: GENERATION,
+      observer: { feed: { get: () => ({ members: [] }) } },
+      queue,
+    } as unknown as VmsDeps;
     const countAfterStart = async (asking: Asking) => {
-      await beginTask(deps, { name: 'accepted', kind: 'vm.start', plan: async (found) => ({ records: [found as VmRecord] }) }, asking);
-      return usedAmounts((await store.look(signal)).vms.map(({ value }) => value).filter(({ node }) => node === 'n4')).vms;
+      await beginTask(
+        deps,
+        { name: 'accepted', kind: 'vm.start', plan: async (found) => ({ records: [found as VmRecord] }) },
+        asking,
+      );
+      return usedAmounts((await store.look(signal)).vms.map(({ value }) => value).filter(({ node }) => node === 'n4'))
+        .vms;
     };
     expect(await countAfterStart({ actor: { name: 'quorate' }, signal })).toBe(0);
-    expect(await countAfterStart({ actor: { name: 'ada' }, once: { seed: () => Buffer.alloc(32), isRepeat: false }, signal })).toBe(1);
+    expect(
+      await countAfterStart({
+        actor: { name: 'ada' },
+        once: { seed: () => Buffer.alloc(32), isRepeat: false },
+        signal,
+      }),
+    ).toBe(1);
   });
 
   it('are not taken from another node on its word', async () => {
@@ -115,10 +151,24 @@ describe('the machines that a node tells of', () => {
 
   it('are waited for: nothing is done on a restored record while a node that may have the machine is silent', async () => {
     await record(specOf('hidden'), 'n1', GENERATION - 1);
-    const links = { linked: () => ['n1'], call: async ({ node }: { node: string }) => (node === 'n1' ? { vms: [] } : Promise.reject(new Error('silent'))) };
+    const links = {
+      linked: () => ['n1'],
+      call: async ({ node }: { node: string }) => (node === 'n1' ? { vms: [] } : Promise.reject(new Error('silent'))),
+    };
     const observer = { feed: { get: () => ({ members: [] }) } };
-    const deps = { etcd: server.client, store: createVmsStore(server.client), generation: GENERATION, links, observer, nodes: async () => [{ name: 'n2' }] };
-    const wish = { name: 'hidden', kind: 'vm.delete', plan: () => Promise.reject(new Error('it was planned')) } as const;
+    const deps = {
+      etcd: server.client,
+      store: createVmsStore(server.client),
+      generation: GENERATION,
+      links,
+      observer,
+      nodes: async () => [{ name: 'n2' }],
+    };
+    const wish = {
+      name: 'hidden',
+      kind: 'vm.delete',
+      plan: () => Promise.reject(new Error('it was planned')),
+    } as const;
     await expect(beginTask(deps as unknown as VmsDeps, wish, { actor: { name: 'ada' }, signal })).rejects.toThrow(
       'cannot locate VM hidden after the cluster was restored or recovered, because these nodes have not reported their VMs yet: n2',
     );
@@ -132,8 +182,16 @@ describe('the machines that a node tells of', () => {
 
   it('do not take a restored record with a token from before the record was written', async () => {
     const offsets = createFenceOffsetStore(server.client);
-    await offsets.replace(await offsets.read(signal), { generation: GENERATION - 1, offset: 2_000_000_000n, floor: 2_000_000_000n }, signal);
-    await offsets.replace(await offsets.read(signal), { generation: GENERATION, offset: 1n, floor: 3_000_000_000n }, signal);
+    await offsets.replace(
+      await offsets.read(signal),
+      { generation: GENERATION - 1, offset: 2_000_000_000n, floor: 2_000_000_000n },
+      signal,
+    );
+    await offsets.replace(
+      await offsets.read(signal),
+      { generation: GENERATION, offset: 1n, floor: 3_000_000_000n },
+      signal,
+    );
     const spec = { ...specOf('left-before'), ha: true };
     await record(spec, 'n1', GENERATION - 1);
     await compare('n2', { n2: [spec] }, 'stopped');

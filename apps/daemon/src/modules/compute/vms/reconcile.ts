@@ -10,9 +10,9 @@ import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error
 import { highest } from '@quorate/core/restore/revision-bump';
 import { withTimeout } from '@quorate/kit/abort';
 import { commit } from '../../../platform/store/txn';
-import type { VmRecord, VmRow, VmsLook } from './store';
 import { confirm, isConfirmed, lastFenceBefore, mayKnowBetter, wantedBy } from './confirm';
 import type { VmsDeps } from './deps';
+import type { VmRecord, VmRow, VmsLook } from './store';
 import { beginTask, isAlive, openJobOf } from './tasks';
 import { askNodes } from './view';
 
@@ -25,7 +25,11 @@ const QUORATE = { name: 'quorate' };
 
 type Kept = { readonly node: string; readonly spec: VmSpec; readonly status: VmStatus; readonly fence: string };
 /** `forget`: what the node keeps is left over from before the machine went elsewhere. */
-type Step = { readonly row: VmRow; readonly modRevision: bigint; readonly told?: string } | 'forget' | 'confirmed' | null;
+type Step =
+  | { readonly row: VmRow; readonly modRevision: bigint; readonly told?: string }
+  | 'forget'
+  | 'confirmed'
+  | null;
 
 export const createReconciling = (deps: VmsDeps) => {
   const { clock, links, logger, signal } = deps;
@@ -42,7 +46,11 @@ export const createReconciling = (deps: VmsDeps) => {
         signal.throwIfAborted();
         // Somebody else got further.
         if (!isAppError(error, 'CONFLICT')) tries += 1;
-        if (tries > TRIES) return logger.warn({ node, chain: errorChain(error) }, 'failed to reconcile the VMs on a node with their records');
+        if (tries > TRIES)
+          return logger.warn(
+            { node, chain: errorChain(error) },
+            'failed to reconcile the VMs on a node with their records',
+          );
         busy.set(node, true);
         await clock.sleep(AGAIN_MS * (0.5 + Math.random()), signal);
       }
@@ -59,7 +67,8 @@ export const createReconciling = (deps: VmsDeps) => {
     const follow = async (): Promise<void> => {
       // Most are done by then, and the reads of a watch have not held them up.
       await deps.clock.sleep(1_000, signal);
-      for await (const { phase } of deps.queue.jobs.watch(jobId, signal)) if (phase === 'failed' || phase === 'cancelled') return soon(node);
+      for await (const { phase } of deps.queue.jobs.watch(jobId, signal))
+        if (phase === 'failed' || phase === 'cancelled') return soon(node);
     };
     void follow().catch(() => undefined);
   };
@@ -81,13 +90,19 @@ export const reconcile = async (deps: VmsDeps, node: string): Promise<void> => {
   for (const kept of vms.slice(0, NODE_VMS_MAX)) {
     const step = await decide(deps, look, { ...kept, node });
     if (step === 'confirmed') isAnyConfirmed = true;
-    else if (step === 'forget') await links.call({ node, call: vmCalls.undefine }, { id: kept.spec.id, fence: String(look.revision + offset) }, calling());
+    else if (step === 'forget')
+      await links.call(
+        { node, call: vmCalls.undefine },
+        { id: kept.spec.id, fence: String(look.revision + offset) },
+        calling(),
+      );
     else if (step !== null) look = await write(deps, look, step);
   }
   // Those are compared as they are now.
   if (isAnyConfirmed) return reconcile(deps, node);
   const known = new Set(vms.map(({ spec }) => spec.id));
-  for (const record of look.vms) if (record.value.node === node && !known.has(record.value.spec.id)) await takeOutUnmade(deps, record);
+  for (const record of look.vms)
+    if (record.value.node === node && !known.has(record.value.spec.id)) await takeOutUnmade(deps, record);
 };
 
 const decide = async (deps: VmsDeps, look: VmsLook, kept: Kept): Promise<Step> => {
@@ -103,11 +118,15 @@ const decide = async (deps: VmsDeps, look: VmsLook, kept: Kept): Promise<Step> =
   }
   const { value: row, modRevision } = found;
   if (!isConfirmed(deps, row))
-    return mayKnowBetter(row, kept, await lastFenceBefore(deps, found, signal)) ? confirm(deps, found, signal).then(() => 'confirmed') : null;
+    return mayKnowBetter(row, kept, await lastFenceBefore(deps, found, signal))
+      ? confirm(deps, found, signal).then(() => 'confirmed')
+      : null;
   if (isRunning || isAlive(await openJobOf(deps, row, signal))) return null;
   // One that could not be started takes no memory.
   if (row.node === node)
-    return row.wanted === 'running' && row.task?.isDone === false && !row.spec.ha ? { row: { ...row, wanted: 'stopped' }, modRevision } : null;
+    return row.wanted === 'running' && row.task?.isDone === false && !row.spec.ha
+      ? { row: { ...row, wanted: 'stopped' }, modRevision }
+      : null;
   return row.spec.ha || (await askNodes(deps, [row.node], signal)).get(row.node)?.has(spec.id) ? 'forget' : null;
 };
 
@@ -117,7 +136,15 @@ const adoption = ({ vms, unreadable }: VmsLook, { node, spec, status }: Kept, ge
   if (vms.filter(({ value }) => value.node === node).length >= NODE_VMS_MAX) return null;
   if (unreadable.includes(name) || vms.some(({ value }) => value.spec.name === name)) return null;
   // The cluster cannot verify who created the VM, so the record names the node that reported it.
-  const row: VmRow = { v: 1, spec: { ...spec, name, createdBy: `node:${node}` }, node, wanted: wantedBy(status), task: null, generation, isAdopted: true };
+  const row: VmRow = {
+    v: 1,
+    spec: { ...spec, name, createdBy: `node:${node}` },
+    node,
+    wanted: wantedBy(status),
+    task: null,
+    generation,
+    isAdopted: true,
+  };
   return {
     row,
     modRevision: 0n,
@@ -126,18 +153,29 @@ const adoption = ({ vms, unreadable }: VmsLook, { node, spec, status }: Kept, ge
 };
 
 /** Resolves to the look as it is after that write, and before any other. */
-const write = async (deps: VmsDeps, look: VmsLook, { row, modRevision, told }: Exclude<Step, string | null>): Promise<VmsLook> => {
+const write = async (
+  deps: VmsDeps,
+  look: VmsLook,
+  { row, modRevision, told }: Exclude<Step, string | null>,
+): Promise<VmsLook> => {
   const { events, signal, store } = deps;
   const { name } = row.spec;
   const { turn } = look;
-  const event = told === undefined ? [] : [await events.toPut({ type: 'vm.adopted', subject: name, detail: told }, signal)];
+  const event =
+    told === undefined ? [] : [await events.toPut({ type: 'vm.adopted', subject: name, detail: told }, signal)];
   const written = await commit(
     deps,
-    { compares: [...turn.compares, store.unchanged(name, modRevision)], then: [...turn.then, store.put(row), ...event] },
+    {
+      compares: [...turn.compares, store.unchanged(name, modRevision)],
+      then: [...turn.then, store.put(row), ...event],
+    },
     { signal },
   );
   if (!written.ok) throw new AppError('CONFLICT', { message: `VM ${name} was modified concurrently` });
-  const vms = [...look.vms.filter(({ value }) => value.spec.name !== name), { value: row, modRevision: written.revision }];
+  const vms = [
+    ...look.vms.filter(({ value }) => value.spec.name !== name),
+    { value: row, modRevision: written.revision },
+  ];
   return { ...look, vms, turn: store.turnAfter(written.revision) };
 };
 
@@ -150,13 +188,16 @@ const takeOutUnmade = async (deps: VmsDeps, record: VmRecord): Promise<void> => 
   // The original of a clone names that job as well.
   if (job?.payload['name'] !== spec.name || isAlive(job)) return;
   const plan = async (found: VmRecord | null) => {
-    if (found?.modRevision !== record.modRevision) throw new AppError('CONFLICT', { message: `VM ${spec.name} was modified concurrently` });
+    if (found?.modRevision !== record.modRevision)
+      throw new AppError('CONFLICT', { message: `VM ${spec.name} was modified concurrently` });
     return { records: [{ ...found, value: { ...found.value, wanted: 'stopped' } }] } as const;
   };
   await beginTask(deps, { name: spec.name, kind: 'vm.delete', plan }, { actor: QUORATE, signal });
 };
 
-const HAPPENINGS: Partial<Record<VmStatus['state'], readonly [type: 'vm.started' | 'vm.stopped' | 'vm.failed', words: string]>> = {
+const HAPPENINGS: Partial<
+  Record<VmStatus['state'], readonly [type: 'vm.started' | 'vm.stopped' | 'vm.failed', words: string]>
+> = {
   running: ['vm.started', 'is running again'],
   'powered-off': ['vm.stopped', 'was shut down by the guest'],
   crashed: ['vm.failed', 'crashed'],
@@ -172,14 +213,19 @@ export const hear = async (deps: VmsDeps, { status, node, signal }: Told): Promi
   const { events, store } = deps;
   const [type, words] = HAPPENINGS[status.state] ?? [];
   while (type !== undefined) {
-    const found = (await store.look(signal)).vms.find(({ value }) => value.spec.id === status.id && value.node === node);
+    const found = (await store.look(signal)).vms.find(
+      ({ value }) => value.spec.id === status.id && value.node === node,
+    );
     if (found === undefined || found.value.heardSince === status.since) break;
     const { value: row, modRevision } = found;
     const { name, ha } = row.spec;
     const isBusy = isAlive(await openJobOf(deps, row, signal));
     const wanted = isBusy || (ha && status.state === 'crashed') ? row.wanted : wantedBy(status);
     const detail = `VM ${name} on node ${node} ${words}${status.detail === null ? '' : `: ${status.detail.slice(0, 300)}`}`;
-    const then = [store.put({ ...row, wanted, heardSince: status.since }), await events.toPut({ type, subject: name, detail }, signal)];
+    const then = [
+      store.put({ ...row, wanted, heardSince: status.since }),
+      await events.toPut({ type, subject: name, detail }, signal),
+    ];
     if ((await commit(deps, { compares: [store.unchanged(name, modRevision)], then }, { signal })).ok) break;
   }
   return {};

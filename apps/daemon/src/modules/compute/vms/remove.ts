@@ -3,8 +3,8 @@ import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { hasProcess, ownVolumesOf } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
-import { isRetryableVmJobError } from '../vm-job';
 import { commit } from '../../../platform/store/txn';
+import { isRetryableVmJobError } from '../vm-job';
 import type { VmsDeps } from './deps';
 import type { Working } from './tasks';
 import { askNodes } from './view';
@@ -31,7 +31,8 @@ export const remove = async (deps: VmsDeps, at: Working): Promise<'removed'> => 
   const isKnown = await isKnownThere(at);
   if (isKnown) await call(vmCalls.stop, { ...fenced, waitMs: 0, isForced: true });
   // One that was never made must not wait for a pool that could not take it.
-  const unlessUnmade = (error: unknown) => (!isKnown && isAppError(error, 'POOL_UNUSABLE') ? undefined : Promise.reject(error));
+  const unlessUnmade = (error: unknown) =>
+    !isKnown && isAppError(error, 'POOL_UNUSABLE') ? undefined : Promise.reject(error);
   for (const volume of ownVolumesOf(spec)) await call(volumeCalls.remove, { volume }).catch(unlessUnmade);
   if (isKnown) await call(vmCalls.undefine, fenced);
   for (;;) {
@@ -39,9 +40,27 @@ export const remove = async (deps: VmsDeps, at: Working): Promise<'removed'> => 
     const found = vms.find(({ value }) => value.spec.id === spec.id);
     if (found === undefined) return 'removed';
     const isShared = spec.disks.some(({ volume }) => volume.pool.path !== null);
-    const then = [...turn.then, store.remove(spec.name), ...(isShared || found.value.movedBy !== undefined ? [store.putDeleted(spec.id)] : [])];
-    if (!(await commit(deps, { compares: [...turn.compares, store.unchanged(spec.name, found.modRevision)], then }, { signal: run.signal })).ok) continue;
-    if (isKnown) deps.events.record({ type: 'vm.deleted', subject: spec.name, detail: `VM ${spec.name} was deleted from node ${row.node}` });
+    const then = [
+      ...turn.then,
+      store.remove(spec.name),
+      ...(isShared || found.value.movedBy !== undefined ? [store.putDeleted(spec.id)] : []),
+    ];
+    if (
+      !(
+        await commit(
+          deps,
+          { compares: [...turn.compares, store.unchanged(spec.name, found.modRevision)], then },
+          { signal: run.signal },
+        )
+      ).ok
+    )
+      continue;
+    if (isKnown)
+      deps.events.record({
+        type: 'vm.deleted',
+        subject: spec.name,
+        detail: `VM ${spec.name} was deleted from node ${row.node}`,
+      });
     return 'removed';
   }
 };
@@ -58,4 +77,5 @@ export const orNothing = async (deps: VmsDeps, at: Working, make: () => Promise<
   }
 };
 
-const isKnownThere = async ({ row, call }: Working): Promise<boolean> => (await call(vmCalls.list, {})).vms.some(({ id }) => id === row.spec.id);
+const isKnownThere = async ({ row, call }: Working): Promise<boolean> =>
+  (await call(vmCalls.list, {})).vms.some(({ id }) => id === row.spec.id);

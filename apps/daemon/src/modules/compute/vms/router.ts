@@ -32,7 +32,9 @@ const SNAPSHOT = `${ONE}/snapshots/{snapshot}`;
 const Named = NamedVmSchema.strict();
 const OfSnapshot = VmSnapshotInputSchema.strict();
 
-const read = (path: RestMeta['path'], summary: string) => ({ rest: { method: 'GET', path, status: 200, tag: 'vms', summary } as const });
+const read = (path: RestMeta['path'], summary: string) => ({
+  rest: { method: 'GET', path, status: 200, tag: 'vms', summary } as const,
+});
 /** Answers when its job is recorded. */
 const task = (method: RestMeta['method'], path: RestMeta['path'], summary: string) =>
   operatorProcedure.meta({ rest: { method, path, status: 202, tag: 'vms', summary } }).output(VmTaskSchema);
@@ -67,7 +69,11 @@ export const vmsRouter = t.router({
   clone: task('POST', `${ONE}/clone`, 'Clone a stopped VM')
     .input(CloneVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.clone(input, changeOf(ctx, signal))),
-  migrate: task('POST', `${ONE}/migrate`, 'Migrate a VM to another node or storage pool, using live migration if possible')
+  migrate: task(
+    'POST',
+    `${ONE}/migrate`,
+    'Migrate a VM to another node or storage pool, using live migration if possible',
+  )
     .input(MoveVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.move(input, changeOf(ctx, signal))),
   edit: task('PATCH', ONE, "Update a VM's configuration (changes to a running VM take effect at its next start)")
@@ -79,7 +85,11 @@ export const vmsRouter = t.router({
   stop: task('POST', `${ONE}/stop`, 'Shut down a VM gracefully (ACPI), or power it off with `force`')
     .input(StopVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.stop(input, changeOf(ctx, signal))),
-  reboot: task('POST', `${ONE}/reboot`, 'Shut down a VM gracefully (ACPI) and start it again, applying pending configuration changes')
+  reboot: task(
+    'POST',
+    `${ONE}/reboot`,
+    'Shut down a VM gracefully (ACPI) and start it again, applying pending configuration changes',
+  )
     .input(RebootVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.reboot(input, changeOf(ctx, signal))),
   reset: task('POST', `${ONE}/reset`, 'Hard-reset a VM')

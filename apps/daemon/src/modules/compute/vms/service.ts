@@ -9,12 +9,11 @@ import { moveAsks } from '@quorate/core/compute/move-calls';
 import { TASK_KINDS, type TaskKindName } from '@quorate/core/compute/task-kinds';
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
 import { vmAsks } from '@quorate/core/compute/vm-calls';
-import { z } from 'zod';
 import { lazy } from '@quorate/kit/lazy';
-import { machinesKind } from '../vm-job';
-import type { JobRun } from '../../jobs/job-kind';
 import { createRateLimit } from '@quorate/kit/rate-limit';
-import { createVmsStore } from './store';
+import { z } from 'zod';
+import type { JobRun } from '../../jobs/job-kind';
+import { machinesKind } from '../vm-job';
 import { createClaims } from './claims';
 import { type Neighbours, type VmsDeps, type VmsHere } from './deps';
 import { superviseClaims } from './failover';
@@ -25,6 +24,7 @@ import { createMoves, moveKind } from './move';
 import { judge } from './move-verdict';
 import { rebootKind } from './reboot';
 import { createReconciling, hear } from './reconcile';
+import { createVmsStore } from './store';
 import { createView } from './view';
 
 /** Of one node: each costs a look, a write and an event. */
@@ -96,7 +96,8 @@ const answerNodes = (deps: VmsDeps, reconcile: (node: string) => void): void => 
     const verdict = await judge(deps, { ...asked, ...by });
     const later = () => clock.sleep(SETTLED_MS, deps.signal).then(() => reconcile(by.node));
     // It may have no record.
-    if (verdict.is === 'here' && (verdict.isStale || asked.mark.generation !== deps.generation)) void later().catch(() => undefined);
+    if (verdict.is === 'here' && (verdict.isStale || asked.mark.generation !== deps.generation))
+      void later().catch(() => undefined);
     return verdict;
   });
   links.answer(claimAsks.hold, claims.hold);

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Op } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { keysIn } from '../../../platform/store/keys';
 import { createVmsStore, type VmRow, type VmsLook } from './store';
 
@@ -17,8 +17,23 @@ afterAll(() => {
 });
 
 const rowOf = (name: string): VmRow => {
-  const rest = { iso: null, seed: null, nics: [], ha: false, startOrder: 100, snapshots: [], createdAt: '2026-01-01T00:00:00.000Z', createdBy: 'ada' };
-  return { v: 1, spec: { id: randomUUID(), name, cpus: 1, memoryBytes: 2 ** 24, disks: [], ...rest }, node: 'n1', wanted: 'running', task: null };
+  const rest = {
+    iso: null,
+    seed: null,
+    nics: [],
+    ha: false,
+    startOrder: 100,
+    snapshots: [],
+    createdAt: '2026-01-01T00:00:00.000Z',
+    createdBy: 'ada',
+  };
+  return {
+    v: 1,
+    spec: { id: randomUUID(), name, cpus: 1, memoryBytes: 2 ** 24, disks: [], ...rest },
+    node: 'n1',
+    wanted: 'running',
+    task: null,
+  };
 };
 const writeOn = async (look: VmsLook, ...ops: Op[]) =>
   (await server.client.txn({ compares: look.turn.compares, then: [...look.turn.then, ...ops] }, { signal })).succeeded;

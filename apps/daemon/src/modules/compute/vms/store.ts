@@ -4,8 +4,8 @@
  */
 import { randomUUID } from 'node:crypto';
 import { VmSpecSchema } from '@quorate/core/compute/vm';
-import { z } from 'zod';
 import type { Compare, Op } from '@quorate/etcd/api';
+import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keysIn } from '../../../platform/store/keys';
 import { createCodec, createRecords, type RecordsEtcd, readable, type Stored } from '../../../platform/store/records';
@@ -48,7 +48,15 @@ const RowSchema = z.object({
   isStranded: z.boolean().optional(),
   /** The newest job that was made for it: it alone may change the machine. `isDone`: it has done so. `asked` tells a repeat of the request from another. */
   // `kind` is not an enum, so that a record with a task kind from a newer version stays readable.
-  task: z.object({ jobId: z.string(), kind: z.string(), isDone: z.boolean(), asked: z.string(), generation: z.number().int() }).nullable(),
+  task: z
+    .object({
+      jobId: z.string(),
+      kind: z.string(),
+      isDone: z.boolean(),
+      asked: z.string(),
+      generation: z.number().int(),
+    })
+    .nullable(),
 });
 export type VmRow = z.infer<typeof RowSchema>;
 export type VmRecord = Pick<Stored<VmRow>, 'value' | 'modRevision'>;

@@ -17,7 +17,12 @@ export const survey = async (deps: VmsDeps, signal: AbortSignal) => {
   const [nodes, pools] = await Promise.all([deps.nodes(signal), deps.pools.usable(signal)]);
   const vms = look.vms.flatMap(({ value: { spec, node, wanted, move, task } }) => {
     const isMoving = move !== undefined && move.to !== node && task?.kind === 'vm.move';
-    return (isMoving ? [node, move.to] : [node]).map((on) => ({ name: spec.name, node: on, memoryBytes: spec.memoryBytes, isRunning: wanted === 'running' }));
+    return (isMoving ? [node, move.to] : [node]).map((on) => ({
+      name: spec.name,
+      node: on,
+      memoryBytes: spec.memoryBytes,
+      isRunning: wanted === 'running',
+    }));
   });
 
   /** Throws NOT_FOUND. */
@@ -41,10 +46,17 @@ export const survey = async (deps: VmsDeps, signal: AbortSignal) => {
       const others = othersThan(wish.name);
       const asked = nodes.filter((node) => isInService(node) && node.name === (wish.node ?? node.name));
       const lacking = new Map(
-        await Promise.all(asked.map(async ({ name }) => [name, await deps.networks.lacks({ nics, node: name, others }, signal)] as const)),
+        await Promise.all(
+          asked.map(
+            async ({ name }) => [name, await deps.networks.lacks({ nics, node: name, others }, signal)] as const,
+          ),
+        ),
       );
       const row = look.vms.find(({ value }) => value.spec.name === wish.name)?.value;
-      const pinned = row === undefined || wish.node === row.node ? null : whyPinned(row, { pools, networks: await deps.networks.places(signal) });
+      const pinned =
+        row === undefined || wish.node === row.node
+          ? null
+          : whyPinned(row, { pools, networks: await deps.networks.places(signal) });
       if (pinned !== null) for (const { name } of asked) if (name !== row?.node) lacking.set(name, pinned);
       const wanted = wish.pools.map(({ name, bytes }) => ({ pool: { name, nodes: pool(name).nodes }, bytes }));
       return placeVm({ ...wish, pools: wanted, lacks: (node) => lacking.get(node) ?? null }, { nodes, vms });

@@ -9,26 +9,36 @@ import { hasTaskTrait, type TaskKindName } from '@quorate/core/compute/task-kind
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { z } from 'zod';
+import { type Change, commit, type Txn } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import { machinesJob } from '../vm-job';
-import { type Change, commit, type Txn } from '../../../platform/store/txn';
-import type { VmRecord, VmRow } from './store';
 import { confirm, isConfirmed } from './confirm';
 import type { VmsDeps } from './deps';
+import type { VmRecord, VmRow } from './store';
 
 /** Throws NOT_FOUND. */
 export const findVm = async ({ store }: Pick<VmsDeps, 'store'>, name: string, signal: AbortSignal): Promise<VmRecord> =>
   (await store.get(name, signal)) ?? throwVmNotFound(name);
 
 export const throwVmNotFound = (name: string): never => {
-  throw new AppError('NOT_FOUND', { message: `VM ${name} does not exist`, hint: 'Run "quorate vm list" to list the VMs.', data: { name } });
+  throw new AppError('NOT_FOUND', {
+    message: `VM ${name} does not exist`,
+    hint: 'Run "quorate vm list" to list the VMs.',
+    data: { name },
+  });
 };
 
 /** The job of a task that has not done its work; null: it has, or is not kept any more. */
-export const openJobOf = ({ queue }: Pick<VmsDeps, 'queue'>, { task }: VmRow, signal: AbortSignal): Promise<Job | null> =>
+export const openJobOf = (
+  { queue }: Pick<VmsDeps, 'queue'>,
+  { task }: VmRow,
+  signal: AbortSignal,
+): Promise<Job | null> =>
   task === null || task.isDone
     ? Promise.resolve(null)
-    : queue.jobs.show(task.jobId, signal).catch((error: unknown) => (isAppError(error, 'NOT_FOUND') ? null : Promise.reject(error)));
+    : queue.jobs
+        .show(task.jobId, signal)
+        .catch((error: unknown) => (isAppError(error, 'NOT_FOUND') ? null : Promise.reject(error)));
 
 /** Whether it may still run by itself. */
 export const isAlive = (job: Job | null): job is Job => job !== null && !isJobSettled(job.phase);
@@ -70,12 +80,17 @@ export type Asking = Pick<Change, 'actor' | 'signal'> & Partial<Pick<Change, 'on
  *
  * @throws The errors of `plan`, and those of an etcd write.
  */
-export const beginTask = async (deps: VmsDeps, { name, kind, plan }: TaskWish, { actor, once, signal }: Asking): Promise<VmTask> => {
+export const beginTask = async (
+  deps: VmsDeps,
+  { name, kind, plan }: TaskWish,
+  { actor, once, signal }: Asking,
+): Promise<VmTask> => {
   const { generation, store } = deps;
   const asked = once?.seed(`task of ${name}`).toString('hex', 0, 8) ?? '';
   for (;;) {
     const found = await store.get(name, signal);
-    if (asked !== '' && found?.value.task?.asked === asked) return { name, node: found.value.node, jobId: found.value.task.jobId };
+    if (asked !== '' && found?.value.task?.asked === asked)
+      return { name, node: found.value.node, jobId: found.value.task.jobId };
     if (found !== null && !isConfirmed(deps, found.value)) {
       await confirm(deps, found, signal);
       continue;
@@ -106,13 +121,21 @@ export type Working = {
   /** Names the machine and the attempt in a call. */
   readonly fenced: { readonly id: string; readonly fence: string };
   /** Of the machine's node. `step` names long work, which outlives this replica. */
-  readonly call: <I extends z.ZodType, O extends z.ZodType>(call: NodeCall<I, O>, input: z.input<I>, step?: string) => Promise<z.output<O>>;
+  readonly call: <I extends z.ZodType, O extends z.ZodType>(
+    call: NodeCall<I, O>,
+    input: z.input<I>,
+    step?: string,
+  ) => Promise<z.output<O>>;
 };
 /** What the work makes of the record, with the end of the task; nothing: it stays as it is. `removed`: the work has taken it out itself. */
 type Outcome = ((row: VmRow) => VmRow) | 'removed' | undefined;
 
 /** Changes a record as long as it names this job. Throws JOB_LEASE_LOST when it does not. */
-export const saveUnder = async (deps: VmsDeps, { name, run }: { readonly name: string; readonly run: JobRun }, change: (row: VmRow) => VmRow) => {
+export const saveUnder = async (
+  deps: VmsDeps,
+  { name, run }: { readonly name: string; readonly run: JobRun },
+  change: (row: VmRow) => VmRow,
+) => {
   const { store } = deps;
   for (;;) {
     const found = await store.get(name, run.signal);
@@ -132,10 +155,16 @@ export type TaskWork<Shape extends z.ZodRawShape, Result = Outcome> = {
   /** Must bear being repeated from its beginning. */
   readonly work: (payload: z.output<z.ZodObject<Shape>>, working: Working) => Promise<Result>;
 };
-export type TaskKind = { readonly kind: TaskKindName; readonly run: (payload: { readonly name: string }, run: JobRun) => Promise<void> };
+export type TaskKind = {
+  readonly kind: TaskKindName;
+  readonly run: (payload: { readonly name: string }, run: JobRun) => Promise<void>;
+};
 
 /** The handler of a kind of task. */
-export const taskKind = <Shape extends z.ZodRawShape>(deps: VmsDeps, { kind, shape, work }: TaskWork<Shape>): TaskKind => ({
+export const taskKind = <Shape extends z.ZodRawShape>(
+  deps: VmsDeps,
+  { kind, shape, work }: TaskWork<Shape>,
+): TaskKind => ({
   kind,
   run: async ({ name, ...payload }, run) => {
     const row = (await deps.store.get(name, run.signal))?.value;
@@ -144,7 +173,10 @@ export const taskKind = <Shape extends z.ZodRawShape>(deps: VmsDeps, { kind, sha
     if (row.task.isDone) return;
     // The machine may have lived on since the snapshot: going back to a snapshot of its own, or a stop, is nothing to do twice.
     if (row.task.generation !== deps.generation)
-      throw new AppError('CONFLICT', { message: 'the cluster was restored or recovered after this operation was requested; request the operation again' });
+      throw new AppError('CONFLICT', {
+        message:
+          'the cluster was restored or recovered after this operation was requested; request the operation again',
+      });
     if (row.spec.ha && !hasTaskTrait(kind, 'opensNoDisk')) await deps.claims.requireFormerRunOut(name, run.signal);
     const outcome = await work(z.object(shape).parse(payload), workingOn(deps, row, run));
     if (outcome !== 'removed') await saveUnder(deps, { name, run }, (now) => done(outcome?.(now) ?? now));
@@ -163,4 +195,5 @@ const workingOn = ({ links }: VmsDeps, row: VmRow, run: JobRun): Working => ({
     }),
 });
 
-const overtaken = (name: string): AppError => new AppError('JOB_LEASE_LOST', { message: `another job has taken over VM ${name}`, data: { isFinal: true } });
+const overtaken = (name: string): AppError =>
+  new AppError('JOB_LEASE_LOST', { message: `another job has taken over VM ${name}`, data: { isFinal: true } });

@@ -5,9 +5,9 @@ import { hasProcess, type VmStatus } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
-import type { VmRow } from './store';
 import type { VmsDeps } from './deps';
 import { quotaOf, usedAmounts } from './quota';
+import type { VmRow } from './store';
 import { findVm, isAlive, openJobOf } from './tasks';
 
 /** For decisions that wait and ask again when a node is silent. A node answers from memory. */
@@ -17,18 +17,26 @@ const LOG_BYTES = 64 * 1024;
 /** By node, and there by id; a node that does not answer is left out. */
 export type Heard = ReadonlyMap<string, ReadonlyMap<string, VmStatus>>;
 
-export const askNodes = ({ links }: Pick<VmsDeps, 'links'>, nodes: Iterable<string>, signal: AbortSignal): Promise<Heard> =>
-  listVms({ links, timeoutMs: () => ASK_MS }, nodes, signal);
+export const askNodes = (
+  { links }: Pick<VmsDeps, 'links'>,
+  nodes: Iterable<string>,
+  signal: AbortSignal,
+): Promise<Heard> => listVms({ links, timeoutMs: () => ASK_MS }, nodes, signal);
 
 /** Like `askNodes`, for states that are shown to people. It waits longer, so that the VMs of a slow node are not shown as unknown. */
-export const askNodesPatiently = ({ links }: Pick<VmsDeps, 'links'>, nodes: Iterable<string>, signal: AbortSignal): Promise<Heard> =>
-  listVms({ links, timeoutMs: links.statusTimeoutMs }, nodes, signal);
+export const askNodesPatiently = (
+  { links }: Pick<VmsDeps, 'links'>,
+  nodes: Iterable<string>,
+  signal: AbortSignal,
+): Promise<Heard> => listVms({ links, timeoutMs: links.statusTimeoutMs }, nodes, signal);
 
 type Listing = Pick<VmsDeps, 'links'> & { readonly timeoutMs: (node: string) => number };
 
 const listVms = async ({ links, timeoutMs }: Listing, nodes: Iterable<string>, signal: AbortSignal): Promise<Heard> => {
   const ask = async (node: string) => {
-    const answer = await links.call({ node, call: vmCalls.list }, {}, { signal: withTimeout(signal, timeoutMs(node)) }).catch(() => null);
+    const answer = await links
+      .call({ node, call: vmCalls.list }, {}, { signal: withTimeout(signal, timeoutMs(node)) })
+      .catch(() => null);
     return answer === null ? [] : [[node, new Map(answer.vms.map((status) => [status.id, status]))] as const];
   };
   const heard = new Map((await Promise.all([...new Set(nodes)].map(ask))).flat());
@@ -37,7 +45,11 @@ const listVms = async ({ links, timeoutMs }: Listing, nodes: Iterable<string>, s
 };
 
 /** Throws VM_STATE while it has a process, NODE_UNREACHABLE when nobody can tell. `to`: "clone it". */
-export const requireStopped = async (deps: VmsDeps, { row, to }: { readonly row: VmRow; readonly to: string }, signal: AbortSignal): Promise<void> => {
+export const requireStopped = async (
+  deps: VmsDeps,
+  { row, to }: { readonly row: VmRow; readonly to: string },
+  signal: AbortSignal,
+): Promise<void> => {
   const { name, id } = row.spec;
   const { vms } = await deps.links.call({ node: row.node, call: vmCalls.list }, {}, { signal });
   const state = vms.find((status) => status.id === id)?.state ?? 'stopped';
@@ -48,18 +60,29 @@ export const requireStopped = async (deps: VmsDeps, { row, to }: { readonly row:
     });
 };
 
-const toVm = async (deps: VmsDeps, { row, heard }: { readonly row: VmRow; readonly heard: Heard }, signal: AbortSignal): Promise<Vm> => {
+const toVm = async (
+  deps: VmsDeps,
+  { row, heard }: { readonly row: VmRow; readonly heard: Heard },
+  signal: AbortSignal,
+): Promise<Vm> => {
   const { spec, node } = row;
   const job = await openJobOf(deps, row, signal);
   const task = isAlive(job) ? { jobId: job.id, kind: job.kind } : null;
   const failed = task === null && job?.phase !== 'cancelled' ? job : null;
   const status = heard.get(node)?.get(spec.id);
-  const unknown = heard.has(node) ? `node ${node} has not reported this VM${task === null ? '' : ' yet'}` : `node ${node} is not responding`;
+  const unknown = heard.has(node)
+    ? `node ${node} has not reported this VM${task === null ? '' : ' yet'}`
+    : `node ${node} is not responding`;
   return {
     ...spec,
     node,
     ...(status ?? { state: 'unknown', since: null, detail: unknown, pid: null, isRestartNeeded: false }),
-    disks: spec.disks.map(({ volume, sizeBytes, image }) => ({ pool: volume.pool.name, volume: volume.name, sizeBytes, image })),
+    disks: spec.disks.map(({ volume, sizeBytes, image }) => ({
+      pool: volume.pool.name,
+      volume: volume.name,
+      sizeBytes,
+      image,
+    })),
     iso: spec.iso?.image ?? null,
     nics: spec.nics.map((nic) => ({ ...nic, network: nic.network.name })),
     task,

@@ -1,15 +1,22 @@
 /** What people do with files. One is acknowledged (`isSafe`) only when its record says so and a majority of the voters has the bytes on disk. */
 import { Readable } from 'node:stream';
-import type { DeleteFileInput, FileContent, FileUpload, GetFileOutput, ListFilesOutput, StoredFile } from '@quorate/core/api/files';
+import type {
+  DeleteFileInput,
+  FileContent,
+  FileUpload,
+  GetFileOutput,
+  ListFilesOutput,
+  StoredFile,
+} from '@quorate/core/api/files';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
-import type { Here } from '../../../platform/context';
 import { raceAbort } from '@quorate/kit/abort';
 import type { ByteRange, Transfer, TransferTickets } from '@quorate/kit/transfer-tickets';
-import type { FileRecord, FilesNow, FilesStore } from './store';
+import type { Here } from '../../../platform/context';
 import type { AuditedChange } from '../../../platform/store/txn';
 import { type Answer, bytesAt, describeFile, hasWhole, isMajority, nobodyHas, type Part, type Peers } from './peers';
 import type { Shelf } from './shelf';
+import type { FileRecord, FilesNow, FilesStore } from './store';
 
 export type FilesDeps = Pick<Here, 'clock' | 'config'> & {
   readonly store: FilesStore;
@@ -35,7 +42,11 @@ export const createFiles = (deps: FilesDeps) => {
     list: async (signal: AbortSignal): Promise<ListFilesOutput> => {
       const { files } = await store.read(signal);
       const answers = files.length === 0 ? [] : await peers.answers(signal);
-      return { files: files.map((file) => describeFile(file, answers)), usedBytes: bytesOf(files), quotaBytes: deps.config.files.quota_bytes };
+      return {
+        files: files.map((file) => describeFile(file, answers)),
+        usedBytes: bytesOf(files),
+        quotaBytes: deps.config.files.quota_bytes,
+      };
     },
     /** Throws NOT_FOUND. */
     get: async (name: string, signal: AbortSignal): Promise<GetFileOutput> => {
@@ -52,19 +63,25 @@ export const createFiles = (deps: FilesDeps) => {
       const file = await admit(deps, { what: 'download', leave }, signal);
       const { sha256, sizeBytes } = file;
       if (range !== null && range.first >= sizeBytes)
-        throw new AppError('INVALID_INPUT', { message: `the requested range starts at byte ${range.first}, but ${file.name} is only ${sizeBytes} bytes long` });
+        throw new AppError('INVALID_INPUT', {
+          message: `the requested range starts at byte ${range.first}, but ${file.name} is only ${sizeBytes} bytes long`,
+        });
       const part = { sha256, from: range?.first ?? 0, to: Math.min((range?.last ?? sizeBytes) + 1, sizeBytes) };
       return { stream: await streamOf(readPart(deps, { file, part }, signal)), sizeBytes, sha256 };
     },
     /** Ends an upload as well. Throws NOT_FOUND, STALE_EDIT, IN_USE. */
-    remove: async ({ name, sha256 }: DeleteFileInput, { audit, once, signal }: AuditedChange): Promise<{ name: string }> => {
+    remove: async (
+      { name, sha256 }: DeleteFileInput,
+      { audit, once, signal }: AuditedChange,
+    ): Promise<{ name: string }> => {
       for (;;) {
         const { files, unreadable } = await store.read(signal);
         const file = files.find((one) => one.name === name);
         const modRevision = file?.modRevision ?? unreadable.get(name);
         if (modRevision === undefined && once.isRepeat) return { name };
         if (modRevision === undefined) throw unknown(name);
-        if (sha256 !== undefined && file?.sha256 !== sha256) throw new AppError('STALE_EDIT', { message: `the content of file ${name} has changed` });
+        if (sha256 !== undefined && file?.sha256 !== sha256)
+          throw new AppError('STALE_EDIT', { message: `the content of file ${name} has changed` });
         const [image] = await deps.imagesOf(name, signal);
         if (image !== undefined)
           throw new AppError('IN_USE', {
@@ -81,26 +98,46 @@ export type Files = ReturnType<typeof createFiles>;
 
 /** The same for other rooms, which need no tickets. */
 export const filesForRooms = (deps: FilesDeps) => {
-  const lookUp = async (name: string, signal: AbortSignal) => (await deps.store.read(signal)).files.find((one) => one.name === name);
+  const lookUp = async (name: string, signal: AbortSignal) =>
+    (await deps.store.read(signal)).files.find((one) => one.name === name);
   return {
     find: async (name: string, signal: AbortSignal) => {
       const file = await lookUp(name, signal);
-      return file === undefined ? null : { name, sha256: file.sha256, sizeBytes: file.sizeBytes, isWhole: file.row.phase !== 'uploading' };
+      return file === undefined
+        ? null
+        : { name, sha256: file.sha256, sizeBytes: file.sizeBytes, isWhole: file.row.phase !== 'uploading' };
     },
-    read: (file: FileContent, to: number, signal: AbortSignal) => readPart(deps, { file, part: { sha256: file.sha256, from: 0, to } }, signal),
+    read: (file: FileContent, to: number, signal: AbortSignal) =>
+      readPart(deps, { file, part: { sha256: file.sha256, from: 0, to } }, signal),
     /** Resolves when a majority has it. Throws as an upload does. */
-    put: async (wanted: FileContent, { by, content }: { readonly by: string; readonly content: AsyncIterable<Uint8Array> }, signal: AbortSignal) => {
+    put: async (
+      wanted: FileContent,
+      { by, content }: { readonly by: string; readonly content: AsyncIterable<Uint8Array> },
+      signal: AbortSignal,
+    ) => {
       await beginUpload(deps, wanted, { actor: { name: by }, audit: { change: () => undefined }, signal });
-      const { isSafe } = await receive(deps, { file: await find(deps, wanted, signal), offset: 0, content: content[Symbol.asyncIterator]() }, signal);
-      if (!isSafe) throw new AppError('FILE_UNAVAILABLE', { message: `file ${wanted.name} has not been replicated to a majority of the voters yet` });
+      const { isSafe } = await receive(
+        deps,
+        { file: await find(deps, wanted, signal), offset: 0, content: content[Symbol.asyncIterator]() },
+        signal,
+      );
+      if (!isSafe)
+        throw new AppError('FILE_UNAVAILABLE', {
+          message: `file ${wanted.name} has not been replicated to a majority of the voters yet`,
+        });
     },
     drop: async ({ name, sha256 }: Pick<FileContent, 'name' | 'sha256'>, signal: AbortSignal): Promise<void> => {
-      for (let file = await lookUp(name, signal); file?.sha256 === sha256; file = await lookUp(name, signal)) await deps.store.remove(file, { signal });
+      for (let file = await lookUp(name, signal); file?.sha256 === sha256; file = await lookUp(name, signal))
+        await deps.store.remove(file, { signal });
     },
   };
 };
 
-const readPart = async function* ({ shelf, peers }: FilesDeps, { file, part }: { readonly file: FileContent; readonly part: Part }, signal: AbortSignal) {
+const readPart = async function* (
+  { shelf, peers }: FilesDeps,
+  { file, part }: { readonly file: FileContent; readonly part: Part },
+  signal: AbortSignal,
+) {
   const held = await shelf.heldOf(file.sha256);
   const isHere = held?.state === 'whole' && held.bytes === file.sizeBytes;
   const peer = isHere ? null : (await peers.answers(signal)).find((one) => !one.isSelf && hasWhole(one, file));
@@ -123,10 +160,20 @@ const bytesOf = (files: readonly FileContent[]): number =>
   [...new Map(files.map(({ sha256, sizeBytes }) => [sha256, sizeBytes])).values()].reduce((sum, one) => sum + one, 0);
 
 const unknown = (name: string): AppError =>
-  new AppError('NOT_FOUND', { message: `file ${name} does not exist`, hint: 'Run "quorate file list" to list the files.', data: { name } });
+  new AppError('NOT_FOUND', {
+    message: `file ${name} does not exist`,
+    hint: 'Run "quorate file list" to list the files.',
+    data: { name },
+  });
 
-const find = async ({ store }: FilesDeps, { name, sha256 }: DeleteFileInput, signal: AbortSignal): Promise<FileRecord> => {
-  const file = (await store.read(signal)).files.find((one) => one.name === name && (sha256 ?? one.sha256) === one.sha256);
+const find = async (
+  { store }: FilesDeps,
+  { name, sha256 }: DeleteFileInput,
+  signal: AbortSignal,
+): Promise<FileRecord> => {
+  const file = (await store.read(signal)).files.find(
+    (one) => one.name === name && (sha256 ?? one.sha256) === one.sha256,
+  );
   if (file === undefined) throw unknown(name);
   return file;
 };
@@ -134,12 +181,20 @@ const find = async ({ store }: FilesDeps, { name, sha256 }: DeleteFileInput, sig
 const addressOf = ({ tickets }: FilesDeps, what: Transfer, { name, sha256 }: FileContent): string =>
   `/v1/files/${name}/content?sha256=${sha256}&ticket=${tickets.give(what, `${name} ${sha256}`).ticket}`;
 
-const admit = (deps: FilesDeps, { what, leave }: { readonly what: Transfer; readonly leave: Leave }, signal: AbortSignal): Promise<FileRecord> => {
+const admit = (
+  deps: FilesDeps,
+  { what, leave }: { readonly what: Transfer; readonly leave: Leave },
+  signal: AbortSignal,
+): Promise<FileRecord> => {
   deps.tickets.require(what, `${leave.name} ${leave.sha256}`, leave.ticket);
   return find(deps, leave, signal);
 };
 
-const beginUpload = async (deps: FilesDeps, wanted: FileContent, { actor, audit, signal }: Omit<AuditedChange, 'once'>): Promise<FileUpload> => {
+const beginUpload = async (
+  deps: FilesDeps,
+  wanted: FileContent,
+  { actor, audit, signal }: Omit<AuditedChange, 'once'>,
+): Promise<FileUpload> => {
   const { store, peers, clock } = deps;
   const { name, sha256, sizeBytes } = wanted;
   audit.change({ target: name });
@@ -194,19 +249,28 @@ const requireLimits = ({ config }: FilesDeps, wanted: FileContent, { files }: Fi
 
 /** Who does not answer may have room: it shows when the file is copied. */
 const requireDisks = (wanted: FileContent, answers: readonly Answer[]): void => {
-  const fits = (one: Answer): boolean => one.holdings === null || one.holdings.roomBytes >= wanted.sizeBytes - bytesAt(one, wanted);
+  const fits = (one: Answer): boolean =>
+    one.holdings === null || one.holdings.roomBytes >= wanted.sizeBytes - bytesAt(one, wanted);
   if (isMajority(answers, fits)) return;
-  const full = answers.flatMap((one) => (fits(one) ? [] : [`${one.name} has ${formatBytes(one.holdings?.roomBytes ?? 0)} available`]));
+  const full = answers.flatMap((one) =>
+    fits(one) ? [] : [`${one.name} has ${formatBytes(one.holdings?.roomBytes ?? 0)} available`],
+  );
   throw new AppError('DISK_FULL', {
     message: `file ${wanted.name} requires ${formatBytes(wanted.sizeBytes)} of disk space on a majority of the voters, but ${full.join(', ')}`,
     hint: 'Delete files, or free up disk space on these replicas.',
   });
 };
 
-const receive = async (deps: FilesDeps, { file, offset, content }: Body & { readonly file: FileRecord }, signal: AbortSignal): Promise<StoredFile> => {
+const receive = async (
+  deps: FilesDeps,
+  { file, offset, content }: Body & { readonly file: FileRecord },
+  signal: AbortSignal,
+): Promise<StoredFile> => {
   const { store, shelf, peers, clock } = deps;
   if (offset > file.sizeBytes)
-    throw new AppError('INVALID_INPUT', { message: `the upload offset is ${offset}, but ${file.name} is only ${file.sizeBytes} bytes long` });
+    throw new AppError('INVALID_INPUT', {
+      message: `the upload offset is ${offset}, but ${file.name} is only ${file.sizeBytes} bytes long`,
+    });
   const source = async function* (from: number, at: AbortSignal): AsyncGenerator<Uint8Array> {
     // Behind a balancer the beginning may have gone to another replica.
     if (from < offset) {
@@ -214,7 +278,8 @@ const receive = async (deps: FilesDeps, { file, offset, content }: Body & { read
       if (peer === undefined) throw nobodyHas(file, `the first ${formatBytes(offset)}`);
       yield* peers.fetch(peer, { sha256: file.sha256, from, to: offset }, at);
     }
-    for (let next = await raceAbort(content.next(), at); next.done !== true; next = await raceAbort(content.next(), at)) yield next.value;
+    for (let next = await raceAbort(content.next(), at); next.done !== true; next = await raceAbort(content.next(), at))
+      yield next.value;
   };
   const isWhole = await shelf.fill(file, { keepBytes: offset, source }, signal).finally(() => {
     void content.return?.().catch(() => undefined);

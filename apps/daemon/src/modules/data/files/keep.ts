@@ -4,11 +4,11 @@
  */
 import { FileNameSchema, type Holdings } from '@quorate/core/api/files';
 import { toAppError } from '@quorate/core/errors/app-error';
-import type { Here } from '../../../platform/context';
 import { createOneAtATime } from '@quorate/kit/one-at-a-time';
-import type { FileRecord, FilesNow, FilesStore } from './store';
+import type { Here } from '../../../platform/context';
 import { type Answer, hasWhole, isMajority, nobodyHas, type Peers } from './peers';
 import type { Held, Shelf } from './shelf';
+import type { FileRecord, FilesNow, FilesStore } from './store';
 
 type KeepDeps = Pick<Here, 'clock' | 'logger'> & {
   readonly store: FilesStore;
@@ -52,7 +52,10 @@ export const createKeeper = (deps: KeepDeps) => {
       return {
         roomBytes: await shelf.roomBytes(),
         held: Object.fromEntries(
-          [...held].map(([sha256, { state, bytes }]) => [sha256, { bytes: state === 'unsure' ? 0 : bytes, isWhole: state === 'whole' }]),
+          [...held].map(([sha256, { state, bytes }]) => [
+            sha256,
+            { bytes: state === 'unsure' ? 0 : bytes, isWhole: state === 'whole' },
+          ]),
         ),
         problems: Object.fromEntries(problems),
       };
@@ -66,7 +69,9 @@ export const createKeeper = (deps: KeepDeps) => {
       if (condemned(held, now).length > 0) await inTurn(() => sweep(held, signal), signal);
       const nameless = [...held].find(([sha256, { state }]) => state === 'whole' && isUnknown(sha256, now));
       if (nameless !== undefined && !deps.isLearner()) await nameAgain(deps, { nameless, now }, signal);
-      const due = [...held].filter(([sha256, { isDue }]) => isDue && !shelf.isBusy(sha256) && !condemned(held, now).includes(sha256));
+      const due = [...held].filter(
+        ([sha256, { isDue }]) => isDue && !shelf.isBusy(sha256) && !condemned(held, now).includes(sha256),
+      );
       // Few at a time: somebody may be waiting for a new file.
       for (const [sha256, { name }] of due.slice(0, 1)) await shelf.compare(sha256, name ?? '');
       if (due.length > 0) deps.wake();
@@ -83,7 +88,13 @@ export const createKeeper = (deps: KeepDeps) => {
           failures.push(error);
         }
       }
-      await lacks(wanted.flatMap((file) => (file.row.phase === 'stored' && problems.has(file.sha256) ? [{ file, why: problems.get(file.sha256) ?? '' }] : [])));
+      await lacks(
+        wanted.flatMap((file) =>
+          file.row.phase === 'stored' && problems.has(file.sha256)
+            ? [{ file, why: problems.get(file.sha256) ?? '' }]
+            : [],
+        ),
+      );
       wholeBefore = wholeIn(await shelf.look());
       if (failures.length > 0) throw failures[0];
     },
@@ -95,8 +106,17 @@ const createLacks = ({ clock, shelf, tellLacking, wake }: KeepDeps) => {
   let known = new Map<string, { readonly sinceMs: number; readAtMs: number }>();
   return async (lacking: readonly { readonly file: FileRecord; readonly why: string }[]): Promise<void> => {
     const nowMs = clock.monotonic();
-    known = new Map(lacking.map(({ file: { sha256 } }) => [sha256, known.get(sha256) ?? { sinceMs: nowMs, readAtMs: Number.NEGATIVE_INFINITY }]));
-    tellLacking(lacking.flatMap(({ file, why }) => (nowMs - (known.get(file.sha256)?.sinceMs ?? nowMs) >= TOLD_AFTER_MS ? [{ file: file.name, why }] : [])));
+    known = new Map(
+      lacking.map(({ file: { sha256 } }) => [
+        sha256,
+        known.get(sha256) ?? { sinceMs: nowMs, readAtMs: Number.NEGATIVE_INFINITY },
+      ]),
+    );
+    tellLacking(
+      lacking.flatMap(({ file, why }) =>
+        nowMs - (known.get(file.sha256)?.sinceMs ?? nowMs) >= TOLD_AFTER_MS ? [{ file: file.name, why }] : [],
+      ),
+    );
     for (const { file } of lacking) {
       const one = known.get(file.sha256);
       if (one === undefined || nowMs - one.readAtMs < RECONSIDER_MS) continue;
@@ -110,22 +130,39 @@ const isThere = (held: Held | undefined): boolean => held?.state === 'whole' || 
 /** One that lies here whole is being uploaded no longer, whatever a restored record says. */
 const hasWork = (phase: FileRecord['row']['phase'], held: Held | undefined): boolean =>
   ({ uploading: held?.state === 'whole', copying: true, stored: !isThere(held) })[phase];
-const wholeIn = (held: ReadonlyMap<string, Held>): readonly string[] => [...held].flatMap(([sha256, { state }]) => (state === 'whole' ? [sha256] : []));
+const wholeIn = (held: ReadonlyMap<string, Held>): readonly string[] =>
+  [...held].flatMap(([sha256, { state }]) => (state === 'whole' ? [sha256] : []));
 /** A record that cannot be read may be that of any bytes. */
-const isUnnamed = (sha256: string, { files, unreadable }: FilesNow): boolean => unreadable.size === 0 && files.every((file) => file.sha256 !== sha256);
+const isUnnamed = (sha256: string, { files, unreadable }: FilesNow): boolean =>
+  unreadable.size === 0 && files.every((file) => file.sha256 !== sha256);
 const isUnknown = (sha256: string, now: FilesNow): boolean => isUnnamed(sha256, now) && !now.deleted.has(sha256);
 
 /** Of a mere beginning nobody was told that it is kept. */
 const condemned = (held: ReadonlyMap<string, Held>, now: FilesNow): readonly string[] =>
-  [...held].flatMap(([sha256, { state }]) => (isUnnamed(sha256, now) && (now.deleted.has(sha256) || state === 'part') ? [sha256] : []));
+  [...held].flatMap(([sha256, { state }]) =>
+    isUnnamed(sha256, now) && (now.deleted.has(sha256) || state === 'part') ? [sha256] : [],
+  );
 
 /** One a turn: whatever is written brings the next. */
-const nameAgain = async (deps: KeepDeps, { nameless, now }: { readonly nameless: [string, Held]; readonly now: FilesNow }, signal: AbortSignal) => {
+const nameAgain = async (
+  deps: KeepDeps,
+  { nameless, now }: { readonly nameless: [string, Held]; readonly now: FilesNow },
+  signal: AbortSignal,
+) => {
   const [sha256, { bytes: sizeBytes, name: before }] = nameless;
-  const isFree = (one: string): boolean => FileNameSchema.safeParse(one).success && now.files.every((file) => file.name !== one);
+  const isFree = (one: string): boolean =>
+    FileNameSchema.safeParse(one).success && now.files.every((file) => file.name !== one);
   const name = [before ?? '', `found-${sha256.slice(0, 12)}-${before}`].find(isFree) ?? `found-${sha256}`;
-  const row = { v: 1, sha256, sizeBytes, phase: 'copying', atMs: Math.round(deps.clock.now()), by: `found on ${deps.replica}` } as const;
-  if (await deps.store.create({ name, row, seen: now }, { signal })) deps.logger.warn({ name, sha256 }, 'recreated the missing record of a file found on disk');
+  const row = {
+    v: 1,
+    sha256,
+    sizeBytes,
+    phase: 'copying',
+    atMs: Math.round(deps.clock.now()),
+    by: `found on ${deps.replica}`,
+  } as const;
+  if (await deps.store.create({ name, row, seen: now }, { signal }))
+    deps.logger.warn({ name, sha256 }, 'recreated the missing record of a file found on disk');
 };
 
 const bring = async (deps: KeepDeps, file: FileRecord, signal: AbortSignal): Promise<void> => {
@@ -143,7 +180,8 @@ const pull = async (deps: KeepDeps, file: FileRecord, signal: AbortSignal): Prom
   const { shelf, peers, logger } = deps;
   const { name, sha256, sizeBytes } = file;
   let failure: unknown = nobodyHas(file);
-  const source = (peer: Answer) => (from: number, at: AbortSignal) => peers.fetch(peer, { sha256, from, to: sizeBytes }, at);
+  const source = (peer: Answer) => (from: number, at: AbortSignal) =>
+    peers.fetch(peer, { sha256, from, to: sizeBytes }, at);
   for (const peer of (await peers.answers(signal)).filter((one) => !one.isSelf && hasWhole(one, file))) {
     if (shelf.isBusy(sha256)) return;
     try {

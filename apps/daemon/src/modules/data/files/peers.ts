@@ -10,16 +10,30 @@ const ASK_MS = 3_000;
 /** `holdings` null: it does not answer. */
 export type Answer = Pick<Member, 'isSelf' | 'name' | 'replicaUrl' | 'role'> & { readonly holdings: Holdings | null };
 
-export const createPeers = ({ client, observer }: Pick<Here, 'client' | 'observer'>, own: (signal: AbortSignal) => Promise<Holdings>) => {
+export const createPeers = (
+  { client, observer }: Pick<Here, 'client' | 'observer'>,
+  own: (signal: AbortSignal) => Promise<Holdings>,
+) => {
   const ask = async ({ isSelf, phase, replicaUrl: url }: Member, signal: AbortSignal): Promise<Holdings | null> => {
     if (isSelf) return own(signal);
     if (url === null || phase === 'unreachable') return null;
-    return client().call({ url, method: 'GET', path: '/v1/replica/files', schema: HoldingsSchema, timeoutMs: ASK_MS, signal });
+    return client().call({
+      url,
+      method: 'GET',
+      path: '/v1/replica/files',
+      schema: HoldingsSchema,
+      timeoutMs: ASK_MS,
+      signal,
+    });
   };
   return {
     /** One for each member, this one too. */
     answers: async (signal: AbortSignal): Promise<readonly Answer[]> => {
-      const answers = await Promise.all(observer.feed.get().members.map(async (one) => ({ ...one, holdings: await ask(one, signal).catch(() => null) })));
+      const answers = await Promise.all(
+        observer.feed
+          .get()
+          .members.map(async (one) => ({ ...one, holdings: await ask(one, signal).catch(() => null) })),
+      );
       signal.throwIfAborted();
       return answers;
     },

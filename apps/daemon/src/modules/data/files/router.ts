@@ -20,7 +20,14 @@ const rest = { status: 200, tag: 'files', path: '/v1/files/{name}' } as const;
 
 export const filesRouter = t.router({
   list: viewerProcedure
-    .meta({ rest: { ...rest, method: 'GET', path: '/v1/files', summary: 'List replicated files and the replicas that store them' } })
+    .meta({
+      rest: {
+        ...rest,
+        method: 'GET',
+        path: '/v1/files',
+        summary: 'List replicated files and the replicas that store them',
+      },
+    })
     .output(ListFilesOutputSchema)
     .query(({ ctx, signal }) => ctx.services.files.list(signal ?? ctx.closing)),
 

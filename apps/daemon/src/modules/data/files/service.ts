@@ -6,18 +6,30 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import type { HealthView } from '@quorate/core/health/evaluate';
-import type { Here } from '../../../platform/context';
 import { runLoop } from '@quorate/kit/loop';
 import { createTransferTickets } from '@quorate/kit/transfer-tickets';
-import { createFilesStore } from './store';
+import type { Here } from '../../../platform/context';
 import { createFiles, type FilesDeps, filesForRooms, streamOf } from './files';
 import { createKeeper } from './keep';
 import { createPeers, type Part, type Peers } from './peers';
 import { createShelf } from './shelf';
+import { createFilesStore } from './store';
 
 type FilesHere = Pick<
   Here,
-  'ca' | 'client' | 'clock' | 'clusterKey' | 'config' | 'etcd' | 'generation' | 'logger' | 'observer' | 'paths' | 'self' | 'signal' | 'untilServing'
+  | 'ca'
+  | 'client'
+  | 'clock'
+  | 'clusterKey'
+  | 'config'
+  | 'etcd'
+  | 'generation'
+  | 'logger'
+  | 'observer'
+  | 'paths'
+  | 'self'
+  | 'signal'
+  | 'untilServing'
 > & { readonly setLackingFiles: (lacking: HealthView['lackingFiles']) => void };
 
 /** Without news: for what is due to be compared. `soon`: while others copy, and on a learner, which cannot watch. */
@@ -36,14 +48,31 @@ export const openFilesRoom = (here: FilesHere, { imagesOf, isRestoring }: FilesH
   const store = createFilesStore(here.etcd, here.generation);
   const wake = (): void => loop.wake();
   // A host that joins another cluster does not give it the files of this one.
-  const shelf = createShelf({ dir: join(here.paths.dataDir, 'files', here.ca().clusterId), clock, logger, signal, onDamaged: wake });
+  const shelf = createShelf({
+    dir: join(here.paths.dataDir, 'files', here.ca().clusterId),
+    clock,
+    logger,
+    signal,
+    onDamaged: wake,
+  });
   const peers: Peers = createPeers(here, (at) => keeper.holdings(at));
   const isLearner = (): boolean => observer.feed.get().servedBy.role === 'learner';
   let isSoon = false;
   const later = (): void => {
     isSoon = true;
   };
-  const keeper = createKeeper({ store, shelf, peers, clock, logger, replica: here.self().name, isLearner, wake, later, tellLacking: here.setLackingFiles });
+  const keeper = createKeeper({
+    store,
+    shelf,
+    peers,
+    clock,
+    logger,
+    replica: here.self().name,
+    isLearner,
+    wake,
+    later,
+    tellLacking: here.setLackingFiles,
+  });
   const loop = runLoop({
     name: 'files',
     everyMs: () => (isSoon ? LOOK_MS.soon : LOOK_MS.idle),
@@ -80,7 +109,10 @@ export const openFilesRoom = (here: FilesHere, { imagesOf, isRestoring }: FilesH
     files: createFiles(deps),
     forRooms: filesForRooms(deps),
     /** For other replicas. */
-    peers: { fileHoldings: keeper.holdings, fileBytes: ({ sha256, ...part }: Part) => streamOf(shelf.read(sha256, part)) },
+    peers: {
+      fileHoldings: keeper.holdings,
+      fileBytes: ({ sha256, ...part }: Part) => streamOf(shelf.read(sha256, part)),
+    },
   };
 };
 export type FilesRoom = ReturnType<typeof openFilesRoom>;

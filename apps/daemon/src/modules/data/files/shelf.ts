@@ -9,11 +9,11 @@ import type { FileContent } from '@quorate/core/api/files';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { lowBytesOf } from '@quorate/core/health/disk';
 import { formatBytes } from '@quorate/core/text/format';
-import { z } from 'zod';
 import { lookAtDisk, nearestDirectory } from '@quorate/host/disk';
 import { readFileIfExists, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
+import { z } from 'zod';
 
 const PIECE_BYTES = 1024 * 1024;
 /** etcd waits for the same disk: much that is written at once would hold up its log. */
@@ -23,7 +23,12 @@ const COMPARE_EVERY_MS = 7 * 86_400_000;
 const NoteSchema = z.object({ name: z.string(), modifiedAtMs: z.number(), comparedAtMs: z.number() });
 
 /** `unsure`: it was written to since it was compared. */
-export type Held = { readonly state: 'whole' | 'unsure' | 'part' | 'damaged'; readonly bytes: number; readonly name: string | null; readonly isDue: boolean };
+export type Held = {
+  readonly state: 'whole' | 'unsure' | 'part' | 'damaged';
+  readonly bytes: number;
+  readonly name: string | null;
+  readonly isDue: boolean;
+};
 /** Gives the bytes that follow those that are there. */
 export type Source = (haveBytes: number, signal: AbortSignal) => AsyncIterable<Uint8Array>;
 
@@ -44,7 +49,9 @@ export const createShelf = (deps: ShelfDeps) => {
     const before = writers.get(sha256);
     const stop = new AbortController();
     before?.stop.abort(
-      new AppError('FILE_UNAVAILABLE', { message: 'the upload was superseded by another upload of the same content, or the file was deleted' }),
+      new AppError('FILE_UNAVAILABLE', {
+        message: 'the upload was superseded by another upload of the same content, or the file was deleted',
+      }),
     );
     const result = Promise.resolve(before?.done).then(() => run(stop.signal));
     const done = result.catch(() => undefined).then(() => writers.get(sha256)?.stop === stop && writers.delete(sha256));
@@ -67,17 +74,24 @@ export const createShelf = (deps: ShelfDeps) => {
       return found;
     },
     /** Adds to what there is of it, of which `keepBytes` stay at most. Resolves to whether it is whole. Throws FILE_CORRUPT, DISK_FULL, and what the source throws. */
-    fill: (file: FileContent, from: { readonly keepBytes: number; readonly source: Source }, signal: AbortSignal): Promise<boolean> =>
-      alone(file.sha256, (stop) => fill(deps, { file, ...from }, AbortSignal.any([stop, signal]))).catch((error: unknown) => {
-        throw asDiskFailure(error, dir);
-      }),
+    fill: (
+      file: FileContent,
+      from: { readonly keepBytes: number; readonly source: Source },
+      signal: AbortSignal,
+    ): Promise<boolean> =>
+      alone(file.sha256, (stop) => fill(deps, { file, ...from }, AbortSignal.any([stop, signal]))).catch(
+        (error: unknown) => {
+          throw asDiskFailure(error, dir);
+        },
+      ),
     /** From one byte up to another. Who reads all of it has it compared on the way: that ends with FILE_CORRUPT in the place of its last piece. */
     read: (sha256: string, part: { readonly from: number; readonly to: number }) => read(deps, sha256, part),
     /** Reads it back; one that differs is put aside. */
     compare: (sha256: string, name: string): Promise<void> =>
       alone(sha256, async () => {
         const path = join(dir, sha256);
-        if ((await sumOf(path, deps.signal).catch(ignoreUnreadable)) === sha256) return note(deps, { sha256, name, path });
+        if ((await sumOf(path, deps.signal).catch(ignoreUnreadable)) === sha256)
+          return note(deps, { sha256, name, path });
         await putAside(deps, sha256);
       }),
     /** Reads a copy that was put aside once more, and takes it back if it is right after all: a disk may fail for a moment. Resolves to whether it was. */
@@ -112,7 +126,8 @@ const requireRoom = async (dir: string, neededBytes: number): Promise<void> => {
 };
 
 const heldOf = async ({ dir, clock }: ShelfDeps, sha256: string): Promise<Held | null> => {
-  const statOf = (ending: string) => stat(join(dir, sha256 + ending)).catch((error: unknown) => (isMissing(error) ? null : Promise.reject(error)));
+  const statOf = (ending: string) =>
+    stat(join(dir, sha256 + ending)).catch((error: unknown) => (isMissing(error) ? null : Promise.reject(error)));
   // In the order in which it is renamed, so that it is seen as one or the other.
   const part = await statOf('.part');
   const whole = await statOf('');
@@ -126,8 +141,14 @@ const heldOf = async ({ dir, clock }: ShelfDeps, sha256: string): Promise<Held |
   return { state: isSure ? 'whole' : 'unsure', bytes: whole.size, name: noted?.name ?? null, isDue };
 };
 
-const note = async ({ dir, clock }: ShelfDeps, { sha256, name, path }: { readonly sha256: string; readonly name: string; readonly path: string }) =>
-  writeFileAtomic(join(dir, `${sha256}.json`), JSON.stringify({ name, modifiedAtMs: (await stat(path)).mtimeMs, comparedAtMs: clock.now() }));
+const note = async (
+  { dir, clock }: ShelfDeps,
+  { sha256, name, path }: { readonly sha256: string; readonly name: string; readonly path: string },
+) =>
+  writeFileAtomic(
+    join(dir, `${sha256}.json`),
+    JSON.stringify({ name, modifiedAtMs: (await stat(path)).mtimeMs, comparedAtMs: clock.now() }),
+  );
 
 const putAside = async ({ dir, logger, onDamaged }: ShelfDeps, sha256: string): Promise<void> => {
   await rename(join(dir, sha256), join(dir, `${sha256}.damaged`)).catch(ignoreUnreadable);
@@ -142,7 +163,8 @@ const fill = async (deps: ShelfDeps, filling: Filling, signal: AbortSignal): Pro
   const { name, sha256, sizeBytes } = filling.file;
   signal.throwIfAborted();
   if ((await heldOf(deps, sha256))?.state === 'whole') return true;
-  if ((await mkdir(dir, { recursive: true, mode: 0o700 })) !== undefined) for (const above of [dirname(dir), dirname(dirname(dir))]) await syncDirectory(above);
+  if ((await mkdir(dir, { recursive: true, mode: 0o700 })) !== undefined)
+    for (const above of [dirname(dir), dirname(dirname(dir))]) await syncDirectory(above);
   const path = join(dir, `${sha256}.part`);
   const handle = await open(path, 'a', 0o600);
   if ((await append({ handle, dir }, filling, signal).finally(() => handle.close())) < sizeBytes) return false;
@@ -161,7 +183,11 @@ const fill = async (deps: ShelfDeps, filling: Filling, signal: AbortSignal): Pro
 };
 
 /** Resolves to how many bytes there are, all of them on disk. */
-const append = async ({ handle, dir }: { readonly handle: FileHandle; readonly dir: string }, { file, keepBytes, source }: Filling, signal: AbortSignal) => {
+const append = async (
+  { handle, dir }: { readonly handle: FileHandle; readonly dir: string },
+  { file, keepBytes, source }: Filling,
+  signal: AbortSignal,
+) => {
   let size = Math.min((await handle.stat()).size, keepBytes, file.sizeBytes);
   await handle.truncate(size);
   await requireRoom(dir, file.sizeBytes - size);
@@ -176,7 +202,9 @@ const append = async ({ handle, dir }: { readonly handle: FileHandle; readonly d
     signal.throwIfAborted();
     size += chunk.length;
     if (size > file.sizeBytes)
-      throw new AppError('INVALID_INPUT', { message: `received more data for ${file.name} than its declared size of ${formatBytes(file.sizeBytes)}` });
+      throw new AppError('INVALID_INPUT', {
+        message: `received more data for ${file.name} than its declared size of ${formatBytes(file.sizeBytes)}`,
+      });
     waiting.push(chunk);
     if (size - written >= PIECE_BYTES) await write();
     if (written - synced < SYNC_BYTES) continue;
@@ -205,7 +233,11 @@ const sumOf = async (path: string, signal: AbortSignal): Promise<string> => {
   }
 };
 
-async function* read(deps: ShelfDeps, sha256: string, { from, to }: { readonly from: number; readonly to: number }): AsyncGenerator<Uint8Array> {
+async function* read(
+  deps: ShelfDeps,
+  sha256: string,
+  { from, to }: { readonly from: number; readonly to: number },
+): AsyncGenerator<Uint8Array> {
   const held = await heldOf(deps, sha256);
   if (held === null || held.state === 'damaged' || held.bytes < to)
     throw new AppError('NOT_FOUND', { message: 'this replica does not have the requested part of the file' });
@@ -220,7 +252,9 @@ async function* read(deps: ShelfDeps, sha256: string, { from, to }: { readonly f
       hash?.update(piece.subarray(0, bytesRead));
       if (bytesRead === 0 || (at === to && hash !== null && hash.digest('hex') !== sha256)) {
         if (!isPart) await putAside(deps, sha256);
-        throw new AppError('FILE_CORRUPT', { message: "this replica's copy of the file is corrupt and will be replaced with a copy from another replica" });
+        throw new AppError('FILE_CORRUPT', {
+          message: "this replica's copy of the file is corrupt and will be replaced with a copy from another replica",
+        });
       }
       yield piece.subarray(0, bytesRead);
     }
@@ -229,7 +263,8 @@ async function* read(deps: ShelfDeps, sha256: string, { from, to }: { readonly f
   }
 }
 
-const codeOf = (error: unknown): unknown => (error instanceof Error && !isAppError(error) && 'code' in error ? error.code : null);
+const codeOf = (error: unknown): unknown =>
+  error instanceof Error && !isAppError(error) && 'code' in error ? error.code : null;
 const isMissing = (error: unknown): boolean => codeOf(error) === 'ENOENT';
 
 const ignoreUnreadable = (error: unknown): null => {
@@ -239,6 +274,9 @@ const ignoreUnreadable = (error: unknown): null => {
 
 const asDiskFailure = (cause: unknown, dir: string): unknown => {
   const code = codeOf(cause);
-  if (code === 'ENOSPC' || code === 'EDQUOT') return new AppError('DISK_FULL', { message: `the disk that contains ${dir} is full`, cause });
-  return code === 'EROFS' ? new AppError('DISK_READ_ONLY', { message: `cannot write to ${dir}: the file system is read-only`, cause }) : cause;
+  if (code === 'ENOSPC' || code === 'EDQUOT')
+    return new AppError('DISK_FULL', { message: `the disk that contains ${dir} is full`, cause });
+  return code === 'EROFS'
+    ? new AppError('DISK_READ_ONLY', { message: `cannot write to ${dir}: the file system is read-only`, cause })
+    : cause;
 };

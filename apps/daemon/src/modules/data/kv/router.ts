@@ -34,16 +34,29 @@ export const kvRouter = t.router({
     .meta({ rest: { ...rest, method: 'GET', path: '/v1/kv/keys', summary: 'List the entries of the key-value store' } })
     .input(ListKvInputSchema.strict())
     .output(ListKvOutputSchema)
-    .query(async ({ ctx, input, signal }) => ({ ...ageOf(ctx, input), ...(await ctx.services.kv.list(input, signal ?? ctx.closing)) })),
+    .query(async ({ ctx, input, signal }) => ({
+      ...ageOf(ctx, input),
+      ...(await ctx.services.kv.list(input, signal ?? ctx.closing)),
+    })),
 
   get: viewerProcedure
     .meta({ rest: { ...ofKey, method: 'GET', summary: 'Get the value and version of a key' } })
     .input(GetKvInputSchema.strict())
     .output(GetKvOutputSchema)
-    .query(async ({ ctx, input, signal }) => ({ ...ageOf(ctx, input), ...(await ctx.services.kv.get(input, signal ?? ctx.closing)) })),
+    .query(async ({ ctx, input, signal }) => ({
+      ...ageOf(ctx, input),
+      ...(await ctx.services.kv.get(input, signal ?? ctx.closing)),
+    })),
 
   put: operatorProcedure
-    .meta({ rest: { ...ofKey, method: 'PUT', bodyLimitBytes: BODY_MAX_BYTES, summary: 'Set a key, with an optional version check' } })
+    .meta({
+      rest: {
+        ...ofKey,
+        method: 'PUT',
+        bodyLimitBytes: BODY_MAX_BYTES,
+        summary: 'Set a key, with an optional version check',
+      },
+    })
     .input(PutKvInputSchema.strict())
     .output(PutKvOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.kv.put(input, changeOf(ctx, signal))),
@@ -56,11 +69,23 @@ export const kvRouter = t.router({
 
   watch: viewerProcedure
     .meta({
-      rest: { ...rest, method: 'GET', path: '/v1/kv/watch', summary: 'Stream changes to keys, starting with their current values', events: KvMessageSchema },
+      rest: {
+        ...rest,
+        method: 'GET',
+        path: '/v1/kv/watch',
+        summary: 'Stream changes to keys, starting with their current values',
+        events: KvMessageSchema,
+      },
     })
     .input(WatchKvInputSchema.strict().optional())
-    .subscription(async function* ({ ctx, input = {}, signal }): AsyncGenerator<TrackedEnvelope<KvMessage>, void, unknown> {
-      for await (const { id, message } of streamUntil({ closing: ctx.closing, signal }, (until) => ctx.services.kv.watch(input, until)))
+    .subscription(async function* ({
+      ctx,
+      input = {},
+      signal,
+    }): AsyncGenerator<TrackedEnvelope<KvMessage>, void, unknown> {
+      for await (const { id, message } of streamUntil({ closing: ctx.closing, signal }, (until) =>
+        ctx.services.kv.watch(input, until),
+      ))
         yield tracked(id, message);
     }),
 });

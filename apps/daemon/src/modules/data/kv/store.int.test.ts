@@ -1,7 +1,7 @@
 import { AppError } from '@quorate/core/errors/app-error';
-import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { createKvStore, type KvStore } from './store';
 
 const { signal } = new AbortController();
@@ -13,7 +13,9 @@ afterAll(() => etcd?.stop());
 
 const write = async (store: KvStore, edit: string, value: string | null, nowMs = 1_000) => {
   const look = await store.look({ key: 'master', edit, nowMs }, signal);
-  return look.write(value === null ? null : { v: 1, value, version: look.nextVersion, atMs: nowMs, by: edit }, { signal });
+  return look.write(value === null ? null : { v: 1, value, version: look.nextVersion, atMs: nowMs, by: edit }, {
+    signal,
+  });
 };
 
 it('a change is known as made, whatever was written over it: when its answer was lost, and to its repeat', async () => {
@@ -30,7 +32,10 @@ it('a change is known as made, whatever was written over it: when its answer was
   const look = await losing.look({ key: 'master', edit: 'a', nowMs: 1_000 }, signal);
   expect(await look.write({ v: 1, value: 'of a', version: look.nextVersion, atMs: 0, by: 'a' }, { signal })).toBe(true);
   await expect.poll(async () => (await other.get('master', signal))?.value).toBe('of b');
-  expect(await other.look({ key: 'master', edit: 'a', nowMs: 1_000 }, signal)).toMatchObject({ madeAs: 1_000, row: { value: 'of b' } });
+  expect(await other.look({ key: 'master', edit: 'a', nowMs: 1_000 }, signal)).toMatchObject({
+    madeAs: 1_000,
+    row: { value: 'of b' },
+  });
   expect(await write(other, 'a', 'of a')).toBe(false);
 });
 

@@ -4,8 +4,8 @@
  */
 
 import type { KvEntry, KvMessage, WatchKvInput } from '@quorate/core/api/kv';
-import { z } from 'zod';
 import type { EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
+import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys, keysIn } from '../../../platform/store/keys';
 import { watchRecent } from '../../../platform/store/recent-watch';
@@ -16,7 +16,13 @@ const ENTRIES = keysIn('kv/keys');
 const RECEIPTS = keysIn('kv/receipts');
 /** As long as an idempotency key is good. */
 const RECEIPT_SECONDS = 25 * 3_600;
-const RowSchema = z.object({ v: z.literal(1), value: z.string(), version: z.number().int(), atMs: z.number(), by: z.string() });
+const RowSchema = z.object({
+  v: z.literal(1),
+  value: z.string(),
+  version: z.number().int(),
+  atMs: z.number(),
+  by: z.string(),
+});
 export type KvRow = z.infer<typeof RowSchema>;
 export const kvCodec = createCodec(RowSchema);
 const usageCodec = createCodec(z.object({ v: z.literal(1), bytes: z.number().int(), version: z.number().int() }));
@@ -42,14 +48,20 @@ export type KvLook = {
 
 export const createKvStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'watch'>) => {
   const receiptLease = createSharedLease(etcd, RECEIPT_SECONDS);
-  const range = (options: Parameters<EtcdClient['range']>[0], signal: AbortSignal) => confirmedRead(etcd, () => etcd.range(options, { signal }));
+  const range = (options: Parameters<EtcdClient['range']>[0], signal: AbortSignal) =>
+    confirmedRead(etcd, () => etcd.range(options, { signal }));
   const get = (key: string, signal: AbortSignal) => confirmedRead(etcd, () => etcd.get(key, { signal }));
 
   /** Counted anew where the record is not there, or damaged. */
   const usage = async (signal: AbortSignal) => {
     const found = await get(keys.kvUsage, signal);
     const noted = found && readable(usageCodec, found);
-    const bytes = noted?.bytes ?? (await readAll(etcd, { prefix: ENTRIES.prefix, pageSize: PAGE, signal })).reduce((sum, kv) => sum + sizeOf(kv), 0);
+    const bytes =
+      noted?.bytes ??
+      (await readAll(etcd, { prefix: ENTRIES.prefix, pageSize: PAGE, signal })).reduce(
+        (sum, kv) => sum + sizeOf(kv),
+        0,
+      );
     return { bytes, version: noted?.version ?? 0, modRevision: found?.modRevision ?? 0n };
   };
 
@@ -61,25 +73,36 @@ export const createKvStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' 
       return kv && entryOf(kv, kvCodec.decode(kv).value);
     },
     /** In the order of the keys, behind `after`; without what cannot be read. `count`: keys from there on. */
-    page: async ({ prefix, after, limit }: { readonly prefix: string; readonly after: string | undefined; readonly limit: number }, signal: AbortSignal) => {
+    page: async (
+      { prefix, after, limit }: { readonly prefix: string; readonly after: string | undefined; readonly limit: number },
+      signal: AbortSignal,
+    ) => {
       const from = after?.startsWith(prefix) ? { from: `${ENTRIES.keyOf(after)}\0` } : {};
       const { kvs, more, count } = await range({ prefix: ENTRIES.keyOf(prefix), limit, ...from }, signal);
       const last = kvs.at(-1);
       return { entries: kvs.flatMap(entriesOf), nextCursor: more && last ? nameOf(last) : null, count: Number(count) };
     },
-    revision: async (signal: AbortSignal): Promise<bigint> => (await range({ prefix: keys.kvUsage, limit: 1, keysOnly: true }, signal)).revision,
+    revision: async (signal: AbortSignal): Promise<bigint> =>
+      (await range({ prefix: keys.kvUsage, limit: 1, keysOnly: true }, signal)).revision,
     /** One key, or all that begin so, as of one revision. */
     all: async (
       { key, prefix = '' }: Pick<WatchKvInput, 'key' | 'prefix'>,
       signal: AbortSignal,
     ): Promise<{ readonly entries: KvEntry[]; readonly revision: bigint }> => {
-      const wanted = key === undefined ? { prefix: ENTRIES.keyOf(prefix) } : { prefix: ENTRIES.keyOf(key), before: `${ENTRIES.keyOf(key)}\0` };
+      const wanted =
+        key === undefined
+          ? { prefix: ENTRIES.keyOf(prefix) }
+          : { prefix: ENTRIES.keyOf(key), before: `${ENTRIES.keyOf(key)}\0` };
       const { kvs, revision } = await range(wanted, signal);
       return { entries: kvs.flatMap(entriesOf), revision };
     },
     /** Each change behind that revision, until the signal aborts. Throws as `watchRecent` does. */
     changes: async function* (at: { readonly prefix: string; readonly after: bigint }, signal: AbortSignal) {
-      for await (const { events } of watchRecent(etcd, { prefix: ENTRIES.keyOf(at.prefix), fromRevision: at.after + 1n, signal }))
+      for await (const { events } of watchRecent(etcd, {
+        prefix: ENTRIES.keyOf(at.prefix),
+        fromRevision: at.after + 1n,
+        signal,
+      }))
         for (const { kind, kv } of events) {
           const [entry] = kind === 'put' ? entriesOf(kv) : [];
           const message: KvMessage = entry ? { kind: 'put', entry } : { kind: 'delete', key: nameOf(kv) };
@@ -87,17 +110,25 @@ export const createKvStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' 
         }
     },
     /** `edit`: the same for every try of one change. */
-    look: async (asked: { readonly key: string; readonly edit: string; readonly nowMs: number }, signal: AbortSignal): Promise<KvLook> => {
+    look: async (
+      asked: { readonly key: string; readonly edit: string; readonly nowMs: number },
+      signal: AbortSignal,
+    ): Promise<KvLook> => {
       const key = ENTRIES.keyOf(asked.key);
       const receiptKey = RECEIPTS.keyOf(asked.edit);
       const [used, kv] = await Promise.all([usage(signal), get(key, signal)]);
       // Behind the others: a change that they show has its receipt.
       const receipt = await get(receiptKey, signal);
       const others = Math.max(0, used.bytes - (kv === null ? 0 : sizeOf(kv)));
-      const bytesWith = (row: KvRow | null): number => others + (row === null ? 0 : sizeOf({ key, value: kvCodec.encode(row) }));
+      const bytesWith = (row: KvRow | null): number =>
+        others + (row === null ? 0 : sizeOf({ key, value: kvCodec.encode(row) }));
       const version = Math.max(used.version + 1, Math.round(asked.nowMs));
       const unchanged = (one: string, equals: bigint) => ({ kind: 'mod-revision', key: one, equals }) as const;
-      const compares = [unchanged(receiptKey, 0n), unchanged(keys.kvUsage, used.modRevision), unchanged(key, kv?.modRevision ?? 0n)];
+      const compares = [
+        unchanged(receiptKey, 0n),
+        unchanged(keys.kvUsage, used.modRevision),
+        unchanged(key, kv?.modRevision ?? 0n),
+      ];
       return {
         row: kv && readable(kvCodec, kv),
         isThere: kv !== null,
@@ -106,7 +137,12 @@ export const createKvStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' 
         bytesWith,
         write: async (row, write) => {
           const then: Op[] = [
-            { kind: 'put', key: receiptKey, value: receiptCodec.encode({ v: 1, version }), lease: await receiptLease.now(write) },
+            {
+              kind: 'put',
+              key: receiptKey,
+              value: receiptCodec.encode({ v: 1, version }),
+              lease: await receiptLease.now(write),
+            },
             row === null ? { kind: 'delete', key } : { kind: 'put', key, value: kvCodec.encode(row) },
             { kind: 'put', key: keys.kvUsage, value: usageCodec.encode({ v: 1, bytes: bytesWith(row), version }) },
           ];

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
-import { describe, expect, it } from 'vitest';
 import { systemClock } from '@quorate/kit/clock';
+import { describe, expect, it } from 'vitest';
 import { createWatchKeys } from './watch-keys';
 
 const watchOf = (value: string, maxAgeMs: () => number, revision = async () => 7n) =>

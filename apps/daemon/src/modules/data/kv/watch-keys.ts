@@ -47,7 +47,11 @@ export const createWatchKeys = ({ store, historyId, hasQuorum, maxAgeMs, clock }
   /** Null: it is of another history. */
   const revisionIn = async (id: string | null | undefined, signal: AbortSignal): Promise<bigint | null> => {
     const [of, revision] = id?.split('-') ?? [];
-    return of === String(await historyId(signal)) && revision !== undefined && BigInt(revision) <= (await store.revision(signal)) ? BigInt(revision) : null;
+    return of === String(await historyId(signal)) &&
+      revision !== undefined &&
+      BigInt(revision) <= (await store.revision(signal))
+      ? BigInt(revision)
+      : null;
   };
 
   async function* follow({ key, prefix, lastEventId }: WatchKvInput, signal: AbortSignal): AsyncGenerator<Update> {
@@ -93,7 +97,12 @@ export const createWatchKeys = ({ store, historyId, hasQuorum, maxAgeMs, clock }
     // Also where the reader is never heard of again, and this function does not go on.
     over.signal.addEventListener('abort', () => held.delete(over.signal), { once: true });
     untilCutOff(over.signal).then(
-      () => over.abort(new AppError('NO_QUORUM', { message: 'the watch was closed, because this replica has lost quorum and would miss changes' })),
+      () =>
+        over.abort(
+          new AppError('NO_QUORUM', {
+            message: 'the watch was closed, because this replica has lost quorum and would miss changes',
+          }),
+        ),
       () => undefined,
     );
     try {

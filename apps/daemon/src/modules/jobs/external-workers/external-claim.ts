@@ -8,17 +8,17 @@ import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import { raceAbort } from '@quorate/kit/abort';
 import { createAlarm } from '@quorate/kit/alarm';
 import type { Clock } from '@quorate/kit/clock';
+import { keys } from '../../../platform/store/keys';
+import type { JobsEngine } from '../queue/engine';
+import { toJob } from '../queue/job-view';
 import type { Lane } from '../store/lane';
 import { unchanged } from '../store/records';
 import { type FoundClaim, fenceOf, type JobsEtcd, readClaims, readHomes } from '../store/worker-store';
-import { keys } from '../../../platform/store/keys';
 import { type Claimed, claimedOf, createClaim } from '../worker/claim';
-import type { JobsEngine } from '../queue/engine';
-import { type ExternalRegistry, type ExternalWorker, unknownWorker } from './external-registry';
 import { readySinceMs } from '../worker/job-notes';
-import { toJob } from '../queue/job-view';
 import { type Picked, pickJobs } from '../worker/pick-jobs';
 import { createTurns } from '../worker/turns';
+import { type ExternalRegistry, type ExternalWorker, unknownWorker } from './external-registry';
 
 /** What waits may have to be read first, even when nobody wishes to wait. */
 const SHORTEST_WAIT_MS = 250;
@@ -58,24 +58,45 @@ export const createExternalClaim = (deps: ExternalClaimDeps) => {
   /** Nothing while no built-in worker lives: nobody would give back what this one loses. */
   const pick = ({ kinds, queues, max }: ClaimJobsInput): readonly Picked[] => {
     if (!deps.mayGoOut() || board.crew().workers.length + board.crew().older.length === 0) return [];
-    const asked = [...board.classes()].filter(([, { name, kind }]) => kind !== undefined && kinds.includes(kind) && queues?.includes(name) !== false);
-    const classes = asked.map(([queueId, { name }]) => ({ queueId, queue: name, room: board.limits.open(queueId), isShared: false }));
-    const wish = { classes, max: Math.min(max, ANSWER_MAX), roomOfKind: () => ANSWER_MAX, turn: { at: 0, of: 1 }, nowMs: clock.monotonic() };
+    const asked = [...board.classes()].filter(
+      ([, { name, kind }]) => kind !== undefined && kinds.includes(kind) && queues?.includes(name) !== false,
+    );
+    const classes = asked.map(([queueId, { name }]) => ({
+      queueId,
+      queue: name,
+      room: board.limits.open(queueId),
+      isShared: false,
+    }));
+    const wish = {
+      classes,
+      max: Math.min(max, ANSWER_MAX),
+      roomOfKind: () => ANSWER_MAX,
+      turn: { at: 0, of: 1 },
+      nowMs: clock.monotonic(),
+    };
     return pickJobs([board.open, board.live], wish).picked;
   };
 
   /** Its worker has called again since, or is gone. */
-  const isOver = ({ input, calledAt }: Call): boolean => board.crew().revision > calledAt && board.crew().external.get(input.id) !== calledAt;
+  const isOver = ({ input, calledAt }: Call): boolean =>
+    board.crew().revision > calledAt && board.crew().external.get(input.id) !== calledAt;
 
   const claimOnce = async ({ input, signal, worker, calledAt }: Call): Promise<readonly ClaimedJob[]> => {
-    const claimant = { worker: input.id, replica: worker.name, compares: [unchanged({ key: keys.jobs.worker(input.id), modRevision: calledAt })] };
+    const claimant = {
+      worker: input.id,
+      replica: worker.name,
+      compares: [unchanged({ key: keys.jobs.worker(input.id), modRevision: calledAt })],
+    };
     const patience = new AbortController();
     const claiming = inTurn(async (lane) => {
       const picked = signal.aborted || patience.signal.aborted ? [] : pick(input);
       return picked.length === 0 ? null : claim(lane, picked, claimant);
     });
     const timer = setTimeout(
-      () => patience.abort(new AppError('TIMEOUT', { message: 'timed out waiting for the cluster to confirm the job claim' })),
+      () =>
+        patience.abort(
+          new AppError('TIMEOUT', { message: 'timed out waiting for the cluster to confirm the job claim' }),
+        ),
       CLAIM_MS,
     );
     try {
@@ -107,7 +128,8 @@ export const createExternalClaim = (deps: ExternalClaimDeps) => {
       for (let renewAtMs = clock.monotonic() + renewAfterMs; !signal.aborted && !closing.aborted && !isOver(call); ) {
         const jobs = await claimOnce(call);
         if (jobs.length > 0 || clock.monotonic() >= endsAtMs) return jobs;
-        if (clock.monotonic() >= renewAtMs) renewAtMs = await registry.renew(worker, signal).then(() => clock.monotonic() + renewAfterMs);
+        if (clock.monotonic() >= renewAtMs)
+          renewAtMs = await registry.renew(worker, signal).then(() => clock.monotonic() + renewAfterMs);
         await alarm.sleep(Math.max(0, Math.min(endsAtMs, renewAtMs) - clock.monotonic()));
       }
       if (isOver(call) && !board.crew().external.has(input.id)) throw unknownWorker(input.id);
@@ -124,31 +146,46 @@ export const createExternalClaim = (deps: ExternalClaimDeps) => {
     await registry.renew(worker, signal);
     // From here on no earlier call claims anything: what those have brought is found below.
     const calledAt = await registry.call(worker, input.kinds, signal);
-    const again = input.holding === undefined || !deps.mayGoOut() ? [] : await unheard(deps, { worker, holding: new Set(input.holding) }, signal);
+    const again =
+      input.holding === undefined || !deps.mayGoOut()
+        ? []
+        : await unheard(deps, { worker, holding: new Set(input.holding) }, signal);
     return again.length > 0 ? again : waitAndClaim({ ...asked, worker, calledAt });
   };
 };
 
 /** What this worker was given and does not know of. */
-const unheard = async (deps: ExternalClaimDeps, { worker, holding }: { worker: ExternalWorker; holding: ReadonlySet<string> }, signal: AbortSignal) => {
+const unheard = async (
+  deps: ExternalClaimDeps,
+  { worker, holding }: { worker: ExternalWorker; holding: ReadonlySet<string> },
+  signal: AbortSignal,
+) => {
   const { claims } = await readClaims(deps.etcd, { worker: worker.registration.id }, signal);
   const unknown = claims.map((claim) => ({ ...claim, jobs: claim.jobs.filter(({ id }) => !holding.has(id)) }));
   // A restore or an undo can bring back a claim whose jobs were run under a higher token since. Those are claimed again.
   const { floor } = deps.engine.board.fenceOffset();
   const isOutdated = (claim: FoundClaim): boolean => BigInt(fenceOf(claim)) < floor;
-  for (const claim of unknown.filter(isOutdated)) for (const { id } of claim.jobs) deps.end(worker, { id, fence: fenceOf(claim) }, { kind: 'handed-back' });
+  for (const claim of unknown.filter(isOutdated))
+    for (const { id } of claim.jobs) deps.end(worker, { id, fence: fenceOf(claim) }, { kind: 'handed-back' });
   const current = unknown.filter((claim) => !isOutdated(claim));
   const values = await readHomes(deps.etcd, { jobs: current.flatMap(({ jobs }) => jobs) }, signal);
   return current.flatMap((claim) => handOut(deps, worker, claimedOf(claim, values)));
 };
 
 /** With their secrets, for this worker alone. The attempt of a job ends that cannot be read or opened, or that somebody wishes to cancel. */
-const handOut = ({ engine, end }: ExternalClaimDeps, worker: ExternalWorker, { claim, jobs }: Claimed): readonly ClaimedJob[] => {
+const handOut = (
+  { engine, end }: ExternalClaimDeps,
+  worker: ExternalWorker,
+  { claim, jobs }: Claimed,
+): readonly ClaimedJob[] => {
   const fence = fenceOf(claim);
   return jobs.flatMap(({ id, attempt, record }) => {
     try {
       if (record !== null && !engine.board.wishes().has(id)) {
-        const job = { ...toJob({ id, phase: 'running', record, over: null, claim }), payload: engine.vault.open(record.kind, record) };
+        const job = {
+          ...toJob({ id, phase: 'running', record, over: null, claim }),
+          payload: engine.vault.open(record.kind, record),
+        };
         return [{ job, attempt, fence, timeoutMs: record.timeoutMs ?? null }];
       }
       end(worker, { id, fence }, { kind: 'cancelled', error: { code: 'CANCELLED', message: 'the job was canceled' } });

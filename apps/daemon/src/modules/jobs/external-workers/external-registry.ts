@@ -4,14 +4,14 @@ import { searched } from '@quorate/core/api/search';
 import type { ListWorkersOutputSchema, Worker } from '@quorate/core/api/workers';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { WorkerRecord } from '@quorate/core/jobs/job-record';
-import type { z } from 'zod';
 import type { KeyValue } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
+import type { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
+import { keys } from '../../../platform/store/keys';
 import { readOrNull, workerCodec } from '../store/records';
 import { changeWorker, type JobsEtcd, type Registration, readClaims, registerWorker } from '../store/worker-store';
-import { keys } from '../../../platform/store/keys';
 
 /** Of one worker; the newest stay. */
 const KINDS_MAX = 256;
@@ -29,7 +29,10 @@ export type ExternalWorker = {
 };
 
 export type ExternalRegistry = {
-  readonly register: (input: { readonly name: string; readonly lease: number }, signal: AbortSignal) => Promise<ExternalWorker>;
+  readonly register: (
+    input: { readonly name: string; readonly lease: number },
+    signal: AbortSignal,
+  ) => Promise<ExternalWorker>;
   /** Throws WORKER_UNKNOWN for one that is not registered, or no longer, or is none from outside. */
   readonly find: (id: string, signal: AbortSignal) => Promise<ExternalWorker>;
   /**
@@ -45,21 +48,42 @@ export type ExternalRegistry = {
   ) => Promise<z.output<typeof ListWorkersOutputSchema>>;
 };
 
-export const createExternalRegistry = ({ etcd, clock }: { readonly etcd: JobsEtcd; readonly clock: Pick<Clock, 'now'> }): ExternalRegistry => ({
+export const createExternalRegistry = ({
+  etcd,
+  clock,
+}: {
+  readonly etcd: JobsEtcd;
+  readonly clock: Pick<Clock, 'now'>;
+}): ExternalRegistry => ({
   register: async ({ name, lease }, signal) => {
     // An id is used once: what is fenced by it can never come back.
     const id = `x-${slugOf(name)}-${randomHex(8)}`;
     const record: WorkerRecord = { v: 1, replica: name, startedAtMs: clock.now(), external: { leaseSeconds: lease } };
     const registration = await registerWorker(etcd, { id, ttlSeconds: lease, record }, signal);
-    return { registration, modRevision: registration.fence, name, startedAtMs: record.startedAtMs, leaseSeconds: lease, kinds: [] };
+    return {
+      registration,
+      modRevision: registration.fence,
+      name,
+      startedAtMs: record.startedAtMs,
+      leaseSeconds: lease,
+      kinds: [],
+    };
   },
   find: (id, signal) => findWorker(etcd, id, signal),
   call: async (known, asked, signal) => {
     let worker = known;
     for (let tries = 0; tries < TRIES; tries += 1) {
       const { registration, modRevision, name, startedAtMs, leaseSeconds } = worker;
-      const external = { leaseSeconds, mark: randomHex(8), kinds: [...new Set([...asked, ...worker.kinds])].slice(0, KINDS_MAX) };
-      const revision = await changeWorker(etcd, { worker: registration, modRevision, record: { v: 1, replica: name, startedAtMs, external } }, signal);
+      const external = {
+        leaseSeconds,
+        mark: randomHex(8),
+        kinds: [...new Set([...asked, ...worker.kinds])].slice(0, KINDS_MAX),
+      };
+      const revision = await changeWorker(
+        etcd,
+        { worker: registration, modRevision, record: { v: 1, replica: name, startedAtMs, external } },
+        signal,
+      );
       if (revision !== null) return revision;
       worker = await findWorker(etcd, registration.id, signal);
     }
@@ -80,15 +104,27 @@ export const createExternalRegistry = ({ etcd, clock }: { readonly etcd: JobsEtc
     let total = 0;
     // Only those that live have a record: all are gone through, and counted.
     for (let from: string = keys.jobs.workers, more = true; more; ) {
-      const page = await confirmedRead(etcd, () => etcd.range({ prefix: keys.jobs.workers, limit: READ_AT_ONCE, from }, { signal }));
+      const page = await confirmedRead(etcd, () =>
+        etcd.range({ prefix: keys.jobs.workers, limit: READ_AT_ONCE, from }, { signal }),
+      );
       const all = page.kvs.flatMap((kv) => viewOf(kv, running));
-      const fitting = searched(all, search, ({ id, name, type, kinds, commands }) => [id, name, type, ...kinds, ...(commands ?? [])]);
+      const fitting = searched(all, search, ({ id, name, type, kinds, commands }) => [
+        id,
+        name,
+        type,
+        ...kinds,
+        ...(commands ?? []),
+      ]);
       total += fitting.length;
       if (workers.length <= limit) workers.push(...fitting.filter(({ id }) => id > cursor));
       from = `${page.kvs.at(-1)?.key}\0`;
       more = page.more;
     }
-    return { workers: workers.slice(0, limit), nextCursor: workers.length > limit ? (workers[limit - 1]?.id ?? null) : null, total };
+    return {
+      workers: workers.slice(0, limit),
+      nextCursor: workers.length > limit ? (workers[limit - 1]?.id ?? null) : null,
+      total,
+    };
   },
 });
 
@@ -100,11 +136,23 @@ const findWorker = async (etcd: JobsEtcd, id: string, signal: AbortSignal): Prom
 };
 
 export const unknownWorker = (id: string): AppError =>
-  new AppError('WORKER_UNKNOWN', { message: `external worker ${id} is not registered, or its lease has expired`, data: { id } });
+  new AppError('WORKER_UNKNOWN', {
+    message: `external worker ${id} is not registered, or its lease has expired`,
+    data: { id },
+  });
 
 /** As the API shows a worker that has just registered. */
 export const newWorkerView = ({ registration, name, startedAtMs, leaseSeconds }: ExternalWorker): Worker => ({
-  ...{ id: registration.id, name, type: 'external', startedAt: new Date(startedAtMs).toISOString(), leaseSeconds, running: 0, kinds: [], commands: null },
+  ...{
+    id: registration.id,
+    name,
+    type: 'external',
+    startedAt: new Date(startedAtMs).toISOString(),
+    leaseSeconds,
+    running: 0,
+    kinds: [],
+    commands: null,
+  },
 });
 
 const idOf = (kv: KeyValue): string => kv.key.slice(keys.jobs.workers.length);
@@ -115,16 +163,34 @@ const externalOf = (kv: KeyValue): ExternalWorker | null => {
   if (record?.external === undefined) return null;
   const registration = { id: idOf(kv), lease: kv.lease, fence: kv.createRevision };
   const { leaseSeconds, kinds = [] } = record.external;
-  return { registration, modRevision: kv.modRevision, name: record.replica, startedAtMs: record.startedAtMs, leaseSeconds, kinds };
+  return {
+    registration,
+    modRevision: kv.modRevision,
+    name: record.replica,
+    startedAtMs: record.startedAtMs,
+    leaseSeconds,
+    kinds,
+  };
 };
 
 const viewOf = (kv: KeyValue, running: ReadonlyMap<string, number>): Worker[] => {
   const record = readOrNull(kv, workerCodec.decode);
   if (record === null) return [];
   const { replica, startedAtMs, external, commands = null } = record;
-  const view = { id: idOf(kv), name: replica, startedAt: new Date(startedAtMs).toISOString(), running: running.get(idOf(kv)) ?? 0 };
+  const view = {
+    id: idOf(kv),
+    name: replica,
+    startedAt: new Date(startedAtMs).toISOString(),
+    running: running.get(idOf(kv)) ?? 0,
+  };
   return [
-    { ...view, type: external === undefined ? 'replica' : 'external', leaseSeconds: external?.leaseSeconds ?? null, kinds: external?.kinds ?? [], commands },
+    {
+      ...view,
+      type: external === undefined ? 'replica' : 'external',
+      leaseSeconds: external?.leaseSeconds ?? null,
+      kinds: external?.kinds ?? [],
+      commands,
+    },
   ];
 };
 

@@ -14,11 +14,16 @@ import { findJob } from '../store/read-store';
 import { joinWrites } from '../store/records';
 import { type FoundClaim, fenceOf, type JobsEtcd, readClaims, readHomes, registered } from '../store/worker-store';
 import { claimedOf } from '../worker/claim';
-import type { ExternalWorker } from './external-registry';
 import type { JobNotes } from '../worker/job-notes';
 import { createPump } from '../worker/pump';
+import type { ExternalWorker } from './external-registry';
 
-export type ExternalEnd = { readonly worker: ExternalWorker; readonly jobId: string; readonly fence: string; readonly end: AttemptEnd };
+export type ExternalEnd = {
+  readonly worker: ExternalWorker;
+  readonly jobId: string;
+  readonly fence: string;
+  readonly end: AttemptEnd;
+};
 type Waiting = ExternalEnd & { tries: number; readonly resolve: () => void; readonly reject: (error: unknown) => void };
 type Found = { readonly item: Waiting; readonly claim: FoundClaim };
 
@@ -62,7 +67,12 @@ export const createExternalSettler = (deps: ExternalSettleDeps): ExternalSettler
       for (const item of await settleOnce({ ...deps, lane }, batch)) {
         item.tries += 1;
         if (item.tries < TRIES) waiting.unshift(item);
-        else item.reject(new AppError('CONFLICT', { message: `could not update the jobs claimed by worker ${id} because of repeated concurrent changes` }));
+        else
+          item.reject(
+            new AppError('CONFLICT', {
+              message: `could not update the jobs claimed by worker ${id} because of repeated concurrent changes`,
+            }),
+          );
       }
     } catch (error) {
       for (const { reject } of batch) reject(error);
@@ -82,7 +92,10 @@ export const createExternalSettler = (deps: ExternalSettleDeps): ExternalSettler
 };
 
 /** Settles what can be settled; gives those that are to be looked at again. */
-const settleOnce = async (deps: ExternalSettleDeps & { readonly lane: Lane }, batch: readonly Waiting[]): Promise<readonly Waiting[]> => {
+const settleOnce = async (
+  deps: ExternalSettleDeps & { readonly lane: Lane },
+  batch: readonly Waiting[],
+): Promise<readonly Waiting[]> => {
   const { etcd, lane, signal } = deps;
   const worker = batch[0]?.worker.registration;
   if (worker === undefined) return [];
@@ -90,19 +103,27 @@ const settleOnce = async (deps: ExternalSettleDeps & { readonly lane: Lane }, ba
   const { found, missing, twice } = match(claims, batch);
   await Promise.all(missing.map((item) => answerMissing(etcd, item, signal)));
   const touched = [...new Set(found.map(({ claim }) => claim))];
-  const asked = touched.map((claim) => ({ ...claim, jobs: claim.jobs.filter(({ id }) => found.some(({ item }) => item.jobId === id)) }));
+  const asked = touched.map((claim) => ({
+    ...claim,
+    jobs: claim.jobs.filter(({ id }) => found.some(({ item }) => item.jobId === id)),
+  }));
   const values = await readHomes(etcd, { jobs: asked.flatMap(({ jobs }) => jobs) }, signal);
   // Each takes one more operation, for how far it was.
   const room = roomOf(LANE_OPS_MAX - TOGETHER_MAX);
   const endedAtMs = deps.clock.now();
   const parts = touched.flatMap((claim, at) => {
     const { jobs } = claimedOf(asked[at] ?? claim, values);
-    const all = jobs.flatMap((job) => found.filter(({ item }) => item.jobId === job.id).map(({ item }) => ({ job, item, end: item.end, endedAtMs })));
+    const all = jobs.flatMap((job) =>
+      found.filter(({ item }) => item.jobId === job.id).map(({ item }) => ({ job, item, end: item.end, endedAtMs })),
+    );
     const endings = fitEndings(all, room);
     return endings.length === 0 ? [] : [{ claim, endings }];
   });
   const now = parts.flatMap(({ endings }) => endings);
-  const later = [...found.map(({ item }) => item).filter((item) => !now.some((ending) => ending.item === item)), ...twice];
+  const later = [
+    ...found.map(({ item }) => item).filter((item) => !now.some((ending) => ending.item === item)),
+    ...twice,
+  ];
   if (now.length === 0) return later;
   const ended = await Promise.all(parts.map(({ claim, endings }) => endJobs(deps, claim, endings)));
   const queues = now.flatMap(({ job }) => job.record?.queue ?? []);
@@ -111,13 +132,17 @@ const settleOnce = async (deps: ExternalSettleDeps & { readonly lane: Lane }, ba
   if (!(await lane.write(write, { signal, untilSure: true })).ok) return [...now.map(({ item }) => item), ...later];
   // The claim was dated by another clock, maybe.
   for (const [at, { claim }] of parts.entries())
-    for (const phase of ended[at]?.phases ?? []) if (phase !== null) deps.notes.finished(phase, Math.max(0, endedAtMs - claim.claimedAtMs));
+    for (const phase of ended[at]?.phases ?? [])
+      if (phase !== null) deps.notes.finished(phase, Math.max(0, endedAtMs - claim.claimedAtMs));
   for (const { item } of now) item.resolve();
   return later;
 };
 
 /** Which claim each answer belongs to: the one that names the job, made at the fence. Of two answers for one job the second is looked at again. */
-const match = (claims: readonly FoundClaim[], batch: readonly Waiting[]): { found: Found[]; missing: Waiting[]; twice: Waiting[] } => {
+const match = (
+  claims: readonly FoundClaim[],
+  batch: readonly Waiting[],
+): { found: Found[]; missing: Waiting[]; twice: Waiting[] } => {
   const found: Found[] = [];
   const missing: Waiting[] = [];
   const twice: Waiting[] = [];
@@ -133,11 +158,16 @@ const match = (claims: readonly FoundClaim[], batch: readonly Waiting[]): { foun
 };
 
 /** No such claim: its answer was taken before, or it is too late. */
-const answerMissing = async (etcd: JobsEtcd, { worker, jobId, fence, end, resolve, reject }: Waiting, signal: AbortSignal): Promise<void> => {
+const answerMissing = async (
+  etcd: JobsEtcd,
+  { worker, jobId, fence, end, resolve, reject }: Waiting,
+  signal: AbortSignal,
+): Promise<void> => {
   const job = await findJob(etcd, jobId, signal);
   const known = (job?.record.history ?? []).find((one) => one.fence === fence && one.worker === worker.registration.id);
   // What fails while somebody wishes to cancel it ends as cancelled.
-  if (known !== undefined && (known.outcome === end.kind || (known.outcome === 'cancelled' && end.kind === 'failed'))) return resolve();
+  if (known !== undefined && (known.outcome === end.kind || (known.outcome === 'cancelled' && end.kind === 'failed')))
+    return resolve();
   reject(
     new AppError('JOB_LEASE_LOST', {
       message: `worker ${worker.registration.id} does not hold job ${jobId} with fencing token ${fence}${known === undefined ? '' : `: the attempt has already finished (${known.outcome})`}`,

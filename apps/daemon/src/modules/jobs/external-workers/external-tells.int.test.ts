@@ -2,21 +2,21 @@
 import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { type ClaimedJob, ClaimJobsInputSchema } from '@quorate/core/api/workers';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { type Clock, systemClock } from '@quorate/kit/clock';
-import { anyKind } from '../job-kind';
 import { silentLogger } from '@quorate/kit/logger';
 import { openPass } from '@quorate/kit/testing/open-pass';
 import { createQuickClock } from '@quorate/kit/testing/quick-clock';
-import { findJob } from '../store/read-store';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
+import { anyKind } from '../job-kind';
 import { createJobsEngine } from '../queue/engine';
-import { createExternalWorkers } from './external-workers';
 import { createJobsService } from '../queue/jobs-service';
 import { createQueueSettings } from '../queue/queue-settings';
+import { findJob } from '../store/read-store';
+import { createExternalWorkers } from './external-workers';
 
 const NEVER = new AbortController().signal;
 setMaxListeners(0, NEVER);
@@ -67,10 +67,19 @@ const start = (replica: string, { clock, ttlSeconds }: Time = { clock: systemClo
     over.abort();
   });
   const jobs = createJobsService({ etcd: client, clock, engine, replica });
-  const workers = createExternalWorkers({ etcd: client, clock, random: Math.random, engine, replica, signal: over.signal });
+  const workers = createExternalWorkers({
+    etcd: client,
+    clock,
+    random: Math.random,
+    engine,
+    replica,
+    signal: over.signal,
+  });
   const enqueue = async (part: object = {}): Promise<string> => {
     const wish = EnqueueJobSchema.parse({ kind: 'video.encode', payload: {}, ...part });
-    return (await jobs.enqueue([wish], { by: 'ada', identity: 'ada', idempotencyKey: null, signal: NEVER }))[0]?.job.id ?? '';
+    return (
+      (await jobs.enqueue([wish], { by: 'ada', identity: 'ada', idempotencyKey: null, signal: NEVER }))[0]?.job.id ?? ''
+    );
   };
   const register = async (lease = 30): Promise<string> => (await workers.register({ name: 'gpu-1', lease }, NEVER)).id;
   const claim = async (id: string, part: object = {}): Promise<ClaimedJob> => {
@@ -86,9 +95,11 @@ const start = (replica: string, { clock, ttlSeconds }: Time = { clock: systemClo
 const SUCCEEDED = { kind: 'succeeded' as const, result: null };
 const FINAL = { retry: { attempts: 1 } };
 /** When this queue was last said to have got places; 0: never. */
-const freedAt = async (queue: string): Promise<bigint> => (await server.client.get(keys.jobs.freed(queue)))?.modRevision ?? 0n;
+const freedAt = async (queue: string): Promise<bigint> =>
+  (await server.client.get(keys.jobs.freed(queue)))?.modRevision ?? 0n;
 const phaseOf = async (id: string) => (await findJob(server.client, id, NEVER))?.phase ?? null;
-const limit = (name: string, cluster: number) => createQueueSettings({ etcd: server.client, clock: systemClock }).change({ name, cluster }, NEVER);
+const limit = (name: string, cluster: number) =>
+  createQueueSettings({ etcd: server.client, clock: systemClock }).change({ name, cluster }, NEVER);
 
 describe('a place that a worker from outside leaves in a limited queue', () => {
   it('is told of when its job ends, is handed back, is taken away, or its worker is lost', async () => {
@@ -151,7 +162,9 @@ describe('the figures of a replica', () => {
     await n1.enqueue({ timeout: '1s', ...FINAL });
     await n1.claim(id);
     // By the first worker, whichever of the two that is.
-    await expect.poll(() => [...n1.noted.finished, ...n2.noted.finished].map(({ phase }) => phase), poll).toEqual(['failed', 'failed']);
+    await expect
+      .poll(() => [...n1.noted.finished, ...n2.noted.finished].map(({ phase }) => phase), poll)
+      .toEqual(['failed', 'failed']);
   });
 });
 

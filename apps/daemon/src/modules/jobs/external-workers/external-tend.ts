@@ -9,12 +9,12 @@ import { formatElapsed } from '@quorate/core/text/format';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { type Loop, runLoop } from '@quorate/kit/loop';
+import { keys } from '../../../platform/store/keys';
 import { createLane } from '../store/lane';
 import { type FoundClaim, fenceOf, type JobsEtcd, readClaims } from '../store/worker-store';
-import { keys } from '../../../platform/store/keys';
+import type { Life, WorkerDeps } from '../worker/worker-deps';
 import { createExternalRegistry, type ExternalRegistry, type ExternalWorker, isExternalId } from './external-registry';
 import { createExternalSettler, type ExternalSettler } from './external-settle';
-import type { Life, WorkerDeps } from '../worker/worker-deps';
 
 /** The worker ends the attempt itself when its time is over; so much later it is done for it. */
 const GRACE_MS = 5_000;
@@ -49,11 +49,18 @@ export const createExternalTending = (deps: ExternalTendDeps): ((signal: AbortSi
     return now - from;
   };
 
-  const reasonOf = ({ claim, id, timeoutMs }: Held, { leaseSeconds }: ExternalWorker, seen: Set<string>): AttemptEnd | null => {
+  const reasonOf = (
+    { claim, id, timeoutMs }: Held,
+    { leaseSeconds }: ExternalWorker,
+    seen: Set<string>,
+  ): AttemptEnd | null => {
     const key = `${claim.key} ${id}`;
     const ageMs = ageOf(key, seen);
     if (deps.isCancelled(id) && ageOf(`${key} cancel`, seen) > leaseSeconds * 1_000 + GRACE_MS)
-      return { kind: 'cancelled', error: { code: 'CANCELLED', message: 'the job was canceled, and its worker did not stop it in time' } };
+      return {
+        kind: 'cancelled',
+        error: { code: 'CANCELLED', message: 'the job was canceled, and its worker did not stop it in time' },
+      };
     if (timeoutMs === null || ageMs <= timeoutMs + GRACE_MS) return null;
     const message = `the attempt exceeded its timeout of ${formatElapsed(timeoutMs)}, and its worker did not stop it`;
     return { kind: 'failed', error: { code: 'TIMEOUT', message }, isFinal: false };
@@ -72,7 +79,10 @@ export const createExternalTending = (deps: ExternalTendDeps): ((signal: AbortSi
         if (end === null) continue;
         await deps.settler.end({ worker, jobId: id, fence: fenceOf(claim), end }).catch(noneWhenUnknown);
         deps.ended(id);
-        deps.logger.info({ worker: claim.worker, job: id, end: end.kind }, 'terminated a job attempt that an external worker did not stop');
+        deps.logger.info(
+          { worker: claim.worker, job: id, end: end.kind },
+          'terminated a job attempt that an external worker did not stop',
+        );
       }
     }
     for (const key of since.keys()) if (!seen.has(key)) since.delete(key);
@@ -88,9 +98,15 @@ const noneWhenUnknown = (error: unknown): null => {
 /** After the cluster was away its workers need this long to find a replica that answers: until then their leases are kept for them. */
 const COME_BACK_MS = 30_000;
 
-const keepLeases = async ({ etcd, mayHaveMissed }: Pick<ExternalTendDeps, 'etcd' | 'mayHaveMissed'>, signal: AbortSignal): Promise<void> => {
+const keepLeases = async (
+  { etcd, mayHaveMissed }: Pick<ExternalTendDeps, 'etcd' | 'mayHaveMissed'>,
+  signal: AbortSignal,
+): Promise<void> => {
   const { kvs } = await etcd.range({ prefix: keys.jobs.workers, keysOnly: true }, { signal });
-  const outside = kvs.filter(({ key, createRevision }) => isExternalId(key.slice(keys.jobs.workers.length)) && mayHaveMissed(createRevision, COME_BACK_MS));
+  const outside = kvs.filter(
+    ({ key, createRevision }) =>
+      isExternalId(key.slice(keys.jobs.workers.length)) && mayHaveMissed(createRevision, COME_BACK_MS),
+  );
   await Promise.all(outside.map(({ lease }) => etcd.leaseKeepAliveOnce(lease, { signal })));
 };
 

@@ -1,22 +1,22 @@
 import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { type ClaimedJob, ClaimJobsInputSchema } from '@quorate/core/api/workers';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { type Clock, systemClock } from '@quorate/kit/clock';
-import { anyKind } from '../job-kind';
 import { silentLogger } from '@quorate/kit/logger';
 import { openPass } from '@quorate/kit/testing/open-pass';
 import { createQuickClock } from '@quorate/kit/testing/quick-clock';
 import { createClusterKey } from '@quorate/pki/cluster-key';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
+import { anyKind } from '../job-kind';
 import { createJobsEngine } from '../queue/engine';
-import { createExternalWorkers, type ExternalWorkers } from './external-workers';
 import { createJobsService, type JobsService } from '../queue/jobs-service';
 import { createPayloadVault } from '../queue/payload-vault';
 import { workersAre } from '../testing/workers-are';
+import { createExternalWorkers, type ExternalWorkers } from './external-workers';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 20_000, interval: 20 };
@@ -43,7 +43,11 @@ type Time = { readonly clock: Clock; readonly ttlSeconds: number };
 /** For what comes after a grace of seconds. */
 const hasty = (): Time => ({ clock: createQuickClock(5), ttlSeconds: 10 });
 let mayGoOut = true;
-const start = (replica: string, works = true, { clock, ttlSeconds }: Time = { clock: systemClock, ttlSeconds: 2 }): Replica => {
+const start = (
+  replica: string,
+  works = true,
+  { clock, ttlSeconds }: Time = { clock: systemClock, ttlSeconds: 2 },
+): Replica => {
   const client = server.connect();
   clients.push(client);
   const over = new AbortController();
@@ -61,7 +65,15 @@ const start = (replica: string, works = true, { clock, ttlSeconds }: Time = { cl
   const service = createJobsService({ etcd: client, clock, engine, replica });
   return {
     jobs: service,
-    workers: createExternalWorkers({ etcd: client, clock, random: Math.random, engine, replica, signal: over.signal, mayGoOut: () => mayGoOut }),
+    workers: createExternalWorkers({
+      etcd: client,
+      clock,
+      random: Math.random,
+      engine,
+      replica,
+      signal: over.signal,
+      mayGoOut: () => mayGoOut,
+    }),
   };
 };
 /** Three replicas that work. */
@@ -75,12 +87,19 @@ const startThree = async (): Promise<readonly [Replica, Replica, Replica]> => {
 const clusterKey = createClusterKey().key;
 const vault = createPayloadVault({ key: () => clusterKey });
 
-const wish = (n: number, part: object = {}) => EnqueueJobSchema.parse({ kind: 'video.encode', payload: { n }, ...part });
+const wish = (n: number, part: object = {}) =>
+  EnqueueJobSchema.parse({ kind: 'video.encode', payload: { n }, ...part });
 const enqueue = async ({ jobs }: Replica, wishes: ReturnType<typeof wish>[]): Promise<string[]> =>
-  (await jobs.enqueue(wishes, { by: 'ada', identity: 'ada', idempotencyKey: null, signal: NEVER })).map(({ job }) => job.id);
-const register = async ({ workers }: Replica, lease = 30): Promise<string> => (await workers.register({ name: 'gpu-1', lease }, NEVER)).id;
+  (await jobs.enqueue(wishes, { by: 'ada', identity: 'ada', idempotencyKey: null, signal: NEVER })).map(
+    ({ job }) => job.id,
+  );
+const register = async ({ workers }: Replica, lease = 30): Promise<string> =>
+  (await workers.register({ name: 'gpu-1', lease }, NEVER)).id;
 const claim = ({ workers }: Replica, id: string, part: object = {}): Promise<readonly ClaimedJob[]> =>
-  workers.claim(ClaimJobsInputSchema.parse({ id, kinds: ['video.encode'], wait: 15, ...part }), { signal: NEVER, closing: NEVER });
+  workers.claim(ClaimJobsInputSchema.parse({ id, kinds: ['video.encode'], wait: 15, ...part }), {
+    signal: NEVER,
+    closing: NEVER,
+  });
 const attemptOf = (id: string, { job, fence }: ClaimedJob) => ({ id, jobId: job.id, fence });
 const succeed = (result: string) => ({ end: { kind: 'succeeded' as const, result } });
 const FAILED = { end: { kind: 'failed' as const, error: { code: 'BROKEN', message: 'no luck' }, isFinal: false } };
@@ -90,7 +109,12 @@ const never = (what: string): never => {
 };
 const rest = async (prefix: string) => (await server.client.range({ prefix })).kvs.length;
 const hasCalled = (id: string) =>
-  expect.poll(() => server.client.get(keys.jobs.worker(id)).then((kv) => kv !== null && kv.modRevision > kv.createRevision), poll).toBe(true);
+  expect
+    .poll(
+      () => server.client.get(keys.jobs.worker(id)).then((kv) => kv !== null && kv.modRevision > kv.createRevision),
+      poll,
+    )
+    .toBe(true);
 
 describe('a worker from outside', () => {
   it('claims, lives on and completes at three different replicas', async () => {
@@ -98,15 +122,26 @@ describe('a worker from outside', () => {
     const [jobId = ''] = await enqueue(n1, [wish(1, { timeout: '5m' })]);
     const id = await register(n1);
     const claimed = first(await claim(n2, id));
-    expect(claimed).toMatchObject({ attempt: 1, timeoutMs: 300_000, job: { id: jobId, kind: 'video.encode', phase: 'running', payload: { n: 1 } } });
+    expect(claimed).toMatchObject({
+      attempt: 1,
+      timeoutMs: 300_000,
+      job: { id: jobId, kind: 'video.encode', phase: 'running', payload: { n: 1 } },
+    });
     expect(await n3.workers.heartbeat(id, NEVER)).toEqual({ leaseSeconds: 30, cancelled: [] });
     expect((await n1.workers.list({ limit: 10 }, NEVER)).workers).toContainEqual(
       expect.objectContaining({ id, type: 'external', running: 1, leaseSeconds: 30 }),
     );
     const done = await n3.workers.end({ ...attemptOf(id, claimed), ...succeed('ok') }, NEVER);
-    expect(done).toMatchObject({ phase: 'succeeded', result: 'ok', attempts: 1, history: [{ replica: 'gpu-1', worker: id, outcome: 'succeeded' }] });
+    expect(done).toMatchObject({
+      phase: 'succeeded',
+      result: 'ok',
+      attempts: 1,
+      history: [{ replica: 'gpu-1', worker: id, outcome: 'succeeded' }],
+    });
     expect(await n1.workers.end({ ...attemptOf(id, claimed), ...succeed('ok') }, NEVER)).toEqual(done);
-    await expect(n1.workers.end({ ...attemptOf(id, claimed), ...FAILED }, NEVER)).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
+    await expect(n1.workers.end({ ...attemptOf(id, claimed), ...FAILED }, NEVER)).rejects.toMatchObject({
+      code: 'JOB_LEASE_LOST',
+    });
     expect((await n2.jobs.queues(NEVER))[0]?.counts).toMatchObject({ queued: 0, running: 0, succeeded: 1 });
     expect([await rest(keys.jobs.claims), await rest(keys.jobs.opens)]).toEqual([0, 0]);
   });
@@ -117,7 +152,11 @@ describe('a worker from outside', () => {
     const page = (cursor?: string) => n1.workers.list({ limit: 2, search: 'GPU external', cursor }, NEVER);
     expect(await page()).toMatchObject({ workers: [{ id: ids[0] }, { id: ids[1] }], nextCursor: ids[1], total: 3 });
     expect(await page(ids[1])).toMatchObject({ workers: [{ id: ids[2] }], nextCursor: null, total: 3 });
-    expect(await n1.workers.list({ limit: 2, search: 'gpu nonesuch' }, NEVER)).toEqual({ workers: [], nextCursor: null, total: 0 });
+    expect(await n1.workers.list({ limit: 2, search: 'gpu nonesuch' }, NEVER)).toEqual({
+      workers: [],
+      nextCursor: null,
+      total: 0,
+    });
   });
 
   it('alone is given the secrets of its job: nobody else sees them, and etcd holds them sealed', async () => {
@@ -126,12 +165,19 @@ describe('a worker from outside', () => {
     const [jobId = ''] = await enqueue(n1, [wish(1, { payload, secrets: ['pin'] })]);
     const shown = { to: 'ada', pin: '…', smtp: { host: 'h', password: '…' } };
     expect((await n1.jobs.show(jobId, NEVER)).payload).toEqual(shown);
-    await expect(enqueue(n1, [wish(1, { payload, secrets: ['pinn'] })])).rejects.toMatchObject({ code: 'INVALID_INPUT' });
+    await expect(enqueue(n1, [wish(1, { payload, secrets: ['pinn'] })])).rejects.toMatchObject({
+      code: 'INVALID_INPUT',
+    });
     const id = await register(n1);
     const claimed = first(await claim(n1, id));
     expect(claimed.job.payload).toEqual(payload);
-    expect((await n1.workers.list({ limit: 10 }, NEVER)).workers).toContainEqual(expect.objectContaining({ id, kinds: ['video.encode'] }));
-    expect(await n1.workers.end({ ...attemptOf(id, claimed), ...FAILED }, NEVER)).toMatchObject({ phase: 'retrying', payload: shown });
+    expect((await n1.workers.list({ limit: 10 }, NEVER)).workers).toContainEqual(
+      expect.objectContaining({ id, kinds: ['video.encode'] }),
+    );
+    expect(await n1.workers.end({ ...attemptOf(id, claimed), ...FAILED }, NEVER)).toMatchObject({
+      phase: 'retrying',
+      payload: shown,
+    });
     const { kvs } = await server.client.range({ prefix: keys.jobs.root });
     for (const { value } of kvs) expect(Buffer.from(value).toString()).not.toContain('geheim');
     await n1.jobs.retry(jobId, NEVER);
@@ -151,7 +197,13 @@ describe('a worker from outside', () => {
   it('is given only kinds and queues that it named, and no more than it asked for', async () => {
     const n1 = start('n1');
     const id = await register(n1);
-    const [, night] = await enqueue(n1, [wish(1), wish(2, { queue: 'night' }), wish(3, { kind: 'audio.mix', queue: 'night' }), wish(4), wish(5)]);
+    const [, night] = await enqueue(n1, [
+      wish(1),
+      wish(2, { queue: 'night' }),
+      wish(3, { kind: 'audio.mix', queue: 'night' }),
+      wish(4),
+      wish(5),
+    ]);
     expect((await claim(n1, id, { queues: ['night'], max: 10 })).map(({ job }) => job.id)).toEqual([night]);
     expect(await claim(n1, id, { max: 2 })).toHaveLength(2);
     expect((await claim(n1, id, { kinds: ['audio.mix'], max: 10 })).map(({ job }) => job.kind)).toEqual(['audio.mix']);
@@ -190,11 +242,19 @@ describe('a worker from outside', () => {
     const id = await register(n1);
     await enqueue(n1, [wish(1, { retry: { attempts: 3, first: '50ms', factor: 1, cap: '1s' } })]);
     const one = first(await claim(n1, id));
-    expect(await n1.workers.end({ ...attemptOf(id, one), ...FAILED }, NEVER)).toMatchObject({ phase: 'retrying', error: { code: 'BROKEN' } });
-    expect(await n1.workers.end({ ...attemptOf(id, one), ...FAILED }, NEVER)).toMatchObject({ history: [{ outcome: 'failed' }] });
+    expect(await n1.workers.end({ ...attemptOf(id, one), ...FAILED }, NEVER)).toMatchObject({
+      phase: 'retrying',
+      error: { code: 'BROKEN' },
+    });
+    expect(await n1.workers.end({ ...attemptOf(id, one), ...FAILED }, NEVER)).toMatchObject({
+      history: [{ outcome: 'failed' }],
+    });
     const two = first(await claim(n1, id));
     expect([two.attempt, BigInt(two.fence) > BigInt(one.fence)]).toEqual([2, true]);
-    expect(await n1.workers.end({ ...attemptOf(id, two), end: { kind: 'handed-back' } }, NEVER)).toMatchObject({ phase: 'queued', attempts: 1 });
+    expect(await n1.workers.end({ ...attemptOf(id, two), end: { kind: 'handed-back' } }, NEVER)).toMatchObject({
+      phase: 'queued',
+      attempts: 1,
+    });
     expect(first(await claim(n1, id)).attempt).toBe(2);
   });
 
@@ -215,7 +275,10 @@ describe('a worker from outside', () => {
     const [jobId = ''] = await enqueue(n1, [wish(1)]);
     const claimed = first(await claim(n1, id));
     const attempt = attemptOf(id, claimed);
-    await n1.workers.progress({ ...attempt, percent: 40, message: 'encoding', lines: [{ stream: 'out', text: 'frame 1' }] }, NEVER);
+    await n1.workers.progress(
+      { ...attempt, percent: 40, message: 'encoding', lines: [{ stream: 'out', text: 'frame 1' }] },
+      NEVER,
+    );
     await n1.workers.progress({ ...attempt, percent: 50, lines: [{ stream: 'err', text: 'frame 2' }] }, NEVER);
     expect((await n1.jobs.show(jobId, NEVER)).progress).toEqual({ percent: 50, message: 'encoding' });
     const log = await n1.jobs.log({ id: jobId, after: 0, limit: 100 }, NEVER);
@@ -224,7 +287,9 @@ describe('a worker from outside', () => {
       ['err', 'frame 2'],
     ]);
     await n1.workers.end({ ...attempt, ...succeed('ok') }, NEVER);
-    await expect(n1.workers.progress({ ...attempt, percent: 60, lines: [] }, NEVER)).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
+    await expect(n1.workers.progress({ ...attempt, percent: 60, lines: [] }, NEVER)).rejects.toMatchObject({
+      code: 'JOB_LEASE_LOST',
+    });
     expect((await n1.jobs.show(jobId, NEVER)).progress).toBeNull();
   });
 });
@@ -238,8 +303,12 @@ describe('a worker from outside that is gone', () => {
     const next = await register(n2);
     const again = first(await claim(n2, next, { wait: 30 }));
     expect([again.job.id, again.attempt, BigInt(again.fence) > BigInt(old.fence)]).toEqual([jobId, 2, true]);
-    await expect(n1.workers.end({ ...attemptOf(lost, old), ...succeed('late') }, NEVER)).rejects.toMatchObject({ code: 'WORKER_UNKNOWN' });
-    await expect(n1.workers.end({ ...attemptOf(next, old), ...succeed('late') }, NEVER)).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
+    await expect(n1.workers.end({ ...attemptOf(lost, old), ...succeed('late') }, NEVER)).rejects.toMatchObject({
+      code: 'WORKER_UNKNOWN',
+    });
+    await expect(n1.workers.end({ ...attemptOf(next, old), ...succeed('late') }, NEVER)).rejects.toMatchObject({
+      code: 'JOB_LEASE_LOST',
+    });
     await expect(n2.workers.heartbeat(lost, NEVER)).rejects.toMatchObject({ code: 'WORKER_UNKNOWN' });
     const done = await n1.workers.end({ ...attemptOf(next, again), ...succeed('second') }, NEVER);
     expect(done).toMatchObject({
@@ -305,7 +374,9 @@ describe('an attempt that does not end by itself', { tags: ['extended'] }, () =>
     const claimed = first(await claim(n1, id));
     await expect.poll(async () => (await n1.jobs.show(jobId, NEVER)).phase, poll).toBe('failed');
     expect(await n1.jobs.show(jobId, NEVER)).toMatchObject({ error: { code: 'TIMEOUT' }, attempts: 1 });
-    await expect(n1.workers.end({ ...attemptOf(id, claimed), ...succeed('late') }, NEVER)).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
+    await expect(n1.workers.end({ ...attemptOf(id, claimed), ...succeed('late') }, NEVER)).rejects.toMatchObject({
+      code: 'JOB_LEASE_LOST',
+    });
   });
 
   it('is taken away when somebody cancelled it and the worker does not heed', async () => {
@@ -336,7 +407,9 @@ describe('three replicas and twenty workers from outside that race for two pages
         const got = await at(turn).workers.claim(input, { signal: NEVER, closing: stop.signal });
         ran.push(...got.map(({ job }) => job.id));
         if (ran.length >= 200) stop.abort();
-        await Promise.all(got.map((one, index) => at(turn + index).workers.end({ ...attemptOf(id, one), ...succeed(id) }, NEVER)));
+        await Promise.all(
+          got.map((one, index) => at(turn + index).workers.end({ ...attemptOf(id, one), ...succeed(id) }, NEVER)),
+        );
       }
     });
     const made = await Promise.all(

@@ -6,18 +6,18 @@ import type { Job } from '@quorate/core/api/jobs';
 import type { AttemptInput, ClaimedJob, ClaimJobsInput, ReportProgressInput, Worker } from '@quorate/core/api/workers';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import type { Clock } from '@quorate/kit/clock';
+import type { JobsEngine } from '../queue/engine';
+import { jobNow } from '../queue/job-now';
 import { createBuckets } from '../store/buckets';
 import { readWishedCancels } from '../store/changes-store';
 import { createLane, type Lane } from '../store/lane';
 import { fenceOf, type JobsEtcd, readClaims, unregisterWorker } from '../store/worker-store';
-import type { JobsEngine } from '../queue/engine';
+import { createSpreadTurns } from '../worker/turns';
 import { createExternalClaim } from './external-claim';
 import { refuseBuiltIn, refuseLarge } from './external-input';
 import { createExternalRegistry, type ExternalRegistry, newWorkerView } from './external-registry';
 import { createExternalReport } from './external-report';
 import { createExternalSettler } from './external-settle';
-import { jobNow } from '../queue/job-now';
-import { createSpreadTurns } from '../worker/turns';
 
 export type ExternalWorkersDeps = {
   readonly etcd: JobsEtcd;
@@ -56,7 +56,15 @@ export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorker
   const registry = createExternalRegistry({ etcd, clock });
   const buckets = createBuckets(etcd);
   const settleLanes = Array.from({ length: SETTLE_LANES }, (_, at) => lane(`x${at}`));
-  const settler = createExternalSettler({ etcd, lanes: settleLanes, buckets, clock, random, signal: life, notes: engine.notes });
+  const settler = createExternalSettler({
+    etcd,
+    lanes: settleLanes,
+    buckets,
+    clock,
+    random,
+    signal: life,
+    notes: engine.notes,
+  });
   const withLane = createSpreadTurns(Array.from({ length: REPORT_LANES }, (_, at) => lane(`y${at}`)));
 
   const claim = createExternalClaim({
@@ -97,7 +105,11 @@ export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorker
       // No call that waits claims anything more.
       await registry.call(worker, [], signal);
       for (const claim of (await readClaims(etcd, { worker: id }, signal)).claims)
-        await Promise.all(claim.jobs.map((job) => settler.end({ worker, jobId: job.id, fence: fenceOf(claim), end: { kind: 'handed-back' } })));
+        await Promise.all(
+          claim.jobs.map((job) =>
+            settler.end({ worker, jobId: job.id, fence: fenceOf(claim), end: { kind: 'handed-back' } }),
+          ),
+        );
       await unregisterWorker(etcd, worker.registration, signal);
     },
   };

@@ -29,7 +29,13 @@ declare module '../../../platform/rpc/services' {
 /** Waits for jobs; answers with none when none came. */
 const claimJobs = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/workers/{id}/claim', status: 200, summary: 'Claim jobs for a worker, waiting if none are ready', tag: 'jobs' },
+    rest: {
+      method: 'POST',
+      path: '/v1/workers/{id}/claim',
+      status: 200,
+      summary: 'Claim jobs for a worker, waiting if none are ready',
+      tag: 'jobs',
+    },
     record: 'never',
     // It may wait for a minute: it is no write that others would have to wait behind.
     writes: () => 0,
@@ -42,7 +48,11 @@ const claimJobs = operatorProcedure
     // The caller's token may have been revoked while the call waited, and jobs can hold secrets.
     const refusal = ctx.recheck();
     if (refusal === null) return { jobs: [...jobs] };
-    await Promise.allSettled(jobs.map(({ job, fence }) => workers.end({ id: input.id, jobId: job.id, fence, end: { kind: 'handed-back' } }, ctx.closing)));
+    await Promise.allSettled(
+      jobs.map(({ job, fence }) =>
+        workers.end({ id: input.id, jobId: job.id, fence, end: { kind: 'handed-back' } }, ctx.closing),
+      ),
+    );
     throw refusal;
   });
 
@@ -84,7 +94,13 @@ const reportProgress = operatorProcedure
 /** The same answer again for a repeated call. */
 const completeJob = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/workers/{id}/jobs/{jobId}/complete', status: 200, summary: 'Mark a claimed job as succeeded', tag: 'jobs' },
+    rest: {
+      method: 'POST',
+      path: '/v1/workers/{id}/jobs/{jobId}/complete',
+      status: 200,
+      summary: 'Mark a claimed job as succeeded',
+      tag: 'jobs',
+    },
     record: 'never',
   })
   .input(CompleteJobInputSchema.strict())
@@ -96,7 +112,13 @@ const completeJob = operatorProcedure
 /** Tried again by the job's policy, unless it is final or somebody wishes to cancel the job. */
 const failJob = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/workers/{id}/jobs/{jobId}/fail', status: 200, summary: 'Report a failed attempt of a claimed job', tag: 'jobs' },
+    rest: {
+      method: 'POST',
+      path: '/v1/workers/{id}/jobs/{jobId}/fail',
+      status: 200,
+      summary: 'Report a failed attempt of a claimed job',
+      tag: 'jobs',
+    },
     record: 'never',
   })
   .input(FailJobInputSchema.strict())
@@ -119,20 +141,33 @@ const handBackJob = operatorProcedure
   })
   .input(HandBackJobInputSchema.strict())
   .output(JobSchema)
-  .mutation(({ ctx, input, signal }) => ctx.services.workers.end({ ...input, end: { kind: 'handed-back' } }, signal ?? ctx.closing));
+  .mutation(({ ctx, input, signal }) =>
+    ctx.services.workers.end({ ...input, end: { kind: 'handed-back' } }, signal ?? ctx.closing),
+  );
 
 // Workers from outside: who they are. Not in the audit log one by one: they come and go by themselves.
 
 /** The id is good until the lease ends. */
 const registerWorker = operatorProcedure
-  .meta({ rest: { method: 'POST', path: '/v1/workers', status: 201, summary: 'Register an external worker', tag: 'jobs' }, record: 'never' })
+  .meta({
+    rest: { method: 'POST', path: '/v1/workers', status: 201, summary: 'Register an external worker', tag: 'jobs' },
+    record: 'never',
+  })
   .input(RegisterWorkerInputSchema.strict())
   .output(WorkerSchema)
   .mutation(({ ctx, input, signal }) => ctx.services.workers.register(input, signal ?? ctx.closing));
 
 /** Built-in workers and those from outside, with what each runs. */
 const listWorkers = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/workers', status: 200, summary: 'List built-in and external workers', tag: 'jobs' } })
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/workers',
+      status: 200,
+      summary: 'List built-in and external workers',
+      tag: 'jobs',
+    },
+  })
   .input(ListWorkersInputSchema.strict())
   .output(ListWorkersOutputSchema)
   .query(({ ctx, input, signal }) => ctx.services.workers.list(input, signal ?? ctx.closing));
@@ -140,7 +175,13 @@ const listWorkers = viewerProcedure
 /** Hands back what the worker has: no attempt is counted. */
 const unregisterWorker = operatorProcedure
   .meta({
-    rest: { method: 'DELETE', path: '/v1/workers/{id}', status: 204, summary: 'Unregister an external worker', tag: 'jobs' },
+    rest: {
+      method: 'DELETE',
+      path: '/v1/workers/{id}',
+      status: 204,
+      summary: 'Unregister an external worker',
+      tag: 'jobs',
+    },
     record: 'never',
   })
   .input(WorkerInputSchema.strict())

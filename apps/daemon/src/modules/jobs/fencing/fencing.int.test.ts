@@ -6,14 +6,14 @@ import { join } from 'node:path';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { ClaimJobsInputSchema } from '@quorate/core/api/workers';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { createFeed } from '@quorate/kit/feed';
 import { silentLogger as logger } from '@quorate/kit/logger';
 import { openPass } from '@quorate/kit/testing/open-pass';
-import { createJobsEngine } from '../queue/engine';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { createExternalWorkers } from '../external-workers/external-workers';
+import { createJobsEngine } from '../queue/engine';
 import { createJobsService } from '../queue/jobs-service';
 import { openFencing } from './service';
 
@@ -37,12 +37,22 @@ afterAll(async () => {
   await rm(root, { recursive: true, force: true });
 });
 
-const statusWith = (...versions: string[]) => ({ members: versions.map((quorateVersion) => ({ quorateVersion })) }) as ClusterStatus;
+const statusWith = (...versions: string[]) =>
+  ({ members: versions.map((quorateVersion) => ({ quorateVersion })) }) as ClusterStatus;
 
-type Options = { readonly dataDir?: string; readonly generation?: number; readonly skewMs?: number; readonly versions?: string[]; readonly isStale?: boolean };
+type Options = {
+  readonly dataDir?: string;
+  readonly generation?: number;
+  readonly skewMs?: number;
+  readonly versions?: string[];
+  readonly isStale?: boolean;
+};
 
 /** A replica's fencing module and job queue. With `isStale`, the queue keeps the first offset that it has read. */
-const startReplica = async (replica: string, { generation = 1, skewMs = 0, versions = ['0.4.0'], isStale = false, ...options }: Options = {}) => {
+const startReplica = async (
+  replica: string,
+  { generation = 1, skewMs = 0, versions = ['0.4.0'], isStale = false, ...options }: Options = {},
+) => {
   const ending = new AbortController();
   const stopping = new AbortController();
   const { signal } = ending;
@@ -51,7 +61,16 @@ const startReplica = async (replica: string, { generation = 1, skewMs = 0, versi
   const feed = createFeed(statusWith(...versions));
   const clock = { now: () => Date.now() + skewMs, settled: async () => undefined };
   const etcd = server.client;
-  const fencing = openFencing({ etcd, generation, logger, signal, clock, observer: { feed }, paths: { dataDir }, untilServing: async () => undefined });
+  const fencing = openFencing({
+    etcd,
+    generation,
+    logger,
+    signal,
+    clock,
+    observer: { feed },
+    paths: { dataDir },
+    untilServing: async () => undefined,
+  });
   await fencing.ready(signal);
 
   const firstOffset = fencing.current();
@@ -69,9 +88,17 @@ const startReplica = async (replica: string, { generation = 1, skewMs = 0, versi
   const jobs = createJobsService({ ...deps, engine, replica });
   const workers = createExternalWorkers({ ...deps, engine, replica, mayGoOut: () => true });
   const claim = (id: string, wait = 20) =>
-    workers.claim(ClaimJobsInputSchema.parse({ id, kinds: ['test.held'], wait, holding: [] }), { signal, closing: signal });
+    workers.claim(ClaimJobsInputSchema.parse({ id, kinds: ['test.held'], wait, holding: [] }), {
+      signal,
+      closing: signal,
+    });
   const enqueueForNewWorker = async (): Promise<string> => {
-    await jobs.enqueue([EnqueueJobSchema.parse({ kind: 'test.held' })], { by: 'ada', identity: 'ada', idempotencyKey: null, signal });
+    await jobs.enqueue([EnqueueJobSchema.parse({ kind: 'test.held' })], {
+      by: 'ada',
+      identity: 'ada',
+      idempotencyKey: null,
+      signal,
+    });
     return (await workers.register({ name: 'holder', lease: 60 }, signal)).id;
   };
   const nextFence = async (): Promise<bigint> => BigInt((await claim(await enqueueForNewWorker()))[0]?.fence ?? -1);
@@ -89,7 +116,9 @@ describe('fencing tokens', { timeout: 60_000 }, () => {
     const { dataDir, nextFence } = await startReplica('n1');
     const before = await nextFence();
     await replaceData();
-    expect(await (await startReplica('n1', { dataDir, generation: 2, skewMs: -HOUR_MS })).nextFence()).toBeGreaterThan(before);
+    expect(await (await startReplica('n1', { dataDir, generation: 2, skewMs: -HOUR_MS })).nextFence()).toBeGreaterThan(
+      before,
+    );
   });
 
   it('rise above a token that a node holds, on every replica, unless the token is absurd', async () => {
@@ -118,7 +147,10 @@ describe('fencing tokens', { timeout: 60_000 }, () => {
     const [lost] = await n1.claim(forgetful);
     const n2 = await startReplica('n2', { skewMs: HOUR_MS });
 
-    await n2.workers.end({ id: finishing, jobId: kept?.job.id ?? '', fence: kept?.fence ?? '', end: { kind: 'succeeded', result: null } }, n2.signal);
+    await n2.workers.end(
+      { id: finishing, jobId: kept?.job.id ?? '', fence: kept?.fence ?? '', end: { kind: 'succeeded', result: null } },
+      n2.signal,
+    );
     const [again] = await n2.claim(forgetful);
     expect([again?.job.id, again?.attempt]).toEqual([lost?.job.id, 1]);
     expect(BigInt(again?.fence ?? 0)).toBeGreaterThan(n2.fencing.current()?.floor ?? 0n);

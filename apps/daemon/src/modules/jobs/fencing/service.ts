@@ -6,11 +6,11 @@ import { join } from 'node:path';
 import { MAX_FENCE_FLOOR, planFenceLevel } from '@quorate/core/jobs/fence-offset';
 import { highest } from '@quorate/core/restore/revision-bump';
 import { without } from '@quorate/core/versions/features';
-import type { Here } from '../../../platform/context';
 import { createLatch } from '@quorate/kit/abort';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { runLoop } from '@quorate/kit/loop';
 import { createOneAtATime } from '@quorate/kit/one-at-a-time';
+import type { Here } from '../../../platform/context';
 import { createFenceOffsetStore, type FenceOffset, type StoredFenceOffset, watchFenceOffset } from './store';
 
 /** The offset that keeps fencing tokens rising across restores and recoveries. */
@@ -56,7 +56,14 @@ export const openFencing = (here: FencingHere): Fencing => {
       const stored = await store.read(signal);
       // Once an offset was in use, tokens need one, even if the restored data is older than the feature.
       const isEnabled = stored.level !== null || noted > 0n || isSupported();
-      const facts = { stored: stored.level, generation, revision: stored.revision, nowMs: clock.now(), highestKnown: highest([noted, reported]), isStart };
+      const facts = {
+        stored: stored.level,
+        generation,
+        revision: stored.revision,
+        nowMs: clock.now(),
+        highestKnown: highest([noted, reported]),
+        isStart,
+      };
       const level = isEnabled ? planFenceLevel(facts) : null;
       if (level === null) {
         isStart &&= !isEnabled;
@@ -83,7 +90,8 @@ export const openFencing = (here: FencingHere): Fencing => {
     for await (const _ of observer.feed.watch(signal)) {
       if (!isStart) return;
       // A failed attempt is repeated with the next status of the cluster.
-      if (isSupported()) await refresh().catch((err: unknown) => logger.debug({ err }, 'failed to store the fencing token offset'));
+      if (isSupported())
+        await refresh().catch((err: unknown) => logger.debug({ err }, 'failed to store the fencing token offset'));
     }
   };
   void enableAfterUpgrade().catch(() => undefined);
@@ -108,7 +116,9 @@ const createFloorFile = ({ logger, paths }: Pick<FencingHere, 'logger' | 'paths'
     if (to <= (await read())) return;
     floor = to;
     // The file only protects against a wrong clock, so a full disk must not stop the job queue.
-    await writeFileAtomic(file, `${to}\n`).catch((err: unknown) => logger.warn({ err, file }, 'failed to save the minimum fencing token to disk'));
+    await writeFileAtomic(file, `${to}\n`).catch((err: unknown) =>
+      logger.warn({ err, file }, 'failed to save the minimum fencing token to disk'),
+    );
   };
   return { read, raise };
 };

@@ -1,7 +1,7 @@
 /** The offset that turns the revision of a claim into its fencing token. See `modules/jobs/fencing/DESIGN.md`. */
 import type { FenceLevel } from '@quorate/core/jobs/fence-offset';
-import { z } from 'zod';
 import type { Compare, EtcdClient } from '@quorate/etcd/api';
+import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, type RecordsEtcd, readable } from '../../../platform/store/records';
@@ -39,7 +39,11 @@ export type StoredFenceOffset = FenceOffset & {
   readonly revision: bigint;
 };
 
-const unchangedSince = (modRevision: bigint): Compare => ({ kind: 'mod-revision', key: keys.jobs.fenceOffset, equals: modRevision });
+const unchangedSince = (modRevision: bigint): Compare => ({
+  kind: 'mod-revision',
+  key: keys.jobs.fenceOffset,
+  equals: modRevision,
+});
 
 /** The offset of a cluster that has never stored one. */
 export const NO_FENCE_OFFSET: FenceOffset = { offset: 0n, floor: 0n, unchanged: unchangedSince(0n) };
@@ -47,7 +51,9 @@ export const NO_FENCE_OFFSET: FenceOffset = { offset: 0n, floor: 0n, unchanged: 
 export const createFenceOffsetStore = (etcd: RecordsEtcd) => ({
   /** A linearizable read. Throws NO_QUORUM. */
   read: async (signal: AbortSignal): Promise<StoredFenceOffset> => {
-    const { kvs, revision } = await confirmedRead(etcd, () => etcd.range({ prefix: keys.jobs.fenceOffset }, { signal }));
+    const { kvs, revision } = await confirmedRead(etcd, () =>
+      etcd.range({ prefix: keys.jobs.fenceOffset }, { signal }),
+    );
     const [kv] = kvs;
     const row = kv === undefined ? null : readable(codec, kv);
     const generations = row === null ? [] : [...row.earlier, row];
@@ -67,11 +73,24 @@ export const createFenceOffsetStore = (etcd: RecordsEtcd) => ({
       .filter(([generation]) => generation !== level.generation)
       .map(([generation, offset]) => ({ generation, offset: String(offset) }))
       .slice(-EARLIER_MAX);
-    const value = codec.encode({ v: 1, generation: level.generation, offset: String(level.offset), floor: String(level.floor), earlier });
-    await commit({ etcd }, { compares: [before.unchanged], then: [{ kind: 'put', key: keys.jobs.fenceOffset, value }] }, { signal });
+    const value = codec.encode({
+      v: 1,
+      generation: level.generation,
+      offset: String(level.offset),
+      floor: String(level.floor),
+      earlier,
+    });
+    await commit(
+      { etcd },
+      { compares: [before.unchanged], then: [{ kind: 'put', key: keys.jobs.fenceOffset, value }] },
+      { signal },
+    );
   },
 });
 
 /** Yields for each change after `revision`, until the signal aborts. Throws as `EtcdClient.watch` does. */
-export const watchFenceOffset = (etcd: Pick<EtcdClient, 'watch'>, revision: bigint, signal: AbortSignal): AsyncIterable<unknown> =>
-  etcd.watch({ prefix: keys.jobs.fenceOffset, fromRevision: revision + 1n, signal });
+export const watchFenceOffset = (
+  etcd: Pick<EtcdClient, 'watch'>,
+  revision: bigint,
+  signal: AbortSignal,
+): AsyncIterable<unknown> => etcd.watch({ prefix: keys.jobs.fenceOffset, fromRevision: revision + 1n, signal });

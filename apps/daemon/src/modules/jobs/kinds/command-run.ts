@@ -1,9 +1,9 @@
 /** `command.run`: a command of this host, without a shell. Only what the configuration of the replica allows. */
 import { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
 import { exec } from '@quorate/kit/exec';
-import { anyKind, type DeclaredJobKind } from '../job-kind';
 import { createOutputLines } from '@quorate/kit/output-lines';
+import { z } from 'zod';
+import { anyKind, type DeclaredJobKind } from '../job-kind';
 
 const KEPT_BYTES = 16 * 1024;
 const TIMEOUT_MS = 10 * 60_000;
@@ -22,7 +22,9 @@ const CommandRunSchema = z.strictObject({
   /** Names of their own: with those that shells, linkers and languages obey, an allowed command could be made to run any other. */
   env: z
     .record(
-      z.string().regex(/^JOB_[A-Z0-9_]{1,60}$/, 'environment variable names must start with JOB_, for example JOB_TOKEN'),
+      z
+        .string()
+        .regex(/^JOB_[A-Z0-9_]{1,60}$/, 'environment variable names must start with JOB_, for example JOB_TOKEN'),
       z
         .string()
         .max(8_192)
@@ -43,8 +45,17 @@ export const commandRunKind = ({ allowed }: { readonly allowed: readonly string[
           message: `this replica does not allow the command ${command}`,
           hint: 'Add the command to workers.commands in the configuration of the replicas.',
         });
-      const env = { ...given, PATH: '/usr/sbin:/usr/bin:/sbin:/bin', QUORATE_JOB: id, QUORATE_FENCE: fence, QUORATE_ATTEMPT: String(attempt) };
-      const lines = { out: createOutputLines((text) => log(text, 'out')), err: createOutputLines((text) => log(text, 'err')) };
+      const env = {
+        ...given,
+        PATH: '/usr/sbin:/usr/bin:/sbin:/bin',
+        QUORATE_JOB: id,
+        QUORATE_FENCE: fence,
+        QUORATE_ATTEMPT: String(attempt),
+      };
+      const lines = {
+        out: createOutputLines((text) => log(text, 'out')),
+        err: createOutputLines((text) => log(text, 'err')),
+      };
       const options = {
         signal,
         env,

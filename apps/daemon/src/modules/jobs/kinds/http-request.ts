@@ -3,8 +3,6 @@
 import { JsonSchema } from '@quorate/core/api/json';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatElapsed } from '@quorate/core/text/format';
-import { z } from 'zod';
-import { anyKind, type DeclaredJobKind } from '../job-kind';
 import {
   describeDestination,
   isTemporaryStatus,
@@ -15,6 +13,8 @@ import {
 } from '@quorate/kit/outgoing-request';
 import type { OutwardGate } from '@quorate/kit/outward-gate';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
+import { z } from 'zod';
+import { anyKind, type DeclaredJobKind } from '../job-kind';
 
 const KEPT_BYTES = 8 * 1024;
 const TIMEOUT_MS = 30_000;
@@ -38,7 +38,14 @@ type HttpDeps = {
 };
 
 /** A status from 500 on, 408, 425 and 429 are tried again, no sooner than Retry-After asks; other refusals are final. */
-export const httpRequestKind = ({ allowLocal, proxySettings, secret, nowMs, pass, send = sendOutgoing }: HttpDeps): DeclaredJobKind =>
+export const httpRequestKind = ({
+  allowLocal,
+  proxySettings,
+  secret,
+  nowMs,
+  pass,
+  send = sendOutgoing,
+}: HttpDeps): DeclaredJobKind =>
   anyKind({
     kind: 'http.request',
     schema: HttpRequestSchema,
@@ -56,8 +63,20 @@ export const httpRequestKind = ({ allowLocal, proxySettings, secret, nowMs, pass
       };
       const destination = describeDestination(new URL(url), proxySettings);
       const startedAt = performance.now();
-      const answer = await send({ url, method, headers: own, body: text, allowLocal, proxySettings, maxBytes: KEPT_BYTES, signal: pass(signal) });
-      log(`${method} ${destination} responded with HTTP status ${answer.status} after ${formatElapsed(performance.now() - startedAt)}`, 'note');
+      const answer = await send({
+        url,
+        method,
+        headers: own,
+        body: text,
+        allowLocal,
+        proxySettings,
+        maxBytes: KEPT_BYTES,
+        signal: pass(signal),
+      });
+      log(
+        `${method} ${destination} responded with HTTP status ${answer.status} after ${formatElapsed(performance.now() - startedAt)}`,
+        'note',
+      );
       if (answer.status < 400) return { status: answer.status, body: answer.body };
       const { status, retryAfterMs } = answer;
       throw new AppError('HOST_REFUSED', {

@@ -1,12 +1,19 @@
-import { describe, expect, it } from 'vitest';
 import type { OutgoingRequest } from '@quorate/kit/outgoing-request';
 import { signatureOf } from '@quorate/kit/outgoing-request';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { openPass } from '@quorate/kit/testing/open-pass';
+import { describe, expect, it } from 'vitest';
 import { commandRunKind } from './command-run';
 import { httpRequestKind } from './http-request';
 
-const at = { id: 'job1', fence: '41', attempt: 2, signal: new AbortController().signal, progress: () => undefined, log: () => undefined };
+const at = {
+  id: 'job1',
+  fence: '41',
+  attempt: 2,
+  signal: new AbortController().signal,
+  progress: () => undefined,
+  log: () => undefined,
+};
 const http = (status: number, sent: OutgoingRequest[] = []) =>
   httpRequestKind({
     allowLocal: false,
@@ -23,7 +30,10 @@ const http = (status: number, sent: OutgoingRequest[] = []) =>
 describe('http.request', () => {
   it('sends JSON with job, fence and a signature over time and body', async () => {
     const sent: OutgoingRequest[] = [];
-    expect(await http(200, sent).run({ url: 'https://hook.example/a', body: { n: 1 } }, at)).toEqual({ status: 200, body: 'ok' });
+    expect(await http(200, sent).run({ url: 'https://hook.example/a', body: { n: 1 } }, at)).toEqual({
+      status: 200,
+      body: 'ok',
+    });
     expect(sent[0]).toMatchObject({
       method: 'POST',
       body: '{"n":1}',
@@ -38,7 +48,10 @@ describe('http.request', () => {
     [429, false],
     [404, true],
   ])('with the answer %d: final is %s', async (status, isFinal) => {
-    await expect(http(status).run({ url: 'https://hook.example/a' }, at)).rejects.toMatchObject({ code: 'HOST_REFUSED', data: { isFinal } });
+    await expect(http(status).run({ url: 'https://hook.example/a' }, at)).rejects.toMatchObject({
+      code: 'HOST_REFUSED',
+      data: { isFinal },
+    });
   });
 
   it('notes the answer in the log, without what the address may hold of secrets', async () => {
@@ -62,7 +75,11 @@ describe('command.run', () => {
   const kind = commandRunKind({ allowed: ['/bin/echo', '/bin/false', '/bin/sh'] });
 
   it('runs an allowed command without a shell, and tells its output', async () => {
-    expect(await kind.run({ command: '/bin/echo', args: ['$HOME;', 'x'] }, at)).toEqual({ code: 0, stdout: '$HOME; x\n', stderr: '' });
+    expect(await kind.run({ command: '/bin/echo', args: ['$HOME;', 'x'] }, at)).toEqual({
+      code: 0,
+      stdout: '$HOME; x\n',
+      stderr: '',
+    });
   });
 
   it('streams its lines to the log, each with the stream it came on, also when it fails', async () => {
@@ -74,7 +91,9 @@ describe('command.run', () => {
   });
 
   it('refuses every other command, and fails with a status that is not zero', async () => {
-    await expect(kind.run({ command: '/bin/cat', args: ['/etc/passwd'] }, at)).rejects.toMatchObject({ code: 'FORBIDDEN' });
+    await expect(kind.run({ command: '/bin/cat', args: ['/etc/passwd'] }, at)).rejects.toMatchObject({
+      code: 'FORBIDDEN',
+    });
     await expect(kind.run({ command: '/bin/false' }, at)).rejects.toMatchObject({ code: 'INTERNAL' });
     expect(kind.problem({ command: 'echo' })).not.toBeNull();
   });

@@ -13,11 +13,17 @@ import { dropLog } from '../store/log-store';
 import { type FoundJob, findJob, type JobNow } from '../store/read-store';
 import { joinWrites, unchanged } from '../store/records';
 import type { JobsEtcd } from '../store/worker-store';
+import { createTurns } from '../worker/turns';
 import type { JobsEngine } from './engine';
 import { toJob } from './job-view';
-import { createTurns } from '../worker/turns';
 
-type ChangeDeps = { readonly etcd: JobsEtcd; readonly clock: Clock; readonly engine: JobsEngine; readonly replica: string; readonly buckets: Buckets };
+type ChangeDeps = {
+  readonly etcd: JobsEtcd;
+  readonly clock: Clock;
+  readonly engine: JobsEngine;
+  readonly replica: string;
+  readonly buckets: Buckets;
+};
 
 /** How long an answer to a cancellation waits for it to be carried out. */
 const CANCEL_WAIT_MS = 1_500;
@@ -49,7 +55,9 @@ export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: Chan
       const changed = await withLane(async (lane) => {
         const job = await find(id, signal);
         if (!(jobCan[action] as readonly JobPhase[]).includes(job.phase)) throw notAllowed(job, action);
-        return (await once(job, async (write) => (await lane.write(write, { signal, untilSure: false })).ok, tries)) ? job : null;
+        return (await once(job, async (write) => (await lane.write(write, { signal, untilSure: false })).ok, tries))
+          ? job
+          : null;
       });
       if (changed !== null) return changed;
     }
@@ -60,7 +68,11 @@ export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: Chan
     const before = await change({ id, action: 'cancel', signal }, async (job, write, tries) => {
       const nowMs = clock.now();
       const at = { nowMs, bucket: await buckets('cancelled', nowMs, signal) };
-      return write(job.phase === 'running' || (job.phase === 'queued' && tries >= CANCEL_TRIES) ? wishCancel(id, at) : cancelResting(job, at));
+      return write(
+        job.phase === 'running' || (job.phase === 'queued' && tries >= CANCEL_TRIES)
+          ? wishCancel(id, at)
+          : cancelResting(job, at),
+      );
     });
     const until = clock.monotonic() + CANCEL_WAIT_MS;
     let now = await findJob(etcd, id, signal);
@@ -91,7 +103,8 @@ export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: Chan
     const before = await change({ id, action: 'delete', signal }, async (job, write) => {
       let drops = await dropLog(etcd, id, signal);
       for (; drops.length > DROPS_AT_ONCE; drops = drops.slice(DROPS_AT_ONCE))
-        if (!(await write({ compares: [unchanged(job.kv)], ops: drops.slice(0, DROPS_AT_ONCE), counts: [] }))) return false;
+        if (!(await write({ compares: [unchanged(job.kv)], ops: drops.slice(0, DROPS_AT_ONCE), counts: [] })))
+          return false;
       return write(joinWrites([await removeResting(etcd, job, signal), { ops: drops }]));
     });
     await engine.dependents.settle(id, signal);

@@ -5,10 +5,17 @@ import type { JobsEtcd } from '../store/worker-store';
 import { failedWords } from './dependents';
 import type { NewJob } from './enqueue';
 
-export type Dependent = { readonly jobs: readonly NewJob[] /** Why they cannot be taken in. */; readonly problem: AppError | null };
+export type Dependent = {
+  readonly jobs: readonly NewJob[] /** Why they cannot be taken in. */;
+  readonly problem: AppError | null;
+};
 
 /** The jobs with what they wait for; what has succeeded by now counts. A job that no other comes before is left as it is. */
-export const waitForOthers = async (etcd: Pick<JobsEtcd, 'txn' | 'range'>, jobs: readonly NewJob[], signal: AbortSignal): Promise<Dependent> => {
+export const waitForOthers = async (
+  etcd: Pick<JobsEtcd, 'txn' | 'range'>,
+  jobs: readonly NewJob[],
+  signal: AbortSignal,
+): Promise<Dependent> => {
   const all = [...new Set(jobs.flatMap(({ record }) => record.after ?? []))];
   if (all.length === 0) return { jobs, problem: null };
   const states = await readStates(etcd, all, signal);

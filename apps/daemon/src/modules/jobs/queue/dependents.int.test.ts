@@ -1,18 +1,18 @@
 import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { type Clock, systemClock } from '@quorate/kit/clock';
-import { anyKind, type JobRun } from '../job-kind';
 import { silentLogger } from '@quorate/kit/logger';
 import { openPass } from '@quorate/kit/testing/open-pass';
 import { createQuickClock } from '@quorate/kit/testing/quick-clock';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { keys } from '../../../platform/store/keys';
+import { anyKind, type JobRun } from '../job-kind';
 import { createBuckets } from '../store/buckets';
 import { createLane } from '../store/lane';
 import { findJob } from '../store/read-store';
 import { joinWrites, putOver } from '../store/records';
-import { keys } from '../../../platform/store/keys';
 import { createJobsEngine } from './engine';
 import { createJobsService, type JobsService } from './jobs-service';
 
@@ -37,12 +37,22 @@ type Handler = (payload: { n: number }, run: JobRun) => Promise<unknown>;
 type Time = { readonly clock: Clock; readonly ttlSeconds: number };
 /** For what a sweep finds, which comes by every five seconds. */
 const hasty = (): Time => ({ clock: createQuickClock(5), ttlSeconds: 10 });
-const start = (replica: string, run: Handler | null, { clock, ttlSeconds }: Time = { clock: systemClock, ttlSeconds: 2 }) => {
+const start = (
+  replica: string,
+  run: Handler | null,
+  { clock, ttlSeconds }: Time = { clock: systemClock, ttlSeconds: 2 },
+) => {
   const over = new AbortController();
   const stop = new AbortController();
   setMaxListeners(0, over.signal);
   const client = server.connect();
-  const kinds = [anyKind({ kind: 'test.run', schema: z.object({ n: z.number() }), run: async (payload, at) => ((await run?.(payload, at)) ?? null) as null })];
+  const kinds = [
+    anyKind({
+      kind: 'test.run',
+      schema: z.object({ n: z.number() }),
+      run: async (payload, at) => ((await run?.(payload, at)) ?? null) as null,
+    }),
+  ];
   const deps = { etcd: client, clock, logger: silentLogger, random: Math.random, signal: over.signal };
   const engine = createJobsEngine(deps, { replica, concurrency: 10, ttlSeconds, kinds });
   const working = run === null ? Promise.resolve() : engine.work(openPass(stop.signal));
@@ -131,7 +141,10 @@ describe('a job whose dependency does not succeed', () => {
     const child = await enqueue(1, { after: [root], uniqueKey: 'child' });
     const grandchild = await enqueue(2, { after: [child] });
     await expect.poll(() => phaseOf(grandchild), poll).toBe('cancelled');
-    expect(await jobs.show(child, NEVER)).toMatchObject({ phase: 'cancelled', error: { code: 'DEPENDENCY_FAILED', message: expect.stringContaining(root) } });
+    expect(await jobs.show(child, NEVER)).toMatchObject({
+      phase: 'cancelled',
+      error: { code: 'DEPENDENCY_FAILED', message: expect.stringContaining(root) },
+    });
     expect(await jobs.show(grandchild, NEVER)).toMatchObject({ error: { message: expect.stringContaining(child) } });
     expect(seen).toEqual([0]);
     expect(await edges()).toBe(0);
@@ -177,9 +190,15 @@ describe('a job whose dependency does not succeed', () => {
     const { enqueue, jobs } = start('n1', null);
     const gone = await enqueue(1);
     await jobs.cancel(gone, NEVER);
-    await expect(enqueue(2, { after: [gone] })).rejects.toMatchObject({ code: 'DEPENDENCY_FAILED', data: { id: gone } });
+    await expect(enqueue(2, { after: [gone] })).rejects.toMatchObject({
+      code: 'DEPENDENCY_FAILED',
+      data: { id: gone },
+    });
     await jobs.remove(gone, NEVER);
-    await expect(enqueue(3, { after: [gone] })).rejects.toMatchObject({ code: 'INVALID_INPUT', message: expect.stringContaining(gone) });
+    await expect(enqueue(3, { after: [gone] })).rejects.toMatchObject({
+      code: 'INVALID_INPUT',
+      message: expect.stringContaining(gone),
+    });
     expect((await jobs.list({ limit: 10 }, NEVER)).jobs).toEqual([]);
   });
 
@@ -247,7 +266,10 @@ describe('a release', () => {
     const { enqueue } = start('n1', null);
     const id = await enqueue(1);
     const stale = keys.jobs.dependent(id, `${id.slice(0, -1)}z`);
-    await server.client.txn({ compares: [], then: [{ kind: 'put', key: stale, value: new TextEncoder().encode('{"v":1}') }] });
+    await server.client.txn({
+      compares: [],
+      then: [{ kind: 'put', key: stale, value: new TextEncoder().encode('{"v":1}') }],
+    });
     await endInSilence(id, 'succeeded');
     start('n2', async () => undefined, hasty());
     await expect.poll(edges, poll).toBe(0);

@@ -77,7 +77,11 @@ export const createDependents = (deps: DependentsDeps, signal: AbortSignal): Dep
     let after: string | null = null;
     let revision: bigint | undefined;
     do {
-      const page: Awaited<ReturnType<typeof readEdges>> = await readEdges(etcd, { after, ...(revision === undefined ? {} : { revision }) }, signal);
+      const page: Awaited<ReturnType<typeof readEdges>> = await readEdges(
+        etcd,
+        { after, ...(revision === undefined ? {} : { revision }) },
+        signal,
+      );
       for (const { dependency } of page.edges) read.set(dependency, (read.get(dependency) ?? 0) + 1);
       after = page.next;
       revision = page.revision;
@@ -94,7 +98,8 @@ export const createDependents = (deps: DependentsDeps, signal: AbortSignal): Dep
     while (ended.size + todo.size > 0 && !signal.aborted) {
       const dependencies = [...ended].slice(0, TOGETHER);
       for (const id of dependencies) ended.delete(id);
-      for (const waiting of await Promise.all(dependencies.map((id) => readDependents(etcd, id, signal)))) for (const id of waiting) todo.add(id);
+      for (const waiting of await Promise.all(dependencies.map((id) => readDependents(etcd, id, signal))))
+        for (const id of waiting) todo.add(id);
       const ids = [...todo].slice(0, TOGETHER);
       for (const id of ids) todo.delete(id);
       const { givenUp, left } = await decide(deps, ids, signal);
@@ -135,7 +140,8 @@ export const createDependents = (deps: DependentsDeps, signal: AbortSignal): Dep
       for (let more = [dependency]; more.length > 0; ) {
         const waiting = (await Promise.all(more.map((id) => readDependents(etcd, id, until)))).flat();
         more = [];
-        for (let at = 0; at < waiting.length; at += TOGETHER) more.push(...(await decide(deps, waiting.slice(at, at + TOGETHER), until)).givenUp);
+        for (let at = 0; at < waiting.length; at += TOGETHER)
+          more.push(...(await decide(deps, waiting.slice(at, at + TOGETHER), until)).givenUp);
       }
     },
     sweep: async (until) => {
@@ -145,7 +151,8 @@ export const createDependents = (deps: DependentsDeps, signal: AbortSignal): Dep
       const over = edges.filter(({ dependency }) => states.get(dependency) !== 'open');
       for (const { dependency } of over) ended.add(dependency);
       for (const edge of over)
-        if ((await readWaiting(etcd, edge.id, until)) === null) await deps.withLane((lane) => lane.write(dropEdge(edge), { signal: until, untilSure: false }));
+        if ((await readWaiting(etcd, edge.id, until)) === null)
+          await deps.withLane((lane) => lane.write(dropEdge(edge), { signal: until, untilSure: false }));
       start();
     },
   };
@@ -167,10 +174,15 @@ const createRecent = () => {
   };
 };
 
-const again = async (follow: () => Promise<void>, { clock, logger }: DependentsDeps, signal: AbortSignal): Promise<void> => {
+const again = async (
+  follow: () => Promise<void>,
+  { clock, logger }: DependentsDeps,
+  signal: AbortSignal,
+): Promise<void> => {
   while (!signal.aborted) {
     await follow().catch((error: unknown) => {
-      if (!signal.aborted && !isLearnerRefusal(error)) logger.warn({ err: error }, 'the watch on the job queue failed; restarting the watch');
+      if (!signal.aborted && !isLearnerRefusal(error))
+        logger.warn({ err: error }, 'the watch on the job queue failed; restarting the watch');
     });
     await clock.sleep(AGAIN_AFTER_MS, signal).catch(() => undefined);
   }
@@ -178,14 +190,19 @@ const again = async (follow: () => Promise<void>, { clock, logger }: DependentsD
 
 type Decision = { readonly id: string; readonly write: LaneWrite; readonly isGivenUp: boolean };
 
-type Decided = { /** These will never run. */ readonly givenUp: readonly string[] /** These changed again and again. */; readonly left: readonly string[] };
+type Decided = {
+  /** These will never run. */ readonly givenUp: readonly string[] /** These changed again and again. */;
+  readonly left: readonly string[];
+};
 
 /** Looks at these jobs and does what is to be done. */
 const decide = async (deps: DependentsDeps, ids: readonly string[], signal: AbortSignal): Promise<Decided> => {
   const givenUp: string[] = [];
   let left: readonly string[] = [...new Set(ids)];
   for (let tries = 0; tries < TRIES && left.length > 0; tries += 1) {
-    const decisions = (await Promise.all(left.map((id) => decisionOf(deps, id, signal)))).filter((one): one is Decision => one !== null);
+    const decisions = (await Promise.all(left.map((id) => decisionOf(deps, id, signal)))).filter(
+      (one): one is Decision => one !== null,
+    );
     const failed: string[] = [];
     // After a conflict each goes alone, so that one that changes holds up no other.
     for (const part of tries === 0 ? partsOf(decisions) : decisions.map((one) => [one])) {
@@ -202,7 +219,11 @@ const decide = async (deps: DependentsDeps, ids: readonly string[], signal: Abor
 };
 
 /** Null: it does not wait, or nothing has happened to what it waits for. */
-const decisionOf = async ({ etcd, buckets, clock, home }: DependentsDeps, id: string, signal: AbortSignal): Promise<Decision | null> => {
+const decisionOf = async (
+  { etcd, buckets, clock, home }: DependentsDeps,
+  id: string,
+  signal: AbortSignal,
+): Promise<Decision | null> => {
   const waiting = await readWaiting(etcd, id, signal);
   if (waiting === null) return null;
   const states = await readStates(etcd, waiting.awaits, signal);
@@ -210,18 +231,27 @@ const decisionOf = async ({ etcd, buckets, clock, home }: DependentsDeps, id: st
   const failed = waiting.awaits.find((dependency) => hasFailed(states.get(dependency)));
   if (failed !== undefined) {
     const error = { code: 'DEPENDENCY_FAILED', message: failedWords(failed, states.get(failed)) };
-    return { id, isGivenUp: true, write: giveUpWaiting(waiting, { error, nowMs, bucket: await buckets('cancelled', nowMs, signal) }) };
+    return {
+      id,
+      isGivenUp: true,
+      write: giveUpWaiting(waiting, { error, nowMs, bucket: await buckets('cancelled', nowMs, signal) }),
+    };
   }
   const met = waiting.awaits.filter((dependency) => states.get(dependency) === 'succeeded');
-  return met.length === 0 ? null : { id, isGivenUp: false, write: meetDependencies(waiting, met, { nowMs, home: home() }) };
+  return met.length === 0
+    ? null
+    : { id, isGivenUp: false, write: meetDependencies(waiting, met, { nowMs, home: home() }) };
 };
 
-const hasFailed = (state: DependencyState | undefined): boolean => state === 'failed' || state === 'cancelled' || state === 'gone';
+const hasFailed = (state: DependencyState | undefined): boolean =>
+  state === 'failed' || state === 'cancelled' || state === 'gone';
 
 /** Why a job that comes after this one cannot run. */
 export const failedWords = (id: string, state: DependencyState | undefined): string => {
   if (state === 'failed') return `this job depends on job ${id}, which failed`;
-  return state === 'cancelled' ? `this job depends on job ${id}, which was canceled` : `this job depends on job ${id}, which no longer exists`;
+  return state === 'cancelled'
+    ? `this job depends on job ${id}, which was canceled`
+    : `this job depends on job ${id}, which no longer exists`;
 };
 
 /** As many as fit into one transaction. */

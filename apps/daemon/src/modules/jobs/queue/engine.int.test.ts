@@ -1,18 +1,18 @@
 import { setMaxListeners } from 'node:events';
 import { JobRecordSchema } from '@quorate/core/jobs/job-record';
 import { RETRY_DEFAULTS } from '@quorate/core/jobs/retry';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
-import { anyKind, type JobRun } from '../job-kind';
 import { silentLogger } from '@quorate/kit/logger';
 import { openPass } from '@quorate/kit/testing/open-pass';
-import { findJob, readQueues } from '../store/read-store';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
-import { createJobsEngine, type JobsEngine } from './engine';
+import { anyKind, type JobRun } from '../job-kind';
+import { findJob, readQueues } from '../store/read-store';
 import { workersAre } from '../testing/workers-are';
+import { createJobsEngine, type JobsEngine } from './engine';
 
 const NEVER = new AbortController().signal;
 let server: TestEtcd;
@@ -41,7 +41,11 @@ const start = (replica: string, handler: Handler, options: { concurrency?: numbe
   const over = new AbortController();
   const stop = new AbortController();
   setMaxListeners(0, over.signal);
-  const kind = anyKind({ kind: 'test.run', schema: z.object({ n: z.number() }), run: async (payload, run) => (await handler(payload, run)) as string });
+  const kind = anyKind({
+    kind: 'test.run',
+    schema: z.object({ n: z.number() }),
+    run: async (payload, run) => (await handler(payload, run)) as string,
+  });
   const engine = createJobsEngine(
     { etcd: client, clock: systemClock, logger: silentLogger, random: Math.random, signal: over.signal },
     { replica, concurrency: options.concurrency ?? 200, ttlSeconds: 2, kinds: [kind] },
@@ -113,7 +117,10 @@ describe('the engine of the job queue', () => {
     await expect.poll(() => phaseOf(id), poll).toBe('failed');
     expect(tries).toEqual([1, 2, 3]);
     const job = await findJob(server.client, id, NEVER);
-    expect(job?.over).toMatchObject({ attempts: 3, error: { message: 'an unexpected internal error occurred: no luck' } });
+    expect(job?.over).toMatchObject({
+      attempts: 3,
+      error: { message: 'an unexpected internal error occurred: no luck' },
+    });
     expect(job?.over?.history?.map(({ outcome }) => outcome)).toEqual(['failed', 'failed', 'failed']);
     expect(await countsOf()).toMatchObject({ queued: 0, running: 0, retrying: 0, failed: 1 });
   });
@@ -146,11 +153,18 @@ describe('the engine of the job queue', () => {
   });
 
   it('hands back what it runs when it stops politely, without counting the attempt', async () => {
-    const stopping = start('n1', (_, { signal }) => new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason))));
+    const stopping = start(
+      'n1',
+      (_, { signal }) =>
+        new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason))),
+    );
     const id = await enqueue(stopping.engine, 1);
     await expect.poll(() => phaseOf(id), poll).toBe('running');
     await stopping.end();
-    expect(await findJob(server.client, id, NEVER)).toMatchObject({ phase: 'queued', record: { attempts: 0, history: [{ outcome: 'handed-back' }] } });
+    expect(await findJob(server.client, id, NEVER)).toMatchObject({
+      phase: 'queued',
+      record: { attempts: 0, history: [{ outcome: 'handed-back' }] },
+    });
     start('n2', async (_, { attempt }) => attempt);
     await expect.poll(() => phaseOf(id), poll).toBe('succeeded');
     expect((await findJob(server.client, id, NEVER))?.over).toMatchObject({ result: 1, attempts: 1 });
@@ -160,7 +174,10 @@ describe('the engine of the job queue', () => {
     const { engine } = start('n1', async () => 'done', { works: false });
     const id = await enqueue(engine, 1, { uniqueKey: 'a record of its own' });
     const other = await enqueue(engine, 2);
-    await server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.jobs.own(id), value: new TextEncoder().encode('{broken') }] });
+    await server.client.txn({
+      compares: [],
+      then: [{ kind: 'put', key: keys.jobs.own(id), value: new TextEncoder().encode('{broken') }],
+    });
     start('n2', async () => 'done');
     await expect.poll(() => phaseOf(other), poll).toBe('succeeded');
     await expect.poll(() => phaseOf(id), poll).toBe('quarantined');

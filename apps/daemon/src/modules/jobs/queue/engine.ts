@@ -3,22 +3,22 @@
 import { createBackoff } from '@quorate/kit/backoff';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
-import type { AnyJobKind } from '../job-kind';
 import type { Logger } from '@quorate/kit/logger';
 import { type FenceOffset, NO_FENCE_OFFSET } from '../fencing/store';
+import type { AnyJobKind } from '../job-kind';
 import { createBuckets } from '../store/buckets';
 import { createLane } from '../store/lane';
 import { ensureQueue } from '../store/queues-store';
 import type { OwnHome } from '../store/records';
 import type { JobsEtcd } from '../store/worker-store';
 import { type Board, createBoard } from '../worker/board';
-import { createDependents, type Dependents } from './dependents';
-import { createWriter, type Enqueuer } from './enqueue';
 import { type JobNotes, NO_NOTES } from '../worker/job-notes';
-import { openVault, type PayloadVault } from './payload-vault';
 import { createTurns } from '../worker/turns';
 import { liveAsWorker, type WorkPass } from '../worker/worker';
 import type { WorkerDeps } from '../worker/worker-deps';
+import { createDependents, type Dependents } from './dependents';
+import { createWriter, type Enqueuer } from './enqueue';
+import { openVault, type PayloadVault } from './payload-vault';
 
 export type EngineOptions = {
   readonly replica: string;
@@ -52,7 +52,10 @@ export type JobsEngine = {
   readonly registerKinds: (kinds: readonly AnyJobKind[]) => void;
   readonly vault: PayloadVault;
   /** The id of a queue, or of a class of its jobs; makes it when it is new. */
-  readonly queueId: (queue: string, only?: { readonly kind?: string | null; readonly replica?: string | null }) => Promise<string>;
+  readonly queueId: (
+    queue: string,
+    only?: { readonly kind?: string | null; readonly replica?: string | null },
+  ) => Promise<string>;
   /** Works until `stop` aborts, then hands back what it has and resolves. Never rejects. */
   readonly work: (stop: WorkPass) => Promise<void>;
   /** The same, for jobs that stay within the cluster; all others wait. */
@@ -79,7 +82,10 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
   const fenceOffset = () => deps.fenceOffset?.() ?? NO_FENCE_OFFSET;
   const board = createBoard({ etcd, clock, logger, signal, fenceOffset }, () => id);
   const home = (): OwnHome => (board.crew().revision > 0n && board.crew().older.length === 0 ? 'own' : 'live');
-  const dependents = createDependents({ etcd, buckets, clock, logger, home, withLane: createTurns(createLane(etcd, `${replica}-d0`)) }, signal);
+  const dependents = createDependents(
+    { etcd, buckets, clock, logger, home, withLane: createTurns(createLane(etcd, `${replica}-d0`)) },
+    signal,
+  );
   const queueIds = new Map<string, Promise<string>>();
   const writer = createWriter({ lanes, clock, signal, random, home, notes });
 
@@ -93,7 +99,21 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
         id = `${replica}-${randomHex(6)}`;
         const { concurrency, ttlSeconds, commands } = options;
         await liveAsWorker(
-          { etcd, clock, logger, random, buckets, dependents, vault, board, writer, home, kinds: runs, notes, calm: deps.calm },
+          {
+            etcd,
+            clock,
+            logger,
+            random,
+            buckets,
+            dependents,
+            vault,
+            board,
+            writer,
+            home,
+            kinds: runs,
+            notes,
+            calm: deps.calm,
+          },
           { id, replica, concurrency, ttlSeconds, commands, over: signal },
           stop,
         );
@@ -120,12 +140,15 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
       const key = `${queue}/${kind ?? ''}/${target ?? ''}`;
       const known = queueIds.get(key);
       if (known !== undefined) return known;
-      const made = ensureQueue(etcd, { queue, kind, replica: target }, signal).then((queueId) => board.knowCrew().then(() => queueId));
+      const made = ensureQueue(etcd, { queue, kind, replica: target }, signal).then((queueId) =>
+        board.knowCrew().then(() => queueId),
+      );
       queueIds.set(key, made);
       made.catch(() => queueIds.delete(key));
       return made;
     },
     work: (stop) => live(stop, kinds),
-    workInward: (stop) => live(stop, new Map([...kinds].map(([name, kind]) => [name, kind.isInward ? kind : { ...kind, concurrency: 0 }]))),
+    workInward: (stop) =>
+      live(stop, new Map([...kinds].map(([name, kind]) => [name, kind.isInward ? kind : { ...kind, concurrency: 0 }]))),
   };
 };

@@ -36,7 +36,10 @@ export type AtOnce = {
 /** The worker of this replica, as the writer sees it. */
 export type Hand = {
   /** Null: they wait for whoever has room. */
-  readonly propose: (wanted: readonly (NewJob & { readonly count: number })[], jobs: () => readonly Held[]) => AtOnce | null;
+  readonly propose: (
+    wanted: readonly (NewJob & { readonly count: number })[],
+    jobs: () => readonly Held[],
+  ) => AtOnce | null;
   /** As many ends as there is room for; null: none. */
   readonly ends: (room: Room) => Ends | null;
 };
@@ -62,7 +65,8 @@ const isReady = ({ runAtMs, awaits }: JobRecord): boolean => runAtMs === undefin
 const isSameSheet = (one: NewJob, other: NewJob): boolean =>
   one.queueId === other.queueId && one.priority === other.priority && isSameHead(one.record, other.record);
 /** Of a job outside of pages, but for its count: its record, and when it is due, what it waits for or its entry. */
-const opsAlone = (record: JobRecord, home: OwnHome): number => (isReady(record) && home === 'live' ? 1 : 1 + Math.max(1, record.awaits?.length ?? 0));
+const opsAlone = (record: JobRecord, home: OwnHome): number =>
+  isReady(record) && home === 'live' ? 1 : 1 + Math.max(1, record.awaits?.length ?? 0);
 
 /** Operations that jobs take together at most, in pages or without; the same for the same jobs, on every replica. */
 export const createLoad = (): { readonly add: (job: NewJob) => number; readonly of: (home: OwnHome) => number } => {
@@ -131,7 +135,8 @@ export const createWriter = ({ lanes, clock, signal, random, home: homeNow, note
   const guarded: Call[] = [];
   /** Under way, of several callers; each with what ends the wait for it. */
   const crowded = new Map<Batch, NodeJS.Timeout>();
-  const isGathering = (): boolean => crowded.size > 0 && shared.length > 0 && shared.reduce((sum, { jobs }) => sum + jobs.length, 0) < GATHER.jobs;
+  const isGathering = (): boolean =>
+    crowded.size > 0 && shared.length > 0 && shared.reduce((sum, { jobs }) => sum + jobs.length, 0) < GATHER.jobs;
 
   /** Takes as many of these callers as there is room for, the first in any case, and gives their jobs ids. */
   const gather = (waiting: Call[], home: OwnHome, room: Room): Pick<Batch, 'calls' | 'sheets'> => {
@@ -143,7 +148,15 @@ export const createWriter = ({ lanes, clock, signal, random, home: homeNow, note
       const isPaged = home === 'own' && fitsPage(record);
       let sheet = isPaged ? sheets.findLast((one) => one.texts !== null && isSameSheet(one, job)) : undefined;
       if (sheet === undefined || sheet.count >= PAGE_JOBS || sheet.chars >= PAGE_CHARS) {
-        sheet = { queueId, priority, record, page: nameOf({ queueId, priority, nowMs }), texts: isPaged ? [] : null, count: 0, chars: 0 };
+        sheet = {
+          queueId,
+          priority,
+          record,
+          page: nameOf({ queueId, priority, nowMs }),
+          texts: isPaged ? [] : null,
+          count: 0,
+          chars: 0,
+        };
         sheets.push(sheet);
         room.ops -= (isPaged ? 2 : opsAlone(record, home)) + (queues.has(queueId) ? 0 : 1);
         room.bytes -= SHEET_BYTES;
@@ -171,12 +184,19 @@ export const createWriter = ({ lanes, clock, signal, random, home: homeNow, note
     const room = roomOf(ENQUEUE_OPS_MAX);
     // Ends first. When they leave no room for the first caller, the next transaction is for callers alone: neither keeps the other waiting.
     const ends = waiting === shared && !(isCallersTurn && first !== undefined) ? (worker?.ends(room) ?? null) : null;
-    const fits = ends === null || first === undefined || (opsOf(first.jobs, home) <= room.ops && first.bytes <= room.bytes);
+    const fits =
+      ends === null || first === undefined || (opsOf(first.jobs, home) <= room.ops && first.bytes <= room.bytes);
     if (waiting === shared) isCallersTurn = !fits;
     const { calls, sheets } = gather(fits ? waiting : [], home, ends === null ? roomOf(ENQUEUE_OPS_MAX) : room);
     if (calls.length === 0 && ends === null) return null;
     const mayBegin = home === 'own' && sheets.length > 0 && sheets.every(({ record }) => isReady(record));
-    return { calls, sheets, home, ends, atOnce: mayBegin ? (worker?.propose(sheets, () => sheets.flatMap(heldIn)) ?? null) : null };
+    return {
+      calls,
+      sheets,
+      home,
+      ends,
+      atOnce: mayBegin ? (worker?.propose(sheets, () => sheets.flatMap(heldIn)) ?? null) : null,
+    };
   };
 
   const send = async (lane: Lane, batch: Batch): Promise<void> => {
@@ -220,7 +240,9 @@ const opsOf = (jobs: readonly NewJob[], home: OwnHome): number => {
 };
 
 const heldIn = ({ page, texts }: Sheet): Held[] =>
-  texts?.map((_, slot) => ({ id: idInPage(page, slot), home: 'page', attempt: 1 })) ?? [{ id: idInPage(page, 0), home: 'own', attempt: 1 }];
+  texts?.map((_, slot) => ({ id: idInPage(page, slot), home: 'page', attempt: 1 })) ?? [
+    { id: idInPage(page, 0), home: 'own', attempt: 1 },
+  ];
 
 /** What holds the jobs of a sheet that are ready. */
 const homeOf = ({ page, record, texts }: Sheet): Extract<Op, { kind: 'put' }> => ({
@@ -232,14 +254,21 @@ const homeOf = ({ page, record, texts }: Sheet): Extract<Op, { kind: 'put' }> =>
 /** Its jobs as nobody has claimed them. */
 const unclaimed = (sheet: Sheet, home: OwnHome): Partial<LaneWrite> => {
   const { page, queueId, record, count } = sheet;
-  if (sheet.texts === null) return isReady(record) ? putReady(idInPage(page, 0), record, home) : putWaiting(idInPage(page, 0), record, 'scheduled');
+  if (sheet.texts === null)
+    return isReady(record)
+      ? putReady(idInPage(page, 0), record, home)
+      : putWaiting(idInPage(page, 0), record, 'scheduled');
   const open = putOpen(page, { v: 1, kind: record.kind, timeoutMs: record.timeoutMs, slots: [[0, count]] });
   return { ops: [homeOf(sheet), open], counts: [{ queueId, phase: 'queued', by: count }] };
 };
 
 /** False: a guard does not hold. When anything else does not, the jobs go by themselves, under the same ids: nobody fails for another's reason. */
-const writeBatch = async ({ calls, sheets, home, atOnce, ends }: Batch, write: (write: LaneWrite) => ReturnType<Lane['write']>): Promise<boolean> => {
-  const guards = () => calls.flatMap(({ guard, ids }) => (guard === null ? [] : [{ compares: guard.compares, ops: guard.ops(ids) }]));
+const writeBatch = async (
+  { calls, sheets, home, atOnce, ends }: Batch,
+  write: (write: LaneWrite) => ReturnType<Lane['write']>,
+): Promise<boolean> => {
+  const guards = () =>
+    calls.flatMap(({ guard, ids }) => (guard === null ? [] : [{ compares: guard.compares, ops: guard.ops(ids) }]));
   const plain = () => joinWrites([...sheets.map((sheet) => unclaimed(sheet, home)), ...guards()]);
   if (atOnce === null && ends === null) return (await write(plain())).ok;
   let isSent = false;
@@ -269,4 +298,5 @@ const writeBatch = async ({ calls, sheets, home, atOnce, ends }: Batch, write: (
 /** Only of these is it known for all copies that were sent. */
 const isNotApplied = (error: unknown): boolean =>
   isAppError(error, 'NO_SPACE') ||
-  ((isAppError(error, 'TIMEOUT') || isAppError(error, 'ETCD_UNAVAILABLE') || isAppError(error, 'NO_QUORUM')) && error.data.outcome === 'not-applied');
+  ((isAppError(error, 'TIMEOUT') || isAppError(error, 'ETCD_UNAVAILABLE') || isAppError(error, 'NO_QUORUM')) &&
+    error.data.outcome === 'not-applied');

@@ -1,17 +1,17 @@
 import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
-import { anyKind, type JobRun } from '../job-kind';
 import { silentLogger } from '@quorate/kit/logger';
 import { openPass } from '@quorate/kit/testing/open-pass';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
+import { anyKind, type JobRun } from '../job-kind';
+import { workersAre } from '../testing/workers-are';
 import { createJobsEngine } from './engine';
 import { createJobsService } from './jobs-service';
-import { workersAre } from '../testing/workers-are';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 15_000, interval: 20 };
@@ -49,7 +49,11 @@ const start = (replica: string, run: (n: number, run: JobRun) => Promise<string>
     over.abort();
   };
   ends.push(end);
-  return { jobs: createJobsService({ etcd: client, clock: systemClock, engine, replica }), end, kill: () => client.close() };
+  return {
+    jobs: createJobsService({ etcd: client, clock: systemClock, engine, replica }),
+    end,
+    kill: () => client.close(),
+  };
 };
 const wish = (n: number, part: object = {}) => EnqueueJobSchema.parse({ kind: 'test.run', payload: { n }, ...part });
 const by = () => ({ by: 'ada', identity: 'ada', idempotencyKey: null, signal: NEVER });
@@ -65,9 +69,13 @@ describe('a job for one replica', () => {
       Array.from({ length: 60 }, (_, n) => wish(1_000 + n)),
       by(),
     );
-    await expect.poll(async () => (await nodes[1]?.jobs.queues(NEVER))?.[0]?.counts, poll).toMatchObject({ succeeded: 150, queued: 0, running: 0 });
+    await expect
+      .poll(async () => (await nodes[1]?.jobs.queues(NEVER))?.[0]?.counts, poll)
+      .toMatchObject({ succeeded: 150, queued: 0, running: 0 });
     expect(ran).toHaveLength(150);
-    expect(ran.filter((entry) => Number(entry.split(' ')[0]) < 1_000).sort()).toEqual(targets.map((replica, n) => `${n} ${replica}`).sort());
+    expect(ran.filter((entry) => Number(entry.split(' ')[0]) < 1_000).sort()).toEqual(
+      targets.map((replica, n) => `${n} ${replica}`).sort(),
+    );
     expect(await nodes[0]?.jobs.queues(NEVER)).toMatchObject([{ name: 'default' }]);
     expect((await server.client.range({ prefix: keys.jobs.claims })).kvs).toEqual([]);
   });
@@ -80,9 +88,13 @@ describe('a job for one replica', () => {
     const id = one?.job.id ?? '';
     await expect.poll(async () => (await n1.jobs.show(other?.job.id ?? '', NEVER)).phase, poll).toBe('succeeded');
     expect(await n1.jobs.show(id, NEVER)).toMatchObject({ phase: 'queued', replica: 'n2' });
-    expect((await n1.jobs.list({ limit: 10, phase: 'queued', queue: 'default' }, NEVER)).jobs.map((job) => job.id)).toEqual([id]);
+    expect(
+      (await n1.jobs.list({ limit: 10, phase: 'queued', queue: 'default' }, NEVER)).jobs.map((job) => job.id),
+    ).toEqual([id]);
     start('n2', async () => 'n2');
-    await expect.poll(async () => n1.jobs.show(id, NEVER), poll).toMatchObject({ phase: 'succeeded', result: 'n2', history: [{ replica: 'n2' }] });
+    await expect
+      .poll(async () => n1.jobs.show(id, NEVER), poll)
+      .toMatchObject({ phase: 'succeeded', result: 'n2', history: [{ replica: 'n2' }] });
   });
 
   it('is given back when that replica is lost, and waits for its next life', async () => {
@@ -100,7 +112,11 @@ describe('a job for one replica', () => {
 
   it('is handed back without counting the attempt when its worker stops', async () => {
     const n1 = start('n1', async () => 'n1');
-    const n2 = start('n2', (_, { signal }) => new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason))));
+    const n2 = start(
+      'n2',
+      (_, { signal }) =>
+        new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason))),
+    );
     await workersAre(server, 2);
     const made = await n1.jobs.enqueue(
       Array.from({ length: 12 }, (_, n) => wish(n, { replica: 'n2' })),

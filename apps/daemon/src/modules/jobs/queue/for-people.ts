@@ -30,7 +30,10 @@ export const createRequireReplica =
     });
   };
 
-type RequireCommand = (jobs: readonly Pick<EnqueueJob, 'kind' | 'payload' | 'replica'>[], signal: AbortSignal) => Promise<void>;
+type RequireCommand = (
+  jobs: readonly Pick<EnqueueJob, 'kind' | 'payload' | 'replica'>[],
+  signal: AbortSignal,
+) => Promise<void>;
 type Checks = {
   readonly requireReplica: RequireReplica;
   readonly requireCommand: RequireCommand;
@@ -47,7 +50,9 @@ export const createRequireCommand =
   async (jobs, signal) => {
     const wanted = jobs.filter(({ kind }) => kind === COMMAND);
     if (wanted.length === 0) return;
-    const replicas = (await workers.list({ limit: WORKERS_MAX }, signal)).workers.filter(({ type }) => type === 'replica');
+    const replicas = (await workers.list({ limit: WORKERS_MAX }, signal)).workers.filter(
+      ({ type }) => type === 'replica',
+    );
     if (observer.feed.get().members.some((member) => !replicas.some(({ name }) => name === member.name))) return;
     for (const { payload, replica } of wanted) {
       const there = replicas.filter(({ name }) => replica === undefined || name === replica);
@@ -72,21 +77,30 @@ export const jobsForPeople = (
       : waitsFor(job, observer.feed.get().members, (kind) => !waits.idleKinds().includes(kind));
   const hasNobody = (work: Parameters<typeof isStranded>[0]): boolean =>
     isStranded(work, { members: observer.feed.get().members, idleKinds: waits.idleKinds() });
-  const tell = (job: Job): Job => ({ ...job, waitsFor: waited(job), ...(job.phase === 'queued' && hasNobody(job) ? { isStranded: true } : {}) });
+  const tell = (job: Job): Job => ({
+    ...job,
+    waitsFor: waited(job),
+    ...(job.phase === 'queued' && hasNobody(job) ? { isStranded: true } : {}),
+  });
   return {
     ...jobs,
     enqueue: async (wanted, asking) => {
       if (wanted.some(({ kind, replica }) => replica !== undefined || kind === COMMAND)) {
-        for (const replica of new Set(wanted.flatMap((job) => job.replica ?? []))) await requireReplica(replica, asking.signal);
+        for (const replica of new Set(wanted.flatMap((job) => job.replica ?? [])))
+          await requireReplica(replica, asking.signal);
         await requireCommand(wanted, asking.signal);
       }
       return jobs.enqueue(wanted, asking);
     },
-    queues: async (signal) => (await jobs.queues(signal)).map((queue) => ({ ...queue, idleKinds: [...waits.idleKinds(queue.name)] })),
+    queues: async (signal) =>
+      (await jobs.queues(signal)).map((queue) => ({ ...queue, idleKinds: [...waits.idleKinds(queue.name)] })),
     show: async (id, signal) => tell(await jobs.show(id, signal)),
     list: async (input, signal) => {
       if (input.stranded && (input.phase ?? 'queued') !== 'queued') return { jobs: [], nextCursor: null };
-      const page = await jobs.list(input.stranded ? { ...input, phase: 'queued', isOfClass: hasNobody } : input, signal);
+      const page = await jobs.list(
+        input.stranded ? { ...input, phase: 'queued', isOfClass: hasNobody } : input,
+        signal,
+      );
       return { ...page, jobs: page.jobs.map(tell) };
     },
     watch: async function* (id, signal) {

@@ -5,11 +5,11 @@ import { createLane, type Lane } from '../store/lane';
 import { classOf } from '../store/queues-store';
 import { registered } from '../store/worker-store';
 import { type Claimed, createClaim, newClaim } from '../worker/claim';
-import type { Hand } from './enqueue';
 import { HEAD_START_MS, type Picked, type PickWish, pickJobs } from '../worker/pick-jobs';
 import type { Places } from '../worker/places';
 import { createPump } from '../worker/pump';
 import type { Life, WorkerDeps } from '../worker/worker-deps';
+import type { Hand } from './enqueue';
 
 /** Between tries while the database is full. */
 const FULL_PAUSE_MS = 1_000;
@@ -21,7 +21,11 @@ type Inside = {
   readonly begin: (claimed: Claimed | null) => void;
 };
 
-export const createIntake = (deps: WorkerDeps, { options, worker, lost, signal }: Life, { places, isOpen, begin }: Inside) => {
+export const createIntake = (
+  deps: WorkerDeps,
+  { options, worker, lost, signal }: Life,
+  { places, isOpen, begin }: Inside,
+) => {
   const { etcd, board, clock, random } = deps;
   const { replica, concurrency } = options;
   const { limits } = board;
@@ -34,13 +38,26 @@ export const createIntake = (deps: WorkerDeps, { options, worker, lost, signal }
     [...board.classes()].flatMap(([queueId, record]) => {
       if (!isOwnClass(classOf(record), replica)) return [];
       const here = (limits.rulesOf(queueId)?.replicaLimit ?? Number.POSITIVE_INFINITY) - places.usedBy(record.name);
-      return [{ queueId, queue: record.name, room: Math.min(here, limits.open(queueId)), isShared: record.replica === undefined }];
+      return [
+        {
+          queueId,
+          queue: record.name,
+          room: Math.min(here, limits.open(queueId)),
+          isShared: record.replica === undefined,
+        },
+      ];
     });
 
   const pick = (classes: PickWish['classes'], max: number) => {
     const { workers } = board.crew();
     const turn = { at: Math.max(0, workers.indexOf(worker.id)), of: Math.max(1, workers.length) };
-    return pickJobs([board.open, board.live], { classes, max, roomOfKind: places.roomOfKind, turn, nowMs: clock.monotonic() });
+    return pickJobs([board.open, board.live], {
+      classes,
+      max,
+      roomOfKind: places.roomOfKind,
+      turn,
+      nowMs: clock.monotonic(),
+    });
   };
 
   const lookLater = (): void => {
@@ -73,7 +90,10 @@ export const createIntake = (deps: WorkerDeps, { options, worker, lost, signal }
 
   const lanesOf = (...names: string[]) => names.map((name) => createLane(etcd, `${replica}-${name}`));
   // What queues with a cluster-wide limit wait for holds up no other.
-  const pumps = [createPump(lanesOf('c0', 'c2'), { next: () => next(false), send }), createPump(lanesOf('c1'), { next: () => next(true), send })];
+  const pumps = [
+    createPump(lanesOf('c0', 'c2'), { next: () => next(false), send }),
+    createPump(lanesOf('c1'), { next: () => next(true), send }),
+  ];
   const poke = (): void => {
     for (const pump of pumps) pump.poke();
   };
@@ -96,7 +116,12 @@ export const createIntake = (deps: WorkerDeps, { options, worker, lost, signal }
     };
     for (const one of wanted) places.take(one.record, one.count);
     // When the claim may stand and nobody knows it, it must become that of a worker that is gone.
-    return { write: made.write, stands: (revision, values) => end(made.stands(revision, values)), refused: () => end(null), unsure: lost };
+    return {
+      write: made.write,
+      stands: (revision, values) => end(made.stands(revision, values)),
+      refused: () => end(null),
+      unsure: lost,
+    };
   };
 
   return { poke, propose };

@@ -3,25 +3,25 @@ import { setMaxListeners } from 'node:events';
 import { SCOPES, type Scope } from '@quorate/core/access/role';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { BUILT_IN_KINDS, type KindRule, SYSTEM_QUEUES } from '@quorate/core/jobs/built-in-kinds';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock as clock } from '@quorate/kit/clock';
-import { anyKind } from '../job-kind';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { appRouter } from '../../../api/router';
+import { actor } from '../../../api/testing/fake-access';
+import { fakeServices } from '../../../api/testing/fake-services';
 import type { Actor } from '../../../platform/rpc/actor';
-import { createJobsEngine } from './engine';
+import type { ApiServices } from '../../../platform/rpc/services';
+import { appErrorOf } from '../../../platform/rpc/trpc-error';
 import { createExternalWorkers } from '../external-workers/external-workers';
+import { anyKind } from '../job-kind';
+import { createSchedules } from '../schedules/schedules';
+import { createSchedulesStore } from '../schedules/store';
+import { createJobsEngine } from './engine';
 import { createJobMaker } from './job-maker';
 import { createJobsService } from './jobs-service';
 import { createQueueSettings } from './queue-settings';
-import { createSchedules } from '../schedules/schedules';
-import { createSchedulesStore } from '../schedules/store';
-import type { ApiServices } from '../../../platform/rpc/services';
-import { actor } from '../../../api/testing/fake-access';
-import { fakeServices } from '../../../api/testing/fake-services';
-import { appRouter } from '../../../api/router';
-import { appErrorOf } from '../../../platform/rpc/trpc-error';
 
 const KINDS = Object.entries<KindRule>(BUILT_IN_KINDS).map(([kind, rule]) => ({ kind, ...rule }));
 const TIMING = { every: '1h' };
@@ -38,13 +38,21 @@ beforeAll(async () => {
   const etcd = server.client;
   const kinds = KINDS.map(({ kind }) => anyKind({ kind, schema: z.object({}), run: () => null }));
   // No worker runs, so jobs stay queued.
-  const engine = createJobsEngine({ etcd, clock, logger: silentLogger, random: Math.random, signal }, { replica: 'n1', concurrency: 1, ttlSeconds: 2, kinds });
+  const engine = createJobsEngine(
+    { etcd, clock, logger: silentLogger, random: Math.random, signal },
+    { replica: 'n1', concurrency: 1, ttlSeconds: 2, kinds },
+  );
   const jobs = createJobsService({ etcd, clock, engine, replica: 'n1' });
   const maker = createJobMaker({ engine, service: jobs, etcd, clock });
   services = fakeServices({
     jobs,
     queues: createQueueSettings({ etcd, clock }),
-    schedules: createSchedules({ store: createSchedulesStore(etcd), jobs: maker, requireReplica: async () => undefined, clock }),
+    schedules: createSchedules({
+      store: createSchedulesStore(etcd),
+      jobs: maker,
+      requireReplica: async () => undefined,
+      clock,
+    }),
     workers: createExternalWorkers({ etcd, clock, random: Math.random, engine, replica: 'n1', signal }),
     mutations: { ...fakeServices().mutations, refused: async ({ action }) => void auditedRefusals.push(action) },
   });
@@ -73,7 +81,12 @@ const adminWithout = (scope: Scope) => apiAs({ role: 'admin', scopes: SCOPES.fil
 
 /** Creates a job as a module of the daemon does, without the checks of the API. */
 const createJob = async (kind: string): Promise<string> => {
-  const [accepted] = await services.jobs.enqueue([EnqueueJobSchema.parse({ kind })], { by: 'ada', identity: 'ada', idempotencyKey: null, signal });
+  const [accepted] = await services.jobs.enqueue([EnqueueJobSchema.parse({ kind })], {
+    by: 'ada',
+    identity: 'ada',
+    idempotencyKey: null,
+    signal,
+  });
   return accepted?.job.id ?? '';
 };
 
@@ -95,7 +108,8 @@ const expectErrors = async (code: string, calls: Record<string, () => Promise<un
 describe.each(KINDS)('the job kind $kind', ({ kind, role, scope, queue, command, isDestructive }) => {
   const allowed = () => apiAs({ role, scopes: ['jobs', scope] });
   const name = kind.replaceAll('.', '-');
-  const put = (api: ReturnType<typeof apiAs>, jobKind = kind) => api.schedules.put({ name, timing: TIMING, job: { kind: jobKind } });
+  const put = (api: ReturnType<typeof apiAs>, jobKind = kind) =>
+    api.schedules.put({ name, timing: TIMING, job: { kind: jobKind } });
 
   it(`cannot be created, read or changed without the scope ${scope}`, async () => {
     const api = adminWithout(scope);
@@ -147,7 +161,10 @@ describe.each(KINDS)('the job kind $kind', ({ kind, role, scope, queue, command,
 
   if (command !== undefined)
     it('cannot be enqueued or scheduled directly', async () => {
-      await expectErrors('INVALID_INPUT', { enqueue: () => allowed().jobs.enqueue({ kind }), schedule: () => put(allowed()) });
+      await expectErrors('INVALID_INPUT', {
+        enqueue: () => allowed().jobs.enqueue({ kind }),
+        schedule: () => put(allowed()),
+      });
     });
   else
     it('has schedules that only callers with its scope can use', async () => {

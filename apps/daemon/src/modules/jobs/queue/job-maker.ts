@@ -41,9 +41,13 @@ export const createJobMaker = ({ engine, service, etcd, clock }: MakerDeps) => (
     }
   },
   /** At once; the same key makes it once. */
-  enqueue: async (input: AskedJob, { by, idempotencyKey, signal }: { by: string; idempotencyKey: string; signal: AbortSignal }) => {
+  enqueue: async (
+    input: AskedJob,
+    { by, idempotencyKey, signal }: { by: string; idempotencyKey: string; signal: AbortSignal },
+  ) => {
     const [accepted] = await service.enqueue([input], { by, identity: by, idempotencyKey, signal });
-    if (accepted === undefined) throw new AppError('INTERNAL', { message: 'the job queue returned no result for an enqueued job' });
+    if (accepted === undefined)
+      throw new AppError('INTERNAL', { message: 'the job queue returned no result for an enqueued job' });
     return accepted;
   },
   /** True when it will not run any more by itself: over, set aside, or not kept any more. */

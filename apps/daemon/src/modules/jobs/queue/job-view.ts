@@ -32,9 +32,21 @@ export const toJob = ({ id, phase, record, over, claim }: Omit<FoundJob, 'kv' | 
   result: over?.result ?? null,
   error: jobErrorOf({ id, phase, record }),
   history: [
-    ...(record.history ?? []).map((one) => ({ ...one, startedAt: new Date(one.startedAtMs).toISOString(), endedAt: timeOrNull(one.endedAtMs) })),
+    ...(record.history ?? []).map((one) => ({
+      ...one,
+      startedAt: new Date(one.startedAtMs).toISOString(),
+      endedAt: timeOrNull(one.endedAtMs),
+    })),
     ...runningAttempt(id, claim),
-  ].map(({ number, replica, worker, startedAt, endedAt, outcome, error }) => ({ number, replica, worker, startedAt, endedAt, outcome, error })),
+  ].map(({ number, replica, worker, startedAt, endedAt, outcome, error }) => ({
+    number,
+    replica,
+    worker,
+    startedAt,
+    endedAt,
+    outcome,
+    error,
+  })),
 });
 
 /** The job with how far it is, where that is known. */
@@ -47,5 +59,7 @@ const runningAttempt = (id: string, claim: FoundJob['claim']): Job['history'] =>
   const number = claim?.jobs.find((job) => job.id === id)?.attempt;
   if (claim === null || number === undefined) return [];
   const startedAt = new Date(claim.claimedAtMs).toISOString();
-  return [{ number, replica: claim.replica, worker: claim.worker, startedAt, endedAt: null, outcome: 'running', error: null }];
+  return [
+    { number, replica: claim.replica, worker: claim.worker, startedAt, endedAt: null, outcome: 'running', error: null },
+  ];
 };

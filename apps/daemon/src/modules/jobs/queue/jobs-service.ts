@@ -3,18 +3,18 @@
 import type { JobLog, JobLogMessage, ReadJobLogInputSchema } from '@quorate/core/api/job-log';
 import type { EnqueueJob, Job, ListJobsOutputSchema, Queue } from '@quorate/core/api/jobs';
 import { parseJobId } from '@quorate/core/jobs/job-id';
-import type { z } from 'zod';
 import type { Clock } from '@quorate/kit/clock';
+import type { z } from 'zod';
+import { readingAs } from '../../../platform/store/local-reads';
+import { readingNear } from '../../../platform/store/near-reads';
 import { createBuckets } from '../store/buckets';
 import { createQueuesReader, findJobs, sumClasses } from '../store/read-store';
-import type { JobsEtcd } from '../store/worker-store';
-import { readingAs } from '../../../platform/store/local-reads';
 import type { JobsIndex } from '../store/search-index';
-import { readingNear } from '../../../platform/store/near-reads';
+import type { JobsEtcd } from '../store/worker-store';
+import { readJobLog, watchJobLog } from '../worker/job-log';
 import { type Accepted, type Asking, createAcceptJobs } from './accept-jobs';
 import { createChangeJobs } from './change-jobs';
 import type { JobsEngine } from './engine';
-import { readJobLog, watchJobLog } from '../worker/job-log';
 import { type ListInput, listJobs } from './list-jobs';
 import type { AskedJob } from './new-job';
 import { toQueue } from './queue-settings';
@@ -78,7 +78,10 @@ export const createJobsService = ({ etcd, clock, engine, replica, index, require
     watch: (id, signal) => watchJob({ etcd, clock }, id, signal),
     list: (input, signal) =>
       listJobs(
-        { etcd: readingAs(near, input.consistency), ...(input.consistency === 'local' ? { counts: queuesHere } : { counts: queuesNow, index }) },
+        {
+          etcd: readingAs(near, input.consistency),
+          ...(input.consistency === 'local' ? { counts: queuesHere } : { counts: queuesNow, index }),
+        },
         input,
         signal,
       ),

@@ -1,20 +1,20 @@
 import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
-import { anyKind, type JobRun } from '../job-kind';
 import { silentLogger } from '@quorate/kit/logger';
 import { openPass } from '@quorate/kit/testing/open-pass';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { keys } from '../../../platform/store/keys';
+import { anyKind, type JobRun } from '../job-kind';
 import { changeQueue, ensureQueue, findQueue, type QueueRules } from '../store/queues-store';
 import { readQueues } from '../store/read-store';
-import { keys } from '../../../platform/store/keys';
+import { workersAre } from '../testing/workers-are';
 import { createJobsEngine } from './engine';
 import { createJobsService } from './jobs-service';
 import { createQueueSettings } from './queue-settings';
-import { workersAre } from '../testing/workers-are';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 30_000, interval: 20 };
@@ -54,14 +54,19 @@ const createGauge = () => {
   };
 };
 
-type Work = { readonly run: (payload: { n: number }, at: Pick<JobRun, 'signal'>) => Promise<string | number>; readonly concurrency?: number };
+type Work = {
+  readonly run: (payload: { n: number }, at: Pick<JobRun, 'signal'>) => Promise<string | number>;
+  readonly concurrency?: number;
+};
 const start = (replica: string, kinds: Record<string, Work>, isWorking = true) => {
   const client = server.connect();
   clients.push(client);
   const over = new AbortController();
   const stop = new AbortController();
   setMaxListeners(0, over.signal);
-  const all = Object.entries(kinds).map(([kind, work]) => anyKind({ kind, schema: z.object({ n: z.number() }), ...work }));
+  const all = Object.entries(kinds).map(([kind, work]) =>
+    anyKind({ kind, schema: z.object({ n: z.number() }), ...work }),
+  );
   const deps = { etcd: client, clock: systemClock, logger: silentLogger, random: Math.random, signal: over.signal };
   const engine = createJobsEngine(deps, { replica, concurrency: 50, ttlSeconds: 3, kinds: all });
   const working = isWorking ? engine.work(openPass(stop.signal)) : Promise.resolve();
@@ -76,18 +81,22 @@ const start = (replica: string, kinds: Record<string, Work>, isWorking = true) =
 const setRules = async (name: string, rules: Partial<QueueRules>): Promise<void> => {
   await ensureQueue(server.client, { queue: name, kind: null, replica: null }, NEVER);
   const queue = await findQueue(server.client, name, NEVER);
-  if (queue === null || (await changeQueue(server.client, { queue, rules }, NEVER)) === null) throw new Error('the queue changed meanwhile');
+  if (queue === null || (await changeQueue(server.client, { queue, rules }, NEVER)) === null)
+    throw new Error('the queue changed meanwhile');
 };
 const fill = (jobs: ReturnType<typeof start>, queue: string, count: number, kind = 'test.run') =>
   Promise.all(
     Array.from({ length: Math.ceil(count / 50) }, (_, part) =>
       jobs.enqueue(
-        Array.from({ length: Math.min(50, count - part * 50) }, (_one, n) => EnqueueJobSchema.parse({ kind, queue, payload: { n: part * 50 + n } })),
+        Array.from({ length: Math.min(50, count - part * 50) }, (_one, n) =>
+          EnqueueJobSchema.parse({ kind, queue, payload: { n: part * 50 + n } }),
+        ),
         { by: 'ada', identity: 'ada', idempotencyKey: null, signal: NEVER },
       ),
     ),
   );
-const countsOf = async (name: string) => (await readQueues(server.client, NEVER)).find(({ record }) => record.name === name)?.counts;
+const countsOf = async (name: string) =>
+  (await readQueues(server.client, NEVER)).find(({ record }) => record.name === name)?.counts;
 const takesMs = (ms: number) => () => systemClock.sleep(ms, NEVER);
 
 describe('a cluster-wide limit', () => {
@@ -100,7 +109,9 @@ describe('a cluster-wide limit', () => {
     const startedAt = performance.now();
     await fill(replicas[0] as (typeof replicas)[number], 'mail', 300);
     await expect.poll(async () => (await countsOf('mail'))?.succeeded, poll).toBe(300);
-    process.stdout.write(`300 jobs of 5 ms, 4 at once, 3 replicas: ${Math.round(300_000 / (performance.now() - startedAt))} jobs/s\n`);
+    process.stdout.write(
+      `300 jobs of 5 ms, 4 at once, 3 replicas: ${Math.round(300_000 / (performance.now() - startedAt))} jobs/s\n`,
+    );
     expect(gauge.most()).toBe(4);
   });
 });
@@ -132,7 +143,9 @@ describe('a limit', () => {
   it('of one queue holds up no other', async () => {
     const gauge = createGauge();
     const never: Work['run'] = (_, { signal }) =>
-      gauge.during(() => new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason))));
+      gauge.during(
+        () => new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason))),
+      );
     await setRules('slow', { clusterLimit: 1 });
     const jobs = start('n1', { 'test.block': { run: never }, 'test.run': { run: async () => 'done' } });
     await fill(jobs, 'slow', 30, 'test.block');
@@ -176,18 +189,27 @@ describe('a queue that is paused', () => {
     await fill(jobs, 'mail', 50);
     await fill(jobs, 'other', 20);
     await expect.poll(async () => (await countsOf('other'))?.succeeded, poll).toBe(20);
-    expect(await countsOf('mail')).toMatchObject({ running: 0, succeeded: atPause?.succeeded, queued: (atPause?.queued ?? 0) + 50 });
+    expect(await countsOf('mail')).toMatchObject({
+      running: 0,
+      succeeded: atPause?.succeeded,
+      queued: (atPause?.queued ?? 0) + 50,
+    });
     expect((await settings.resume('mail', NEVER)).after).toMatchObject({ isPaused: false });
     await expect.poll(async () => (await countsOf('mail'))?.succeeded, poll).toBe(650);
   });
 
   it('is drained only when what runs has ended', async () => {
     const blocked: (() => void)[] = [];
-    const jobs = start('n1', { 'test.run': { run: () => new Promise((resolve) => blocked.push(() => resolve('done'))) } });
+    const jobs = start('n1', {
+      'test.run': { run: () => new Promise((resolve) => blocked.push(() => resolve('done'))) },
+    });
     const settings = createQueueSettings({ etcd: server.client, clock: systemClock });
     await fill(jobs, 'mail', 1);
     await expect.poll(() => blocked.length, poll).toBe(1);
-    expect((await settings.drain({ name: 'mail', wait: 0 }, NEVER)).drained).toMatchObject({ isDrained: false, running: 1 });
+    expect((await settings.drain({ name: 'mail', wait: 0 }, NEVER)).drained).toMatchObject({
+      isDrained: false,
+      running: 1,
+    });
     const draining = settings.drain({ name: 'mail', wait: 20_000 }, NEVER);
     blocked[0]?.();
     expect((await draining).drained).toMatchObject({ isDrained: true, running: 0 });
@@ -197,21 +219,35 @@ describe('a queue that is paused', () => {
 describe('what people say of a queue', () => {
   it('makes a new one with a limit, keeps what is not named, and is refused where there is no queue', async () => {
     const settings = createQueueSettings({ etcd: server.client, clock: systemClock });
-    expect(await settings.change({ name: 'mail', cluster: 7 }, NEVER)).toMatchObject({ before: null, after: { concurrency: { cluster: 7, replica: null } } });
+    expect(await settings.change({ name: 'mail', cluster: 7 }, NEVER)).toMatchObject({
+      before: null,
+      after: { concurrency: { cluster: 7, replica: null } },
+    });
     const changed = await settings.change({ name: 'mail', replica: 3 }, NEVER);
     expect([changed.before?.concurrency, changed.after.concurrency]).toEqual([
       { cluster: 7, replica: null },
       { cluster: 7, replica: 3 },
     ]);
-    expect((await settings.change({ name: 'mail', cluster: null }, NEVER)).after.concurrency).toEqual({ cluster: null, replica: 3 });
-    for (const act of [settings.pause, settings.resume]) await expect(act('nowhere', NEVER)).rejects.toMatchObject({ code: 'NOT_FOUND' });
-    await expect(settings.drain({ name: 'mail', wait: 61_000 }, NEVER)).rejects.toMatchObject({ code: 'INVALID_INPUT' });
+    expect((await settings.change({ name: 'mail', cluster: null }, NEVER)).after.concurrency).toEqual({
+      cluster: null,
+      replica: 3,
+    });
+    for (const act of [settings.pause, settings.resume])
+      await expect(act('nowhere', NEVER)).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    await expect(settings.drain({ name: 'mail', wait: 61_000 }, NEVER)).rejects.toMatchObject({
+      code: 'INVALID_INPUT',
+    });
   });
 
   it('survives several people who change it at once', async () => {
     const settings = createQueueSettings({ etcd: server.client, clock: systemClock });
     await settings.change({ name: 'mail' }, NEVER);
-    await Promise.all([1, 2, 3].flatMap((limit) => [settings.change({ name: 'mail', cluster: limit }, NEVER), settings.pause('mail', NEVER)]));
+    await Promise.all(
+      [1, 2, 3].flatMap((limit) => [
+        settings.change({ name: 'mail', cluster: limit }, NEVER),
+        settings.pause('mail', NEVER),
+      ]),
+    );
     const queue = await findQueue(server.client, 'mail', NEVER);
     expect(queue?.isPaused).toBe(true);
     expect([1, 2, 3]).toContain(queue?.clusterLimit);

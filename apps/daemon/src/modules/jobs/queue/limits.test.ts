@@ -1,6 +1,6 @@
+import { systemClock } from '@quorate/kit/clock';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { systemClock } from '@quorate/kit/clock';
 import type { KnownQueue } from '../store/queues-store';
 import { readySinceMs } from '../worker/job-notes';
 import { admitWithin, createLimits } from './limits';
@@ -39,7 +39,8 @@ describe('the jobs that are admitted', () => {
       fc.property(fc.array(queues), fc.dictionary(queues, fc.integer({ min: -3, max: 9 })), (names, places) => {
         const jobs = names.map((name, at) => ({ name, at, count: 1 + (at % 3) }));
         const { admitted, short } = admitWithin(jobs, ({ name }) => name, new Map(Object.entries(places)));
-        const oneByOne = (some: readonly (typeof jobs)[number][], of: string) => some.flatMap(({ name, at, count }) => Array(name === of ? count : 0).fill(at));
+        const oneByOne = (some: readonly (typeof jobs)[number][], of: string) =>
+          some.flatMap(({ name, at, count }) => Array(name === of ? count : 0).fill(at));
         for (const name of ['a', 'b', 'c']) {
           expect(oneByOne(admitted, name)).toEqual(oneByOne(jobs, name).slice(0, Math.max(0, places[name] ?? 0)));
           expect(short.has(name)).toBe(oneByOne(admitted, name).length < oneByOne(jobs, name).length);
@@ -91,7 +92,15 @@ describe('the moment a job might have begun', () => {
     attempts: 0,
     retry: { attempts: 1, first: 1, factor: 1, cap: 1 },
   };
-  const attempt = { number: 1, replica: 'n1', worker: 'w', startedAtMs: 200, endedAtMs: 300, outcome: 'worker-lost' as const, error: null };
+  const attempt = {
+    number: 1,
+    replica: 'n1',
+    worker: 'w',
+    startedAtMs: 200,
+    endedAtMs: 300,
+    outcome: 'worker-lost' as const,
+    error: null,
+  };
 
   it('is its making, its time, or the end of the attempt before', () => {
     expect(readySinceMs(job)).toBe(100);
@@ -116,7 +125,10 @@ describe('what a claim compares that is written together with its jobs', () => {
 
   it('is nothing that could be compared for queues that are paused, limited cluster-wide or not known', () => {
     for (const part of [{ isPaused: true }, { clusterLimit: 5 }])
-      expect([part, limitsOf(['q1', plain], ['q3', queueOf('other', part)]).plainGuard(['q1', 'q3'])]).toEqual([part, null]);
+      expect([part, limitsOf(['q1', plain], ['q3', queueOf('other', part)]).plainGuard(['q1', 'q3'])]).toEqual([
+        part,
+        null,
+      ]);
     expect(limitsOf(['q1', plain]).plainGuard(['q1', 'q9'])).toBeNull();
   });
 });

@@ -84,8 +84,14 @@ export const createLimits = ({ etcd, clock, signal, self, crew, poke }: LimitsDe
   /** Places in each limited queue of these, as of one moment at the latest. */
   const countRoom = async (limited: readonly KnownQueue[]) => {
     const queueOf = (queueId: string): string | null => classes.get(queueId)?.name ?? null;
-    const { counts, guards, revision } = await readRunning(etcd, { queues: limited.map(({ name }) => name), queueOf }, signal);
-    const room = new Map(limited.map(({ name, clusterLimit }) => [name, (clusterLimit ?? 0) - (counts.get(name) ?? 0)]));
+    const { counts, guards, revision } = await readRunning(
+      etcd,
+      { queues: limited.map(({ name }) => name), queueOf },
+      signal,
+    );
+    const room = new Map(
+      limited.map(({ name, clusterLimit }) => [name, (clusterLimit ?? 0) - (counts.get(name) ?? 0)]),
+    );
     return { room, guards, revision };
   };
 
@@ -93,7 +99,11 @@ export const createLimits = ({ etcd, clock, signal, self, crew, poke }: LimitsDe
     rulesOf,
     heard: (queues) => {
       classes = queues;
-      rules = new Map([...queues.values()].flatMap((queue) => (queue.kind === undefined && queue.replica === undefined ? [[queue.name, queue]] : [])));
+      rules = new Map(
+        [...queues.values()].flatMap((queue) =>
+          queue.kind === undefined && queue.replica === undefined ? [[queue.name, queue]] : [],
+        ),
+      );
       held.clear();
     },
     heardFreed: ({ queues, revision }) => {
@@ -122,13 +132,25 @@ export const createLimits = ({ etcd, clock, signal, self, crew, poke }: LimitsDe
     },
     admit: async (jobs) => {
       const nameOf = ({ queueId }: Wanted): string => classes.get(queueId)?.name ?? '';
-      const used = [...new Set(jobs.map(nameOf))].flatMap((name) => rules.get(name) ?? []).filter(({ isPaused }) => !isPaused);
+      const used = [...new Set(jobs.map(nameOf))]
+        .flatMap((name) => rules.get(name) ?? [])
+        .filter(({ isPaused }) => !isPaused);
       const limited = used.filter(({ clusterLimit }) => clusterLimit !== null);
       const counted = limited.length === 0 ? NOTHING_COUNTED : await countRoom(limited);
-      const { admitted, short } = admitWithin(jobs, nameOf, new Map(used.map(({ name }) => [name, counted.room.get(name) ?? Number.POSITIVE_INFINITY])));
+      const { admitted, short } = admitWithin(
+        jobs,
+        nameOf,
+        new Map(used.map(({ name }) => [name, counted.room.get(name) ?? Number.POSITIVE_INFINITY])),
+      );
       for (const { name } of limited) if (short.has(name)) hold(name, counted.revision);
       const touched = used.filter(({ name }) => admitted.some((job) => nameOf(job) === name));
-      return { admitted, guard: claimGuard(touched, new Map([...counted.guards].filter(([name]) => touched.some((queue) => queue.name === name)))) };
+      return {
+        admitted,
+        guard: claimGuard(
+          touched,
+          new Map([...counted.guards].filter(([name]) => touched.some((queue) => queue.name === name))),
+        ),
+      };
     },
     freed: (queues) => freedStep([...new Set(queues)].filter(isLimitedName)),
   };
@@ -137,7 +159,11 @@ export const createLimits = ({ etcd, clock, signal, self, crew, poke }: LimitsDe
 const NOTHING_COUNTED = { room: new Map<string, number>(), guards: new Map<string, bigint>(), revision: 0n };
 
 /** The first ones of each queue, as many as it has places; `short`: the queues that had too few. */
-export const admitWithin = <T extends { readonly count: number }>(jobs: readonly T[], nameOf: (job: T) => string, places: ReadonlyMap<string, number>) => {
+export const admitWithin = <T extends { readonly count: number }>(
+  jobs: readonly T[],
+  nameOf: (job: T) => string,
+  places: ReadonlyMap<string, number>,
+) => {
   const left = new Map(places);
   const short = new Set<string>();
   const admitted = jobs.flatMap((job): T[] => {

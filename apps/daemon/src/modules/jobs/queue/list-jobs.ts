@@ -5,15 +5,15 @@ import { searched } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { QueueRecord } from '@quorate/core/jobs/job-record';
 import type { JobPhase } from '@quorate/core/jobs/phase';
-import type { z } from 'zod';
 import { isEtcdFailure } from '@quorate/etcd/errors';
+import type { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
+import { keys } from '../../../platform/store/keys';
 import { readPage } from '../store/list-store';
 import { readProgress } from '../store/progress-store';
 import { atOneRevision, type FoundJob, type QueueCounts, readClasses } from '../store/read-store';
-import type { JobsEtcd } from '../store/worker-store';
-import { keys } from '../../../platform/store/keys';
 import type { JobsIndex, SkipJobs } from '../store/search-index';
+import type { JobsEtcd } from '../store/worker-store';
 import { toJob, withProgress } from './job-view';
 
 export type ListInput = z.output<typeof ListJobsInputSchema> & {
@@ -31,7 +31,16 @@ type ListDeps = {
 };
 
 /** Phases that a list without a wish goes through, in this order. */
-const LIST_ORDER: readonly JobPhase[] = ['running', 'queued', 'retrying', 'scheduled', 'quarantined', 'failed', 'cancelled', 'succeeded'];
+const LIST_ORDER: readonly JobPhase[] = [
+  'running',
+  'queued',
+  'retrying',
+  'scheduled',
+  'quarantined',
+  'failed',
+  'cancelled',
+  'succeeded',
+];
 
 /** Records that one call looks at, about, while none of them fits: where few of very many are asked for, whoever asks goes on from there. */
 const SEARCH_MAX = 2_000;
@@ -55,7 +64,9 @@ export const listJobs = async (deps: ListDeps, input: ListInput, signal: AbortSi
   const { revision, ...position } = parseCursor(input.cursor);
   if (revision === null)
     return atOneRevision(async () => {
-      const now = await confirmedRead(etcd, () => etcd.range({ prefix: keys.jobs.queues, limit: 1, keysOnly: true }, { signal }));
+      const now = await confirmedRead(etcd, () =>
+        etcd.range({ prefix: keys.jobs.queues, limit: 1, keysOnly: true }, { signal }),
+      );
       return listAt(deps, { input, cursor: { ...position, revision: now.revision } }, signal);
     });
   return listAt(deps, { input, cursor: { ...position, revision } }, signal).catch((cause: unknown) => {
@@ -78,7 +89,8 @@ const listAt = async (
   const [known, likely] = await Promise.all([readClasses(etcd, signal), index?.find([input.search], signal)]);
   // An index that was built after the first page lacks jobs that have left their phase since. Succeeded jobs never leave theirs.
   const isIndexComplete = index?.coversRevision(revision) === true;
-  const skip: SkipJobs = (phase, after) => (likely && (isIndexComplete || phase === 'succeeded') ? likely(phase, after) : after);
+  const skip: SkipJobs = (phase, after) =>
+    likely && (isIndexComplete || phase === 'succeeded') ? likely(phase, after) : after;
   const classes = known.filter(({ record }) => isAsked(input, record) && input.isOfClass?.(record) !== false);
   const queueIds = classes.map(({ queueId }) => queueId);
   /** Jobs of all classes lie together, and those that wait whatever for: among very many others nobody looks for those that are counted as none. */
@@ -87,7 +99,12 @@ const listAt = async (
     const beside = phase === 'retrying' || phase === 'scheduled' ? (['retrying', 'scheduled'] as const) : [phase];
     const others = all.reduce((sum, one) => sum + beside.reduce((within, each) => within + one.counts[each], 0), 0);
     // The counts are current, so they describe the list's revision only if they have not changed since.
-    return others > READ_COSTS && all.every((one) => (one.counts[phase] === 0 && one.changedAtRevision <= revision) || !queueIds.includes(one.queueId));
+    return (
+      others > READ_COSTS &&
+      all.every(
+        (one) => (one.counts[phase] === 0 && one.changedAtRevision <= revision) || !queueIds.includes(one.queueId),
+      )
+    );
   };
   const jobs: Job[] = [];
   let lookedAt = 0;
@@ -101,17 +118,23 @@ const listAt = async (
       jobs.push(...searched(fitting, input.search, textsOf));
       after = page.next === null || (fitting.length === 0 && (await isInVain(phase))) ? null : skip(phase, page.next);
       if (lookedAt >= SEARCH_MAX) index?.want([input.search]);
-      if (after !== null && (jobs.length > 0 || lookedAt >= SEARCH_MAX)) return { jobs, nextCursor: formatCursor({ phase, after, revision }) };
+      if (after !== null && (jobs.length > 0 || lookedAt >= SEARCH_MAX))
+        return { jobs, nextCursor: formatCursor({ phase, after, revision }) };
     }
     const following = order[from + at + 1];
-    if (jobs.length >= input.limit && following !== undefined) return { jobs, nextCursor: formatCursor({ phase: following, after: '', revision }) };
+    if (jobs.length >= input.limit && following !== undefined)
+      return { jobs, nextCursor: formatCursor({ phase: following, after: '', revision }) };
   }
   return { jobs, nextCursor: null };
 };
 
 const costOf = ({ search }: ListInput, limit: number): number => (search ? Math.max(limit, READ_COSTS) : limit);
 
-const toJobs = async (etcd: JobsEtcd, { phase, found }: { phase: JobPhase; found: readonly FoundJob[] }, signal: AbortSignal): Promise<readonly Job[]> => {
+const toJobs = async (
+  etcd: JobsEtcd,
+  { phase, found }: { phase: JobPhase; found: readonly FoundJob[] },
+  signal: AbortSignal,
+): Promise<readonly Job[]> => {
   if (phase !== 'running') return found.map(toJob);
   const ids = found.map(({ id }) => id);
   const progress = await readProgress(etcd, ids, signal);
@@ -119,10 +142,20 @@ const toJobs = async (etcd: JobsEtcd, { phase, found }: { phase: JobPhase; found
 };
 
 /** The payload as it is shown: a secret cannot be guessed by searching for it. */
-const textsOf = (job: Job) => [job.id, job.kind, job.queue, job.uniqueKey, job.createdBy, job.error?.message, JSON.stringify(job.payload)];
+const textsOf = (job: Job) => [
+  job.id,
+  job.kind,
+  job.queue,
+  job.uniqueKey,
+  job.createdBy,
+  job.error?.message,
+  JSON.stringify(job.payload),
+];
 
 const fits = ({ queue, kind, isKindVisible }: ListInput, job: Job): boolean =>
-  (queue === undefined || job.queue === queue) && (kind === undefined || job.kind === kind) && isKindVisible?.(job.kind) !== false;
+  (queue === undefined || job.queue === queue) &&
+  (kind === undefined || job.kind === kind) &&
+  isKindVisible?.(job.kind) !== false;
 
 /** Whether jobs of this class can be among those that are asked for. */
 const isAsked = ({ queue, kind }: ListInput, { name, kind: only }: QueueRecord): boolean =>
@@ -138,6 +171,9 @@ const formatCursor = ({ phase, after, revision }: Cursor): string => `${phase}:$
 const parseCursor = (cursor = ':'): Omit<Cursor, 'revision'> & { readonly revision: bigint | null } => {
   const [, phase, after = '', revision] = /^([a-z]*):([^!]*)(?:!([1-9]\d{0,17}))?$/.exec(cursor || ':') ?? [];
   if (phase === undefined)
-    throw new AppError('INVALID_INPUT', { message: 'the cursor is not valid', hint: 'Pass the nextCursor value from the previous page unchanged.' });
+    throw new AppError('INVALID_INPUT', {
+      message: 'the cursor is not valid',
+      hint: 'Pass the nextCursor value from the previous page unchanged.',
+    });
   return { phase, after, revision: revision === undefined ? null : BigInt(revision) };
 };

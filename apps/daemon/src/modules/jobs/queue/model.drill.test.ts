@@ -1,6 +1,7 @@
 /** See testing/queue-model.ts: a seed that nobody has tried. */
-import { afterAll, beforeAll, expect, it } from 'vitest';
+
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { runQueueModel } from '../testing/queue-model';
 
 const SEED = Math.floor(Math.random() * 1e9);

@@ -1,6 +1,7 @@
 /** See testing/queue-model.ts; more seeds are tried by model.drill.test.ts. */
-import { afterAll, beforeAll, expect, it } from 'vitest';
+
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { runQueueModel } from '../testing/queue-model';
 
 let server: TestEtcd;

@@ -16,20 +16,27 @@ export type AskedJob = EnqueueJob & Pick<KeptPayload, 'sealed'>;
 
 /** A job as it will be written. Throws INVALID_INPUT, PAYLOAD_TOO_LARGE, UNSUPPORTED, CA_KEY_MISSING. */
 export const newJobOf = async (
-  { engine, clock }: { readonly engine: Pick<JobsEngine, 'kinds' | 'queueId' | 'vault'>; readonly clock: Pick<Clock, 'now'> },
+  {
+    engine,
+    clock,
+  }: { readonly engine: Pick<JobsEngine, 'kinds' | 'queueId' | 'vault'>; readonly clock: Pick<Clock, 'now'> },
   input: AskedJob,
   by: string,
 ): Promise<NewJob> => {
   // Null: workers from outside run it.
   const kind = engine.kinds.get(input.kind) ?? null;
   if (kind === null && isBuiltInKind(input.kind))
-    throw new AppError('INVALID_INPUT', { message: `unknown job kind ${input.kind}`, hint: `Built-in job kinds: ${[...engine.kinds.keys()].join(', ')}.` });
+    throw new AppError('INVALID_INPUT', {
+      message: `unknown job kind ${input.kind}`,
+      hint: `Built-in job kinds: ${[...engine.kinds.keys()].join(', ')}.`,
+    });
   if (kind === null && input.replica !== undefined)
     throw new AppError('INVALID_INPUT', {
       message: `${input.kind} jobs are run by external workers and cannot be assigned to a replica`,
       hint: 'Omit the replica. To target a specific worker, use a queue that only that worker reads.',
     });
-  if (input.delay !== undefined && input.runAt !== undefined) throw new AppError('INVALID_INPUT', { message: 'delay and runAt cannot be used together' });
+  if (input.delay !== undefined && input.runAt !== undefined)
+    throw new AppError('INVALID_INPUT', { message: 'delay and runAt cannot be used together' });
   const bytes = Buffer.byteLength(JSON.stringify(input.payload));
   if (bytes > JOB_PAYLOAD_MAX_BYTES)
     throw new AppError('PAYLOAD_TOO_LARGE', {
@@ -39,7 +46,8 @@ export const newJobOf = async (
   const { sealed } = input;
   // What is sealed was looked at when it was.
   const problem = sealed === undefined ? (kind?.problem(input.payload) ?? null) : null;
-  if (problem !== null) throw new AppError('INVALID_INPUT', { message: `invalid payload for ${input.kind}: ${problem}` });
+  if (problem !== null)
+    throw new AppError('INVALID_INPUT', { message: `invalid payload for ${input.kind}: ${problem}` });
   const nowMs = clock.now();
   const runAtMs = input.runAt === undefined ? nowMs + (input.delay ?? 0) : Date.parse(input.runAt);
   const { attempts, firstMs: first, factor, capMs: cap } = RETRY_DEFAULTS;
@@ -51,7 +59,9 @@ export const newJobOf = async (
       v: 1,
       kind: input.kind,
       queue,
-      ...(sealed === undefined ? engine.vault.keep(input.kind, input.payload, input.secrets) : { payload: input.payload, sealed }),
+      ...(sealed === undefined
+        ? engine.vault.keep(input.kind, input.payload, input.secrets)
+        : { payload: input.payload, sealed }),
       createdAtMs: nowMs,
       createdBy: by,
       attempts: 0,

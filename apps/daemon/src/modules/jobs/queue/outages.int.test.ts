@@ -2,16 +2,16 @@
 import { setMaxListeners } from 'node:events';
 import { JobRecordSchema } from '@quorate/core/jobs/job-record';
 import { RETRY_DEFAULTS } from '@quorate/core/jobs/retry';
-import { afterEach, describe, expect, it } from 'vitest';
-import { z } from 'zod';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
-import { anyKind } from '../job-kind';
 import { silentLogger } from '@quorate/kit/logger';
 import { openPass } from '@quorate/kit/testing/open-pass';
+import { afterEach, describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { createExternalRegistry } from '../external-workers/external-registry';
+import { anyKind } from '../job-kind';
 import { findJob } from '../store/read-store';
 import { createJobsEngine } from './engine';
-import { createExternalRegistry } from '../external-workers/external-registry';
 
 const NEVER = new AbortController().signal;
 const QUOTA_BYTES = 4 * 1024 * 1024;
@@ -46,7 +46,13 @@ const open = async (address: string) => {
       });
     },
   });
-  const deps = { etcd: client, clock: systemClock, logger: { ...silentLogger, warn: note, info: note }, random: Math.random, signal: over.signal };
+  const deps = {
+    etcd: client,
+    clock: systemClock,
+    logger: { ...silentLogger, warn: note, info: note },
+    random: Math.random,
+    signal: over.signal,
+  };
   const engine = createJobsEngine(deps, { replica: 'n1', concurrency: 5, ttlSeconds: 2, kinds: [kind] });
   const working = engine.work(openPass(stop.signal));
   ends.push(
@@ -91,7 +97,8 @@ describe('what a worker has finished', () => {
     const { server, runs, enqueue, finish } = await open('127.0.42.21');
     const { client } = server;
     const id = await enqueue('one');
-    const put = (at: number) => client.txn({ compares: [], then: [{ kind: 'put', key: `fill/${at % 4}`, value: Buffer.alloc(500_000, at) }] });
+    const put = (at: number) =>
+      client.txn({ compares: [], then: [{ kind: 'put', key: `fill/${at % 4}`, value: Buffer.alloc(500_000, at) }] });
     const fill = async (): Promise<unknown> => {
       for (let at = 0; ; at += 1) {
         const refusal = await put(at).then(
@@ -112,7 +119,11 @@ describe('what a worker has finished', () => {
     await client.defragment({ timeoutMs: 60_000 });
     await client.disarm({ memberId, kind: 'NOSPACE' });
     await expect.poll(async () => (await jobOf(server, id))?.phase, poll).toBe('succeeded');
-    expect((await jobOf(server, id))?.over).toMatchObject({ attempts: 1, result: 'one is done', history: [{ outcome: 'succeeded' }] });
+    expect((await jobOf(server, id))?.over).toMatchObject({
+      attempts: 1,
+      result: 'one is done',
+      history: [{ outcome: 'succeeded' }],
+    });
     expect(runs).toEqual(['one']);
   });
 
@@ -129,6 +140,9 @@ describe('what a worker has finished', () => {
     finish('two');
     await expect.poll(async () => (await jobOf(server, two))?.phase, poll).toBe('succeeded');
     expect((await jobOf(server, one))?.over).toMatchObject({ attempts: 1, result: 'one is done' });
-    expect((await jobOf(server, two))?.over?.history?.map(({ outcome }) => outcome)).toEqual(['handed-back', 'succeeded']);
+    expect((await jobOf(server, two))?.over?.history?.map(({ outcome }) => outcome)).toEqual([
+      'handed-back',
+      'succeeded',
+    ]);
   });
 });

@@ -25,14 +25,18 @@ export const createPayloadVault = ({ key }: VaultDeps): PayloadVault => {
   const sealer = () => {
     const found = key();
     if (found === null)
-      throw new AppError('CA_KEY_MISSING', { message: 'this replica does not have the cluster key yet, which is required to encrypt secrets in job payloads' });
+      throw new AppError('CA_KEY_MISSING', {
+        message: 'this replica does not have the cluster key yet, which is required to encrypt secrets in job payloads',
+      });
     return found.sealer;
   };
   return {
     keep: (kind, payload, marked = []) => {
       const missing = marked.find((name) => !Object.hasOwn(payload, name));
       if (missing !== undefined)
-        throw new AppError('INVALID_INPUT', { message: `the field ${JSON.stringify(missing)} is marked as secret but is missing from the payload` });
+        throw new AppError('INVALID_INPUT', {
+          message: `the field ${JSON.stringify(missing)} is marked as secret but is missing from the payload`,
+        });
       const { shown, secret, isBlank } = splitPayload({ kind, payload, marked });
       if (isBlank)
         throw new AppError('INVALID_INPUT', {
@@ -43,7 +47,9 @@ export const createPayloadVault = ({ key }: VaultDeps): PayloadVault => {
       return { payload: shown, sealed: sealer().seal(JSON.stringify(secret), payloadContext(kind)) };
     },
     open: (kind, { payload, sealed }) =>
-      sealed === undefined ? payload : { ...payload, ...(JSON.parse(sealer().open(sealed, payloadContext(kind)).toString('utf8')) as Payload) },
+      sealed === undefined
+        ? payload
+        : { ...payload, ...(JSON.parse(sealer().open(sealed, payloadContext(kind)).toString('utf8')) as Payload) },
   };
 };
 
@@ -51,4 +57,7 @@ export const createPayloadVault = ({ key }: VaultDeps): PayloadVault => {
 export const payloadContext = (kind: string): string => `payload/${kind}`;
 
 /** Of a queue without a cluster key: everything stays as it is. */
-export const openVault: PayloadVault = { keep: (_kind, payload) => ({ payload }), open: (_kind, { payload }) => payload };
+export const openVault: PayloadVault = {
+  keep: (_kind, payload) => ({ payload }),
+  open: (_kind, { payload }) => payload,
+};

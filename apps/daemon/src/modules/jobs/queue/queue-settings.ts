@@ -3,7 +3,12 @@
  * when a pause is written nothing of the queue begins any more, on any replica; what runs is all there is to wait for.
  */
 import type { Queue } from '@quorate/core/api/jobs';
-import { type ChangeQueueInput, DRAIN_WAIT_MAX_MS, type DrainQueueInput, type DrainQueueOutput } from '@quorate/core/api/queues';
+import {
+  type ChangeQueueInput,
+  DRAIN_WAIT_MAX_MS,
+  type DrainQueueInput,
+  type DrainQueueOutput,
+} from '@quorate/core/api/queues';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatElapsed } from '@quorate/core/text/format';
 import type { Clock } from '@quorate/kit/clock';
@@ -56,13 +61,19 @@ export const createQueueSettings = ({ etcd, clock }: SettingsDeps) => {
     change: async ({ name, cluster, replica }: ChangeQueueInput, signal: AbortSignal): Promise<ChangedQueue> => {
       const isNew = (await findQueue(etcd, name, signal)) === null;
       if (isNew) await ensureQueue(etcd, { queue: name, kind: null, replica: null }, signal);
-      const rules = { ...(cluster === undefined ? {} : { clusterLimit: cluster }), ...(replica === undefined ? {} : { replicaLimit: replica }) };
+      const rules = {
+        ...(cluster === undefined ? {} : { clusterLimit: cluster }),
+        ...(replica === undefined ? {} : { replicaLimit: replica }),
+      };
       const changed = await set(name, rules, signal);
       return isNew ? { ...changed, before: null } : changed;
     },
     pause: (name: string, signal: AbortSignal): Promise<ChangedQueue> => set(name, { isPaused: true }, signal),
     resume: (name: string, signal: AbortSignal): Promise<ChangedQueue> => set(name, { isPaused: false }, signal),
-    drain: async ({ name, wait }: DrainQueueInput, signal: AbortSignal): Promise<ChangedQueue & { drained: DrainQueueOutput }> => {
+    drain: async (
+      { name, wait }: DrainQueueInput,
+      signal: AbortSignal,
+    ): Promise<ChangedQueue & { drained: DrainQueueOutput }> => {
       if (wait > DRAIN_WAIT_MAX_MS)
         throw new AppError('INVALID_INPUT', {
           message: `the wait time of ${formatElapsed(wait)} exceeds the maximum of ${formatElapsed(DRAIN_WAIT_MAX_MS)} per request`,
@@ -81,7 +92,16 @@ export const createQueueSettings = ({ etcd, clock }: SettingsDeps) => {
   };
 };
 
-const NO_COUNTS: QueueCounts['counts'] = { scheduled: 0, queued: 0, running: 0, retrying: 0, succeeded: 0, failed: 0, cancelled: 0, quarantined: 0 };
+const NO_COUNTS: QueueCounts['counts'] = {
+  scheduled: 0,
+  queued: 0,
+  running: 0,
+  retrying: 0,
+  succeeded: 0,
+  failed: 0,
+  cancelled: 0,
+  quarantined: 0,
+};
 
 /** A queue as the API shows it: the rules of its record, the counts of all its classes. */
 export const toQueue = ({ record, counts }: Pick<QueueCounts, 'record' | 'counts'>): Queue => ({

@@ -1,13 +1,17 @@
 /** Changing queues. Who lists them asks `jobs.queues`. */
 
 import { type Queue, QueueSchema } from '@quorate/core/api/jobs';
-import { ChangeQueueInputSchema, DrainQueueInputSchema, DrainQueueOutputSchema, QueueInputSchema } from '@quorate/core/api/queues';
+import {
+  ChangeQueueInputSchema,
+  DrainQueueInputSchema,
+  DrainQueueOutputSchema,
+  QueueInputSchema,
+} from '@quorate/core/api/queues';
 import { requireControlQueue } from '@quorate/core/jobs/job-access';
-import type { ChangedQueue } from './queue-settings';
-import type { AuditNotes } from '../../../platform/store/txn';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure } from '../../../platform/rpc/procedures';
-import type { QueueSettings } from './queue-settings';
+import type { AuditNotes } from '../../../platform/store/txn';
+import type { ChangedQueue, QueueSettings } from './queue-settings';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
@@ -17,7 +21,15 @@ declare module '../../../platform/rpc/services' {
 
 /** Limits that are absent stay. A limit holds for all jobs of the queue, whoever runs them. */
 const changeQueue = operatorProcedure
-  .meta({ rest: { method: 'PATCH', path: '/v1/queues/{name}', status: 200, summary: 'Set the concurrency limits of a queue', tag: 'jobs' } })
+  .meta({
+    rest: {
+      method: 'PATCH',
+      path: '/v1/queues/{name}',
+      status: 200,
+      summary: 'Set the concurrency limits of a queue',
+      tag: 'jobs',
+    },
+  })
   .input(ChangeQueueInputSchema.strict())
   .output(QueueSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -27,7 +39,15 @@ const changeQueue = operatorProcedure
 
 /** What runs goes on; nothing begins any more. */
 const pauseQueue = operatorProcedure
-  .meta({ rest: { method: 'POST', path: '/v1/queues/{name}/pause', status: 200, summary: 'Pause a queue, so that no new jobs start', tag: 'jobs' } })
+  .meta({
+    rest: {
+      method: 'POST',
+      path: '/v1/queues/{name}/pause',
+      status: 200,
+      summary: 'Pause a queue, so that no new jobs start',
+      tag: 'jobs',
+    },
+  })
   .input(QueueInputSchema.strict())
   .output(QueueSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -36,7 +56,15 @@ const pauseQueue = operatorProcedure
   });
 
 const resumeQueue = operatorProcedure
-  .meta({ rest: { method: 'POST', path: '/v1/queues/{name}/resume', status: 200, summary: 'Resume a paused queue', tag: 'jobs' } })
+  .meta({
+    rest: {
+      method: 'POST',
+      path: '/v1/queues/{name}/resume',
+      status: 200,
+      summary: 'Resume a paused queue',
+      tag: 'jobs',
+    },
+  })
   .input(QueueInputSchema.strict())
   .output(QueueSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -47,7 +75,13 @@ const resumeQueue = operatorProcedure
 /** Waits for what runs: so it does not count in the window of writes. */
 const drainQueue = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/queues/{name}/drain', status: 200, summary: 'Pause a queue and wait for its running jobs to finish', tag: 'jobs' },
+    rest: {
+      method: 'POST',
+      path: '/v1/queues/{name}/drain',
+      status: 200,
+      summary: 'Pause a queue and wait for its running jobs to finish',
+      tag: 'jobs',
+    },
     writes: () => 0,
   })
   .input(DrainQueueInputSchema.strict())
@@ -67,4 +101,9 @@ const noted = ({ audit }: { readonly audit: AuditNotes }, { before, after }: Cha
 /** Counts change by themselves: they are no part of what somebody did. */
 const rulesOf = ({ isPaused, concurrency }: Queue) => ({ isPaused, concurrency });
 
-export const queuesRouter = t.router({ change: changeQueue, pause: pauseQueue, resume: resumeQueue, drain: drainQueue });
+export const queuesRouter = t.router({
+  change: changeQueue,
+  pause: pauseQueue,
+  resume: resumeQueue,
+  drain: drainQueue,
+});

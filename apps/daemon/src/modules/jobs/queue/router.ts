@@ -1,4 +1,10 @@
-import { type JobLogMessage, JobLogMessageSchema, JobLogSchema, ReadJobLogInputSchema, WatchJobLogInputSchema } from '@quorate/core/api/job-log';
+import {
+  type JobLogMessage,
+  JobLogMessageSchema,
+  JobLogSchema,
+  ReadJobLogInputSchema,
+  WatchJobLogInputSchema,
+} from '@quorate/core/api/job-log';
 import {
   EnqueuedJobsSchema,
   EnqueuedSchema,
@@ -20,11 +26,17 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { canReadKind, requireChangeKind, requireCreateJob, requireReadKind } from '@quorate/core/jobs/job-access';
 import { type TrackedEnvelope, tracked } from '@trpc/server';
 import type { Actor } from '../../../platform/rpc/actor';
-import type { Asking } from './accept-jobs';
-import type { ApiServices } from '../../../platform/rpc/services';
 import { type ApiContext, t } from '../../../platform/rpc/init';
-import { ageOf, operatorProcedure, recordRefusal, viewerProcedure, writesOfJobs } from '../../../platform/rpc/procedures';
+import {
+  ageOf,
+  operatorProcedure,
+  recordRefusal,
+  viewerProcedure,
+  writesOfJobs,
+} from '../../../platform/rpc/procedures';
+import type { ApiServices } from '../../../platform/rpc/services';
 import { streamUntil } from '../../../platform/rpc/stream';
+import type { Asking } from './accept-jobs';
 import type { JobsService } from './jobs-service';
 
 declare module '../../../platform/rpc/services' {
@@ -36,10 +48,17 @@ declare module '../../../platform/rpc/services' {
 type JobContext = ApiContext & { readonly actor: Actor; readonly services: ApiServices };
 
 /** The kind of a job never changes, so it is safe to check it before the transaction that changes the job. */
-const requireChangeJob = async ({ actor, services, closing }: JobContext, id: string, signal: AbortSignal | undefined): Promise<void> =>
-  requireChangeKind(actor, (await services.jobs.show(id, signal ?? closing)).kind);
+const requireChangeJob = async (
+  { actor, services, closing }: JobContext,
+  id: string,
+  signal: AbortSignal | undefined,
+): Promise<void> => requireChangeKind(actor, (await services.jobs.show(id, signal ?? closing)).kind);
 
-const requireReadJobs = async ({ actor, services, closing }: JobContext, ids: readonly string[], signal: AbortSignal | undefined): Promise<void> => {
+const requireReadJobs = async (
+  { actor, services, closing }: JobContext,
+  ids: readonly string[],
+  signal: AbortSignal | undefined,
+): Promise<void> => {
   // Only scopes restrict reading.
   if (actor.scopes === null || ids.length === 0) return;
   for (const kind of await services.jobs.kindsOf([...new Set(ids)], signal ?? closing)) requireReadKind(actor, kind);
@@ -64,7 +83,16 @@ const enqueueChecked = async ({ ctx, path, signal }: EnqueueCall, jobs: readonly
 
 /** A queued job is cancelled at once; one that runs is told to end, and may still run in the answer. */
 const cancelJob = operatorProcedure
-  .meta({ rest: { method: 'POST', path: '/v1/jobs/{id}/cancel', aliases: ['/v1/tasks/{id}/cancel'], status: 202, summary: 'Cancel a job', tag: 'jobs' } })
+  .meta({
+    rest: {
+      method: 'POST',
+      path: '/v1/jobs/{id}/cancel',
+      aliases: ['/v1/tasks/{id}/cancel'],
+      status: 202,
+      summary: 'Cancel a job',
+      tag: 'jobs',
+    },
+  })
   .input(JobInputSchema.strict())
   .output(JobSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -73,7 +101,9 @@ const cancelJob = operatorProcedure
   });
 
 const retryJob = operatorProcedure
-  .meta({ rest: { method: 'POST', path: '/v1/jobs/{id}/retry', status: 202, summary: 'Retry a job immediately', tag: 'jobs' } })
+  .meta({
+    rest: { method: 'POST', path: '/v1/jobs/{id}/retry', status: 202, summary: 'Retry a job immediately', tag: 'jobs' },
+  })
   .input(JobInputSchema.strict())
   .output(JobSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -82,7 +112,15 @@ const retryJob = operatorProcedure
   });
 
 const removeJob = operatorProcedure
-  .meta({ rest: { method: 'DELETE', path: '/v1/jobs/{id}', status: 200, summary: 'Delete a finished or quarantined job', tag: 'jobs' } })
+  .meta({
+    rest: {
+      method: 'DELETE',
+      path: '/v1/jobs/{id}',
+      status: 200,
+      summary: 'Delete a finished or quarantined job',
+      tag: 'jobs',
+    },
+  })
   .input(JobInputSchema.strict())
   .output(JobSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -96,14 +134,23 @@ const removeJob = operatorProcedure
 /** Takes one job; answered when it is written to a majority. */
 const enqueueJob = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/jobs', aliases: ['/v1/tasks'], bodyLimitBytes: JOB_BODY_MAX_BYTES, status: 202, summary: 'Enqueue a job', tag: 'jobs' },
+    rest: {
+      method: 'POST',
+      path: '/v1/jobs',
+      aliases: ['/v1/tasks'],
+      bodyLimitBytes: JOB_BODY_MAX_BYTES,
+      status: 202,
+      summary: 'Enqueue a job',
+      tag: 'jobs',
+    },
     record: 'never',
   })
   .input(EnqueueJobSchema.strict())
   .output(EnqueuedSchema)
   .mutation(async (call) => {
     const [accepted] = await enqueueChecked(call, [call.input]);
-    if (accepted === undefined) throw new AppError('INTERNAL', { message: 'the job queue returned no result for the enqueued job' });
+    if (accepted === undefined)
+      throw new AppError('INTERNAL', { message: 'the job queue returned no result for the enqueued job' });
     return linked(accepted);
   });
 
@@ -134,7 +181,11 @@ const askingOf = ({ actor, idempotencyKey, closing }: Asker, signal: AbortSignal
   signal: signal ?? closing,
 });
 
-const linked = ({ job, isNew }: { readonly job: Job; readonly isNew: boolean }) => ({ job, isNew, links: { self: `/v1/jobs/${job.id}` } });
+const linked = ({ job, isNew }: { readonly job: Job; readonly isNew: boolean }) => ({
+  job,
+  isNew,
+  links: { self: `/v1/jobs/${job.id}` },
+});
 
 /** What a job has said, page by page. */
 const readJobLog = viewerProcedure
@@ -168,7 +219,11 @@ const watchJobLog = viewerProcedure
     },
   })
   .input(WatchJobLogInputSchema.strict())
-  .subscription(async function* ({ ctx, input, signal }): AsyncGenerator<TrackedEnvelope<JobLogMessage>, void, unknown> {
+  .subscription(async function* ({
+    ctx,
+    input,
+    signal,
+  }): AsyncGenerator<TrackedEnvelope<JobLogMessage>, void, unknown> {
     await requireReadJobs(ctx, [input.id], signal);
     const wish = { id: input.id, after: Number(input.lastEventId ?? 0) };
     const messages = streamUntil({ closing: ctx.closing, signal }, (until) => ctx.services.jobs.watchLog(wish, until));
@@ -176,7 +231,16 @@ const watchJobLog = viewerProcedure
   });
 
 const showJob = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/jobs/{id}', aliases: ['/v1/tasks/{id}'], status: 200, summary: 'Get a job and its attempts', tag: 'jobs' } })
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/jobs/{id}',
+      aliases: ['/v1/tasks/{id}'],
+      status: 200,
+      summary: 'Get a job and its attempts',
+      tag: 'jobs',
+    },
+  })
   .input(JobInputSchema.strict())
   .output(JobSchema)
   .query(async ({ ctx, input, signal }) => {
@@ -201,16 +265,35 @@ const listJobs = viewerProcedure
   .output(ListJobsOutputSchema)
   .query(async ({ ctx, input, signal }) => {
     const isKindVisible = (kind: string) => canReadKind(ctx.actor, kind);
-    return { ...ageOf(ctx, input), ...(await ctx.services.jobs.list({ ...input, isKindVisible }, signal ?? ctx.closing)) };
+    return {
+      ...ageOf(ctx, input),
+      ...(await ctx.services.jobs.list({ ...input, isKindVisible }, signal ?? ctx.closing)),
+    };
   });
 
 const listQueues = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/queues', status: 200, summary: 'List queues with the number of jobs in each phase', tag: 'jobs' } })
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/queues',
+      status: 200,
+      summary: 'List queues with the number of jobs in each phase',
+      tag: 'jobs',
+    },
+  })
   .input(SearchInputSchema)
   .output(ListQueuesOutputSchema)
   .query(async ({ ctx, input, signal }) => {
     const all = await ctx.services.jobs.queues(signal ?? ctx.closing);
-    return { queues: [...searched(all, input?.search, ({ name, isPaused, idleKinds }) => [name, isPaused ? 'paused' : null, ...idleKinds])] };
+    return {
+      queues: [
+        ...searched(all, input?.search, ({ name, isPaused, idleKinds }) => [
+          name,
+          isPaused ? 'paused' : null,
+          ...idleKinds,
+        ]),
+      ],
+    };
   });
 
 /** One job as it changes. A client that comes back is told the present state first: the ids of events only count. */

@@ -5,15 +5,15 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { hasRoomForJobs } from '@quorate/core/health/database-room';
 import type { EtcdStatus } from '@quorate/etcd/api';
 import { createLatch } from '@quorate/kit/abort';
-import type { Fencing } from '../fencing/service';
 import type { Here } from '../../../platform/context';
+import { createExternalWorkers } from '../external-workers/external-workers';
+import type { Fencing } from '../fencing/service';
 import type { DeclaredJobKind } from '../job-kind';
 import { createJobsIndex } from '../store/search-index';
+import type { JobNotes } from '../worker/job-notes';
 import { createJobsEngine } from './engine';
-import { createExternalWorkers } from '../external-workers/external-workers';
 import { createRequireCommand, createRequireReplica, jobsForPeople, type Waiting } from './for-people';
 import { createJobMaker } from './job-maker';
-import type { JobNotes } from '../worker/job-notes';
 import { createJobsService, type JobsService } from './jobs-service';
 import { createPayloadVault } from './payload-vault';
 import { createQueueSettings } from './queue-settings';
@@ -24,7 +24,19 @@ const HAND_BACK_MS = 9_000;
 
 type JobsHere = Pick<
   Here,
-  'clock' | 'closer' | 'clusterKey' | 'config' | 'etcd' | 'gate' | 'logger' | 'observer' | 'paths' | 'proxySettings' | 'self' | 'signal' | 'untilServing'
+  | 'clock'
+  | 'closer'
+  | 'clusterKey'
+  | 'config'
+  | 'etcd'
+  | 'gate'
+  | 'logger'
+  | 'observer'
+  | 'paths'
+  | 'proxySettings'
+  | 'self'
+  | 'signal'
+  | 'untilServing'
 > &
   Waiting & {
     /** Hears what happens to jobs here. */
@@ -37,7 +49,12 @@ type JobsHere = Pick<
 /** Has one job done. `identity`: whose idempotency keys it shares. */
 export type EnqueueOne = (
   job: EnqueueJob,
-  asking: { readonly by: string; readonly identity: string; readonly idempotencyKey: string | null; readonly signal: AbortSignal },
+  asking: {
+    readonly by: string;
+    readonly identity: string;
+    readonly idempotencyKey: string | null;
+    readonly signal: AbortSignal;
+  },
 ) => Promise<{ readonly job: Job; readonly isNew: boolean }>;
 
 /** Creates the queue. Its worker waits for `start`, so that higher modules can use the queue to build their job kinds. */
@@ -81,7 +98,9 @@ export const openJobsRoom = (here: JobsHere) => {
       // Without a worker nobody claims, for workers from outside neither.
       const workUntil = (drained: AbortSignal) => {
         const until = (other: AbortSignal) => AbortSignal.any([other, drained]);
-        return here.gate.isOpen() ? here.gate.during(until(stopping.signal), engine.work) : here.gate.whileClosed(until(over), engine.workInward);
+        return here.gate.isOpen()
+          ? here.gate.during(until(stopping.signal), engine.work)
+          : here.gate.whileClosed(until(over), engine.workInward);
       };
       while (!over.aborted) await outsideMaintenance(observer, workUntil, over);
     };
@@ -96,7 +115,14 @@ export const openJobsRoom = (here: JobsHere) => {
     );
   }
   const requireRoom = createRoomForJobs(observer.etcdStatus, config.etcd.quota_backend_bytes);
-  const jobs = createJobsService({ etcd, clock, engine, replica, index: createJobsIndex({ etcd, logger: here.logger, signal }), requireRoom });
+  const jobs = createJobsService({
+    etcd,
+    clock,
+    engine,
+    replica,
+    index: createJobsIndex({ etcd, logger: here.logger, signal }),
+    requireRoom,
+  });
   const mayGoOut = () => here.gate.isOpen() && here.fencing.current() !== null;
   const external = createExternalWorkers({ etcd, clock, random: Math.random, engine, replica, signal, mayGoOut });
   // Wake the external workers that called before the fencing offset was known.
@@ -130,15 +156,23 @@ export const openJobsRoom = (here: JobsHere) => {
 export type JobQueue = ReturnType<typeof openJobsRoom>;
 
 /** Waits while this replica is under maintenance, then works; `drained` aborts when that begins. */
-const outsideMaintenance = async ({ feed }: JobsHere['observer'], work: (drained: AbortSignal) => Promise<unknown>, signal: AbortSignal): Promise<void> => {
+const outsideMaintenance = async (
+  { feed }: JobsHere['observer'],
+  work: (drained: AbortSignal) => Promise<unknown>,
+  signal: AbortSignal,
+): Promise<void> => {
   const until = async (isWanted: boolean, at: AbortSignal): Promise<boolean> => {
-    for await (const { members } of feed.watch(at)) if (members.some(({ isSelf, maintenance }) => isSelf && maintenance !== null) === isWanted) return true;
+    for await (const { members } of feed.watch(at))
+      if (members.some(({ isSelf, maintenance }) => isSelf && maintenance !== null) === isWanted) return true;
     return false;
   };
   if (!(await until(false, signal))) return;
   const drained = new AbortController();
   const done = new AbortController();
-  void until(true, done.signal).then((isMarked) => isMarked && drained.abort(new AppError('STOPPING', { message: 'this replica is in maintenance mode' })));
+  void until(true, done.signal).then(
+    (isMarked) =>
+      isMarked && drained.abort(new AppError('STOPPING', { message: 'this replica is in maintenance mode' })),
+  );
   try {
     await work(drained.signal);
   } catch (error) {
@@ -152,7 +186,8 @@ const enqueueOneIn =
   ({ enqueue }: Pick<JobsService, 'enqueue'>): EnqueueOne =>
   async (job, asking) => {
     const [accepted] = await enqueue([job], asking);
-    if (accepted === undefined) throw new AppError('INTERNAL', { message: 'the job queue returned no result for an enqueued job' });
+    if (accepted === undefined)
+      throw new AppError('INTERNAL', { message: 'the job queue returned no result for an enqueued job' });
     return accepted;
   };
 
@@ -164,7 +199,10 @@ const NEAR_PART = 0.5;
 const RECORD_BYTES = 512;
 
 /** Throws NO_SPACE. What is taken here between two looks at etcd counts; what other replicas take shows with the next one. */
-const createRoomForJobs = (status: () => EtcdStatus | null, quotaBytes: number): ((jobs: readonly EnqueueJob[]) => void) => {
+const createRoomForJobs = (
+  status: () => EtcdStatus | null,
+  quotaBytes: number,
+): ((jobs: readonly EnqueueJob[]) => void) => {
   let last: EtcdStatus | null = null;
   let takenBytes = 0;
   return (jobs) => {
@@ -174,11 +212,23 @@ const createRoomForJobs = (status: () => EtcdStatus | null, quotaBytes: number):
       takenBytes = 0;
     }
     // Jobs that make room are small, and always taken.
-    if (now === null || Number(now.dbSizeBytes) < NEAR_PART * quotaBytes || jobs.every(({ kind }) => kind.startsWith('maintenance.'))) return;
-    const wantedBytes = takenBytes + jobs.reduce((sum, { payload }) => sum + RECORD_BYTES + JSON.stringify(payload).length, 0);
-    if (!hasRoomForJobs({ sizeBytes: Number(now.dbSizeBytes), inUseBytes: Number(now.dbInUseBytes), quotaBytes }, wantedBytes))
+    if (
+      now === null ||
+      Number(now.dbSizeBytes) < NEAR_PART * quotaBytes ||
+      jobs.every(({ kind }) => kind.startsWith('maintenance.'))
+    )
+      return;
+    const wantedBytes =
+      takenBytes + jobs.reduce((sum, { payload }) => sum + RECORD_BYTES + JSON.stringify(payload).length, 0);
+    if (
+      !hasRoomForJobs(
+        { sizeBytes: Number(now.dbSizeBytes), inUseBytes: Number(now.dbInUseBytes), quotaBytes },
+        wantedBytes,
+      )
+    )
       throw new AppError('NO_SPACE', {
-        message: 'the etcd database is nearly full, so new jobs are rejected; existing jobs can still be canceled and deleted',
+        message:
+          'the etcd database is nearly full, so new jobs are rejected; existing jobs can still be canceled and deleted',
         hint: 'Run "quorate cluster defrag", which lists the data that uses the most space, and delete any data that you no longer need. Alternatively, increase etcd.quota_backend_bytes on every replica and restart the replicas one at a time.',
         data: { outcome: 'not-applied' },
       });

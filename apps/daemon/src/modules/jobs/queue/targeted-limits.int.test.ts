@@ -1,16 +1,16 @@
 import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
-import { anyKind } from '../job-kind';
 import { silentLogger } from '@quorate/kit/logger';
 import { openPass } from '@quorate/kit/testing/open-pass';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { anyKind } from '../job-kind';
+import { workersAre } from '../testing/workers-are';
 import { createJobsEngine } from './engine';
 import { createJobsService } from './jobs-service';
-import { workersAre } from '../testing/workers-are';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 15_000, interval: 20 };
@@ -53,7 +53,11 @@ const createGauge = () => {
     },
   };
 };
-const start = (replica: string, kinds: Record<string, { run: () => Promise<string>; concurrency?: number }>, concurrency = 10) => {
+const start = (
+  replica: string,
+  kinds: Record<string, { run: () => Promise<string>; concurrency?: number }>,
+  concurrency = 10,
+) => {
   const client = server.connect();
   clients.push(client);
   const over = new AbortController();
@@ -101,11 +105,14 @@ describe('jobs for one replica', () => {
 
   it('run no more at once than the worker may, beside jobs for anybody', async () => {
     const gauge = createGauge();
-    const [n1] = ['n1', 'n2'].map((name) => start(name, { 'test.only': { run: gauge.run }, 'test.run': name === 'n2' ? { run: gauge.run } : instant }, 2));
+    const [n1] = ['n1', 'n2'].map((name) =>
+      start(name, { 'test.only': { run: gauge.run }, 'test.run': name === 'n2' ? { run: gauge.run } : instant }, 2),
+    );
     const jobs = n1 as NonNullable<typeof n1>;
     await workersAre(server, 2);
     const queues = ['a', 'b', 'c', 'd'];
-    const targeted = (count: number) => Promise.all(queues.map((queue) => enqueue(jobs, count, { kind: 'test.only', replica: 'n2', queue })));
+    const targeted = (count: number) =>
+      Promise.all(queues.map((queue) => enqueue(jobs, count, { kind: 'test.only', replica: 'n2', queue })));
     const goesOn = async (): Promise<number> => {
       gauge.letGo();
       return succeeded(jobs);

@@ -2,14 +2,14 @@
 import { setMaxListeners } from 'node:events';
 import { JobLogMessageSchema, JobLogSchema } from '@quorate/core/api/job-log';
 import { EnqueueJobSchema, type Job, JobSchema } from '@quorate/core/api/jobs';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
-import { anyKind, type JobRun } from '../job-kind';
 import { silentLogger } from '@quorate/kit/logger';
 import { openPass } from '@quorate/kit/testing/open-pass';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
+import { anyKind, type JobRun } from '../job-kind';
 import { createJobsEngine } from './engine';
 import { createJobsService, type JobsService } from './jobs-service';
 
@@ -36,7 +36,9 @@ const start = (replica: string, run: Handler | null) => {
   setMaxListeners(0, over.signal);
   const client = server.connect();
   const schema = z.object({ n: z.number() });
-  const kinds = [anyKind({ kind: 'test.run', schema, run: async (payload, at) => ((await run?.(at, payload)) ?? null) as null })];
+  const kinds = [
+    anyKind({ kind: 'test.run', schema, run: async (payload, at) => ((await run?.(at, payload)) ?? null) as null }),
+  ];
   const deps = { etcd: client, clock: systemClock, logger: silentLogger, random: Math.random, signal: over.signal };
   const engine = createJobsEngine(deps, { replica, concurrency: 10, ttlSeconds: 2, kinds });
   const working = run === null ? Promise.resolve() : engine.work(openPass(stop.signal));
@@ -47,7 +49,11 @@ const start = (replica: string, run: Handler | null) => {
     client.close();
   };
   ends.push(end);
-  return { jobs: createJobsService({ etcd: client, clock: systemClock, engine, replica }), end, kill: () => client.close() };
+  return {
+    jobs: createJobsService({ etcd: client, clock: systemClock, engine, replica }),
+    end,
+    kill: () => client.close(),
+  };
 };
 const enqueue = async (jobs: JobsService, part: object = {}): Promise<string> => {
   const wish = EnqueueJobSchema.parse({ kind: 'test.run', payload: { n: 1 }, ...part });
@@ -66,7 +72,11 @@ const collect = <T>(source: AsyncIterable<T>) => {
 /** A handler that goes on when it is told to. */
 const steps = () => {
   const waiting: (() => void)[] = [];
-  return { next: () => new Promise<void>((resolve) => waiting.push(resolve)), go: () => waiting.shift()?.(), isWaiting: () => waiting.length > 0 };
+  return {
+    next: () => new Promise<void>((resolve) => waiting.push(resolve)),
+    go: () => waiting.shift()?.(),
+    isWaiting: () => waiting.length > 0,
+  };
 };
 
 describe('a job that is watched', () => {
@@ -82,8 +92,13 @@ describe('a job that is watched', () => {
     const watched = collect(other.watch(id, NEVER));
     await expect.poll(step.isWaiting, poll).toBe(true);
     step.go();
-    await expect.poll(async () => (await other.show(id, NEVER)).progress, poll).toEqual({ percent: 40, message: 'nearly half' });
-    expect((await other.list({ limit: 10, phase: 'running' }, NEVER)).jobs[0]?.progress).toEqual({ percent: 40, message: 'nearly half' });
+    await expect
+      .poll(async () => (await other.show(id, NEVER)).progress, poll)
+      .toEqual({ percent: 40, message: 'nearly half' });
+    expect((await other.list({ limit: 10, phase: 'running' }, NEVER)).jobs[0]?.progress).toEqual({
+      percent: 40,
+      message: 'nearly half',
+    });
     await expect.poll(() => watched.seen.at(-1)?.progress ?? null, poll).not.toBeNull();
     step.go();
     await watched.done;
@@ -107,7 +122,9 @@ describe('a job that is watched', () => {
   it('that is not there is said to be so, and one that is deleted ends the watch', async () => {
     const { jobs } = start('n1', null);
     await expect(collect(jobs.watch('nosuchjob', NEVER)).done).rejects.toMatchObject({ code: 'NOT_FOUND' });
-    await expect(collect(jobs.watchLog({ id: 'nosuchjob', after: 0 }, NEVER)).done).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    await expect(collect(jobs.watchLog({ id: 'nosuchjob', after: 0 }, NEVER)).done).rejects.toMatchObject({
+      code: 'NOT_FOUND',
+    });
     await expect(jobs.log({ id: 'nosuchjob', after: 0, limit: 5 }, NEVER)).rejects.toMatchObject({ code: 'NOT_FOUND' });
     const id = await enqueue(jobs, { delay: '1h' });
     const watched = collect(jobs.watch(id, NEVER));
@@ -147,14 +164,27 @@ describe('the log of a job', () => {
     await expect.poll(step.isWaiting, poll).toBe(true);
     step.go();
     await Promise.all([all.done, late.done]);
-    const texts = (seen: typeof all.seen) => seen.flatMap(({ message }) => JobLogMessageSchema.parse(message).lines.map(({ seq, text }) => `${seq} ${text}`));
-    expect(texts(all.seen)).toEqual(['1 attempt 1 begins', '2 attempt 1 ends', '3 attempt 2 begins', '4 attempt 2 ends']);
+    const texts = (seen: typeof all.seen) =>
+      seen.flatMap(({ message }) => JobLogMessageSchema.parse(message).lines.map(({ seq, text }) => `${seq} ${text}`));
+    expect(texts(all.seen)).toEqual([
+      '1 attempt 1 begins',
+      '2 attempt 1 ends',
+      '3 attempt 2 begins',
+      '4 attempt 2 ends',
+    ]);
     expect(texts(late.seen)).toEqual(['3 attempt 2 begins', '4 attempt 2 ends']);
-    expect(all.seen.map(({ message }) => message.isOver)).toEqual([...Array.from({ length: all.seen.length - 1 }, () => false), true]);
+    expect(all.seen.map(({ message }) => message.isOver)).toEqual([
+      ...Array.from({ length: all.seen.length - 1 }, () => false),
+      true,
+    ]);
     expect(all.seen.at(-1)?.seq).toBe(4);
     const page = JobLogSchema.parse(await other.log({ id, after: 1, limit: 2 }, NEVER));
     expect(page).toMatchObject({ lines: [{ seq: 2 }, { seq: 3 }], nextAfter: 3, isOver: false });
-    expect(await other.log({ id, after: 3, limit: 2 }, NEVER)).toMatchObject({ lines: [{ seq: 4 }], nextAfter: null, isOver: true });
+    expect(await other.log({ id, after: 3, limit: 2 }, NEVER)).toMatchObject({
+      lines: [{ seq: 4 }],
+      nextAfter: null,
+      isOver: true,
+    });
   });
 
   it('of a job that says nothing is empty, and its watch still tells the end', async () => {
@@ -199,7 +229,9 @@ describe('the log of a job', () => {
     start('n4', async () => 1);
     await expect.poll(async () => (await jobs.show(id, NEVER)).phase, poll).toBe('quarantined');
     const { lines, isOver } = await jobs.log({ id, after: 0, limit: 50 }, NEVER);
-    expect(lines.map(({ attempt, text }) => [attempt, text])).toEqual([1, 2, 3].map((attempt) => [attempt, `attempt ${attempt} of doom`]));
+    expect(lines.map(({ attempt, text }) => [attempt, text])).toEqual(
+      [1, 2, 3].map((attempt) => [attempt, `attempt ${attempt} of doom`]),
+    );
     expect(isOver).toBe(true);
   }, 60_000);
 });

@@ -8,8 +8,8 @@ import { watchPlaces } from '../store/places-store';
 import { readProgress } from '../store/progress-store';
 import { type FoundJob, findJob } from '../store/read-store';
 import type { JobsEtcd } from '../store/worker-store';
-import { toJob, withProgress } from './job-view';
 import { lookAgain } from '../worker/look-again';
+import { toJob, withProgress } from './job-view';
 
 type WatchDeps = { readonly etcd: JobsEtcd; readonly clock: Clock };
 
@@ -27,11 +27,16 @@ export const viewOf = async (etcd: JobsEtcd, found: FoundJob, signal: AbortSigna
  * The job at once, then whenever it has changed; ends when it is over, set aside or deleted. That it has been claimed is seen a second late at
  * most, everything else by watch. Throws NOT_FOUND when there is none to begin with.
  */
-export async function* watchJob({ etcd, clock }: WatchDeps, id: string, signal: AbortSignal): AsyncGenerator<Job, void, unknown> {
+export async function* watchJob(
+  { etcd, clock }: WatchDeps,
+  id: string,
+  signal: AbortSignal,
+): AsyncGenerator<Job, void, unknown> {
   let last: string | null = null;
   const look = async (until: AbortSignal) => {
     const job = await showJob(etcd, id, until);
-    if (job === null && last === null) throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
+    if (job === null && last === null)
+      throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
     return { value: job, isLast: job === null || isJobSettled(job.phase) };
   };
   const hear = async (until: AbortSignal) => (await watchPlaces(etcd, id, until)).sources;

@@ -8,9 +8,9 @@ import { ON_TIME_MS, planTicks, type TickStep } from '@quorate/core/schedules/pl
 import { ticksOf } from '@quorate/core/schedules/ticks';
 import type { Clock } from '@quorate/kit/clock';
 import type { Stored } from '../../../platform/store/records';
-import type { ScheduleRow, SchedulesStore } from './store';
 import type { JobMaker } from '../queue/job-maker';
 import { jobOf, makerOf, type PreparedJob, type RequireReplica } from './ports';
+import type { ScheduleRow, SchedulesStore } from './store';
 
 export type FireDeps = {
   readonly store: Pick<SchedulesStore, 'find' | 'put' | 'guardOf'>;
@@ -26,7 +26,8 @@ export const dueOf = (row: ScheduleRow, nowMs: number): number | null => {
 };
 
 /** Somebody with a wrong clock was done with ticks that are still to come. One that ran a little early has run. */
-const isAhead = ({ doneMs, createdAtMs }: ScheduleRow, nowMs: number): boolean => Math.max(doneMs, createdAtMs) - nowMs > ON_TIME_MS;
+const isAhead = ({ doneMs, createdAtMs }: ScheduleRow, nowMs: number): boolean =>
+  Math.max(doneMs, createdAtMs) - nowMs > ON_TIME_MS;
 
 /** As if that had not been: the ticks between now and then come. */
 const broughtBack = (row: ScheduleRow, nowMs: number): ScheduleRow => ({
@@ -63,26 +64,44 @@ const planOf = (row: ScheduleRow, nowMs: number): readonly TickStep[] =>
 
 type Step = { readonly stored: Stored<ScheduleRow>; readonly step: TickStep };
 
-const takeStep = async (deps: FireDeps, { stored, step }: Step, signal: AbortSignal): Promise<'made' | 'passed' | 'lost'> => {
+const takeStep = async (
+  deps: FireDeps,
+  { stored, step }: Step,
+  signal: AbortSignal,
+): Promise<'made' | 'passed' | 'lost'> => {
   const row = stored.value;
   const pass = async (problem: ScheduleRow['problem']): Promise<'passed' | 'lost'> => {
     const missedTicks = row.missedTicks + step.missed + (step.isRun ? 1 : 0);
-    const outcome = await deps.store.put({ ...row, doneMs: step.toMs, missedTicks, problem }, stored.modRevision, { signal });
+    const outcome = await deps.store.put({ ...row, doneMs: step.toMs, missedTicks, problem }, stored.modRevision, {
+      signal,
+    });
     return outcome === 'committed' ? 'passed' : 'lost';
   };
   if (!step.isRun) return pass(row.problem);
-  if (row.overlap === 'skip' && row.last !== null && !(await deps.jobs.isOver(row.last.jobId, signal))) return pass(row.problem);
+  if (row.overlap === 'skip' && row.last !== null && !(await deps.jobs.isOver(row.last.jobId, signal)))
+    return pass(row.problem);
   const job = await prepared(deps, row, signal);
   if (job instanceof AppError) return pass({ code: job.code, message: job.message, atMs: deps.clock.now() });
   // What an older version has written is sealed with its next tick.
-  const past = { ...row, job: { ...row.job, ...job.kept }, doneMs: step.toMs, missedTicks: row.missedTicks + step.missed, problem: null };
-  const guard = (jobId: string) => deps.store.guardOf(stored.modRevision, { ...past, last: { tickMs: step.toMs, jobId } });
+  const past = {
+    ...row,
+    job: { ...row.job, ...job.kept },
+    doneMs: step.toMs,
+    missedTicks: row.missedTicks + step.missed,
+    problem: null,
+  };
+  const guard = (jobId: string) =>
+    deps.store.guardOf(stored.modRevision, { ...past, last: { tickMs: step.toMs, jobId } });
   const made = await job.enqueue({ compares: [guard('').compare], ops: (jobId) => [guard(jobId).op] });
   return made === null ? 'lost' : 'made';
 };
 
 /** The job, or why it cannot be made as it stands: then the tick is over without it, and the next one tries again. */
-const prepared = async ({ jobs, requireReplica }: FireDeps, row: ScheduleRow, signal: AbortSignal): Promise<PreparedJob | AppError> => {
+const prepared = async (
+  { jobs, requireReplica }: FireDeps,
+  row: ScheduleRow,
+  signal: AbortSignal,
+): Promise<PreparedJob | AppError> => {
   try {
     // Jobs for a replica that is gone would pile up, and all run at once when a host of that name joins.
     if (row.job.replica !== undefined) await requireReplica(row.job.replica, signal);

@@ -1,7 +1,7 @@
 /** How schedules describe their jobs to the job queue. */
 import type { EnqueueJob } from '@quorate/core/api/jobs';
-import type { ScheduleRow } from './store';
 import type { JobMaker } from '../queue/job-maker';
+import type { ScheduleRow } from './store';
 
 /** A job that was checked and is not written yet. */
 export type PreparedJob = Awaited<ReturnType<JobMaker['prepare']>>;

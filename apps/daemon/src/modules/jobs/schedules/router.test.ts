@@ -1,14 +1,22 @@
 import type { Schedule } from '@quorate/core/api/schedules';
 import { AppError } from '@quorate/core/errors/app-error';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import type { Schedules } from './schedules';
 import { fakeServices } from '../../../api/testing/fake-services';
 import { asAdmin, type ServedPublic, servePublic } from '../../../api/testing/serve-public';
+import type { Schedules } from './schedules';
 
 const schedule = (part: Partial<Schedule> = {}): Schedule => ({
   name: 'nightly',
   timing: { cron: '0 3 * * *', zone: 'UTC' },
-  job: { kind: 'http.request', queue: 'default', priority: 5, replica: null, payload: {}, timeoutMs: null, retry: null },
+  job: {
+    kind: 'http.request',
+    queue: 'default',
+    priority: 5,
+    replica: null,
+    payload: {},
+    timeoutMs: null,
+    retry: null,
+  },
   missed: 'once',
   overlap: 'allow',
   isPaused: false,
@@ -24,7 +32,8 @@ const schedule = (part: Partial<Schedule> = {}): Schedule => ({
 
 const asked: unknown[] = [];
 const match = (ifMatch: string | undefined): void => {
-  if (ifMatch !== undefined && ifMatch !== '7') throw new AppError('STALE_EDIT', { message: 'the schedule was changed meanwhile' });
+  if (ifMatch !== undefined && ifMatch !== '7')
+    throw new AppError('STALE_EDIT', { message: 'the schedule was changed meanwhile' });
 };
 const port: Schedules = {
   put: async (input) => {
@@ -72,7 +81,16 @@ describe('schedules over REST', () => {
   it('are put by name, with defaults filled in, and answered with their ETag', async () => {
     const answer = await call('PUT', '/nightly', { ...wish, timing: { every: '90s' } });
     expect([answer.status, answer.headers.get('etag')]).toEqual([200, '"8"']);
-    expect(asked).toMatchObject([{ name: 'nightly', timing: { every: 90_000 }, missed: 'once', overlap: 'allow', isPaused: false, job: { queue: 'default' } }]);
+    expect(asked).toMatchObject([
+      {
+        name: 'nightly',
+        timing: { every: 90_000 },
+        missed: 'once',
+        overlap: 'allow',
+        isPaused: false,
+        job: { queue: 'default' },
+      },
+    ]);
     expect(await answer.json()).toMatchObject({ schedule: { name: 'nightly' } });
   });
 
@@ -99,7 +117,10 @@ describe('schedules over REST', () => {
 
   it('are shown, listed with those that cannot be read, and deleted', async () => {
     expect((await call('GET', '/weekly')).headers.get('etag')).toBe('"7"');
-    expect(await (await call('GET', '?limit=3&cursor=a')).json()).toMatchObject({ schedules: [{ name: 'nightly' }], unreadable: ['broken'] });
+    expect(await (await call('GET', '?limit=3&cursor=a')).json()).toMatchObject({
+      schedules: [{ name: 'nightly' }],
+      unreadable: ['broken'],
+    });
     expect(asked).toEqual([{ limit: 3, cursor: 'a' }]);
     expect(await (await call('DELETE', '/nightly')).json()).toEqual({ name: 'nightly' });
     expect((await call('POST', '/nightly/run')).status).toBe(404);

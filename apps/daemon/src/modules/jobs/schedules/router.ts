@@ -8,10 +8,9 @@ import {
   ScheduleOutputSchema,
 } from '@quorate/core/api/schedules';
 import { canReadKind, requireReadKind } from '@quorate/core/jobs/job-access';
-import type { ScheduleChanged } from './schedules';
 import { t } from '../../../platform/rpc/init';
 import { changeOf, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
-import type { Schedules } from './schedules';
+import type { ScheduleChanged, Schedules } from './schedules';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
@@ -34,7 +33,9 @@ const putSchedule = operatorProcedure
   })
   .input(PutScheduleInputSchema.strict())
   .output(ScheduleOutputSchema)
-  .mutation(async ({ ctx, input, signal }) => noted(ctx, await ctx.services.schedules.put(input, changeOf(ctx, signal))));
+  .mutation(async ({ ctx, input, signal }) =>
+    noted(ctx, await ctx.services.schedules.put(input, changeOf(ctx, signal))),
+  );
 
 const pauseSchedule = operatorProcedure
   .meta({
@@ -43,20 +44,38 @@ const pauseSchedule = operatorProcedure
   })
   .input(ChangeScheduleInputSchema.strict())
   .output(ScheduleOutputSchema)
-  .mutation(async ({ ctx, input, signal }) => noted(ctx, await ctx.services.schedules.pause(input, changeOf(ctx, signal))));
+  .mutation(async ({ ctx, input, signal }) =>
+    noted(ctx, await ctx.services.schedules.pause(input, changeOf(ctx, signal))),
+  );
 
 const resumeSchedule = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/schedules/{name}/resume', status: 200, summary: 'Resume a paused schedule', tag: 'jobs' },
+    rest: {
+      method: 'POST',
+      path: '/v1/schedules/{name}/resume',
+      status: 200,
+      summary: 'Resume a paused schedule',
+      tag: 'jobs',
+    },
     isOneWrite: true,
   })
   .input(ChangeScheduleInputSchema.strict())
   .output(ScheduleOutputSchema)
-  .mutation(async ({ ctx, input, signal }) => noted(ctx, await ctx.services.schedules.resume(input, changeOf(ctx, signal))));
+  .mutation(async ({ ctx, input, signal }) =>
+    noted(ctx, await ctx.services.schedules.resume(input, changeOf(ctx, signal))),
+  );
 
 /** Jobs that it has made stay. */
 const removeSchedule = operatorProcedure
-  .meta({ rest: { method: 'DELETE', path: '/v1/schedules/{name}', status: 200, summary: 'Delete a schedule, keeping the jobs that it created', tag: 'jobs' } })
+  .meta({
+    rest: {
+      method: 'DELETE',
+      path: '/v1/schedules/{name}',
+      status: 200,
+      summary: 'Delete a schedule, keeping the jobs that it created',
+      tag: 'jobs',
+    },
+  })
   .input(ChangeScheduleInputSchema.strict())
   .output(ScheduleInputSchema)
   .mutation(async ({ ctx, input, signal }) => {
@@ -83,7 +102,11 @@ const runSchedule = operatorProcedure
     return { job, isNew, links: { self: `/v1/jobs/${job.id}` } };
   });
 
-type Noting = { readonly audit: { readonly change: (part: { readonly target?: string; readonly before?: unknown; readonly after?: unknown }) => void } };
+type Noting = {
+  readonly audit: {
+    readonly change: (part: { readonly target?: string; readonly before?: unknown; readonly after?: unknown }) => void;
+  };
+};
 
 const noted = ({ audit }: Noting, { before, after }: ScheduleChanged) => {
   audit.change({ target: after.name, ...(before === null ? {} : { before }), after });
@@ -91,7 +114,15 @@ const noted = ({ audit }: Noting, { before, after }: ScheduleChanged) => {
 };
 
 const showSchedule = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/schedules/{name}', status: 200, summary: 'Get a schedule and its next run times', tag: 'jobs' } })
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/schedules/{name}',
+      status: 200,
+      summary: 'Get a schedule and its next run times',
+      tag: 'jobs',
+    },
+  })
   .input(ScheduleInputSchema.strict())
   .output(ScheduleOutputSchema)
   .query(async ({ ctx, input, signal }) => {

@@ -5,8 +5,8 @@
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { type Loop, runLoop } from '@quorate/kit/loop';
-import type { ScheduleChange, SchedulesStore } from './store';
 import { dueOf, type FireDeps, fireDue } from './fire';
+import type { ScheduleChange, SchedulesStore } from './store';
 
 export type SchedulerDeps = FireDeps & {
   readonly store: Pick<SchedulesStore, 'follow' | 'find' | 'put' | 'guardOf'>;
@@ -86,7 +86,11 @@ export const startScheduler = (deps: SchedulerDeps, signal: AbortSignal): readon
   return [firing, runLoop({ ...common, name: 'schedule watch', everyMs: FOLLOW_AGAIN_MS, run: follow, backoff })];
 };
 
-const readDue = (row: Parameters<typeof dueOf>[0] | null, { name, nowMs }: { name: string; nowMs: number }, logger: Pick<Logger, 'warn'>): number | null => {
+const readDue = (
+  row: Parameters<typeof dueOf>[0] | null,
+  { name, nowMs }: { name: string; nowMs: number },
+  logger: Pick<Logger, 'warn'>,
+): number | null => {
   try {
     if (row !== null) return dueOf(row, nowMs);
     logger.warn({ schedule: name }, 'skipping a schedule whose record is unreadable');

@@ -2,20 +2,19 @@ import { setMaxListeners } from 'node:events';
 import { PutScheduleInputSchema } from '@quorate/core/api/schedules';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { JobCaller } from '@quorate/core/jobs/job-access';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { bytes } from '@quorate/etcd/testing/bytes';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { type Clock, systemClock } from '@quorate/kit/clock';
-import { anyKind } from '../job-kind';
 import { silentLogger } from '@quorate/kit/logger';
 import { openPass } from '@quorate/kit/testing/open-pass';
 import { createQuickClock } from '@quorate/kit/testing/quick-clock';
 import { createClusterKey } from '@quorate/pki/cluster-key';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
-import { createSchedulesStore } from './store';
 import type { Change } from '../../../platform/store/txn';
+import { anyKind } from '../job-kind';
 import { createJobsEngine } from '../queue/engine';
 import { createJobMaker } from '../queue/job-maker';
 import { createJobsService, type JobsService } from '../queue/jobs-service';
@@ -23,6 +22,7 @@ import { createPayloadVault } from '../queue/payload-vault';
 import { fireDue } from './fire';
 import { startScheduler } from './scheduler';
 import { createSchedules } from './schedules';
+import { createSchedulesStore } from './store';
 
 const NEVER = new AbortController().signal;
 setMaxListeners(0, NEVER);
@@ -63,19 +63,36 @@ const members = new Set(['n1', 'n2', 'n3']);
 type ReplicaParts = { readonly clock?: Clock; readonly works?: boolean; readonly mayFire?: () => Promise<void> };
 
 /** The part of a replica that schedules need; `kill` drops its connection in the middle of whatever it does. */
-const replica = (name: string, { clock = systemClock, works = false, mayFire = async () => undefined }: ReplicaParts = {}) => {
+const replica = (
+  name: string,
+  { clock = systemClock, works = false, mayFire = async () => undefined }: ReplicaParts = {},
+) => {
   const client: EtcdClient = server.connect();
   const over = new AbortController();
   setMaxListeners(0, over.signal);
-  const kinds = [anyKind({ kind: 'http.request', schema: z.object({ n: z.number(), token: z.string().optional() }), run: ({ n, token }) => token ?? n })];
-  const deps = { etcd: client, clock: systemClock, logger: silentLogger, random: Math.random, signal: over.signal, vault };
+  const kinds = [
+    anyKind({
+      kind: 'http.request',
+      schema: z.object({ n: z.number(), token: z.string().optional() }),
+      run: ({ n, token }) => token ?? n,
+    }),
+  ];
+  const deps = {
+    etcd: client,
+    clock: systemClock,
+    logger: silentLogger,
+    random: Math.random,
+    signal: over.signal,
+    vault,
+  };
   const engine = createJobsEngine(deps, { replica: name, concurrency: 50, ttlSeconds: 2, kinds });
   const worked = works ? engine.work(openPass(over.signal)) : null;
   const service = createJobsService({ etcd: client, clock: systemClock, engine, replica: name });
   const jobs = createJobMaker({ engine, service, etcd: client, clock: systemClock });
   const store = createSchedulesStore(client);
   const requireReplica = async (wanted: string): Promise<void> => {
-    if (!members.has(wanted)) throw new AppError('INVALID_INPUT', { message: `no member of this cluster is named ${wanted}` });
+    if (!members.has(wanted))
+      throw new AppError('INVALID_INPUT', { message: `no member of this cluster is named ${wanted}` });
   };
   const end = async (): Promise<void> => {
     over.abort();
@@ -87,7 +104,11 @@ const replica = (name: string, { clock = systemClock, works = false, mayFire = a
     service,
     schedules: createSchedules({ store, jobs, requireReplica, clock }),
     fire: (schedule: string) => fireDue({ store, jobs, requireReplica, clock }, schedule, NEVER),
-    follow: (isFirst: boolean) => startScheduler({ store, jobs, requireReplica, clock, logger: silentLogger, isFirst: () => isFirst, mayFire }, over.signal),
+    follow: (isFirst: boolean) =>
+      startScheduler(
+        { store, jobs, requireReplica, clock, logger: silentLogger, isFirst: () => isFirst, mayFire },
+        over.signal,
+      ),
     kill: () => {
       client.close();
       over.abort();
@@ -101,12 +122,21 @@ const change = (part: Partial<Change['once']> = {}): Change<JobCaller> => {
   const own = Buffer.alloc(32, seeds);
   return {
     actor: { name: 'ada', role: 'admin', scopes: null },
-    once: { seed: (label) => Buffer.from([...own].map((byte, at) => byte ^ (label.charCodeAt(at) || 0))), isRepeat: false, ...part },
+    once: {
+      seed: (label) => Buffer.from([...own].map((byte, at) => byte ^ (label.charCodeAt(at) || 0))),
+      isRepeat: false,
+      ...part,
+    },
     signal: NEVER,
   };
 };
 const wish = (name: string, part: object = {}) =>
-  PutScheduleInputSchema.parse({ name, timing: { every: '1h' }, job: { kind: 'http.request', payload: { n: 1 } }, ...part });
+  PutScheduleInputSchema.parse({
+    name,
+    timing: { every: '1h' },
+    job: { kind: 'http.request', payload: { n: 1 } },
+    ...part,
+  });
 const codeOf = async (work: () => Promise<unknown>): Promise<string> =>
   work().then(
     () => 'none',
@@ -158,14 +188,25 @@ describe('a schedule', () => {
   it('is made, shown with its next ticks, replaced, paused, resumed and removed', async () => {
     const clock = handClock(HOUR);
     const { schedules } = replica('n1', { clock });
-    const { before, after } = await schedules.put(wish('nightly', { timing: { cron: '0 3 * * *', zone: 'Europe/Berlin' } }), change());
+    const { before, after } = await schedules.put(
+      wish('nightly', { timing: { cron: '0 3 * * *', zone: 'Europe/Berlin' } }),
+      change(),
+    );
     expect(before).toBeNull();
-    expect(after).toMatchObject({ createdBy: 'ada', last: null, missedTicks: 0, problem: null, timing: { cron: '0 3 * * *', zone: 'Europe/Berlin' } });
+    expect(after).toMatchObject({
+      createdBy: 'ada',
+      last: null,
+      missedTicks: 0,
+      problem: null,
+      timing: { cron: '0 3 * * *', zone: 'Europe/Berlin' },
+    });
     expect(after.next.slice(0, 2)).toEqual(['1970-01-01T02:00:00.000Z', '1970-01-02T02:00:00.000Z']);
     const paused = await schedules.pause({ name: 'nightly' }, change());
     expect(paused.after).toMatchObject({ isPaused: true, next: [] });
     expect(paused.after.etag).not.toBe(after.etag);
-    expect((await schedules.resume({ name: 'nightly', ifMatch: paused.after.etag }, change())).after.next).toHaveLength(5);
+    expect((await schedules.resume({ name: 'nightly', ifMatch: paused.after.etag }, change())).after.next).toHaveLength(
+      5,
+    );
     expect(await schedules.remove({ name: 'nightly' }, change())).toMatchObject({ name: 'nightly' });
     expect(await codeOf(() => schedules.get('nightly', NEVER))).toBe('NOT_FOUND');
   });
@@ -192,7 +233,11 @@ describe('a schedule', () => {
       () => schedules.remove({ name: 'a', ifMatch: first.etag }, change()),
     ])
       expect(await codeOf(stale)).toBe('STALE_EDIT');
-    expect(await schedules.get('a', NEVER)).toMatchObject({ etag: second.etag, missed: 'all', last: { at: '1970-01-01T01:00:00.000Z' } });
+    expect(await schedules.get('a', NEVER)).toMatchObject({
+      etag: second.etag,
+      missed: 'all',
+      last: { at: '1970-01-01T01:00:00.000Z' },
+    });
   });
 
   it('asked for again with the same key is the one that was made, and gone once', async () => {
@@ -209,9 +254,16 @@ describe('a schedule', () => {
   it('is listed by name, page by page; one that cannot be read stops nothing and can be replaced', async () => {
     const { schedules, fire } = replica('n1');
     for (const name of ['c', 'a', 'd']) await schedules.put(wish(name), change());
-    await server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.schedule('b'), value: bytes('{"v":7}') }] });
+    await server.client.txn({
+      compares: [],
+      then: [{ kind: 'put', key: keys.schedule('b'), value: bytes('{"v":7}') }],
+    });
     const first = await schedules.list({ limit: 3 }, NEVER);
-    expect([first.schedules.map(({ name }) => name), first.unreadable, first.nextCursor]).toEqual([['a', 'c'], ['b'], 'c']);
+    expect([first.schedules.map(({ name }) => name), first.unreadable, first.nextCursor]).toEqual([
+      ['a', 'c'],
+      ['b'],
+      'c',
+    ]);
     const rest = await schedules.list({ limit: 3, cursor: 'c' }, NEVER);
     expect([rest.schedules.map(({ name }) => name), rest.nextCursor]).toEqual([['d'], null]);
     expect(await codeOf(() => schedules.get('b', NEVER))).toBe('RECORD_UNREADABLE');
@@ -238,21 +290,40 @@ describe('ticks that nobody was there for', () => {
     await schedules.put(wish('a', part), change());
     clock.turn(hours * HOUR);
     const made = await fire('a');
-    return { made, again: await fire('a'), schedule: await schedules.get('a', NEVER), jobs: await allJobs(service), clock, fire, schedules, service };
+    return {
+      made,
+      again: await fire('a'),
+      schedule: await schedules.get('a', NEVER),
+      jobs: await allJobs(service),
+      clock,
+      fire,
+      schedules,
+      service,
+    };
   };
 
   it('are lost with skip', async () => {
-    expect(await after({ missed: 'skip' }, 3.5)).toMatchObject({ made: 0, again: 0, schedule: { missedTicks: 3, last: null } });
+    expect(await after({ missed: 'skip' }, 3.5)).toMatchObject({
+      made: 0,
+      again: 0,
+      schedule: { missedTicks: 3, last: null },
+    });
   });
 
   it('are made up for by one run with once', async () => {
-    expect(await after({ missed: 'once' }, 3.5)).toMatchObject({ made: 1, again: 0, schedule: { missedTicks: 2, last: { at: '1970-01-01T03:00:00.000Z' } } });
+    expect(await after({ missed: 'once' }, 3.5)).toMatchObject({
+      made: 1,
+      again: 0,
+      schedule: { missedTicks: 2, last: { at: '1970-01-01T03:00:00.000Z' } },
+    });
   });
 
   it('each run with all, up to a hundred', async () => {
     expect(await after({ missed: 'all' }, 3.5)).toMatchObject({ made: 3, again: 0, schedule: { missedTicks: 0 } });
     const { made, jobs, schedule } = await after({ missed: 'all' }, 130);
-    expect([made, schedule.missedTicks, jobs.filter(({ createdBy }) => createdBy === 'schedule:a').length]).toEqual([100, 27, 103]);
+    expect([made, schedule.missedTicks, jobs.filter(({ createdBy }) => createdBy === 'schedule:a').length]).toEqual([
+      100, 27, 103,
+    ]);
   });
 
   it('are none while it is paused', async () => {
@@ -268,7 +339,10 @@ describe('ticks that nobody was there for', () => {
     const { schedules, fire } = replica('n1', { clock });
     await schedules.put(wish('a', { missed: 'all' }), change());
     clock.turn(2.5 * HOUR);
-    await schedules.put(wish('a', { missed: 'all', overlap: 'allow', job: { kind: 'http.request', payload: { n: 2 } } }), change());
+    await schedules.put(
+      wish('a', { missed: 'all', overlap: 'allow', job: { kind: 'http.request', payload: { n: 2 } } }),
+      change(),
+    );
     expect(await fire('a')).toBe(2);
     clock.turn(2 * HOUR);
     await schedules.put(wish('a', { missed: 'all', timing: { every: '2h' } }), change());
@@ -300,12 +374,18 @@ describe('a tick', () => {
     const spoil = async (n: unknown): Promise<void> => {
       const found = await store.find('a', NEVER);
       const row = found?.stored?.value;
-      if (row !== undefined) await store.put({ ...row, job: { ...row.job, payload: { n: n as number } } }, found?.modRevision ?? 0n, { signal: NEVER });
+      if (row !== undefined)
+        await store.put({ ...row, job: { ...row.job, payload: { n: n as number } } }, found?.modRevision ?? 0n, {
+          signal: NEVER,
+        });
     };
     await spoil('x');
     clock.turn(HOUR);
     expect([await fire('a'), await fire('a')]).toEqual([0, 0]);
-    expect(await schedules.get('a', NEVER)).toMatchObject({ missedTicks: 1, problem: { code: 'INVALID_INPUT', message: expect.stringContaining('payload') } });
+    expect(await schedules.get('a', NEVER)).toMatchObject({
+      missedTicks: 1,
+      problem: { code: 'INVALID_INPUT', message: expect.stringContaining('payload') },
+    });
     await spoil(5);
     clock.turn(HOUR);
     expect(await fire('a')).toBe(1);
@@ -317,13 +397,22 @@ describe('a tick', () => {
     const { schedules, fire, service } = replica('n1', { clock });
     const bound = wish('a', { job: { kind: 'http.request', payload: { n: 1 }, replica: 'n3' } });
     await schedules.put(bound, change());
-    await expect(schedules.put(wish('b', { job: { ...bound.job, replica: 'n9' } }), change())).rejects.toThrow('named n9');
+    await expect(schedules.put(wish('b', { job: { ...bound.job, replica: 'n9' } }), change())).rejects.toThrow(
+      'named n9',
+    );
     members.delete('n3');
     clock.turn(HOUR);
-    expect([await fire('a'), (await schedules.get('a', NEVER)).problem]).toEqual([0, expect.objectContaining({ message: expect.stringContaining('n3') })]);
+    expect([await fire('a'), (await schedules.get('a', NEVER)).problem]).toEqual([
+      0,
+      expect.objectContaining({ message: expect.stringContaining('n3') }),
+    ]);
     members.add('n3');
     clock.turn(HOUR);
-    expect([await fire('a'), (await schedules.get('a', NEVER)).problem, (await allJobs(service)).length]).toEqual([1, null, 1]);
+    expect([await fire('a'), (await schedules.get('a', NEVER)).problem, (await allJobs(service)).length]).toEqual([
+      1,
+      null,
+      1,
+    ]);
   });
 
   it('makes one job, whoever fires at the same moment, over fifty ticks', async () => {
@@ -337,12 +426,16 @@ describe('a tick', () => {
     }
     expect(made).toBe(50);
     expect(await allJobs(replicas[0]?.service as JobsService)).toHaveLength(50);
-    expect(await replicas[1]?.schedules.get('a', NEVER)).toMatchObject({ missedTicks: 0, last: { at: '1970-01-01T00:00:50.000Z' } });
+    expect(await replicas[1]?.schedules.get('a', NEVER)).toMatchObject({
+      missedTicks: 0,
+      last: { at: '1970-01-01T00:00:50.000Z' },
+    });
   });
 });
 
 describe('replicas that follow the schedules', { tags: ['extended'] }, () => {
-  const ticksOf = async (service: JobsService): Promise<number> => (await allJobs(service)).filter(({ createdBy }) => createdBy === 'schedule:a').length;
+  const ticksOf = async (service: JobsService): Promise<number> =>
+    (await allJobs(service)).filter(({ createdBy }) => createdBy === 'schedule:a').length;
 
   it('fire each tick once between them, and go on when the one that fires is killed', async () => {
     const clock = createQuickClock(4);

@@ -1,7 +1,13 @@
 /** What people ask of schedules: make, look, change, remove, run now. */
 
 import type { Job } from '@quorate/core/api/jobs';
-import type { ChangeSchedule, ListSchedulesInputSchema, ListSchedulesOutputSchema, PutSchedule, Schedule } from '@quorate/core/api/schedules';
+import type {
+  ChangeSchedule,
+  ListSchedulesInputSchema,
+  ListSchedulesOutputSchema,
+  PutSchedule,
+  Schedule,
+} from '@quorate/core/api/schedules';
 import { firstWhere, searchFor, searchTextOf } from '@quorate/core/api/search';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
@@ -9,14 +15,14 @@ import { effectiveQueue } from '@quorate/core/jobs/built-in-kinds';
 import { type JobCaller, requireChangeKind, requireCreateJob } from '@quorate/core/jobs/job-access';
 import { shownPayload } from '@quorate/core/jobs/payload-secrets';
 import { nextTicks, ticksOf } from '@quorate/core/schedules/ticks';
-import type { z } from 'zod';
 import type { Clock } from '@quorate/kit/clock';
 import { rememberEach } from '@quorate/kit/remember';
+import type { z } from 'zod';
 import type { Stored } from '../../../platform/store/records';
-import type { FoundSchedule, ScheduleRow, SchedulesStore } from './store';
 import type { Change } from '../../../platform/store/txn';
 import type { JobMaker } from '../queue/job-maker';
 import { jobOf, makerOf, type RequireReplica } from './ports';
+import type { FoundSchedule, ScheduleRow, SchedulesStore } from './store';
 
 type SchedulesDeps = {
   readonly store: Pick<SchedulesStore, 'all' | 'find' | 'put' | 'remove' | 'count'>;
@@ -40,23 +46,36 @@ export type Schedules = ReturnType<typeof createSchedules>;
 export const createSchedules = (deps: SchedulesDeps) => ({
   /** What is there already stays as it is, with its etag. Throws INVALID_INPUT, PAYLOAD_TOO_LARGE, STALE_EDIT. */
   put: (input: PutSchedule, changing: Change<JobCaller>) => putSchedule(deps, input, changing),
-  get: async (name: string, signal: AbortSignal): Promise<Schedule> => toSchedule((await need(deps, name, signal)).value, deps.clock.now()),
+  get: async (name: string, signal: AbortSignal): Promise<Schedule> =>
+    toSchedule((await need(deps, name, signal)).value, deps.clock.now()),
   list: createList(deps),
-  pause: (input: ChangeSchedule, changing: Change<JobCaller>) => edit(deps, input, { changing, to: (row) => ({ ...row, isPaused: true }) }),
+  pause: (input: ChangeSchedule, changing: Change<JobCaller>) =>
+    edit(deps, input, { changing, to: (row) => ({ ...row, isPaused: true }) }),
   /** Ticks that came while it was paused are not missed ones. */
   resume: (input: ChangeSchedule, changing: Change<JobCaller>) =>
-    edit(deps, input, { changing, to: (row) => ({ ...row, isPaused: false, doneMs: deps.clock.now(), problem: null }) }),
+    edit(deps, input, {
+      changing,
+      to: (row) => ({ ...row, isPaused: false, doneMs: deps.clock.now(), problem: null }),
+    }),
   /** The schedule as it was; null when it could not be read, or an earlier try of the same request removed it. */
   remove: (input: ChangeSchedule, changing: Change<JobCaller>) => removeSchedule(deps, input, changing),
   /** The job of a tick, now, besides the schedule; also while that is paused. */
   run: async (name: string, { actor, once, signal }: Change<JobCaller>): Promise<{ job: Job; isNew: boolean }> => {
     const { value } = await need(deps, name, signal);
     requireCreateJob(actor, value.job);
-    return deps.jobs.enqueue(jobOf(value), { by: makerOf(name), idempotencyKey: once.seed('run schedule').toString('hex'), signal });
+    return deps.jobs.enqueue(jobOf(value), {
+      by: makerOf(name),
+      idempotencyKey: once.seed('run schedule').toString('hex'),
+      signal,
+    });
   },
 });
 
-const putSchedule = async (deps: SchedulesDeps, input: PutSchedule, { actor, once, signal }: Change<JobCaller>): Promise<ScheduleChanged> => {
+const putSchedule = async (
+  deps: SchedulesDeps,
+  input: PutSchedule,
+  { actor, once, signal }: Change<JobCaller>,
+): Promise<ScheduleChanged> => {
   requireCreateJob(actor, input.job);
   const tag = editOf(once.seed('put schedule'));
   for (;;) {
@@ -73,9 +92,11 @@ const putSchedule = async (deps: SchedulesDeps, input: PutSchedule, { actor, onc
       });
     const job = await check(deps, { ...input, job: withKnownSecrets(input.job, old) }, signal);
     const row = rowOf({ ...input, job }, { old, nowMs, by: actor.name, edit: tag });
-    if (old !== null && isSame(deps, old, row)) return { before: toSchedule(old, nowMs), after: toSchedule(old, nowMs) };
+    if (old !== null && isSame(deps, old, row))
+      return { before: toSchedule(old, nowMs), after: toSchedule(old, nowMs) };
     const outcome = await deps.store.put(row, found?.modRevision ?? 0n, { signal, together: once.together });
-    if (outcome !== 'conflict') return { before: old === null ? null : toSchedule(old, nowMs), after: toSchedule(row, nowMs) };
+    if (outcome !== 'conflict')
+      return { before: old === null ? null : toSchedule(old, nowMs), after: toSchedule(row, nowMs) };
   }
 };
 
@@ -110,7 +131,10 @@ const check = async (
 type Making = { readonly old: ScheduleRow | null; readonly nowMs: number; readonly by: string; readonly edit: string };
 
 /** What stays of the old one: who made it when, its last job, and where its ticks stand as long as they are the same ticks. */
-const rowOf = (input: Omit<PutSchedule, 'job'> & Pick<ScheduleRow, 'job'>, { old, nowMs, by, edit: tag }: Making): ScheduleRow => {
+const rowOf = (
+  input: Omit<PutSchedule, 'job'> & Pick<ScheduleRow, 'job'>,
+  { old, nowMs, by, edit: tag }: Making,
+): ScheduleRow => {
   const timing = timingOf(input);
   const goesOn = old !== null && !old.isPaused && JSON.stringify(old.timing) === JSON.stringify(timing);
   return {
@@ -135,7 +159,8 @@ const rowOf = (input: Omit<PutSchedule, 'job'> & Pick<ScheduleRow, 'job'>, { old
 
 /** Whether the same is wished for again, as tools do that put a state in place over and over. */
 const isSame = ({ jobs }: SchedulesDeps, old: ScheduleRow, row: ScheduleRow): boolean => {
-  const wished = ({ edit, doneMs, job: { payload, sealed, ...job }, ...rest }: ScheduleRow): string => canonicalJson({ ...rest, job });
+  const wished = ({ edit, doneMs, job: { payload, sealed, ...job }, ...rest }: ScheduleRow): string =>
+    canonicalJson({ ...rest, job });
   return wished(old) === wished(row) && jobs.isSamePayload(row.job.kind, old.job, row.job);
 };
 
@@ -162,7 +187,11 @@ const edit = async (deps: SchedulesDeps, input: ChangeSchedule, { changing, to }
   }
 };
 
-const removeSchedule = async (deps: SchedulesDeps, input: ChangeSchedule, { actor, once, signal }: Change<JobCaller>): Promise<Schedule | null> => {
+const removeSchedule = async (
+  deps: SchedulesDeps,
+  input: ChangeSchedule,
+  { actor, once, signal }: Change<JobCaller>,
+): Promise<Schedule | null> => {
   for (;;) {
     const found = await deps.store.find(input.name, signal);
     if (found === null && once.isRepeat) return null;
@@ -179,7 +208,8 @@ const removeSchedule = async (deps: SchedulesDeps, input: ChangeSchedule, { acto
 const createList = ({ store, clock }: SchedulesDeps) => {
   const textOf = rememberEach((found: FoundSchedule) => searchTextOf(textsOf(found)));
   const shownOf = rememberEach(createShown);
-  const whole = async (kept: FoundSchedule | string, signal: AbortSignal) => (typeof kept === 'string' ? store.find(kept, signal) : kept);
+  const whole = async (kept: FoundSchedule | string, signal: AbortSignal) =>
+    typeof kept === 'string' ? store.find(kept, signal) : kept;
   /** Large ones are read one after the other, and not kept. */
   const fitting = async ({ search = '', isKindVisible }: ListInput, signal: AbortSignal) => {
     const fits = searchFor(search);
@@ -234,12 +264,19 @@ const need = async ({ store }: SchedulesDeps, name: string, signal: AbortSignal)
   });
 };
 
-const requireMatch = ({ name, ifMatch }: { readonly name: string; readonly ifMatch?: string | undefined }, row: ScheduleRow | null): void => {
+const requireMatch = (
+  { name, ifMatch }: { readonly name: string; readonly ifMatch?: string | undefined },
+  row: ScheduleRow | null,
+): void => {
   if (ifMatch === undefined || ifMatch === row?.edit) return;
-  throw new AppError('STALE_EDIT', { message: `schedule ${name} was modified or deleted by another request`, data: { etag: row?.edit ?? null } });
+  throw new AppError('STALE_EDIT', {
+    message: `schedule ${name} was modified or deleted by another request`,
+    data: { etag: row?.edit ?? null },
+  });
 };
 
-const unknown = (name: string): AppError => new AppError('NOT_FOUND', { message: `schedule ${name} does not exist`, data: { name } });
+const unknown = (name: string): AppError =>
+  new AppError('NOT_FOUND', { message: `schedule ${name} does not exist`, data: { name } });
 
 /** Never one that was there before: by chance among 2^64, the same for a repeated request. */
 const editOf = (seed: Buffer): string => seed.readBigUInt64BE(0).toString();
@@ -275,8 +312,12 @@ const toSchedule = (row: ScheduleRow, nowMs: number): Schedule => {
   };
 };
 
-const nextOf = (row: ScheduleRow, nowMs: number): { readonly next: readonly number[]; readonly problem: Schedule['problem'] } => {
-  const problem = row.problem === null ? null : { code: row.problem.code, message: row.problem.message, at: iso(row.problem.atMs) };
+const nextOf = (
+  row: ScheduleRow,
+  nowMs: number,
+): { readonly next: readonly number[]; readonly problem: Schedule['problem'] } => {
+  const problem =
+    row.problem === null ? null : { code: row.problem.code, message: row.problem.message, at: iso(row.problem.atMs) };
   if (row.isPaused) return { next: [], problem };
   try {
     return { next: nextTicks(ticksOf(row.timing, row.createdAtMs), Math.max(row.doneMs, nowMs), NEXT_SHOWN), problem };

@@ -1,18 +1,22 @@
 import { setMaxListeners } from 'node:events';
-import type { Here } from '../../../platform/context';
 import { runLoop } from '@quorate/kit/loop';
+import type { Here } from '../../../platform/context';
+import type { JobQueue } from '../queue/service';
 import { followCrew } from '../store/worker-store';
+import type { WithJobsStores } from '../stores';
 import { startScheduler } from './scheduler';
 import { createSchedules, type Schedules } from './schedules';
-import type { WithJobsStores } from '../stores';
-import type { JobQueue } from '../queue/service';
 
 const FOLLOW_AGAIN_MS = 1_000;
 
-type SchedulesHere = Pick<Here, 'clock' | 'closer' | 'config' | 'etcd' | 'gate' | 'logger' | 'self' | 'signal'> & WithJobsStores;
+type SchedulesHere = Pick<Here, 'clock' | 'closer' | 'config' | 'etcd' | 'gate' | 'logger' | 'self' | 'signal'> &
+  WithJobsStores;
 
 /** Opens the room: what people ask of schedules on every replica, and firing wherever jobs are run. */
-export const openSchedulesRoom = (here: SchedulesHere, { maker: jobs, requireReplica }: Pick<JobQueue, 'maker' | 'requireReplica'>): Schedules => {
+export const openSchedulesRoom = (
+  here: SchedulesHere,
+  { maker: jobs, requireReplica }: Pick<JobQueue, 'maker' | 'requireReplica'>,
+): Schedules => {
   const { clock, etcd } = here;
   const store = here.stores.schedules;
   const logger = here.logger.child({ component: 'schedules' });

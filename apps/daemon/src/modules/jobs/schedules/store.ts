@@ -2,13 +2,20 @@
 
 import { JsonSchema } from '@quorate/core/api/json';
 import { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
+import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { createMirror } from '../../../platform/store/mirror';
 import { createCodec, type Stored } from '../../../platform/store/records';
-import { type CommitOptions, type CommitResult, commit, commitOrJoin, type JoinableCommitOptions, type WriteOutcome } from '../../../platform/store/txn';
+import {
+  type CommitOptions,
+  type CommitResult,
+  commit,
+  commitOrJoin,
+  type JoinableCommitOptions,
+  type WriteOutcome,
+} from '../../../platform/store/txn';
 
 export const ScheduleRowSchema = z.object({
   v: z.literal(1),
@@ -44,8 +51,16 @@ export type ScheduleRow = z.infer<typeof ScheduleRowSchema>;
 
 type SchedulesEtcd = Pick<EtcdClient, 'txn' | 'status' | 'range' | 'get' | 'watch'>;
 /** A key with its record; null: it cannot be read. */
-export type FoundSchedule = { readonly name: string; readonly modRevision: bigint; readonly stored: Stored<ScheduleRow> | null };
-export type SchedulePage = { readonly found: readonly FoundSchedule[]; readonly more: boolean; readonly revision: bigint };
+export type FoundSchedule = {
+  readonly name: string;
+  readonly modRevision: bigint;
+  readonly stored: Stored<ScheduleRow> | null;
+};
+export type SchedulePage = {
+  readonly found: readonly FoundSchedule[];
+  readonly more: boolean;
+  readonly revision: bigint;
+};
 /** `found` null: the schedule is gone. */
 export type ScheduleChange = { readonly name: string; readonly found: FoundSchedule | null };
 
@@ -57,7 +72,10 @@ const FOLLOW_PAGE = 20;
 const KEPT_BYTES = 4_096;
 
 export const createSchedulesStore = (etcd: SchedulesEtcd) => {
-  const page = async (options: { after: string | null; limit: number; revision?: bigint }, signal: AbortSignal): Promise<SchedulePage> => {
+  const page = async (
+    options: { after: string | null; limit: number; revision?: bigint },
+    signal: AbortSignal,
+  ): Promise<SchedulePage> => {
     const { after, limit, revision } = options;
     // The zero byte makes it the first key behind the one before.
     const from = after === null ? {} : { from: `${keys.schedule(after)}\0` };
@@ -78,14 +96,20 @@ export const createSchedulesStore = (etcd: SchedulesEtcd) => {
       return kv === null ? null : foundOf(kv);
     },
     count: async (signal: AbortSignal): Promise<number> => {
-      const { count } = await confirmedRead(etcd, () => etcd.range({ prefix: keys.schedules, limit: 1, keysOnly: true }, { signal }));
+      const { count } = await confirmedRead(etcd, () =>
+        etcd.range({ prefix: keys.schedules, limit: 1, keysOnly: true }, { signal }),
+      );
       return Number(count);
     },
     /** Writes the schedule if its revision is still `expected`. Pass 0 if the schedule must not exist yet. */
     put: (row: ScheduleRow, expected: bigint, write: JoinableCommitOptions): Promise<WriteOutcome> =>
       commitOrJoin({ etcd }, { compares: [unchanged(row.name, expected)], then: [putOp(row)] }, write),
     remove: (name: string, expected: bigint, write: CommitOptions): Promise<CommitResult> =>
-      commit({ etcd }, { compares: [unchanged(name, expected)], then: [{ kind: 'delete', key: keys.schedule(name) }] }, write),
+      commit(
+        { etcd },
+        { compares: [unchanged(name, expected)], then: [{ kind: 'delete', key: keys.schedule(name) }] },
+        write,
+      ),
     /** For a transaction that also makes the job of a tick. */
     guardOf: (expected: bigint, row: ScheduleRow): { readonly compare: Compare; readonly op: Op } => ({
       compare: unchanged(row.name, expected),
@@ -96,13 +120,20 @@ export const createSchedulesStore = (etcd: SchedulesEtcd) => {
       let after: string | null = null;
       let revision: bigint | undefined;
       for (let more = true; more; ) {
-        const read: SchedulePage = await page({ after, limit: FOLLOW_PAGE, ...(revision === undefined ? {} : { revision }) }, signal);
+        const read: SchedulePage = await page(
+          { after, limit: FOLLOW_PAGE, ...(revision === undefined ? {} : { revision }) },
+          signal,
+        );
         revision ??= read.revision;
         for (const found of read.found) yield { name: found.name, found };
         after = read.found.at(-1)?.name ?? after;
         more = read.more;
       }
-      for await (const { events } of etcd.watch({ prefix: keys.schedules, fromRevision: (revision ?? 0n) + 1n, signal }))
+      for await (const { events } of etcd.watch({
+        prefix: keys.schedules,
+        fromRevision: (revision ?? 0n) + 1n,
+        signal,
+      }))
         for (const { kind, kv } of events) yield { name: nameOf(kv), found: kind === 'put' ? foundOf(kv) : null };
     },
   };
@@ -111,7 +142,11 @@ export type SchedulesStore = ReturnType<typeof createSchedulesStore>;
 
 const nameOf = ({ key }: KeyValue): string => key.slice(keys.schedules.length);
 
-const foundOf = (kv: KeyValue): FoundSchedule => ({ name: nameOf(kv), modRevision: kv.modRevision, stored: storedOf(kv) });
+const foundOf = (kv: KeyValue): FoundSchedule => ({
+  name: nameOf(kv),
+  modRevision: kv.modRevision,
+  stored: storedOf(kv),
+});
 
 const storedOf = (kv: KeyValue): Stored<ScheduleRow> | null => {
   try {
@@ -124,5 +159,13 @@ const storedOf = (kv: KeyValue): Stored<ScheduleRow> | null => {
   }
 };
 
-const unchanged = (name: string, expected: bigint): Compare => ({ kind: 'mod-revision', key: keys.schedule(name), equals: expected });
-const putOp = (row: ScheduleRow): Op => ({ kind: 'put', key: keys.schedule(row.name), value: scheduleCodec.encode(row) });
+const unchanged = (name: string, expected: bigint): Compare => ({
+  kind: 'mod-revision',
+  key: keys.schedule(name),
+  equals: expected,
+});
+const putOp = (row: ScheduleRow): Op => ({
+  kind: 'put',
+  key: keys.schedule(row.name),
+  value: scheduleCodec.encode(row),
+});

@@ -1,11 +1,11 @@
 /** Leases that take away jobs that are over: one for each hour and kind of end, shared by all replicas. Never one for each job. */
 import type { OverRecord } from '@quorate/core/jobs/job-record';
-import { z } from 'zod';
 import type { EtcdClient } from '@quorate/etcd/api';
-import type { Bucket } from './lane';
+import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
 import { commit, grantLease } from '../../../platform/store/txn';
+import type { Bucket } from './lane';
 
 const HOUR_SECONDS = 3_600;
 const DAY_SECONDS = 24 * HOUR_SECONDS;
@@ -24,7 +24,8 @@ type BucketsEtcd = Pick<EtcdClient, 'txn' | 'status' | 'get' | 'leaseGrant' | 'l
 type BucketKind = OverRecord['phase'] | 'log' | 'once';
 
 /** The hour that a job which ended then is counted in. */
-export const bucketName = (kind: BucketKind, atMs: number): string => `${kind}-${Math.floor(atMs / 1_000 / HOUR_SECONDS).toString(36)}`;
+export const bucketName = (kind: BucketKind, atMs: number): string =>
+  `${kind}-${Math.floor(atMs / 1_000 / HOUR_SECONDS).toString(36)}`;
 
 export type Buckets = (kind: BucketKind, nowMs: number, signal: AbortSignal) => Promise<Bucket>;
 
@@ -44,7 +45,11 @@ export const createBuckets = (etcd: BucketsEtcd): Buckets => {
   };
 };
 
-const openBucket = async (etcd: BucketsEtcd, { name, ttlSeconds }: { name: string; ttlSeconds: number }, signal: AbortSignal): Promise<Bucket> => {
+const openBucket = async (
+  etcd: BucketsEtcd,
+  { name, ttlSeconds }: { name: string; ttlSeconds: number },
+  signal: AbortSignal,
+): Promise<Bucket> => {
   const key = keys.jobs.lease(name);
   const found = await etcd.get(key, { signal });
   if (found !== null) return { name, lease: BigInt(codec.decode(found).value.lease) };
@@ -52,7 +57,11 @@ const openBucket = async (etcd: BucketsEtcd, { name, ttlSeconds }: { name: strin
   const value = codec.encode({ v: 1, lease: String(lease) });
   const made = await commit(
     { etcd },
-    { compares: [{ kind: 'create-revision', key, equals: 0n }], then: [{ kind: 'put', key, value, lease }], reads: [key] },
+    {
+      compares: [{ kind: 'create-revision', key, equals: 0n }],
+      then: [{ kind: 'put', key, value, lease }],
+      reads: [key],
+    },
     { signal },
   );
   if (made.ok) return { name, lease };

@@ -1,10 +1,10 @@
 import { makeJobId } from '@quorate/core/jobs/job-id';
 import type { JobRecord } from '@quorate/core/jobs/job-record';
 import { describe, expect, it } from 'vitest';
+import { keys } from '../../../platform/store/keys';
 import { dropEdge, giveUpWaiting, meetDependencies, type Waiting } from './dependents-store';
 import type { LaneWrite } from './lane';
 import { encodeJson, putWaiting } from './records';
-import { keys } from '../../../platform/store/keys';
 
 const idOf = (n: number) => makeJobId({ queueId: 'abc1234', shard: '05', priority: 5, nowMs: 1, tail: `0000000${n}` });
 const ID = idOf(0);
@@ -32,7 +32,9 @@ const waiting = (part: Partial<JobRecord> = {}): Waiting => {
   };
 };
 const seen = ({ ops, counts }: LaneWrite) => ({
-  puts: Object.fromEntries(ops.flatMap((op) => (op.kind === 'put' ? [[op.key, JSON.parse(new TextDecoder().decode(op.value))]] : []))),
+  puts: Object.fromEntries(
+    ops.flatMap((op) => (op.kind === 'put' ? [[op.key, JSON.parse(new TextDecoder().decode(op.value))]] : [])),
+  ),
   deletes: ops.flatMap((op) => (op.kind === 'delete' ? [op.key] : [])).sort(),
   counts: counts.map(({ phase, by }) => [phase, by]),
 });
@@ -48,7 +50,11 @@ describe('a job that waits for others', () => {
   it('goes on waiting for the others when one has succeeded', () => {
     const write = meetDependencies(waiting(), [A], { nowMs: 100, home: 'live' });
     expect(write.compares).toEqual(AS_READ);
-    expect(seen(write)).toEqual({ puts: { [keys.jobs.waiting(ID)]: { ...record, awaits: [B] } }, deletes: edgesOf(A), counts: [] });
+    expect(seen(write)).toEqual({
+      puts: { [keys.jobs.waiting(ID)]: { ...record, awaits: [B] } },
+      deletes: edgesOf(A),
+      counts: [],
+    });
   });
 
   it('may run when all have, and remembers what it came after', () => {
@@ -65,20 +71,33 @@ describe('a job that waits for others', () => {
   });
 
   it('waits for its time when that is still to come, in the same place and counted as before', () => {
-    const { puts, deletes, counts } = seen(meetDependencies(waiting({ runAtMs: 500 }), [A, B], { nowMs: 100, home: 'live' }));
+    const { puts, deletes, counts } = seen(
+      meetDependencies(waiting({ runAtMs: 500 }), [A, B], { nowMs: 100, home: 'live' }),
+    );
     expect(Object.keys(puts)).toEqual([keys.jobs.waiting(ID), keys.jobs.due(500, ID)]);
     expect(puts[keys.jobs.waiting(ID)]).not.toHaveProperty('awaits');
     expect(deletes).toEqual(edgesOf(A, B));
     expect(counts).toEqual([]);
-    expect(Object.keys(seen(meetDependencies(waiting({ runAtMs: 50 }), [A, B], { nowMs: 100, home: 'live' })).puts)).toEqual([keys.jobs.live(ID)]);
+    expect(
+      Object.keys(seen(meetDependencies(waiting({ runAtMs: 50 }), [A, B], { nowMs: 100, home: 'live' })).puts),
+    ).toEqual([keys.jobs.live(ID)]);
   });
 
   it('that is given up says why, leaves no edge, and frees its unique key', () => {
     const error = { code: 'DEPENDENCY_FAILED', message: 'it comes after …' };
-    const write = giveUpWaiting(waiting({ uniqueKey: 'nightly' }), { error, nowMs: 100, bucket: { name: 'cancelled-1', lease: 9n } });
+    const write = giveUpWaiting(waiting({ uniqueKey: 'nightly' }), {
+      error,
+      nowMs: 100,
+      bucket: { name: 'cancelled-1', lease: 9n },
+    });
     expect(write.compares).toEqual(AS_READ);
     const { puts, deletes, counts } = seen(write);
-    expect(puts[keys.jobs.over('cancelled', ID)]).toMatchObject({ phase: 'cancelled', error, endedAtMs: 100, after: [A, B] });
+    expect(puts[keys.jobs.over('cancelled', ID)]).toMatchObject({
+      phase: 'cancelled',
+      error,
+      endedAtMs: 100,
+      after: [A, B],
+    });
     expect(puts[keys.jobs.over('cancelled', ID)]).not.toHaveProperty('awaits');
     expect(deletes).toEqual(expect.arrayContaining([keys.jobs.waiting(ID), ...edgesOf(A, B)]));
     expect(deletes.some((key) => key.includes('/unique/'))).toBe(true);
@@ -89,6 +108,8 @@ describe('a job that waits for others', () => {
   });
 
   it('keeps its edges while it is there', () => {
-    expect(dropEdge({ dependency: A, id: ID }).compares).toEqual([{ kind: 'mod-revision', key: keys.jobs.waiting(ID), equals: 0n }]);
+    expect(dropEdge({ dependency: A, id: ID }).compares).toEqual([
+      { kind: 'mod-revision', key: keys.jobs.waiting(ID), equals: 0n },
+    ]);
   });
 });

@@ -2,6 +2,7 @@
 import type { OverRecord } from '@quorate/core/jobs/job-record';
 import { FINISHED_JOB_PHASES } from '@quorate/core/jobs/phase';
 import type { KeyValue, Op } from '@quorate/etcd/api';
+import { keys } from '../../../platform/store/keys';
 import type { Bucket, LaneWrite } from './lane';
 import { atOneRevision, locateJobs } from './read-store';
 import {
@@ -19,7 +20,6 @@ import {
   unchanged,
 } from './records';
 import type { JobsEtcd } from './worker-store';
-import { keys } from '../../../platform/store/keys';
 
 /** Jobs looked at in one read: each has eight places, and a record of up to half a megabyte in one of them. */
 const LOOK_TOGETHER = 5;
@@ -34,13 +34,26 @@ export const readStates = async (
   ids: readonly string[],
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, DependencyState>> => {
-  const parts = Array.from({ length: Math.ceil(ids.length / LOOK_TOGETHER) }, (_, at) => ids.slice(at * LOOK_TOGETHER, (at + 1) * LOOK_TOGETHER));
-  const spots = (await Promise.all(parts.map((part) => atOneRevision(() => locateJobs(etcd, part, signal))))).flatMap((found) => found.spots);
-  return new Map(ids.map((id, at) => [id, FINISHED_JOB_PHASES.find((phase) => phase === spots[at]?.place) ?? (spots[at] ? 'open' : 'gone')]));
+  const parts = Array.from({ length: Math.ceil(ids.length / LOOK_TOGETHER) }, (_, at) =>
+    ids.slice(at * LOOK_TOGETHER, (at + 1) * LOOK_TOGETHER),
+  );
+  const spots = (await Promise.all(parts.map((part) => atOneRevision(() => locateJobs(etcd, part, signal))))).flatMap(
+    (found) => found.spots,
+  );
+  return new Map(
+    ids.map((id, at) => [
+      id,
+      FINISHED_JOB_PHASES.find((phase) => phase === spots[at]?.place) ?? (spots[at] ? 'open' : 'gone'),
+    ]),
+  );
 };
 
 /** Who waits for this job. */
-export const readDependents = async (etcd: Pick<JobsEtcd, 'range'>, dependency: string, signal: AbortSignal): Promise<readonly string[]> => {
+export const readDependents = async (
+  etcd: Pick<JobsEtcd, 'range'>,
+  dependency: string,
+  signal: AbortSignal,
+): Promise<readonly string[]> => {
   const prefix = keys.jobs.dependentsOf(dependency);
   return (await etcd.range({ prefix, keysOnly: true }, { signal })).kvs.map(({ key }) => key.slice(prefix.length));
 };
@@ -60,7 +73,11 @@ export const readEdges = async (
   const from = after === null ? {} : { from: `${after}\0` };
   const at = revision === undefined ? {} : { revision };
   const page = await etcd.range({ prefix: keys.jobs.dependents, keysOnly: true, limit, ...from, ...at }, { signal });
-  return { edges: page.kvs.map(({ key }) => edgeOf(key)), next: page.more ? (page.kvs.at(-1)?.key ?? null) : null, revision: revision ?? page.revision };
+  return {
+    edges: page.kvs.map(({ key }) => edgeOf(key)),
+    next: page.more ? (page.kvs.at(-1)?.key ?? null) : null,
+    revision: revision ?? page.revision,
+  };
 };
 
 /** Edges as they come and go, behind a revision. */
@@ -83,7 +100,11 @@ export type Waiting = {
 };
 
 /** The job, if it waits for others. */
-export const readWaiting = async (etcd: Pick<JobsEtcd, 'get'>, id: string, signal: AbortSignal): Promise<Waiting | null> => {
+export const readWaiting = async (
+  etcd: Pick<JobsEtcd, 'get'>,
+  id: string,
+  signal: AbortSignal,
+): Promise<Waiting | null> => {
   const kv = await etcd.get(keys.jobs.waiting(id), { signal });
   if (kv === null) return null;
   const record = readOrNull(kv, decodeJob);
@@ -98,12 +119,18 @@ export const dropEdge = ({ dependency, id }: Edge): LaneWrite => ({
 });
 
 /** Of what it waits for these have succeeded. It goes on waiting for the others or for its time, or may run. Holds while it is as it was read. */
-export const meetDependencies = ({ id, kv, record, awaits }: Waiting, met: readonly string[], { nowMs, home }: { nowMs: number; home: OwnHome }): LaneWrite => {
+export const meetDependencies = (
+  { id, kv, record, awaits }: Waiting,
+  met: readonly string[],
+  { nowMs, home }: { nowMs: number; home: OwnHome },
+): LaneWrite => {
   const { awaits: _awaits, ...rest } = record;
   const left = awaits.filter((dependency) => !met.includes(dependency));
   if (left.length > 0) {
     const edges = met.map((dependency): Op => ({ kind: 'delete', key: keys.jobs.dependent(dependency, id) }));
-    return write(kv, [{ ops: [{ kind: 'put', key: kv.key, value: encodeJson({ ...rest, awaits: left }) }, ...edges], counts: [] }]);
+    return write(kv, [
+      { ops: [{ kind: 'put', key: kv.key, value: encodeJson({ ...rest, awaits: left }) }, ...edges], counts: [] },
+    ]);
   }
   const edges = awaits.map((dependency): Op => ({ kind: 'delete', key: keys.jobs.dependent(dependency, id) }));
   if ((rest.runAtMs ?? 0) > nowMs) {
@@ -116,9 +143,16 @@ export const meetDependencies = ({ id, kv, record, awaits }: Waiting, met: reado
 };
 
 /** It will never run: one that it comes after has not succeeded. */
-export const giveUpWaiting = ({ id, kv, record }: Waiting, why: { error: OverRecord['error']; nowMs: number; bucket: Bucket }): LaneWrite => {
+export const giveUpWaiting = (
+  { id, kv, record }: Waiting,
+  why: { error: OverRecord['error']; nowMs: number; bucket: Bucket },
+): LaneWrite => {
   const over = cancelledRecord(record, why.nowMs);
-  return write(kv, [dropWaiting(id, record), putOver(id, why.error === undefined ? over : { ...over, error: why.error }, why.bucket)]);
+  return write(kv, [
+    dropWaiting(id, record),
+    putOver(id, why.error === undefined ? over : { ...over, error: why.error }, why.bucket),
+  ]);
 };
 
-const write = (kv: KeyValue, steps: readonly Step[]): LaneWrite => joinWrites([{ compares: [unchanged(kv)] }, ...steps]);
+const write = (kv: KeyValue, steps: readonly Step[]): LaneWrite =>
+  joinWrites([{ compares: [unchanged(kv)] }, ...steps]);

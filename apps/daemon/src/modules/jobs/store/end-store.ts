@@ -3,12 +3,12 @@ import { isTooDeep } from '@quorate/core/api/depth';
 import { type AttemptEnd, endAttempt } from '@quorate/core/jobs/end-attempt';
 import { pageOf, queueIdIn, slotOf } from '@quorate/core/jobs/job-id';
 import { type EndsRecord, type JobRecord, type OverRecord, overRecordOf } from '@quorate/core/jobs/job-record';
+import { keys } from '../../../platform/store/keys';
 import type { Buckets } from './buckets';
 import { LANE_BYTES_MAX, type LaneWrite } from './lane';
 import { homeKeyOf, type Loaded } from './pages';
 import { drop, encodeJson, joinWrites, putAside, putOver, putReady, putWaiting, unchanged } from './records';
 import { type FoundClaim, fenceOf, type Held, putClaim } from './worker-store';
-import { keys } from '../../../platform/store/keys';
 
 /** Whatever `end` says, a job that cannot be read is set aside. */
 export type Ending = { readonly job: Held & Loaded; readonly end: AttemptEnd; readonly endedAtMs: number };
@@ -52,7 +52,8 @@ const takeRoom = (room: Room, { job, end }: Ending, isInPage: boolean): void => 
   if (!room.classes.has(queueIdIn(job.id))) room.ops -= 5;
   room.classes.add(queueIdIn(job.id));
   room.ops -= isInPage ? 1 : end.kind === 'succeeded' && job.record?.uniqueKey === undefined ? 2 : 4;
-  if (!isInPage) room.bytes -= Math.min(job.sizeBytes, LANE_BYTES_MAX / 2) + (end.kind === 'succeeded' ? 0 : ATTEMPT_BYTES);
+  if (!isInPage)
+    room.bytes -= Math.min(job.sizeBytes, LANE_BYTES_MAX / 2) + (end.kind === 'succeeded' ? 0 : ATTEMPT_BYTES);
 };
 
 export type EndDeps = { readonly buckets: Buckets; readonly random: () => number; readonly signal: AbortSignal };
@@ -80,7 +81,8 @@ export const endJobs = async (deps: EndDeps, claim: FoundClaim, endings: readonl
       phases.push('succeeded');
       continue;
     }
-    const { step, phase } = job.record === null ? setAside(job) : await leave(deps, claim, { ...ending, record: job.record });
+    const { step, phase } =
+      job.record === null ? setAside(job) : await leave(deps, claim, { ...ending, record: job.record });
     steps.push(step);
     phases.push(phase);
   }
@@ -99,7 +101,11 @@ export const endJobs = async (deps: EndDeps, claim: FoundClaim, endings: readonl
   }
   const gone = endings.length === claim.jobs.length ? null : new Set(endings.map(({ job }) => job.id));
   const rest = gone === null ? [] : claim.jobs.filter(({ id }) => !gone.has(id));
-  return { write: joinWrites([{ compares: [unchanged(claim)], ops: [putClaim(claim, rest)] }, ...steps]), rest, phases };
+  return {
+    write: joinWrites([{ compares: [unchanged(claim)], ops: [putClaim(claim, rest)] }, ...steps]),
+    rest,
+    phases,
+  };
 };
 
 type Left = { readonly step: Partial<LaneWrite>; readonly phase: OverRecord['phase'] | null };
@@ -113,7 +119,10 @@ const leaveHome = (job: Held): Partial<LaneWrite> => ({
 /** What there is of it goes where a person finds it. */
 const setAside = (job: Ending['job']): Left => ({
   // An older version may have ended it while its claim stood.
-  step: job.home === 'live' && job.rest === null ? {} : joinWrites([leaveHome(job), putAside(job.id, job.rest ?? encodeJson({ v: 1 }))]),
+  step:
+    job.home === 'live' && job.rest === null
+      ? {}
+      : joinWrites([leaveHome(job), putAside(job.id, job.rest ?? encodeJson({ v: 1 }))]),
   phase: null,
 });
 
@@ -126,16 +135,33 @@ const leave = async (
   const { id } = job;
   const fence = fenceOf(claim);
   const left = leaveHome(job);
-  const ended = endAttempt(record, { attempt: { number: job.attempt, replica, worker, startedAtMs, fence }, end, nowMs: endedAtMs }, random());
+  const ended = endAttempt(
+    record,
+    { attempt: { number: job.attempt, replica, worker, startedAtMs, fence }, end, nowMs: endedAtMs },
+    random(),
+  );
   if ('result' in ended) {
     const { phase, result } = ended;
-    const over = putOver(id, overRecordOf(ended.record, { phase, startedAtMs, endedAtMs, result, fence }), await buckets(phase, endedAtMs, signal));
-    return { step: joinWrites([left, over, { ops: phase === 'cancelled' ? [drop(keys.jobs.cancel(id))] : [] }]), phase };
+    const over = putOver(
+      id,
+      overRecordOf(ended.record, { phase, startedAtMs, endedAtMs, result, fence }),
+      await buckets(phase, endedAtMs, signal),
+    );
+    return {
+      step: joinWrites([left, over, { ops: phase === 'cancelled' ? [drop(keys.jobs.cancel(id))] : [] }]),
+      phase,
+    };
   }
   if (ended.phase === 'queued')
-    return { step: joinWrites([{ ...left, ops: [] }, putReady(id, ended.record, job.home === 'live' ? 'live' : 'own')]), phase: null };
+    return {
+      step: joinWrites([{ ...left, ops: [] }, putReady(id, ended.record, job.home === 'live' ? 'live' : 'own')]),
+      phase: null,
+    };
   return {
-    step: joinWrites([left, ended.phase === 'retrying' ? putWaiting(id, ended.record, 'retrying') : putAside(id, encodeJson(ended.record))]),
+    step: joinWrites([
+      left,
+      ended.phase === 'retrying' ? putWaiting(id, ended.record, 'retrying') : putAside(id, encodeJson(ended.record)),
+    ]),
     phase: null,
   };
 };

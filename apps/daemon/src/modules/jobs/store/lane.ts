@@ -7,11 +7,11 @@
  */
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { JobPhase } from '@quorate/core/jobs/phase';
-import { z } from 'zod';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { isTransient } from '@quorate/etcd/errors';
 import { systemClock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
+import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { type CommitResult, commit } from '../../../platform/store/txn';
 
@@ -23,8 +23,17 @@ const REPEAT_AFTER_MS = 50;
 
 export type Bucket = { readonly name: string; readonly lease: bigint };
 /** `by` jobs more (or fewer) in this phase. Jobs that are over are counted in the bucket whose lease takes them away. */
-export type CountChange = { readonly queueId: string; readonly phase: JobPhase; readonly by: number; readonly bucket?: Bucket };
-export type LaneWrite = { readonly compares: readonly Compare[]; readonly ops: readonly Op[]; readonly counts: readonly CountChange[] };
+export type CountChange = {
+  readonly queueId: string;
+  readonly phase: JobPhase;
+  readonly by: number;
+  readonly bucket?: Bucket;
+};
+export type LaneWrite = {
+  readonly compares: readonly Compare[];
+  readonly ops: readonly Op[];
+  readonly counts: readonly CountChange[];
+};
 export type LaneResult = Extract<CommitResult, { ok: true }> | { readonly ok: false };
 
 export type Lane = {
@@ -32,7 +41,10 @@ export type Lane = {
    * Commits when all compares hold; `{ ok: false }`: one does not, nothing was written. With `untilSure` it goes on for as long as the outcome is
    * unknown, until the signal aborts; else throws what `commit` throws. Never called while a write is under way.
    */
-  readonly write: (write: LaneWrite, options: { readonly signal: AbortSignal; readonly untilSure: boolean }) => Promise<LaneResult>;
+  readonly write: (
+    write: LaneWrite,
+    options: { readonly signal: AbortSignal; readonly untilSure: boolean },
+  ) => Promise<LaneResult>;
 };
 
 const CountSchema = z.record(z.string(), z.number().int());
@@ -48,13 +60,23 @@ export const createLane = (etcd: LaneEtcd, name: string): Lane => {
   const own = randomHex(8);
   let writes = 0;
 
-  const attempt = async ({ compares, ops, counts }: LaneWrite, mark: Uint8Array, signal: AbortSignal): Promise<LaneResult | 'again'> => {
+  const attempt = async (
+    { compares, ops, counts }: LaneWrite,
+    mark: Uint8Array,
+    signal: AbortSignal,
+  ): Promise<LaneResult | 'again'> => {
     const at = state ?? (await readState(etcd, name, signal));
     state = at;
     const changed = changedCounts(at, name, counts);
     const unmoved: Compare = { kind: 'mod-revision', key: laneKey, equals: at.modRevision };
-    const countOps = [...changed].map(([key, { values, lease }]): Op => ({ kind: 'put', key, value: Buffer.from(JSON.stringify(values)), lease }));
-    const txn = { compares: [unmoved, ...compares], then: [{ kind: 'put' as const, key: laneKey, value: mark }, ...ops, ...countOps], reads: [laneKey] };
+    const countOps = [...changed].map(
+      ([key, { values, lease }]): Op => ({ kind: 'put', key, value: Buffer.from(JSON.stringify(values)), lease }),
+    );
+    const txn = {
+      compares: [unmoved, ...compares],
+      then: [{ kind: 'put' as const, key: laneKey, value: mark }, ...ops, ...countOps],
+      reads: [laneKey],
+    };
     const applied = (revision: bigint): LaneResult => {
       for (const [key, count] of changed) at.counts.set(key, count);
       at.modRevision = revision;
@@ -77,7 +99,10 @@ export const createLane = (etcd: LaneEtcd, name: string): Lane => {
 
   return {
     write: async (write, { signal, untilSure }) => {
-      if (isBusy) throw new AppError('INTERNAL', { message: 'a job writer received a second write before the first one finished' });
+      if (isBusy)
+        throw new AppError('INTERNAL', {
+          message: 'a job writer received a second write before the first one finished',
+        });
       isBusy = true;
       writes += 1;
       // The same for all copies: whichever of them applied, it is known again.
@@ -141,7 +166,8 @@ const changedCounts = (state: State, lane: string, changes: readonly CountChange
   }
   // As many have begun as have ended: the usual thing under load.
   for (const [key, { values }] of changed)
-    if (Object.keys(values).every((phase) => values[phase] === state.counts.get(key)?.values[phase])) changed.delete(key);
+    if (Object.keys(values).every((phase) => values[phase] === state.counts.get(key)?.values[phase]))
+      changed.delete(key);
   return changed;
 };
 

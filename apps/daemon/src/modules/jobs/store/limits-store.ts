@@ -5,16 +5,20 @@
  */
 import { queueIdIn } from '@quorate/core/jobs/job-id';
 import type { Compare, KeyValue, Op } from '@quorate/etcd/api';
+import { keys } from '../../../platform/store/keys';
 import { type KnownQueue, queueIdOfName } from './queues-store';
 import { encodeJson, queueCodec, type Step } from './records';
 import { type JobsEtcd, readClaims } from './worker-store';
-import { keys } from '../../../platform/store/keys';
 
 /** What must hold for a claim besides its own comparisons, and what it writes so that it goes on holding. */
 export type ClaimGuard = { readonly compares: readonly Compare[]; readonly ops: readonly Op[] };
 
 /** What runs of some queues, all their classes and all workers together, and the guards that were read before it was counted. */
-export type Running = { readonly counts: ReadonlyMap<string, number>; readonly guards: ReadonlyMap<string, bigint>; readonly revision: bigint };
+export type Running = {
+  readonly counts: ReadonlyMap<string, number>;
+  readonly guards: ReadonlyMap<string, bigint>;
+  readonly revision: bigint;
+};
 
 type Wish = {
   readonly queues: readonly string[];
@@ -23,13 +27,21 @@ type Wish = {
 };
 
 /** Counts from the claims: they are few, one for each hundred jobs that run. */
-export const readRunning = async (etcd: Pick<JobsEtcd, 'txn' | 'range'>, { queues, queueOf }: Wish, signal: AbortSignal): Promise<Running> => {
+export const readRunning = async (
+  etcd: Pick<JobsEtcd, 'txn' | 'range'>,
+  { queues, queueOf }: Wish,
+  signal: AbortSignal,
+): Promise<Running> => {
   // First the guards: whatever is claimed after this moment changes one.
-  const { gets, revision } = await etcd.txn({ compares: [], then: queues.map((queue) => ({ kind: 'get', key: keys.jobs.limit(queue) })) }, { signal });
+  const { gets, revision } = await etcd.txn(
+    { compares: [], then: queues.map((queue) => ({ kind: 'get', key: keys.jobs.limit(queue) })) },
+    { signal },
+  );
   const guards = new Map(queues.map((queue, at) => [queue, gets[at]?.modRevision ?? 0n]));
   const { claims } = await readClaims(etcd, {}, signal);
   const byClass = new Map<string, number>();
-  for (const { jobs } of claims) for (const { id } of jobs) byClass.set(queueIdIn(id), (byClass.get(queueIdIn(id)) ?? 0) + 1);
+  for (const { jobs } of claims)
+    for (const { id } of jobs) byClass.set(queueIdIn(id), (byClass.get(queueIdIn(id)) ?? 0) + 1);
   const isKnown = [...byClass.keys()].every((queueId) => queueOf(queueId) !== null);
   const fresh = isKnown ? new Map<string, string>() : await readNames(etcd, signal);
   const counts = new Map(queues.map((queue) => [queue, 0]));
@@ -57,10 +69,18 @@ const readNames = async (etcd: Pick<JobsEtcd, 'range'>, signal: AbortSignal): Pr
 /** What a claim compares and writes: the rules of each queue as they are known here, and the guards of the limited ones. */
 export const claimGuard = (rules: readonly KnownQueue[], guards: ReadonlyMap<string, bigint>): ClaimGuard => ({
   compares: [
-    ...rules.map(({ name, modRevision }): Compare => ({ kind: 'mod-revision', key: keys.jobs.queue(queueIdOfName(name)), equals: modRevision })),
+    ...rules.map(
+      ({ name, modRevision }): Compare => ({
+        kind: 'mod-revision',
+        key: keys.jobs.queue(queueIdOfName(name)),
+        equals: modRevision,
+      }),
+    ),
     ...[...guards].map(([queue, equals]): Compare => ({ kind: 'mod-revision', key: keys.jobs.limit(queue), equals })),
   ],
-  ops: [...guards.keys()].map((queue): Op => ({ kind: 'put', key: keys.jobs.limit(queue), value: encodeJson({ v: 1 }) })),
+  ops: [...guards.keys()].map(
+    (queue): Op => ({ kind: 'put', key: keys.jobs.limit(queue), value: encodeJson({ v: 1 }) }),
+  ),
 });
 
 /** Rides in the transaction that ends jobs of limited queues: whoever waits for their places hears of it. */
@@ -70,7 +90,11 @@ export const freedStep = (queues: readonly string[]): Step => ({
 });
 
 /** The same for whoever does not follow the rules of queues: of these (names), those that are limited now. */
-export const readFreedStep = async (etcd: Pick<JobsEtcd, 'txn'>, queues: Iterable<string>, signal: AbortSignal): Promise<Step> => {
+export const readFreedStep = async (
+  etcd: Pick<JobsEtcd, 'txn'>,
+  queues: Iterable<string>,
+  signal: AbortSignal,
+): Promise<Step> => {
   const names = [...new Set(queues)];
   if (names.length === 0) return freedStep([]);
   const reads = names.map((name): Op => ({ kind: 'get', key: keys.jobs.queue(queueIdOfName(name)) }));

@@ -1,7 +1,17 @@
 import { JOB_LOG_MAX_BYTES } from '@quorate/core/api/job-log';
 import { describe, expect, it } from 'vitest';
-import { bytesOfTail, EMPTY_LOG, isFarFromBound, isTailGood, LOG_CHUNK_BYTES, LOG_TRIM_MAX, type LogTail, logChunkCodec, planAppend } from './log-plan';
 import { keys } from '../../../platform/store/keys';
+import {
+  bytesOfTail,
+  EMPTY_LOG,
+  isFarFromBound,
+  isTailGood,
+  LOG_CHUNK_BYTES,
+  LOG_TRIM_MAX,
+  type LogTail,
+  logChunkCodec,
+  planAppend,
+} from './log-plan';
 
 const ID = 'abc1234010000000000';
 const line = (text: string) => ({ atMs: 1, stream: 'out' as const, text });
@@ -10,7 +20,18 @@ const append = (tail: LogTail, texts: readonly string[], part: { attempt?: numbe
 const putsOf = ({ ops }: ReturnType<typeof append>) =>
   ops.flatMap((op) =>
     op.kind === 'put'
-      ? [{ key: op.key, chunk: logChunkCodec.decode({ key: op.key, value: op.value, createRevision: 1n, modRevision: 1n, lease: 7n }).value }]
+      ? [
+          {
+            key: op.key,
+            chunk: logChunkCodec.decode({
+              key: op.key,
+              value: op.value,
+              createRevision: 1n,
+              modRevision: 1n,
+              lease: 7n,
+            }).value,
+          },
+        ]
       : [],
   );
 const deletesOf = ({ ops }: ReturnType<typeof append>) => ops.flatMap((op) => (op.kind === 'delete' ? [op.key] : []));
@@ -44,7 +65,9 @@ describe('lines behind others', () => {
   it('open another chunk for another attempt, and go on counting', () => {
     const tail = append(EMPTY_LOG, ['one', 'two']).after(5n);
     const plan = append(tail, ['three'], { attempt: 2 });
-    expect(putsOf(plan)).toMatchObject([{ key: keys.jobs.logChunk(ID, 3), chunk: { attempt: 2, before: bytesOfTail(tail) } }]);
+    expect(putsOf(plan)).toMatchObject([
+      { key: keys.jobs.logChunk(ID, 3), chunk: { attempt: 2, before: bytesOfTail(tail) } },
+    ]);
     expect(plan.compares).toHaveLength(2);
   });
 

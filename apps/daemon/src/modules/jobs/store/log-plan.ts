@@ -3,8 +3,8 @@
  * thousands of keys; beyond its bound a log loses its oldest chunks.
  */
 import { JOB_LOG_MAX_BYTES, type JobLogLine } from '@quorate/core/api/job-log';
-import { z } from 'zod';
 import type { Compare, Op } from '@quorate/etcd/api';
+import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
 
@@ -41,7 +41,13 @@ export type LogTail = {
 };
 export const EMPTY_LOG: LogTail = { last: null, oldest: [], isWhole: true };
 
-export type LogAppend = { readonly id: string; readonly attempt: number; readonly lines: readonly LogLine[]; readonly lost: number; readonly lease: bigint };
+export type LogAppend = {
+  readonly id: string;
+  readonly attempt: number;
+  readonly lines: readonly LogLine[];
+  readonly lost: number;
+  readonly lease: bigint;
+};
 export type LogPlan = {
   readonly compares: readonly Compare[];
   readonly ops: readonly Op[];
@@ -58,7 +64,8 @@ export const isFarFromBound = (tail: LogTail): boolean => bytesOfTail(tail) + 6 
 export const sizeOfLine = (text: string): number => Buffer.byteLength(text) + LINE_BYTES;
 
 /** Bytes of everything the log ever held. */
-export const bytesOfTail = ({ last }: LogTail): number => (last === null ? 0 : last.chunk.before + sizeOfLines(last.chunk.lines));
+export const bytesOfTail = ({ last }: LogTail): number =>
+  last === null ? 0 : last.chunk.before + sizeOfLines(last.chunk.lines);
 
 /** The writes that add these lines behind the tail. They hold only while the log ends as the tail says. */
 export const planAppend = (tail: LogTail, append: LogAppend): LogPlan => {
@@ -68,12 +75,26 @@ export const planAppend = (tail: LogTail, append: LogAppend): LogPlan => {
   const last = chunks.at(-1);
   if (first === undefined || last === undefined) return { compares: [], ops: [], after: () => tail };
   const isGrown = first.seq === tail.last?.seq;
-  const places = [...tail.oldest, ...chunks.slice(isGrown ? 1 : 0).map(({ seq, chunk }) => ({ seq, before: chunk.before }))];
+  const places = [
+    ...tail.oldest,
+    ...chunks.slice(isGrown ? 1 : 0).map(({ seq, chunk }) => ({ seq, before: chunk.before })),
+  ];
   const total = last.chunk.before + sizeOfLines(last.chunk.lines);
-  const gone = places.filter(({ seq, before }) => seq < first.seq && total - before > JOB_LOG_MAX_BYTES).slice(0, LOG_TRIM_MAX);
-  const puts = chunks.map(({ seq, chunk }): Op => ({ kind: 'put', key: keys.jobs.logChunk(id, seq), value: logChunkCodec.encode(chunk), lease }));
+  const gone = places
+    .filter(({ seq, before }) => seq < first.seq && total - before > JOB_LOG_MAX_BYTES)
+    .slice(0, LOG_TRIM_MAX);
+  const puts = chunks.map(
+    ({ seq, chunk }): Op => ({
+      kind: 'put',
+      key: keys.jobs.logChunk(id, seq),
+      value: logChunkCodec.encode(chunk),
+      lease,
+    }),
+  );
   const compares: Compare[] = [
-    ...(tail.last === null ? [] : [{ kind: 'mod-revision' as const, key: keys.jobs.logChunk(id, tail.last.seq), equals: tail.last.modRevision }]),
+    ...(tail.last === null
+      ? []
+      : [{ kind: 'mod-revision' as const, key: keys.jobs.logChunk(id, tail.last.seq), equals: tail.last.modRevision }]),
     ...(isGrown ? [] : [{ kind: 'mod-revision' as const, key: keys.jobs.logChunk(id, first.seq), equals: 0n }]),
   ];
   return {
@@ -95,7 +116,8 @@ const chunksOf = (tail: LogTail, { attempt, lines, lost }: LogAppend): readonly 
   const { last } = tail;
   const lostBefore = last?.chunk.lost ?? 0;
   const nextSeq = last === null ? 1 : last.seq + last.chunk.lines.length;
-  const isGrowing = last !== null && last.chunk.attempt === attempt && sizeOfLines(last.chunk.lines) < GROWS_BELOW_BYTES;
+  const isGrowing =
+    last !== null && last.chunk.attempt === attempt && sizeOfLines(last.chunk.lines) < GROWS_BELOW_BYTES;
   const open = (seq: number, before: number) => ({ seq, before, size: 0, lines: [] as LogChunk['lines'] });
   let now = isGrowing
     ? { seq: last.seq, before: last.chunk.before, size: sizeOfLines(last.chunk.lines), lines: [...last.chunk.lines] }
@@ -110,7 +132,10 @@ const chunksOf = (tail: LogTail, { attempt, lines, lost }: LogAppend): readonly 
     now.lines.push([atMs, stream, text]);
     now.size += size;
   }
-  return all.map(({ seq, before, lines: held }) => ({ seq, chunk: { v: 1, attempt, before, lost: lostBefore + lost, lines: held } }));
+  return all.map(({ seq, before, lines: held }) => ({
+    seq,
+    chunk: { v: 1, attempt, before, lost: lostBefore + lost, lines: held },
+  }));
 };
 
 const sizeOfLines = (lines: LogChunk['lines']): number => lines.reduce((sum, [, , text]) => sum + sizeOfLine(text), 0);

@@ -3,9 +3,9 @@ import type { JobLogLine } from '@quorate/core/api/job-log';
 import { timeOfText } from '@quorate/core/jobs/job-id';
 import type { KeyValue, Op } from '@quorate/etcd/api';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
+import { keys } from '../../../platform/store/keys';
 import { EMPTY_LOG, LOG_TRIM_MAX, type LogTail, logChunkCodec } from './log-plan';
 import type { JobsEtcd } from './worker-store';
-import { keys } from '../../../platform/store/keys';
 
 type ReadEtcd = Pick<JobsEtcd, 'range' | 'status'>;
 
@@ -13,7 +13,11 @@ type ReadEtcd = Pick<JobsEtcd, 'range' | 'status'>;
 const CHUNKS_AT_ONCE = 16;
 
 /** The end of a log, for the next write. Two small reads, however long the log is. Null: it cannot be read, so nothing can follow. */
-export const readLogTail = async (etcd: Pick<JobsEtcd, 'range'>, id: string, signal: AbortSignal): Promise<LogTail | null> => {
+export const readLogTail = async (
+  etcd: Pick<JobsEtcd, 'range'>,
+  id: string,
+  signal: AbortSignal,
+): Promise<LogTail | null> => {
   const prefix = keys.jobs.logs(id);
   const { kvs, revision } = await etcd.range({ prefix, limit: 1, order: 'descending' }, { signal });
   const [kv] = kvs;
@@ -38,7 +42,11 @@ export type LogPage = {
 };
 
 /** The lines behind number `after`, oldest first, as of one revision. A chunk that cannot be read is left out. */
-export const readLog = async (etcd: ReadEtcd, wish: { id: string; after: number; limit: number }, signal: AbortSignal): Promise<LogPage> => {
+export const readLog = async (
+  etcd: ReadEtcd,
+  wish: { id: string; after: number; limit: number },
+  signal: AbortSignal,
+): Promise<LogPage> => {
   const { id } = wish;
   const prefix = keys.jobs.logs(id);
   const { kvs: places, revision } = await confirmedRead(etcd, () => etcd.range({ prefix, keysOnly: true }, { signal }));
@@ -58,14 +66,20 @@ export const readLog = async (etcd: ReadEtcd, wish: { id: string; after: number;
 };
 
 /** One item for each write to the log from a revision on, until the signal aborts. */
-export const followLog = async function* (etcd: Pick<JobsEtcd, 'watch'>, at: { id: string; fromRevision: bigint }, signal: AbortSignal) {
+export const followLog = async function* (
+  etcd: Pick<JobsEtcd, 'watch'>,
+  at: { id: string; fromRevision: bigint },
+  signal: AbortSignal,
+) {
   for await (const { events } of etcd.watch({ prefix: keys.jobs.logs(at.id), fromRevision: at.fromRevision, signal }))
     if (events.some(({ kind }) => kind === 'put')) yield 'changed' as const;
 };
 
 /** What takes a log away, the oldest chunks first. */
 export const dropLog = async (etcd: Pick<JobsEtcd, 'range'>, id: string, signal: AbortSignal): Promise<readonly Op[]> =>
-  (await etcd.range({ prefix: keys.jobs.logs(id), keysOnly: true }, { signal })).kvs.map(({ key }): Op => ({ kind: 'delete', key }));
+  (await etcd.range({ prefix: keys.jobs.logs(id), keysOnly: true }, { signal })).kvs.map(
+    ({ key }): Op => ({ kind: 'delete', key }),
+  );
 
 const seqOf = ({ key }: KeyValue): number => timeOfText(key.slice(key.lastIndexOf('/') + 1));
 
@@ -81,5 +95,11 @@ const linesOf = (kv: KeyValue): readonly JobLogLine[] => {
   const chunk = chunkOf(kv);
   if (chunk === null) return [];
   const first = seqOf(kv);
-  return chunk.lines.map(([atMs, stream, text], at) => ({ seq: first + at, at: new Date(atMs).toISOString(), attempt: chunk.attempt, stream, text }));
+  return chunk.lines.map(([atMs, stream, text], at) => ({
+    seq: first + at,
+    at: new Date(atMs).toISOString(),
+    attempt: chunk.attempt,
+    stream,
+    text,
+  }));
 };

@@ -5,10 +5,10 @@
 import { allShards, idInPage, pageOf, parseJobId, queueIdIn, TIME_CHARS } from '@quorate/core/jobs/job-id';
 import { listSlots, runsOf, type Slots } from '@quorate/core/jobs/slots';
 import type { KeyValue, WatchEvent } from '@quorate/etcd/api';
+import { keys } from '../../../platform/store/keys';
 import type { LaneWrite } from './lane';
 import { decodeJob, drop, type Home, joinWrites, openCodec, putOpen, readOrNull, unchanged } from './records';
 import { type Held, type JobsEtcd, readClaims } from './worker-store';
-import { keys } from '../../../platform/store/keys';
 
 /** Slots of a page, or one job, as they were seen. */
 export type Entry = Pick<KeyValue, 'key' | 'modRevision'> & {
@@ -38,7 +38,17 @@ export const entryOf = (kv: KeyValue): Entry | null => {
 export const liveEntryOf = (kv: KeyValue, freeAt: bigint): Entry => {
   const { key, modRevision } = kv;
   const { kind = UNKNOWN, attempts = 0, timeoutMs } = readOrNull(kv, decodeJob) ?? {};
-  return { key, modRevision, id: keys.jobs.idOfLive(key), home: 'live', kind, attempt: attempts + 1, timeoutMs, slots: ALONE, freeAt };
+  return {
+    key,
+    modRevision,
+    id: keys.jobs.idOfLive(key),
+    home: 'live',
+    kind,
+    attempt: attempts + 1,
+    timeoutMs,
+    slots: ALONE,
+    freeAt,
+  };
 };
 
 /** The jobs in these slots of it. */
@@ -60,7 +70,10 @@ export const takeFrom = (takings: readonly Taking[], rivals = ''): LaneWrite => 
   // An older worker claims from the shards that it owns, and compares nothing else. So it loses these: it takes them again, and then reads all claims.
   const shards = new Set(takings.map(({ entry }) => parseJobId(entry.id)?.shard ?? ''));
   const ops = [...shards].map((shard) => drop(keys.jobs.owner(shard)));
-  return joinWrites([{ compares }, { compares: [{ kind: 'none-created-after', prefix: `${keys.jobs.olderClaims}${rivals}`, revision: freeAt }], ops }]);
+  return joinWrites([
+    { compares },
+    { compares: [{ kind: 'none-created-after', prefix: `${keys.jobs.olderClaims}${rivals}`, revision: freeAt }], ops },
+  ]);
 };
 
 /** The first entries of a class behind a key, as of one revision. */
@@ -72,7 +85,8 @@ export const readOpen = async (
   const prefix = keys.jobs.opensOf(queueId);
   // etcd counts all keys of a range, however few it is asked for. So it is asked for those of the next second first, then of the next half an hour: what
   // they have in common is all of the time in their key but its last two digits, or four.
-  const bounds = after === prefix ? [] : [2, 4].map((digits) => `${after.slice(0, prefix.length + 1 + TIME_CHARS - digits)}~`);
+  const bounds =
+    after === prefix ? [] : [2, 4].map((digits) => `${after.slice(0, prefix.length + 1 + TIME_CHARS - digits)}~`);
   const kvs: KeyValue[] = [];
   let from = `${after}\0`;
   let revision: bigint | undefined;
@@ -90,21 +104,36 @@ export const readOpen = async (
 const LIVE_AT_ONCE = { all: 256, each: 32 };
 
 /** The first jobs in `live/` that nobody has claimed, by class. In few steps: the older what it says, the likelier that a claim is refused. */
-export const readLive = async (etcd: Pick<JobsEtcd, 'range'>, signal: AbortSignal): Promise<ReadonlyMap<string, readonly Entry[]>> => {
+export const readLive = async (
+  etcd: Pick<JobsEtcd, 'range'>,
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, readonly Entry[]>> => {
   const { claims, revision } = await readClaims(etcd, {}, signal);
-  const claimed = new Set(claims.flatMap(({ jobs }) => jobs.flatMap(({ id, home }) => (home === 'live' ? [keys.jobs.live(id)] : []))));
-  const free = (kvs: readonly KeyValue[]): Entry[] => kvs.filter(({ key }) => !claimed.has(key)).map((kv) => liveEntryOf(kv, revision));
+  const claimed = new Set(
+    claims.flatMap(({ jobs }) => jobs.flatMap(({ id, home }) => (home === 'live' ? [keys.jobs.live(id)] : []))),
+  );
+  const free = (kvs: readonly KeyValue[]): Entry[] =>
+    kvs.filter(({ key }) => !claimed.has(key)).map((kv) => liveEntryOf(kv, revision));
   const readShard = async (prefix: string, from = prefix): Promise<Entry[]> => {
     const limit = LIVE_AT_ONCE.each + [...claimed].filter((key) => key.startsWith(prefix)).length;
     const { kvs, more } = await etcd.range({ prefix, from, limit, revision }, { signal });
     // Of a class that had the range to itself there is enough.
     const [first, last] = [kvs[0], kvs.at(-1)].map((kv) => kv?.key.slice(0, kv.key.lastIndexOf('/') + 1));
-    return [...free(kvs), ...(more ? await readShard(prefix, first === last ? `${last}~` : `${kvs.at(-1)?.key}\0`) : [])];
+    return [
+      ...free(kvs),
+      ...(more ? await readShard(prefix, first === last ? `${last}~` : `${kvs.at(-1)?.key}\0`) : []),
+    ];
   };
-  const all = await etcd.range({ prefix: keys.jobs.lives, limit: LIVE_AT_ONCE.all + claimed.size, revision }, { signal });
-  const entries = all.more ? (await Promise.all(allShards().map((shard) => readShard(keys.jobs.shard(shard))))).flat() : free(all.kvs);
+  const all = await etcd.range(
+    { prefix: keys.jobs.lives, limit: LIVE_AT_ONCE.all + claimed.size, revision },
+    { signal },
+  );
+  const entries = all.more
+    ? (await Promise.all(allShards().map((shard) => readShard(keys.jobs.shard(shard))))).flat()
+    : free(all.kvs);
   const byClass = new Map<string, Entry[]>();
-  for (const entry of entries) if (byClass.get(queueIdIn(entry.id))?.push(entry) === undefined) byClass.set(queueIdIn(entry.id), [entry]);
+  for (const entry of entries)
+    if (byClass.get(queueIdIn(entry.id))?.push(entry) === undefined) byClass.set(queueIdIn(entry.id), [entry]);
   return byClass;
 };
 
@@ -116,5 +145,6 @@ export const followReady = async function* (
 ): AsyncGenerator<readonly WatchEvent[] | null> {
   const { revision } = await etcd.range({ prefix: keys.jobs.workers, keysOnly: true, limit: 1 }, { signal });
   yield null;
-  for await (const { events } of etcd.watch({ prefix: keys.jobs[among], fromRevision: revision + 1n, signal })) yield events;
+  for await (const { events } of etcd.watch({ prefix: keys.jobs[among], fromRevision: revision + 1n, signal }))
+    yield events;
 };

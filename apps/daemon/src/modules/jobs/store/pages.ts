@@ -7,8 +7,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { pageOf, slotOf } from '@quorate/core/jobs/job-id';
 import { type JobRecord, type PageHead, PageHeadSchema } from '@quorate/core/jobs/job-record';
 import type { KeyValue } from '@quorate/etcd/api';
-import { asStored, decodeJob, encodeJson, type Home, isRecord, jsonOf, readOrNull } from './records';
 import { keys } from '../../../platform/store/keys';
+import { asStored, decodeJob, encodeJson, type Home, isRecord, jsonOf, readOrNull } from './records';
 
 /** A page takes no further job when its lines have so many characters. */
 export const PAGE_CHARS = 128_000;
@@ -34,7 +34,10 @@ export const textInPage = ({ createdAtMs, payload, sealed }: JobRecord): string 
   `${createdAtMs},${JSON.stringify(payload)}${sealed === undefined ? '' : `,${JSON.stringify(sealed)}`}`;
 
 /** `texts`: of `textInPage`, in the order of slots. */
-export const encodePage = ({ v, kind, queue, createdBy, retry, timeoutMs, replica }: PageHead, texts: readonly string[]): Uint8Array => {
+export const encodePage = (
+  { v, kind, queue, createdBy, retry, timeoutMs, replica }: PageHead,
+  texts: readonly string[],
+): Uint8Array => {
   const head = JSON.stringify({ v, kind, queue, createdBy, retry, timeoutMs, replica }).slice(0, -1);
   return Buffer.from(`${head}${OPENS}\n${texts.map((text, slot) => `[${slot},${text}]`).join(',\n')}\n${CLOSES}`);
 };
@@ -43,7 +46,8 @@ export const encodePage = ({ v, kind, queue, createdBy, retry, timeoutMs, replic
 type Page = { readonly head: PageHead | null; readonly lines: readonly string[] };
 
 const readPage = (value: Uint8Array | undefined): Page => {
-  const lines = value === undefined ? [] : Buffer.from(value.buffer, value.byteOffset, value.length).toString().split('\n');
+  const lines =
+    value === undefined ? [] : Buffer.from(value.buffer, value.byteOffset, value.length).toString().split('\n');
   return { head: PageHeadSchema.safeParse(jsonOf(`${lines[0]}${CLOSES}`)).data ?? null, lines };
 };
 
@@ -62,10 +66,28 @@ const lineOf = (lines: readonly string[], slot: number): string => {
 
 const jobIn = (head: PageHead | null, line: string, slot: number): JobRecord | null => {
   const { 1: createdAtMs, 2: payload, 3: sealed } = fieldsOf(line, slot) ?? [];
-  if (head === null || typeof createdAtMs !== 'number' || !isRecord(payload) || (sealed !== undefined && typeof sealed !== 'string')) return null;
+  if (
+    head === null ||
+    typeof createdAtMs !== 'number' ||
+    !isRecord(payload) ||
+    (sealed !== undefined && typeof sealed !== 'string')
+  )
+    return null;
   const { v, kind, queue, createdBy, retry, timeoutMs, replica } = head;
   // A payload is JSON because its line is.
-  return { v, kind, queue, payload: payload as JobRecord['payload'], sealed, createdAtMs, createdBy, attempts: 0, retry, timeoutMs, replica };
+  return {
+    v,
+    kind,
+    queue,
+    payload: payload as JobRecord['payload'],
+    sealed,
+    createdAtMs,
+    createdBy,
+    attempts: 0,
+    retry,
+    timeoutMs,
+    replica,
+  };
 };
 
 /** Throws RECORD_UNREADABLE unless each job that is left in it can be read. */
@@ -73,7 +95,9 @@ export const checkPage = ({ key, value }: KeyValue): void => {
   const page = readPage(value);
   const isWhole = page.lines
     .slice(1, -1)
-    .every((line, slot) => fieldsOf(line, slot)?.length === 1 || jobIn(page.head, lineOf(page.lines, slot), slot) !== null);
+    .every(
+      (line, slot) => fieldsOf(line, slot)?.length === 1 || jobIn(page.head, lineOf(page.lines, slot), slot) !== null,
+    );
   if (page.head === null || page.lines.at(-1) !== CLOSES || !isWhole)
     throw new AppError('RECORD_UNREADABLE', { message: `the stored job batch ${key} is corrupt`, data: { key } });
 };
@@ -81,7 +105,9 @@ export const checkPage = ({ key, value }: KeyValue): void => {
 /** The page with nothing of this job but its slot; null: nothing is left of any. */
 export const pageWithout = (value: Uint8Array, slot: number): Uint8Array | null => {
   const { lines } = readPage(value);
-  const left = lines.map((line, at) => (line.startsWith(`[${slot},`) && at > 0 ? `[${slot}]${line.endsWith(',') ? ',' : ''}` : line));
+  const left = lines.map((line, at) =>
+    line.startsWith(`[${slot},`) && at > 0 ? `[${slot}]${line.endsWith(',') ? ',' : ''}` : line,
+  );
   const isEmpty = left.length > 2 && left.slice(1, -1).every((line) => /^\[\d+\],?$/.test(line));
   return isEmpty ? null : Buffer.from(left.join('\n'));
 };
@@ -89,10 +115,15 @@ export const pageWithout = (value: Uint8Array, slot: number): Uint8Array | null 
 type Housed = { readonly id: string; readonly home: Home };
 
 /** The key of what holds the record of a job. */
-export const homeKeyOf = ({ id, home }: Housed): string => (home === 'page' ? keys.jobs.page(pageOf(id)) : keys.jobs[home](id));
+export const homeKeyOf = ({ id, home }: Housed): string =>
+  home === 'page' ? keys.jobs.page(pageOf(id)) : keys.jobs[home](id);
 
 /** A job as it was read. `record` null: it cannot be; `rest` is what there is of it then, null when a record of its own is gone. */
-export type Loaded = { readonly record: JobRecord | null; readonly sizeBytes: number; readonly rest: Uint8Array | null };
+export type Loaded = {
+  readonly record: JobRecord | null;
+  readonly sizeBytes: number;
+  readonly rest: Uint8Array | null;
+};
 
 /** Reads jobs out of values that were fetched by `homeKeyOf`; a page is taken apart once for those that follow each other. */
 export const createLoader = (values: ReadonlyMap<string, Uint8Array>): ((job: Housed) => Loaded) => {
@@ -101,7 +132,11 @@ export const createLoader = (values: ReadonlyMap<string, Uint8Array>): ((job: Ho
   return (job) => {
     if (job.home !== 'page') {
       const value = values.get(homeKeyOf(job)) ?? null;
-      return { record: readOrNull(value && asStored(job.id, value), decodeJob), sizeBytes: value?.length ?? 0, rest: value };
+      return {
+        record: readOrNull(value && asStored(job.id, value), decodeJob),
+        sizeBytes: value?.length ?? 0,
+        rest: value,
+      };
     }
     if (name === '' || !job.id.startsWith(name)) {
       name = pageOf(job.id);
@@ -111,6 +146,10 @@ export const createLoader = (values: ReadonlyMap<string, Uint8Array>): ((job: Ho
     const line = lineOf(page.lines, slot);
     const record = jobIn(page.head, line, slot);
     // A character takes three bytes at most.
-    return { record, sizeBytes: 3 * line.length, rest: record === null ? encodeJson({ ...page.head, page: name, line }) : null };
+    return {
+      record,
+      sizeBytes: 3 * line.length,
+      rest: record === null ? encodeJson({ ...page.head, page: name, line }) : null,
+    };
   };
 };

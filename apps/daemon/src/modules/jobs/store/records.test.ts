@@ -1,6 +1,6 @@
 import { changeJob, overRecordOf } from '@quorate/core/jobs/job-record';
-import { describe, expect, it } from 'vitest';
 import { text } from '@quorate/etcd/testing/bytes';
+import { describe, expect, it } from 'vitest';
 import { decodeJob, encodeJson } from './records';
 
 const fresh = {
@@ -27,9 +27,20 @@ describe('the record of a job', () => {
     const job = read({ ...fresh, strange: 1, retry: { ...fresh.retry, pause: 'long' } });
     expect(JSON.parse(JSON.stringify(job))).toEqual(fresh);
 
-    const tried = changeJob(job, { attempts: 1, history: undefined, error: undefined, lost: undefined, runAtMs: undefined });
+    const tried = changeJob(job, {
+      attempts: 1,
+      history: undefined,
+      error: undefined,
+      lost: undefined,
+      runAtMs: undefined,
+    });
     const over = overRecordOf(tried, { phase: 'succeeded', startedAtMs: 6, endedAtMs: 7, result: null, fence: '8' });
-    expect(JSON.parse(text(encodeJson(over)))).toMatchObject({ phase: 'succeeded', attempts: 1, strange: 1, retry: { attempts: 25, pause: 'long' } });
+    expect(JSON.parse(text(encodeJson(over)))).toMatchObject({
+      phase: 'succeeded',
+      attempts: 1,
+      strange: 1,
+      retry: { attempts: 25, pause: 'long' },
+    });
   });
 
   const broken: readonly object[] = [

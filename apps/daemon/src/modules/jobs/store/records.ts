@@ -17,9 +17,9 @@ import {
 } from '@quorate/core/jobs/job-record';
 import { withUnknown } from '@quorate/core/versions/unknown-fields';
 import type { Compare, KeyValue, Op } from '@quorate/etcd/api';
-import type { Bucket, CountChange, LaneWrite } from './lane';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, type Stored } from '../../../platform/store/records';
+import type { Bucket, CountChange, LaneWrite } from './lane';
 
 /** Our own typed records need no check on their way out: at tens of thousands a second it would cost more than the write. */
 export const encodeJson = (record: object): Uint8Array => Buffer.from(JSON.stringify(withUnknown(record)));
@@ -33,7 +33,8 @@ export const decodeOver = (kv: KeyValue): Stored<OverRecord> => overCodec.decode
 /** `isReadable` false: it does not have the form that this version reads, and only what of it does is there. */
 export type SeenJob<R extends JobRecord = JobRecord> = { readonly record: R; readonly isReadable: boolean };
 /** For people: whatever was stored, they see that it is there, and can cancel and delete it. */
-export const seeJob = (id: string, kv: KeyValue): SeenJob => see(kv, decodeJob, () => JobRecordSchema.parse({ ...least(id), ...fitting(JobRecordSchema, kv) }));
+export const seeJob = (id: string, kv: KeyValue): SeenJob =>
+  see(kv, decodeJob, () => JobRecordSchema.parse({ ...least(id), ...fitting(JobRecordSchema, kv) }));
 export const seeOver = (id: string, phase: OverRecord['phase'], kv: KeyValue): SeenJob<OverRecord> =>
   see(kv, decodeOver, () => {
     const { createdAtMs, ...rest } = least(id);
@@ -47,7 +48,13 @@ const see = <R extends JobRecord>(kv: KeyValue, decode: (kv: KeyValue) => Stored
   } catch (error) {
     if (!isAppError(error, 'RECORD_UNREADABLE')) throw error;
     const why = isAppError(error.cause) ? error.cause.message : 'invalid format';
-    return { record: { ...rescue(), error: { code: error.code, message: `the job cannot run because its record is unreadable: ${why}` } }, isReadable: false };
+    return {
+      record: {
+        ...rescue(),
+        error: { code: error.code, message: `the job cannot run because its record is unreadable: ${why}` },
+      },
+      isReadable: false,
+    };
   }
 };
 
@@ -64,7 +71,10 @@ const least = (id: string) => ({
 });
 
 /** Those fields that have the form they should, each by itself. */
-const fitting = (schema: typeof JobRecordSchema | typeof OverRecordSchema, { value }: KeyValue): Readonly<Record<string, unknown>> => {
+const fitting = (
+  schema: typeof JobRecordSchema | typeof OverRecordSchema,
+  { value }: KeyValue,
+): Readonly<Record<string, unknown>> => {
   const raw = jsonOf(new TextDecoder().decode(value));
   if (!isRecord(raw)) return {};
   return Object.fromEntries(
@@ -83,7 +93,8 @@ export const jsonOf = (text: string): unknown => {
     return undefined;
   }
 };
-export const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> => typeof value === 'object' && value !== null && !Array.isArray(value);
+export const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /** Null where there is none, or it cannot be read. */
 export const readOrNull = <T>(kv: KeyValue | null | undefined, decode: (kv: KeyValue) => Stored<T>): T | null => {
@@ -95,7 +106,13 @@ export const readOrNull = <T>(kv: KeyValue | null | undefined, decode: (kv: KeyV
 };
 
 /** Bytes as if they were read. */
-export const asStored = (key: string, value: Uint8Array): KeyValue => ({ key, value, createRevision: 0n, modRevision: 0n, lease: 0n });
+export const asStored = (key: string, value: Uint8Array): KeyValue => ({
+  key,
+  value,
+  createRevision: 0n,
+  modRevision: 0n,
+  lease: 0n,
+});
 
 export const claimCodec = createCodec(ClaimRecordSchema);
 export const queueCodec = createCodec(QueueRecordSchema);
@@ -118,13 +135,19 @@ export type Home = 'page' | OwnHome;
 export type OwnHome = 'own' | 'live';
 
 /** Lets a page or a job be claimed. */
-export const putOpen = (id: string, open: OpenRecord): Op => ({ kind: 'put', key: keys.jobs.open(id), value: encodeJson(open) });
+export const putOpen = (id: string, open: OpenRecord): Op => ({
+  kind: 'put',
+  key: keys.jobs.open(id),
+  value: encodeJson(open),
+});
 
 /** A job with a record of its own that may be claimed from now on. */
 export const putReady = (id: string, record: JobRecord, home: OwnHome): Step => ({
   ops: [
     { kind: 'put', key: keys.jobs[home](id), value: encodeJson(record) },
-    ...(home === 'own' ? [putOpen(id, { v: 1, kind: record.kind, timeoutMs: record.timeoutMs, attempt: record.attempts + 1 })] : []),
+    ...(home === 'own'
+      ? [putOpen(id, { v: 1, kind: record.kind, timeoutMs: record.timeoutMs, attempt: record.attempts + 1 })]
+      : []),
   ],
   counts: [{ queueId: queueIdIn(id), phase: 'queued', by: 1 }],
 });
@@ -133,13 +156,18 @@ export const putReady = (id: string, record: JobRecord, home: OwnHome): Step => 
 export const putWaiting = (id: string, record: JobRecord, phase: 'scheduled' | 'retrying'): Step => ({
   ops: [
     { kind: 'put', key: keys.jobs.waiting(id), value: encodeJson(record) },
-    ...(record.awaits ?? []).map((dependency): Op => ({ kind: 'put', key: keys.jobs.dependent(dependency, id), value: encodeJson({ v: 1 }) })),
-    ...(record.awaits === undefined ? [{ kind: 'put' as const, key: keys.jobs.due(record.runAtMs ?? 0, id), value: encodeJson({ v: 1 }) }] : []),
+    ...(record.awaits ?? []).map(
+      (dependency): Op => ({ kind: 'put', key: keys.jobs.dependent(dependency, id), value: encodeJson({ v: 1 }) }),
+    ),
+    ...(record.awaits === undefined
+      ? [{ kind: 'put' as const, key: keys.jobs.due(record.runAtMs ?? 0, id), value: encodeJson({ v: 1 }) }]
+      : []),
   ],
   counts: [{ queueId: queueIdIn(id), phase, by: 1 }],
 });
 
-export const waitingPhase = (record: JobRecord): 'scheduled' | 'retrying' => (record.attempts > 0 ? 'retrying' : 'scheduled');
+export const waitingPhase = (record: JobRecord): 'scheduled' | 'retrying' =>
+  record.attempts > 0 ? 'retrying' : 'scheduled';
 
 /** Takes a waiting job away; its due time is part of the key. */
 export const dropWaiting = (id: string, record: JobRecord): Step => ({
@@ -173,7 +201,11 @@ export const putAside = (id: string, value: Uint8Array): Step => ({
 });
 
 export const drop = (key: string): Op => ({ kind: 'delete', key });
-export const unchanged = ({ key, modRevision }: Pick<KeyValue, 'key' | 'modRevision'>): Compare => ({ kind: 'mod-revision', key, equals: modRevision });
+export const unchanged = ({ key, modRevision }: Pick<KeyValue, 'key' | 'modRevision'>): Compare => ({
+  kind: 'mod-revision',
+  key,
+  equals: modRevision,
+});
 
 /** Several as one transaction. */
 export const joinWrites = (writes: readonly Partial<LaneWrite>[]): LaneWrite => ({

@@ -2,13 +2,23 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { pageOf, timeOfText, timeText } from '@quorate/core/jobs/job-id';
 import type { KeyValue, Op } from '@quorate/etcd/api';
+import { keys } from '../../../platform/store/keys';
 import { type EndDeps, endJobs, fitEndings, roomOf } from './end-store';
 import { LANE_BYTES_MAX, LANE_OPS_MAX, type Lane, type LaneWrite } from './lane';
 import { readFreedStep } from './limits-store';
 import { createLoader } from './pages';
-import { decodeJob, drop, dropWaiting, joinWrites, type OwnHome, putAside, putReady, readOrNull, unchanged } from './records';
+import {
+  decodeJob,
+  drop,
+  dropWaiting,
+  joinWrites,
+  type OwnHome,
+  putAside,
+  putReady,
+  readOrNull,
+  unchanged,
+} from './records';
 import { absent, type FoundClaim, type JobsEtcd, readClaims, readCrew, readHomes } from './worker-store';
-import { keys } from '../../../platform/store/keys';
 
 /** Jobs in one transaction; each takes up to five operations, its count among them. */
 const TOGETHER = 23;
@@ -29,7 +39,11 @@ export const readLostClaims = async (
 };
 
 /** Gives the jobs of a lost worker back to their queues; resolves to how many. Several workers may try at once: of them one writes. */
-export const recoverClaim = async (deps: TendDeps & EndDeps, found: FoundClaim, at: { nowMs: number; wasClusterAway: boolean }): Promise<number> => {
+export const recoverClaim = async (
+  deps: TendDeps & EndDeps,
+  found: FoundClaim,
+  at: { nowMs: number; wasClusterAway: boolean },
+): Promise<number> => {
   const { etcd, lane, signal } = deps;
   const end = { kind: 'worker-lost' as const, wasClusterAway: at.wasClusterAway };
   let claim = found;
@@ -41,7 +55,10 @@ export const recoverClaim = async (deps: TendDeps & EndDeps, found: FoundClaim, 
     const { write, rest } = await endJobs(deps, claim, endings);
     const queues = endings.flatMap(({ job }) => job.record?.queue ?? []);
     const gone = { compares: [absent(keys.jobs.worker(claim.worker))] };
-    const result = await lane.write(joinWrites([gone, write, await readFreedStep(etcd, queues, signal)]), { signal, untilSure: false });
+    const result = await lane.write(joinWrites([gone, write, await readFreedStep(etcd, queues, signal)]), {
+      signal,
+      untilSure: false,
+    });
     if (!result.ok) break;
     claim = { ...claim, jobs: rest, modRevision: result.revision };
   }
@@ -57,7 +74,10 @@ export const releaseDue = async (
   const waiting = kvs.map(({ key }) => ({ key, ...dueIn(key) }));
   const due = waiting.filter(({ atMs }) => atMs <= nowMs);
   if (due.length === 0) return waiting[0]?.atMs ?? null;
-  const { gets } = await etcd.txn({ compares: [], then: due.map(({ id }) => ({ kind: 'get', key: keys.jobs.waiting(id) })) }, { signal });
+  const { gets } = await etcd.txn(
+    { compares: [], then: due.map(({ id }) => ({ kind: 'get', key: keys.jobs.waiting(id) })) },
+    { signal },
+  );
   let bytes = 0;
   const writes = due.flatMap(({ key, id }, index) => {
     const kv = gets[index] ?? null;
@@ -69,12 +89,18 @@ export const releaseDue = async (
   return nowMs;
 };
 
-const dueStep = ({ key, id, home }: { key: string; id: string; home: OwnHome }, kv: KeyValue | null): Partial<LaneWrite> => {
+const dueStep = (
+  { key, id, home }: { key: string; id: string; home: OwnHome },
+  kv: KeyValue | null,
+): Partial<LaneWrite> => {
   const record = readOrNull(kv, decodeJob);
   if (kv !== null && record === null) return { ops: [drop(key), drop(kv.key), ...putAside(id, kv.value).ops] };
   if (record === null || keys.jobs.due(record.runAtMs ?? 0, id) !== key) return { ops: [drop(key)] };
   const { runAtMs, ...rest } = record;
-  return joinWrites([dropWaiting(id, record), putReady(id, runAtMs === undefined ? rest : { ...rest, readyAtMs: runAtMs }, home)]);
+  return joinWrites([
+    dropWaiting(id, record),
+    putReady(id, runAtMs === undefined ? rest : { ...rest, readyAtMs: runAtMs }, home),
+  ]);
 };
 
 const dueIn = (key: string): { readonly id: string; readonly atMs: number } => {
@@ -117,7 +143,10 @@ export const sweepPages = async (
       ]);
       const { gets, revision } = await etcd.txn({ compares: [], then }, { signal });
       const { claims, isWhole } = await readClaims(etcd, { revision }, signal);
-      if (!isWhole) throw new AppError('RECORD_UNREADABLE', { message: `job cleanup is paused because a record under ${keys.jobs.claims} is unreadable` });
+      if (!isWhole)
+        throw new AppError('RECORD_UNREADABLE', {
+          message: `job cleanup is paused because a record under ${keys.jobs.claims} is unreadable`,
+        });
       const claimed = new Set(claims.flatMap(({ jobs }) => jobs.map(({ id }) => pageOf(id))));
       const unnamed = pages.filter((page, index) => !gets[2 * index] && !gets[2 * index + 1] && !claimed.has(page));
       if (unnamed.length > 0) await at.write(joinWrites([{ ops: unnamed.map((page) => drop(keys.jobs.page(page))) }]));

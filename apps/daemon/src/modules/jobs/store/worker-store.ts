@@ -3,12 +3,15 @@ import { idInPage, pageOf, slotOf } from '@quorate/core/jobs/job-id';
 import type { WorkerRecord } from '@quorate/core/jobs/job-record';
 import { listSlots, runsOf } from '@quorate/core/jobs/slots';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
-import { homeKeyOf } from './pages';
-import { claimCodec, drop, encodeJson, type Home, readOrNull, unchanged, workerCodec } from './records';
 import { keys } from '../../../platform/store/keys';
 import { commit, grantLease } from '../../../platform/store/txn';
+import { homeKeyOf } from './pages';
+import { claimCodec, drop, encodeJson, type Home, readOrNull, unchanged, workerCodec } from './records';
 
-export type JobsEtcd = Pick<EtcdClient, 'txn' | 'status' | 'get' | 'range' | 'watch' | 'leaseGrant' | 'leaseRevoke' | 'leaseKeepAliveOnce'>;
+export type JobsEtcd = Pick<
+  EtcdClient,
+  'txn' | 'status' | 'get' | 'range' | 'watch' | 'leaseGrant' | 'leaseRevoke' | 'leaseKeepAliveOnce'
+>;
 
 /** A worker that is registered. `fence` is the create revision of its registration: every later write compares it. */
 export type Registration = { readonly id: string; readonly lease: bigint; readonly fence: bigint };
@@ -23,7 +26,11 @@ export const registerWorker = async (
   const key = keys.jobs.worker(worker.id);
   const made = await commit(
     { etcd },
-    { compares: [absent(key)], then: [{ kind: 'put', key, value: workerCodec.encode(worker.record), lease }], reads: [key] },
+    {
+      compares: [absent(key)],
+      then: [{ kind: 'put', key, value: workerCodec.encode(worker.record), lease }],
+      reads: [key],
+    },
     { signal },
   );
   return { id: worker.id, lease, fence: made.ok ? made.revision : (made.reads[0]?.createRevision ?? 0n) };
@@ -32,15 +39,29 @@ export const registerWorker = async (
 /** Writes a registration anew while it is as it was read; resolves to the revision, null when it is not. */
 export const changeWorker = async (
   etcd: JobsEtcd,
-  { worker, modRevision, record }: { readonly worker: Registration; readonly modRevision: bigint; readonly record: WorkerRecord },
+  {
+    worker,
+    modRevision,
+    record,
+  }: { readonly worker: Registration; readonly modRevision: bigint; readonly record: WorkerRecord },
   signal: AbortSignal,
 ): Promise<bigint | null> => {
-  const put = { kind: 'put' as const, key: keys.jobs.worker(worker.id), value: workerCodec.encode(record), lease: worker.lease };
-  const result = await commit({ etcd }, { compares: [unchanged({ key: put.key, modRevision })], then: [put] }, { signal });
+  const put = {
+    kind: 'put' as const,
+    key: keys.jobs.worker(worker.id),
+    value: workerCodec.encode(record),
+    lease: worker.lease,
+  };
+  const result = await commit(
+    { etcd },
+    { compares: [unchanged({ key: put.key, modRevision })], then: [put] },
+    { signal },
+  );
   return result.ok ? result.revision : null;
 };
 
-export const unregisterWorker = (etcd: JobsEtcd, { lease }: Registration, signal: AbortSignal): Promise<void> => etcd.leaseRevoke(lease, { signal });
+export const unregisterWorker = (etcd: JobsEtcd, { lease }: Registration, signal: AbortSignal): Promise<void> =>
+  etcd.leaseRevoke(lease, { signal });
 
 /** Who is registered, as of a revision. */
 export type Crew = {
@@ -56,14 +77,25 @@ export type Crew = {
 };
 
 type Member = { readonly id: string; readonly kv: KeyValue; readonly record: WorkerRecord | null };
-const memberOf = (kv: KeyValue): Member => ({ id: kv.key.slice(keys.jobs.workers.length), kv, record: readOrNull(kv, workerCodec.decode) });
+const memberOf = (kv: KeyValue): Member => ({
+  id: kv.key.slice(keys.jobs.workers.length),
+  kv,
+  record: readOrNull(kv, workerCodec.decode),
+});
 
 const crewOf = (members: readonly Member[], revision: bigint): Crew => {
   const all = members.toSorted((one, other) => Number(one.kv.createRevision - other.kv.createRevision));
-  const builtIn = (v: number) => all.flatMap(({ id, record }) => (record?.v === v && record.external === undefined ? [id] : []));
+  const builtIn = (v: number) =>
+    all.flatMap(({ id, record }) => (record?.v === v && record.external === undefined ? [id] : []));
   const others = all.filter(({ record }) => record === null || record.external !== undefined);
   const kinds = new Set(others.flatMap(({ record }) => record?.external?.kinds ?? []));
-  return { workers: builtIn(2), older: builtIn(1), external: new Map(others.map(({ id, kv }) => [id, kv.modRevision])), kinds, revision };
+  return {
+    workers: builtIn(2),
+    older: builtIn(1),
+    external: new Map(others.map(({ id, kv }) => [id, kv.modRevision])),
+    kinds,
+    revision,
+  };
 };
 
 export const readCrew = async (etcd: Pick<JobsEtcd, 'range'>, signal: AbortSignal): Promise<Crew> => {
@@ -72,7 +104,10 @@ export const readCrew = async (etcd: Pick<JobsEtcd, 'range'>, signal: AbortSigna
 };
 
 /** At once and with every change, until the signal aborts. */
-export const followCrew = async function* (etcd: Pick<JobsEtcd, 'range' | 'watch'>, signal: AbortSignal): AsyncGenerator<Crew> {
+export const followCrew = async function* (
+  etcd: Pick<JobsEtcd, 'range' | 'watch'>,
+  signal: AbortSignal,
+): AsyncGenerator<Crew> {
   const { kvs, revision } = await etcd.range({ prefix: keys.jobs.workers }, { signal });
   const members = new Map(kvs.map((kv) => [kv.key, memberOf(kv)]));
   yield crewOf([...members.values()], revision);
@@ -86,7 +121,12 @@ export const followCrew = async function* (etcd: Pick<JobsEtcd, 'range' | 'watch
 };
 
 /** A job that a claim names. */
-export type Held = { readonly id: string; readonly home: Home; readonly attempt: number; readonly timeoutMs?: number | undefined };
+export type Held = {
+  readonly id: string;
+  readonly home: Home;
+  readonly attempt: number;
+  readonly timeoutMs?: number | undefined;
+};
 
 /** All jobs of one lie in `live/`, or none does. Those of one page follow each other, in the order of their slots. */
 export type FoundClaim = {
@@ -103,7 +143,8 @@ export type FoundClaim = {
 };
 
 /** The fencing token of the jobs in a claim, as a decimal number. */
-export const fenceOf = ({ createRevision, fenceOffset }: Pick<FoundClaim, 'createRevision' | 'fenceOffset'>): string => String(createRevision + fenceOffset);
+export const fenceOf = ({ createRevision, fenceOffset }: Pick<FoundClaim, 'createRevision' | 'fenceOffset'>): string =>
+  String(createRevision + fenceOffset);
 
 /** Makes the claim name exactly these. */
 export const putClaim = (
@@ -111,7 +152,9 @@ export const putClaim = (
   held: readonly Held[],
 ): Op => {
   if (held.length === 0) return drop(key);
-  const jobs = held.filter(({ home }) => home !== 'page').map(({ id, attempt, timeoutMs }) => ({ id, attempt, timeoutMs }));
+  const jobs = held
+    .filter(({ home }) => home !== 'page')
+    .map(({ id, attempt, timeoutMs }) => ({ id, attempt, timeoutMs }));
   const parts: { page: string; slots: number[]; timeoutMs: number | undefined }[] = [];
   for (const { id, home, timeoutMs } of held) {
     if (home !== 'page') continue;
@@ -123,7 +166,14 @@ export const putClaim = (
   return {
     kind: 'put',
     key,
-    value: encodeJson({ v: 1, replica, claimedAtMs, fenceOffset: fenceOffset === 0n ? undefined : String(fenceOffset), jobs, pages }),
+    value: encodeJson({
+      v: 1,
+      replica,
+      claimedAtMs,
+      fenceOffset: fenceOffset === 0n ? undefined : String(fenceOffset),
+      jobs,
+      pages,
+    }),
   };
 };
 
@@ -135,9 +185,20 @@ const claimIn = (kv: KeyValue): FoundClaim | null => {
   const home = key.startsWith(keys.jobs.olderClaims) ? 'live' : 'own';
   const jobs = [
     ...record.jobs.map(({ id, attempt, timeoutMs }): Held => ({ id, home, attempt, timeoutMs })),
-    ...pages.flatMap(({ page, slots, timeoutMs }) => listSlots(slots).map((slot): Held => ({ id: idInPage(page, slot), home: 'page', attempt: 1, timeoutMs }))),
+    ...pages.flatMap(({ page, slots, timeoutMs }) =>
+      listSlots(slots).map((slot): Held => ({ id: idInPage(page, slot), home: 'page', attempt: 1, timeoutMs })),
+    ),
   ];
-  return { key, worker: key.split('/').at(-2) ?? '', modRevision, createRevision, fenceOffset: BigInt(record.fenceOffset ?? 0), replica, claimedAtMs, jobs };
+  return {
+    key,
+    worker: key.split('/').at(-2) ?? '',
+    modRevision,
+    createRevision,
+    fenceOffset: BigInt(record.fenceOffset ?? 0),
+    replica,
+    claimedAtMs,
+    jobs,
+  };
 };
 
 /** All claims as of one revision, or those of one worker; `isWhole` false: there are others, that cannot be read. */
@@ -146,7 +207,10 @@ export const readClaims = async (
   { worker, revision }: { worker?: string; revision?: bigint },
   signal: AbortSignal,
 ): Promise<{ readonly claims: readonly FoundClaim[]; readonly isWhole: boolean; readonly revision: bigint }> => {
-  const prefixes = worker === undefined ? [keys.jobs.claims] : [keys.jobs.claimed, keys.jobs.olderClaims].map((among) => `${among}${worker}/`);
+  const prefixes =
+    worker === undefined
+      ? [keys.jobs.claims]
+      : [keys.jobs.claimed, keys.jobs.olderClaims].map((among) => `${among}${worker}/`);
   const ranges = await Promise.all(prefixes.map((prefix) => etcd.range({ prefix, revision }, { signal })));
   const found = ranges.flatMap(({ kvs }) => kvs.map(claimIn));
   const claims = found.filter((claim) => claim !== null);
@@ -165,7 +229,9 @@ export const readHomes = async (
   const wanted = [...new Set(jobs.map(homeKeyOf))];
   const values = new Map<string, Uint8Array>();
   for (let at = 0; at < wanted.length; at += TOGETHER) {
-    const ranges = await Promise.all(wanted.slice(at, at + TOGETHER).map((prefix) => etcd.range({ prefix, revision }, { signal })));
+    const ranges = await Promise.all(
+      wanted.slice(at, at + TOGETHER).map((prefix) => etcd.range({ prefix, revision }, { signal })),
+    );
     for (const { key, value } of ranges.flatMap(({ kvs }) => kvs)) values.set(key, value);
   }
   return values;
@@ -173,4 +239,8 @@ export const readHomes = async (
 
 export const absent = (key: string): Compare => ({ kind: 'create-revision', key, equals: 0n });
 /** Holds while the worker is registered: after the end of its lease nothing of it is accepted. */
-export const registered = ({ id, fence }: Registration): Compare => ({ kind: 'create-revision', key: keys.jobs.worker(id), equals: fence });
+export const registered = ({ id, fence }: Registration): Compare => ({
+  kind: 'create-revision',
+  key: keys.jobs.worker(id),
+  equals: fence,
+});

@@ -6,29 +6,41 @@ import { setMaxListeners } from 'node:events';
 import { mkdirSync, rmSync } from 'node:fs';
 import type { JobRecord } from '@quorate/core/jobs/job-record';
 import { RETRY_DEFAULTS } from '@quorate/core/jobs/retry';
-import { z } from 'zod';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { createEtcdClient } from '@quorate/etcd/client';
 import { createTestMember, testCerts } from '@quorate/etcd/testing/test-member';
 import { systemClock } from '@quorate/kit/clock';
-import { anyKind } from '../job-kind';
 import { silentLogger } from '@quorate/kit/logger';
 import { openPass } from '@quorate/kit/testing/open-pass';
+import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
+import { anyKind } from '../job-kind';
 import { createJobsEngine } from '../queue/engine';
 import { ENQUEUE_OPS_MAX, type NewJob } from '../queue/enqueue';
 
 export type BenchCerts = { readonly caPem: string; readonly certPem: string; readonly keyPem: string };
-export type BenchEtcd = { readonly urls: readonly string[]; readonly certs: BenchCerts; readonly stop: () => Promise<void> };
+export type BenchEtcd = {
+  readonly urls: readonly string[];
+  readonly certs: BenchCerts;
+  readonly stop: () => Promise<void>;
+};
 
 const QUOTA_BYTES = 8 * 1024 ** 3;
 
 /** One member for each address, as one cluster, with mutual TLS and every commit on disk. */
-export const startBenchEtcd = async ({ dir, addresses }: { dir: string; addresses: readonly string[] }): Promise<BenchEtcd> => {
+export const startBenchEtcd = async ({
+  dir,
+  addresses,
+}: {
+  dir: string;
+  addresses: readonly string[];
+}): Promise<BenchEtcd> => {
   rmSync(dir, { recursive: true, force: true });
   mkdirSync(dir, { recursive: true });
   const certs = testCerts(dir, addresses);
-  const drafts = await Promise.all(addresses.map((address, at) => createTestMember({ directory: dir, name: `m${at}`, address, certs })));
+  const drafts = await Promise.all(
+    addresses.map((address, at) => createTestMember({ directory: dir, name: `m${at}`, address, certs })),
+  );
   for (const { client } of drafts) client.close();
   const initialCluster = drafts.map(({ flags }) => `${flags.name}=${flags.peerUrl}`).join(',');
   const members = await Promise.all(
@@ -63,7 +75,10 @@ export const connectRaw = (to: Connect) => {
   return {
     put: async (value: Uint8Array): Promise<void> => {
       count += 1;
-      await client.txn({ compares: [], then: [{ kind: 'put', key: `${RAW}${process.pid}-${count}`, value }] }, { timeoutMs: 30_000 });
+      await client.txn(
+        { compares: [], then: [{ kind: 'put', key: `${RAW}${process.pid}-${count}`, value }] },
+        { timeoutMs: 30_000 },
+      );
     },
     /** Bytes of the database as it is, and those in use once its history is gone. */
     size: async (): Promise<{ asIs: number; compacted: number }> => {
@@ -103,7 +118,9 @@ export const connectOurs = async (options: OursOptions, handler: Handler) => {
     many: async (payloads: readonly JobRecord['payload'][]): Promise<void> => {
       // One operation a job, and one for their queue.
       const together = ENQUEUE_OPS_MAX - 1;
-      const parts = Array.from({ length: Math.ceil(payloads.length / together) }, (_, at) => payloads.slice(at * together, (at + 1) * together).map(jobOf));
+      const parts = Array.from({ length: Math.ceil(payloads.length / together) }, (_, at) =>
+        payloads.slice(at * together, (at + 1) * together).map(jobOf),
+      );
       await Promise.all(parts.map((part) => engine.enqueuer.enqueue(part)));
     },
     isReady: async (): Promise<boolean> => engine.board.open.of(queueId).isWhole,

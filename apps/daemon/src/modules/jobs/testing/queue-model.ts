@@ -10,19 +10,19 @@ import { ClaimJobsInputSchema } from '@quorate/core/api/workers';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { pageOf } from '@quorate/core/jobs/job-id';
 import { JOB_PHASES } from '@quorate/core/jobs/phase';
-import { expect } from 'vitest';
-import { z } from 'zod';
 import type { TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { type Clock, systemClock } from '@quorate/kit/clock';
-import { anyKind, type JobRun } from '../job-kind';
 import { silentLogger } from '@quorate/kit/logger';
 import { openPass } from '@quorate/kit/testing/open-pass';
-import { readQueues } from '../store/read-store';
+import { expect } from 'vitest';
+import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
-import { createJobsEngine } from '../queue/engine';
 import { createExternalWorkers, type ExternalWorkers } from '../external-workers/external-workers';
+import { anyKind, type JobRun } from '../job-kind';
+import { createJobsEngine } from '../queue/engine';
 import { createJobsService, type JobsService } from '../queue/jobs-service';
 import { createQueueSettings } from '../queue/queue-settings';
+import { readQueues } from '../store/read-store';
 
 const NEVER = new AbortController().signal;
 setMaxListeners(0, NEVER);
@@ -87,7 +87,14 @@ const startReplica = (name: string, { server, outside, jump }: World): Replica =
   return {
     name,
     service: createJobsService({ etcd: client, clock, engine, replica: name }),
-    workers: createExternalWorkers({ etcd: client, clock, random: Math.random, engine, replica: name, signal: over.signal }),
+    workers: createExternalWorkers({
+      etcd: client,
+      clock,
+      random: Math.random,
+      engine,
+      replica: name,
+      signal: over.signal,
+    }),
     over: over.signal,
     stop: async () => {
       stop.abort();
@@ -127,8 +134,17 @@ const pick = <T>(random: () => number, from: readonly T[]): T | undefined => fro
 
 /** Refusals that are right: the job is in another phase by now, is gone, or its replica was just ended. */
 const allowed = (error: unknown): void => {
-  const codes = ['JOB_NOT_ALLOWED', 'NOT_FOUND', 'CONFLICT', 'CANCELLED', 'ETCD_UNAVAILABLE', 'STOPPING', 'TIMEOUT'] as const;
-  if (!codes.some((code) => isAppError(error, code)) && !(error instanceof Error && error.name === 'AbortError')) throw error;
+  const codes = [
+    'JOB_NOT_ALLOWED',
+    'NOT_FOUND',
+    'CONFLICT',
+    'CANCELLED',
+    'ETCD_UNAVAILABLE',
+    'STOPPING',
+    'TIMEOUT',
+  ] as const;
+  if (!codes.some((code) => isAppError(error, code)) && !(error instanceof Error && error.name === 'AbortError'))
+    throw error;
 };
 
 const wishOf = (random: () => number): EnqueueJob =>
@@ -146,9 +162,14 @@ const enqueue = async (world: World, service: JobsService): Promise<void> => {
   const { random } = world;
   const what = random();
   // Some share a page, and of those some are for workers from outside.
-  const like = what < 0.4 ? { ...wishOf(random), uniqueKey: undefined, delay: undefined, kind: what < 0.1 ? 'model.outside' : 'model.work' } : null;
+  const like =
+    what < 0.4
+      ? { ...wishOf(random), uniqueKey: undefined, delay: undefined, kind: what < 0.1 ? 'model.outside' : 'model.work' }
+      : null;
   const count = what < 0.1 ? 25 : 1 + Math.floor(random() * 8);
-  const wishes = Array.from({ length: count }, () => wishOf(random)).map((wish) => (like === null ? wish : { ...like, payload: wish.payload }));
+  const wishes = Array.from({ length: count }, () => wishOf(random)).map((wish) =>
+    like === null ? wish : { ...like, payload: wish.payload },
+  );
   const accepted = await service.enqueue(wishes, ASKING);
   for (const { job } of accepted) world.acknowledged.add(job.id);
 };
@@ -164,8 +185,15 @@ const workOutside = async ({ replicas, outside }: World, done: AbortSignal): Pro
       const input = ClaimJobsInputSchema.parse({ id, kinds: ['model.outside'], max: 2, wait: 5, holding: [] });
       for (const { job, fence, attempt } of await workers.claim(input, { signal, closing: done })) {
         outside.effect({ id: job.id, fence });
-        const failure = { kind: 'failed' as const, error: { code: 'WISHED', message: 'as the payload wishes' }, isFinal: false };
-        const end = attempt <= PayloadSchema.parse(job.payload).failures ? failure : { kind: 'succeeded' as const, result: { fence } };
+        const failure = {
+          kind: 'failed' as const,
+          error: { code: 'WISHED', message: 'as the payload wishes' },
+          isFinal: false,
+        };
+        const end =
+          attempt <= PayloadSchema.parse(job.payload).failures
+            ? failure
+            : { kind: 'succeeded' as const, result: { fence } };
         await workers.end({ id, jobId: job.id, fence, end }, signal);
       }
     } catch (error) {
@@ -180,9 +208,14 @@ const damagePage = async ({ server: { client } }: World, service: JobsService): 
   const settings = createQueueSettings({ etcd: client, clock: systemClock });
   await settings.change({ name: 'torn' }, NEVER);
   await settings.pause('torn', NEVER);
-  const wishes = Array.from({ length: 6 }, () => EnqueueJobSchema.parse({ kind: 'model.work', queue: 'torn', payload: { failures: 0, ms: 0 } }));
+  const wishes = Array.from({ length: 6 }, () =>
+    EnqueueJobSchema.parse({ kind: 'model.work', queue: 'torn', payload: { failures: 0, ms: 0 } }),
+  );
   const ids = (await service.enqueue(wishes, ASKING)).map(({ job }) => job.id);
-  await client.txn({ compares: [], then: [{ kind: 'put', key: keys.jobs.page(pageOf(ids[0] ?? '')), value: Buffer.from('torn') }] });
+  await client.txn({
+    compares: [],
+    then: [{ kind: 'put', key: keys.jobs.page(pageOf(ids[0] ?? '')), value: Buffer.from('torn') }],
+  });
   return ids;
 };
 
@@ -260,11 +293,18 @@ const countedNow = async (server: TestEtcd): Promise<Readonly<Partial<Record<str
   return total;
 };
 
-const unfinished = ({ queued = 0, running = 0, retrying = 0, scheduled = 0 }: Readonly<Partial<Record<string, number>>>): number =>
-  queued + running + retrying + scheduled;
+const unfinished = ({
+  queued = 0,
+  running = 0,
+  retrying = 0,
+  scheduled = 0,
+}: Readonly<Partial<Record<string, number>>>): number => queued + running + retrying + scheduled;
 
 /** One run on an empty etcd. Throws what `expect` throws when a promise is broken. */
-export const runQueueModel = async (server: TestEtcd, { seed, outsiders: count }: { seed: number; outsiders: number }): Promise<void> => {
+export const runQueueModel = async (
+  server: TestEtcd,
+  { seed, outsiders: count }: { seed: number; outsiders: number },
+): Promise<void> => {
   const random = randomOf(seed);
   const world: World = {
     server,
@@ -294,7 +334,8 @@ const disturbAndCheck = async (world: World, torn: readonly string[]): Promise<v
   // A few at a time, as people and programs come.
   for (let done = 0; done < OPERATIONS; done += 5) {
     await Promise.all(Array.from({ length: 5 }, () => operate(world).catch(allowed)));
-    if (done === OPERATIONS / 3) await createQueueSettings({ etcd: server.client, clock: systemClock }).resume('torn', NEVER);
+    if (done === OPERATIONS / 3)
+      await createQueueSettings({ etcd: server.client, clock: systemClock }).resume('torn', NEVER);
   }
   world.jump.ms = 0;
   for (const [at, replica] of world.replicas.entries()) if (replica === null) begin(world, at);
@@ -312,9 +353,12 @@ const disturbAndCheck = async (world: World, torn: readonly string[]): Promise<v
   for (const job of jobs) {
     expect(job.history.filter(({ outcome }) => outcome === 'succeeded').length).toBe(job.phase === 'succeeded' ? 1 : 0);
     // Whoever began last is whose result is recorded: a stale attempt would have a lower fence.
-    if (job.phase === 'succeeded') expect([job.id, job.result]).toEqual([job.id, { fence: String(world.outside.highest(job.id)) }]);
+    if (job.phase === 'succeeded')
+      expect([job.id, job.result]).toEqual([job.id, { fence: String(world.outside.highest(job.id)) }]);
   }
   const counts = await countedNow(server);
-  for (const phase of JOB_PHASES) expect([phase, counts[phase] ?? 0]).toEqual([phase, jobs.filter((job) => job.phase === phase).length]);
-  for (const prefix of [keys.jobs.claims, keys.jobs.opens, keys.jobs.own('')]) expect((await server.client.range({ prefix })).kvs).toEqual([]);
+  for (const phase of JOB_PHASES)
+    expect([phase, counts[phase] ?? 0]).toEqual([phase, jobs.filter((job) => job.phase === phase).length]);
+  for (const prefix of [keys.jobs.claims, keys.jobs.opens, keys.jobs.own('')])
+    expect((await server.client.range({ prefix })).kvs).toEqual([]);
 };

@@ -4,12 +4,12 @@ import type { Clock } from '@quorate/kit/clock';
 import { isLearnerRefusal } from '@quorate/kit/failure-log';
 import type { Logger } from '@quorate/kit/logger';
 import type { FenceOffset } from '../fencing/store';
+import { createLimits } from '../queue/limits';
 import { followCancels } from '../store/changes-store';
 import { followFreed } from '../store/limits-store';
 import { followReady } from '../store/open-store';
 import { followQueues, type KnownQueue } from '../store/queues-store';
 import { type Crew, followCrew, type JobsEtcd, readCrew } from '../store/worker-store';
-import { createLimits } from '../queue/limits';
 import { createLiveOffers, createOpenOffers } from './offers';
 
 const AGAIN_AFTER_MS = 200;
@@ -37,7 +37,8 @@ export const createBoard = ({ etcd, clock, logger, signal, fenceOffset }: BoardD
     for (const listener of listeners) listener();
   };
   const failed = (error: unknown): void => {
-    if (!signal.aborted && !isLearnerRefusal(error)) logger.warn({ err: error }, 'the watch on the job queue failed; restarting the watch');
+    if (!signal.aborted && !isLearnerRefusal(error))
+      logger.warn({ err: error }, 'the watch on the job queue failed; restarting the watch');
   };
   /** A watch that ends begins again with everything there is. */
   const follow = <T>(source: () => AsyncIterable<T>, take: (item: T) => void): void =>

@@ -1,22 +1,22 @@
 import { setMaxListeners } from 'node:events';
 import { JobRecordSchema } from '@quorate/core/jobs/job-record';
 import { RETRY_DEFAULTS } from '@quorate/core/jobs/retry';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
 import type { EtcdClient, Op } from '@quorate/etcd/api';
 import { freeze, thaw } from '@quorate/etcd/testing/freeze';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { untilAborted } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
-import { anyKind, type JobRun } from '../job-kind';
 import { silentLogger } from '@quorate/kit/logger';
 import { openPass } from '@quorate/kit/testing/open-pass';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { keys } from '../../../platform/store/keys';
+import { anyKind, type JobRun } from '../job-kind';
+import { createJobsEngine, type JobsEngine } from '../queue/engine';
+import type { Guard } from '../queue/enqueue';
 import { changeQueue, findQueue } from '../store/queues-store';
 import { findJob, readQueues } from '../store/read-store';
 import { absent } from '../store/worker-store';
-import { keys } from '../../../platform/store/keys';
-import { createJobsEngine, type JobsEngine } from '../queue/engine';
-import type { Guard } from '../queue/enqueue';
 import { workersAre } from '../testing/workers-are';
 
 const NEVER = new AbortController().signal;
@@ -46,7 +46,8 @@ type Seen = {
   after: () => Promise<unknown> | undefined;
 };
 
-const hasPut = (ops: readonly Op[], prefix: string): boolean => ops.some(({ kind, key }) => kind === 'put' && key.startsWith(prefix));
+const hasPut = (ops: readonly Op[], prefix: string): boolean =>
+  ops.some(({ kind, key }) => kind === 'put' && key.startsWith(prefix));
 
 /** The real client, looked at on the way. */
 const watched = (client: EtcdClient, seen: Seen): EtcdClient => ({
@@ -75,7 +76,11 @@ const start = (replica: string, handler: Handler, concurrency = 200) => {
   const over = new AbortController();
   const stop = new AbortController();
   setMaxListeners(0, over.signal);
-  const kind = anyKind({ kind: 'test.run', schema: z.object({ n: z.number() }), run: async (payload, run) => (await handler(payload, run)) as string });
+  const kind = anyKind({
+    kind: 'test.run',
+    schema: z.object({ n: z.number() }),
+    run: async (payload, run) => (await handler(payload, run)) as string,
+  });
   const engine = createJobsEngine(
     { etcd: watched(client, seen), clock: systemClock, logger: silentLogger, random: Math.random, signal: over.signal },
     { replica, concurrency, ttlSeconds: 2, kinds: [kind] },
@@ -95,7 +100,15 @@ const newJob = async (engine: JobsEngine, n: number, part: object = {}) => ({
   queueId: await engine.queueId('default'),
   priority: 5,
   record: JobRecordSchema.parse({
-    ...{ v: 1, kind: 'test.run', queue: 'default', payload: { n }, createdAtMs: Date.now(), createdBy: 'ada', attempts: 0 },
+    ...{
+      v: 1,
+      kind: 'test.run',
+      queue: 'default',
+      payload: { n },
+      createdAtMs: Date.now(),
+      createdBy: 'ada',
+      attempts: 0,
+    },
     ...{ retry: { attempts, first, factor, cap }, ...part },
   }),
 });
@@ -124,7 +137,8 @@ const warm = async ({ engine, seen }: ReturnType<typeof start>): Promise<number>
 };
 const setPaused = async (isPaused: boolean): Promise<void> => {
   const queue = await findQueue(server.client, 'default', NEVER);
-  if (queue === null || (await changeQueue(server.client, { queue, rules: { isPaused } }, NEVER)) === null) throw new Error('the queue changed meanwhile');
+  if (queue === null || (await changeQueue(server.client, { queue, rules: { isPaused } }, NEVER)) === null)
+    throw new Error('the queue changed meanwhile');
 };
 const gate = () => {
   const opened = new AbortController();
@@ -153,7 +167,11 @@ describe('jobs that are claimed in the transaction that writes them', () => {
     for (const replica of replicas) sent += await warm(replica);
     const callers = Array.from({ length: 40 }, async (_, caller) => {
       for (let at = 0; at < 50; at += 1)
-        await enqueue(replicas[(caller + at) % 3]?.engine as JobsEngine, caller * 50 + at, at % 10 === 9 ? { runAtMs: 1 } : {});
+        await enqueue(
+          replicas[(caller + at) % 3]?.engine as JobsEngine,
+          caller * 50 + at,
+          at % 10 === 9 ? { runAtMs: 1 } : {},
+        );
     });
     await Promise.all(callers);
     await expect.poll(async () => (await countsOf())?.succeeded, poll).toBe(2_000 + sent);
@@ -169,7 +187,10 @@ describe('jobs that are claimed in the transaction that writes them', () => {
     await warm(replica);
     fences.length = 0;
     const key = `${keys.root}other/thing`;
-    const guard: Guard = { compares: [absent(key)], ops: ([id = '']) => [{ kind: 'put', key, value: Buffer.from(id) }] };
+    const guard: Guard = {
+      compares: [absent(key)],
+      ops: ([id = '']) => [{ kind: 'put', key, value: Buffer.from(id) }],
+    };
     const [id = ''] = (await replica.engine.enqueuer.enqueue([await newJob(replica.engine, 1)], guard)) ?? [];
     expect(await replica.engine.enqueuer.enqueue([await newJob(replica.engine, 2)], guard)).toBeNull();
     await expect.poll(() => phaseOf(id), poll).toBe('succeeded');
@@ -184,7 +205,8 @@ describe('jobs that are claimed in the transaction that writes them', () => {
     const { seen, engine } = replica;
     runs.length = 0;
     seen.before = async () => {
-      for (const { lease } of (await server.client.range({ prefix: keys.jobs.workers })).kvs) await server.client.leaseRevoke(lease);
+      for (const { lease } of (await server.client.range({ prefix: keys.jobs.workers })).kvs)
+        await server.client.leaseRevoke(lease);
     };
     const id = await enqueue(engine, 1);
     seen.before = () => undefined;
@@ -211,7 +233,9 @@ describe('jobs that are claimed in the transaction that writes them', () => {
   });
 
   it('are handed back when the worker stops before the answer is here', async () => {
-    const replica = start('n1', ({ n }, { signal }) => (n < 0 ? Promise.resolve() : untilAborted(signal).then(() => Promise.reject(signal.reason))));
+    const replica = start('n1', ({ n }, { signal }) =>
+      n < 0 ? Promise.resolve() : untilAborted(signal).then(() => Promise.reject(signal.reason)),
+    );
     await warm(replica);
     const held = gate();
     const answered = gate();
@@ -224,7 +248,10 @@ describe('jobs that are claimed in the transaction that writes them', () => {
     const ended = replica.end();
     answered.open();
     await ended;
-    expect(await findJob(server.client, await id, NEVER)).toMatchObject({ phase: 'queued', record: { attempts: 0, history: [{ outcome: 'handed-back' }] } });
+    expect(await findJob(server.client, await id, NEVER)).toMatchObject({
+      phase: 'queued',
+      record: { attempts: 0, history: [{ outcome: 'handed-back' }] },
+    });
     expect(await claimsNow()).toEqual([]);
   });
 });
@@ -248,7 +275,8 @@ describe('a claim together with its jobs while etcd stands still', () => {
     const replica = start('n1', async ({ n }) => void runs.push(n));
     const sent = await warm(replica);
     runs.length = 0;
-    const workersOf = async () => (await server.client.range({ prefix: keys.jobs.workers, keysOnly: true })).kvs.map(({ key }) => key);
+    const workersOf = async () =>
+      (await server.client.range({ prefix: keys.jobs.workers, keysOnly: true })).kvs.map(({ key }) => key);
     const [before] = await workersOf();
     replica.seen.before = () => freeze(server.pid());
     const refused = await enqueue(replica.engine, 1).then(
@@ -261,7 +289,9 @@ describe('a claim together with its jobs while etcd stands still', () => {
     await expect.poll(async () => (await workersOf()).some((key) => key !== before), poll).toBe(true);
     const last = await enqueue(replica.engine, 2);
     await expect.poll(() => phaseOf(last), poll).toBe('succeeded');
-    await expect.poll(async () => ({ ...(await countsOf()), claims: (await claimsNow()).length }), poll).toMatchObject({ queued: 0, running: 0, claims: 0 });
+    await expect
+      .poll(async () => ({ ...(await countsOf()), claims: (await claimsNow()).length }), poll)
+      .toMatchObject({ queued: 0, running: 0, claims: 0 });
     const written = ((await countsOf())?.succeeded ?? 0) - sent - 1;
     expect([0, 1]).toContain(written);
     expect([...runs].sort()).toEqual(written === 1 ? [1, 2] : [2]);

@@ -5,14 +5,14 @@ import type { Compare, Op } from '@quorate/etcd/api';
 import { isRetryableEtcdWrite } from '@quorate/etcd/errors';
 import { createBackoff } from '@quorate/kit/backoff';
 import type { Clock } from '@quorate/kit/clock';
+import { keys } from '../../../platform/store/keys';
+import type { Admission } from '../queue/limits';
 import type { Lane } from '../store/lane';
 import { heldOf, takeFrom } from '../store/open-store';
 import { createLoader, homeKeyOf, type Loaded } from '../store/pages';
 import { joinWrites } from '../store/records';
 import { absent, type FoundClaim, type Held, type JobsEtcd, putClaim, readHomes } from '../store/worker-store';
-import { keys } from '../../../platform/store/keys';
 import type { Board } from './board';
-import type { Admission } from '../queue/limits';
 import type { Picked } from './pick-jobs';
 
 /** Pauses after a claim that others were faster with, milliseconds: the news of it arrives, and they do not meet again. */
@@ -22,7 +22,13 @@ const READ_AGAIN_MS = 200;
 /** `compares`: it is registered. */
 export type Claimant = { readonly worker: string; readonly replica: string; readonly compares: readonly Compare[] };
 export type Claimed = { readonly claim: FoundClaim; readonly jobs: readonly (Held & Loaded)[] };
-type ClaimDeps = { readonly etcd: JobsEtcd; readonly board: Board; readonly clock: Clock; readonly random: () => number; readonly signal: AbortSignal };
+type ClaimDeps = {
+  readonly etcd: JobsEtcd;
+  readonly board: Board;
+  readonly clock: Clock;
+  readonly random: () => number;
+  readonly signal: AbortSignal;
+};
 
 /** A claim as it will be written. Its number is drawn, because any replica may claim for a worker from outside. */
 export const newClaim = (
@@ -43,7 +49,11 @@ export const newClaim = (
 
 /** What the ids of all workers begin with that may run jobs of these classes: claims of others do not stand in the way. */
 const rivalsFor = (classes: readonly (Pick<QueueRecord, 'kind' | 'replica'> | undefined)[]): string => {
-  const [one = '', other] = new Set(classes.map((record) => (record?.kind !== undefined ? 'x-' : record?.replica === undefined ? '' : `${record.replica}-`)));
+  const [one = '', other] = new Set(
+    classes.map((record) =>
+      record?.kind !== undefined ? 'x-' : record?.replica === undefined ? '' : `${record.replica}-`,
+    ),
+  );
   return other === undefined ? one : '';
 };
 
@@ -88,11 +98,17 @@ export const createClaim = (deps: ClaimDeps) => {
       { queueId, phase: 'queued' as const, by: -length },
       { queueId, phase: 'running' as const, by: length },
     ]);
-    const result = await lane.write(joinWrites([claim.write, admission.guard, takeFrom(takings, rivals), { ops: reads, counts }]), { signal, untilSure: true });
+    const result = await lane.write(
+      joinWrites([claim.write, admission.guard, takeFrom(takings, rivals), { ops: reads, counts }]),
+      { signal, untilSure: true },
+    );
     (jobs[0]?.home === 'live' ? board.live : board.open).took(takings, result.ok ? result.revision : null);
     if (!result.ok) return null;
     // It may be known that it was written without its answer.
-    const values = result.gets === undefined ? await readAgain(jobs) : new Map(result.gets.flatMap((kv) => (kv === null ? [] : [[kv.key, kv.value]])));
+    const values =
+      result.gets === undefined
+        ? await readAgain(jobs)
+        : new Map(result.gets.flatMap((kv) => (kv === null ? [] : [[kv.key, kv.value]])));
     return claim.stands(result.revision, values);
   };
 

@@ -1,13 +1,13 @@
 /** Puts one worker together, and runs what it has claimed: from the claim to the handler, and from its end to the settler. */
 
 import { pageOf } from '@quorate/core/jobs/job-id';
+import { startExternalTending } from '../external-workers/external-tend';
+import type { Hand } from '../queue/enqueue';
+import { createIntake } from '../queue/intake';
 import type { Ending } from '../store/end-store';
 import { createLane, type Lane } from '../store/lane';
 import { fenceOf } from '../store/worker-store';
 import type { Claimed } from './claim';
-import type { Hand } from '../queue/enqueue';
-import { startExternalTending } from '../external-workers/external-tend';
-import { createIntake } from '../queue/intake';
 import { readySinceMs } from './job-notes';
 import { createPlaces } from './places';
 import { createReporter } from './report';
@@ -26,7 +26,10 @@ export const assembleCrew = (deps: WorkerDeps, life: Life) => {
   const lane = (name: string): Lane => createLane(etcd, `${options.replica}-${name}`);
   const places = createPlaces(options.concurrency, kinds);
   const running = new Map<string, Stopper>();
-  const runDeps = { reporter: createReporter({ etcd, lane: lane('l0'), worker, buckets, clock, logger }, signal), vault: deps.vault };
+  const runDeps = {
+    reporter: createReporter({ etcd, lane: lane('l0'), worker, buckets, clock, logger }, signal),
+    vault: deps.vault,
+  };
   /** Null: it does not stop. */
   let whenIdle: (() => void) | null = null;
 
@@ -55,7 +58,11 @@ export const assembleCrew = (deps: WorkerDeps, life: Life) => {
     poke: deps.writer.poke,
   });
 
-  const run = (holding: Holding, job: Claimed['jobs'][number], at: { readonly fence: string; readonly nowMs: number }): void => {
+  const run = (
+    holding: Holding,
+    job: Claimed['jobs'][number],
+    at: { readonly fence: string; readonly nowMs: number },
+  ): void => {
     const { id, record, attempt } = job;
     if (record === null) {
       settler.add(holding, { job, end: { kind: 'handed-back' }, endedAtMs: at.nowMs });
@@ -69,12 +76,14 @@ export const assembleCrew = (deps: WorkerDeps, life: Life) => {
     if (board.wishes().has(id)) stopper.abort(STOP.cancelled);
     if (whenIdle !== null) stopper.abort(STOP.stopping);
     // It never rejects.
-    void runAttempt(kinds.get(record.kind), { id, record, number: attempt, fence: at.fence, stopper }, runDeps).then((end) => {
-      running.delete(id);
-      places.ended();
-      if (end !== null && !signal.aborted) settler.add(holding, { job, end, endedAtMs: clock.now() });
-      intake.poke();
-    });
+    void runAttempt(kinds.get(record.kind), { id, record, number: attempt, fence: at.fence, stopper }, runDeps).then(
+      (end) => {
+        running.delete(id);
+        places.ended();
+        if (end !== null && !signal.aborted) settler.add(holding, { job, end, endedAtMs: clock.now() });
+        intake.poke();
+      },
+    );
   };
   const begin = (claimed: Claimed | null): void => {
     // Lost meanwhile: whoever recovers what this worker held finds the claim.
@@ -82,7 +91,11 @@ export const assembleCrew = (deps: WorkerDeps, life: Life) => {
       const holding = { claim: claimed.claim, endings: [], isBusy: false };
       const at = { fence: fenceOf(claimed.claim), nowMs: clock.now() };
       const damaged = claimed.jobs.filter(({ record }) => record === null).map(({ id }) => id);
-      if (damaged.length > 0) logger.warn({ pages: [...new Set(damaged.map(pageOf))], jobs: damaged }, 'quarantining jobs whose records are unreadable');
+      if (damaged.length > 0)
+        logger.warn(
+          { pages: [...new Set(damaged.map(pageOf))], jobs: damaged },
+          'quarantining jobs whose records are unreadable',
+        );
       for (const job of claimed.jobs) run(holding, job, at);
     }
     changed();

@@ -17,15 +17,28 @@ type LogWish = { readonly id: string; readonly after: number; readonly limit: nu
 const LINES_AT_ONCE = 500;
 
 /** Throws NOT_FOUND. */
-export const readJobLog = async (etcd: JobsEtcd, { id, after, limit }: LogWish, signal: AbortSignal): Promise<JobLog> => {
+export const readJobLog = async (
+  etcd: JobsEtcd,
+  { id, after, limit }: LogWish,
+  signal: AbortSignal,
+): Promise<JobLog> => {
   // First whether it is over, then its lines: all that it said is written before it is over.
   const state = await readJobState(etcd, id, signal);
   if (state === 'missing') throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
   const { lines, dropped, more } = await readLog(etcd, { id, after, limit }, signal);
-  return { lines: [...lines], dropped, nextAfter: more ? (lines.at(-1)?.seq ?? after) : null, isOver: state === 'settled' && !more };
+  return {
+    lines: [...lines],
+    dropped,
+    nextAfter: more ? (lines.at(-1)?.seq ?? after) : null,
+    isOver: state === 'settled' && !more,
+  };
 };
 
-const readJobState = async (etcd: JobsEtcd, id: string, signal: AbortSignal): Promise<'active' | 'settled' | 'missing'> => {
+const readJobState = async (
+  etcd: JobsEtcd,
+  id: string,
+  signal: AbortSignal,
+): Promise<'active' | 'settled' | 'missing'> => {
   const job = parseJobId(id) === null ? null : await findJob(etcd, id, signal);
   if (job === null) return 'missing';
   return isJobSettled(job.phase) ? 'settled' : 'active';
@@ -48,7 +61,8 @@ export async function* watchJobLog(
   };
   const look = async (until: AbortSignal) => {
     const state = await readJobState(etcd, id, until);
-    if (state === 'missing' && isFirst) throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
+    if (state === 'missing' && isFirst)
+      throw new AppError('NOT_FOUND', { message: `job ${id} does not exist`, data: { id } });
     const lines: JobLogLine[] = [];
     let page = await readLog(etcd, { id, after: seq, limit: LINES_AT_ONCE }, until);
     lines.push(...page.lines);

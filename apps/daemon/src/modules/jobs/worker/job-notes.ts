@@ -10,7 +10,12 @@ export type JobNotes = {
   readonly running: (jobs: number) => void;
 };
 
-export const NO_NOTES: JobNotes = { enqueued: () => undefined, pickedUp: () => undefined, finished: () => undefined, running: () => undefined };
+export const NO_NOTES: JobNotes = {
+  enqueued: () => undefined,
+  pickedUp: () => undefined,
+  finished: () => undefined,
+  running: () => undefined,
+};
 
 /** When a job might have begun; null where that is not known: after it was handed back, or queued again by a person. */
 export const readySinceMs = ({ createdAtMs, readyAtMs, attempts, history }: JobRecord): number | null => {

@@ -22,7 +22,10 @@ type KeeperDeps = {
  * clock that never jumps: etcd counts from when it received that, so we are never later than etcd. A cluster that was away has let no lease end meanwhile:
  * so it is asked for as long as nobody says that this one has.
  */
-export const keepLease = async ({ etcd, clock, worker, ttlMs, changed }: KeeperDeps, signal: AbortSignal): Promise<void> => {
+export const keepLease = async (
+  { etcd, clock, worker, ttlMs, changed }: KeeperDeps,
+  signal: AbortSignal,
+): Promise<void> => {
   let endsAt = clock.monotonic() + ttlMs;
   let isSure = true;
   while (!signal.aborted) {
@@ -32,13 +35,17 @@ export const keepLease = async ({ etcd, clock, worker, ttlMs, changed }: KeeperD
       changed(false);
     }
     const timeoutMs = Math.max(50, Math.min(ttlMs / RENEWALS, isSure ? endsAt - sentAt : ttlMs));
-    const answer = await etcd.leaseKeepAliveOnce(worker.lease, { signal, timeoutMs }).catch((error: unknown) => (isEtcdFailure(error, 'closed') ? GONE : null));
+    const answer = await etcd
+      .leaseKeepAliveOnce(worker.lease, { signal, timeoutMs })
+      .catch((error: unknown) => (isEtcdFailure(error, 'closed') ? GONE : null));
     if (answer?.ttlSeconds === 0) return;
     if (answer !== null) {
       endsAt = sentAt + ttlMs;
       if (!isSure) changed(true);
       isSure = true;
     }
-    await clock.sleep(answer === null ? Math.min(200, ttlMs / RENEWALS) : ttlMs / RENEWALS, signal).catch(() => undefined);
+    await clock
+      .sleep(answer === null ? Math.min(200, ttlMs / RENEWALS) : ttlMs / RENEWALS, signal)
+      .catch(() => undefined);
   }
 };

@@ -1,5 +1,5 @@
-import { describe, expect, it } from 'vitest';
 import { systemClock } from '@quorate/kit/clock';
+import { describe, expect, it } from 'vitest';
 import { lookAgain } from './look-again';
 
 const NEVER = new AbortController().signal;
@@ -25,7 +25,10 @@ describe('looking again', () => {
     const { items, tell, waits } = source();
     let now = 0;
     const seen: number[] = [];
-    const looks = lookAgain({ clock: systemClock, hear: async () => [items()], look: async () => ({ value: now, isLast: now === 3 }) }, NEVER);
+    const looks = lookAgain(
+      { clock: systemClock, hear: async () => [items()], look: async () => ({ value: now, isLast: now === 3 }) },
+      NEVER,
+    );
     for await (const value of looks) {
       seen.push(value);
       now += 1;
@@ -42,7 +45,10 @@ describe('looking again', () => {
       heard += 1;
       return [items()];
     };
-    for await (const value of lookAgain({ clock: systemClock, hear, look: async () => ({ value: heard, isLast: heard === 3 }) }, NEVER)) {
+    for await (const value of lookAgain(
+      { clock: systemClock, hear, look: async () => ({ value: heard, isLast: heard === 3 }) },
+      NEVER,
+    )) {
       expect(value).toBeLessThanOrEqual(3);
       await expect.poll(() => waits.isHeard).toBe(true);
       fail();
@@ -79,6 +85,8 @@ describe('looking again', () => {
     const look = async () => {
       throw new Error('no such job');
     };
-    await expect(lookAgain({ clock: systemClock, hear: async () => [], look }, NEVER).next()).rejects.toThrow('no such job');
+    await expect(lookAgain({ clock: systemClock, hear: async () => [], look }, NEVER).next()).rejects.toThrow(
+      'no such job',
+    );
   });
 });

@@ -17,7 +17,10 @@ const LOOK_EVERY_MS = 1_000;
 const AGAIN_AFTER_MS = 200;
 
 /** Every look, until the last one or until the signal aborts; a consumer that is slow gets fewer, never an older one. Throws what `look` and `hear` throw. */
-export async function* lookAgain<T>({ clock, hear, look }: Looking<T>, signal: AbortSignal): AsyncGenerator<T, void, unknown> {
+export async function* lookAgain<T>(
+  { clock, hear, look }: Looking<T>,
+  signal: AbortSignal,
+): AsyncGenerator<T, void, unknown> {
   while (!signal.aborted) {
     const round = new AbortController();
     // Each source listens to it.

@@ -7,9 +7,9 @@ import { firstWhere } from '@quorate/core/api/search';
 import { queueIdIn, rankOf } from '@quorate/core/jobs/job-id';
 import type { KeyValue, WatchEvent } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
+import { keys } from '../../../platform/store/keys';
 import { type Entry, entryOf, readLive, readOpen, type Taking } from '../store/open-store';
 import type { JobsEtcd } from '../store/worker-store';
-import { keys } from '../../../platform/store/keys';
 
 /** `isBusy`: a claim of this replica for it is under way. */
 export type Offer = { entry: Entry; readonly sinceMs: number; isBusy: boolean };
@@ -43,10 +43,15 @@ const LIVE_EVERY_MS = 100;
 type Window = { readonly offers: Offer[]; horizon: string | null; meanwhile: WatchEvent[] | null };
 
 /** Where this key is, or would be. */
-const placeOf = (offers: readonly Offer[], key: string): number => firstWhere(offers, (offer) => offer.entry.key >= key);
+const placeOf = (offers: readonly Offer[], key: string): number =>
+  firstWhere(offers, (offer) => offer.entry.key >= key);
 
 /** What is known of a key at a revision, unless something newer is. Null: it is gone. */
-const learn = (window: Window, { key, modRevision }: Pick<KeyValue, 'key' | 'modRevision'>, now: Pick<Offer, 'entry' | 'sinceMs'> | null): void => {
+const learn = (
+  window: Window,
+  { key, modRevision }: Pick<KeyValue, 'key' | 'modRevision'>,
+  now: Pick<Offer, 'entry' | 'sinceMs'> | null,
+): void => {
   const { offers, horizon } = window;
   if (horizon !== null && key > horizon) return;
   const at = placeOf(offers, key);
@@ -97,7 +102,13 @@ export const createOpenOffers = ({ etcd, clock, signal, changed, failed }: Offer
     },
     more: (queueId) => {
       const window = windows?.get(queueId) ?? { offers: [], horizon: keys.jobs.opensOf(queueId), meanwhile: null };
-      if (windows === null || window.horizon === null || window.meanwhile !== null || window.offers.length >= OFFERS_MAX) return;
+      if (
+        windows === null ||
+        window.horizon === null ||
+        window.meanwhile !== null ||
+        window.offers.length >= OFFERS_MAX
+      )
+        return;
       windows.set(queueId, window);
       // It never rejects.
       void readOn(queueId, window, window.horizon);
@@ -117,7 +128,11 @@ export const createOpenOffers = ({ etcd, clock, signal, changed, failed }: Offer
         const known = window?.offers[placeOf(window.offers, entry.key)];
         // Otherwise the watch was faster, and knows better.
         if (window !== undefined && modRevision !== null && known?.entry === entry)
-          learn(window, { key: entry.key, modRevision }, rest.length === 0 ? null : { ...known, entry: { ...entry, slots: rest, modRevision } });
+          learn(
+            window,
+            { key: entry.key, modRevision },
+            rest.length === 0 ? null : { ...known, entry: { ...entry, slots: rest, modRevision } },
+          );
       }
     },
   };
@@ -140,7 +155,9 @@ export const createLiveOffers = ({ etcd, clock, signal, changed, failed }: Offer
           entries
             .toSorted((one, other) => (rankOf(one.id) < rankOf(other.id) ? -1 : 1))
             .map((entry) => ({ entry, sinceMs: Number.NEGATIVE_INFINITY, isBusy: false }));
-        classes = new Map([...(await readLive(etcd, signal))].map(([queueId, entries]) => [queueId, offersOf(entries)]));
+        classes = new Map(
+          [...(await readLive(etcd, signal))].map(([queueId, entries]) => [queueId, offersOf(entries)]),
+        );
         changed();
       } catch (error) {
         isStale = true;
@@ -160,7 +177,9 @@ export const createLiveOffers = ({ etcd, clock, signal, changed, failed }: Offer
     of: (queueId) => {
       const offers = classes?.get(queueId) ?? [];
       // Two such claims refuse each other.
-      return offers.some(({ isBusy }) => isBusy) ? { offers: [], isWhole: false } : { offers, isWhole: classes !== null };
+      return offers.some(({ isBusy }) => isBusy)
+        ? { offers: [], isWhole: false }
+        : { offers, isWhole: classes !== null };
     },
     more: () => undefined,
     heard: readAgain,
@@ -168,10 +187,13 @@ export const createLiveOffers = ({ etcd, clock, signal, changed, failed }: Offer
       const taken = new Set(takings.map(({ entry }) => entry.id));
       const freeAt = takings[0]?.entry.freeAt ?? 0n;
       // That claim has shown that no other was made of its classes since: what was free then still is.
-      const isFree = ({ entry }: Offer): boolean => revision !== null && !taken.has(entry.id) && (entry.freeAt ?? 0n) >= freeAt;
+      const isFree = ({ entry }: Offer): boolean =>
+        revision !== null && !taken.has(entry.id) && (entry.freeAt ?? 0n) >= freeAt;
       for (const queueId of new Set([...taken].map(queueIdIn))) {
         const left = classes?.get(queueId)?.filter(isFree) ?? [];
-        for (const offer of left) if (revision !== null && (offer.entry.freeAt ?? 0n) < revision) offer.entry = { ...offer.entry, freeAt: revision };
+        for (const offer of left)
+          if (revision !== null && (offer.entry.freeAt ?? 0n) < revision)
+            offer.entry = { ...offer.entry, freeAt: revision };
         classes?.set(queueId, left);
       }
       readAgain();

@@ -14,7 +14,12 @@ const JOBS_MAX = 500;
 
 export type PickWish = {
   /** `room`: jobs that may still begin of its queue. `isShared`: other workers run its jobs too. */
-  readonly classes: readonly { readonly queueId: string; readonly queue: string; readonly room: number; readonly isShared: boolean }[];
+  readonly classes: readonly {
+    readonly queueId: string;
+    readonly queue: string;
+    readonly room: number;
+    readonly isShared: boolean;
+  }[];
   readonly max: number;
   readonly roomOfKind: (kind: string) => number;
   /** This worker is number `at` of so many. */
@@ -22,7 +27,13 @@ export type PickWish = {
   readonly nowMs: number;
 };
 /** The first `count` jobs of an entry, as it was when it was picked. */
-export type Picked = { readonly offer: Offer; readonly entry: Entry; readonly queueId: string; readonly queue: string; readonly count: number };
+export type Picked = {
+  readonly offer: Offer;
+  readonly entry: Entry;
+  readonly queueId: string;
+  readonly queue: string;
+  readonly count: number;
+};
 /** `isLater`: more may be picked when a head start is over. `isWhole`: all that waits in these classes is known. */
 export type Picking = { readonly picked: readonly Picked[]; readonly isLater: boolean; readonly isWhole: boolean };
 

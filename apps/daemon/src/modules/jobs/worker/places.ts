@@ -22,7 +22,8 @@ export const createPlaces = (concurrency: number, kinds: ReadonlyMap<string, Pic
     active: (): number => active,
     held: (): number => held,
     usedBy: (queue: string): number => byQueue.get(queue) ?? 0,
-    roomOfKind: (kind: string): number => (kinds.get(kind)?.concurrency ?? Number.POSITIVE_INFINITY) - (byKind.get(kind) ?? 0),
+    roomOfKind: (kind: string): number =>
+      (kinds.get(kind)?.concurrency ?? Number.POSITIVE_INFINITY) - (byKind.get(kind) ?? 0),
     /** Fewer than none gives them back. */
     take: (sort: Sort, count: number): void => {
       active += count;

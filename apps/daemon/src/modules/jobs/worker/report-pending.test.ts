@@ -27,7 +27,11 @@ describe('pending lines', () => {
     expect(pending.bytes()).toBeLessThanOrEqual(PENDING_MAX_BYTES);
     const { lines, lost } = pending.take(ALL, 9);
     expect(lost + lines.length - 1).toBe(100_000);
-    expect(lines[0]).toEqual({ atMs: 9, stream: 'note', text: `dropped ${lost} log lines because the job produced output faster than it could be stored` });
+    expect(lines[0]).toEqual({
+      atMs: 9,
+      stream: 'note',
+      text: `dropped ${lost} log lines because the job produced output faster than it could be stored`,
+    });
     expect(lines.at(-1)?.text).toBe('line 99999');
     expect(pending.take(ALL, 9).lost).toBe(0);
   });

@@ -60,9 +60,19 @@ export const createPendingLines = (): PendingLines => {
       const taken: LogLine[] =
         gone === 0
           ? []
-          : [{ atMs: nowMs, stream: 'note', text: `dropped ${pluralize(gone, 'log line')} because the job produced output faster than it could be stored` }];
+          : [
+              {
+                atMs: nowMs,
+                stream: 'note',
+                text: `dropped ${pluralize(gone, 'log line')} because the job produced output faster than it could be stored`,
+              },
+            ];
       let size = 0;
-      for (let line = lines[from]; line !== undefined && (size === 0 || size + sizeOfLine(line.text) <= maxBytes); line = lines[from]) {
+      for (
+        let line = lines[from];
+        line !== undefined && (size === 0 || size + sizeOfLine(line.text) <= maxBytes);
+        line = lines[from]
+      ) {
         taken.push(line);
         size += sizeOfLine(line.text);
         from += 1;
@@ -88,7 +98,10 @@ export const cutBytes = (text: string, maxBytes: number): string => {
 };
 
 /** How many bytes may be written: so many a second, and a burst. */
-export const createAllowance = ({ bytesPerSecond, burstBytes }: { bytesPerSecond: number; burstBytes: number }, nowMs: () => number) => {
+export const createAllowance = (
+  { bytesPerSecond, burstBytes }: { bytesPerSecond: number; burstBytes: number },
+  nowMs: () => number,
+) => {
   let left = burstBytes;
   let at = nowMs();
   return {

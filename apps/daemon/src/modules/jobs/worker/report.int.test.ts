@@ -1,17 +1,17 @@
 // @module-tag extended
 import { setMaxListeners } from 'node:events';
 import { JOB_LOG_MAX_BYTES } from '@quorate/core/api/job-log';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import { silentLogger } from '@quorate/kit/logger';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { keys } from '../../../platform/store/keys';
 import { createBuckets } from '../store/buckets';
 import { createLane } from '../store/lane';
 import { readLog } from '../store/log-store';
 import { readProgress } from '../store/progress-store';
 import { registerWorker, unregisterWorker } from '../store/worker-store';
-import { keys } from '../../../platform/store/keys';
 import { createReporter } from './report';
 
 const NEVER = new AbortController().signal;
@@ -31,8 +31,18 @@ afterEach(() => {
 
 const newId = () => `abc123405${Date.now().toString(36).padStart(9, '0')}${randomHex(4)}`.slice(0, 27);
 const register = (name: string) =>
-  registerWorker(server.client, { id: `${name}-${randomHex(6)}`, ttlSeconds: 60, record: { v: 1, replica: name, startedAtMs: 0 } }, NEVER);
-const depsOf = (name: string) => ({ etcd: server.client, buckets: createBuckets(server.client), clock: systemClock, logger: silentLogger, lane: laneOf(name) });
+  registerWorker(
+    server.client,
+    { id: `${name}-${randomHex(6)}`, ttlSeconds: 60, record: { v: 1, replica: name, startedAtMs: 0 } },
+    NEVER,
+  );
+const depsOf = (name: string) => ({
+  etcd: server.client,
+  buckets: createBuckets(server.client),
+  clock: systemClock,
+  logger: silentLogger,
+  lane: laneOf(name),
+});
 const laneOf = (name: string) => createLane(server.client, `${name}-${randomHex(4)}-l0`);
 const start = async (name: string) => {
   const worker = await register(name);
@@ -93,7 +103,8 @@ describe('what a handler says', () => {
     for (let n = 1; n <= total; n += 1) {
       report.log(`${n} `.padEnd(1_000, 'x'));
       // As fast as it is written, so that none is lost on the way.
-      if (n % 40 === 0) await expect.poll(async () => (await newestOf(id)) >= n, { timeout: 15_000, interval: 5 }).toBe(true);
+      if (n % 40 === 0)
+        await expect.poll(async () => (await newestOf(id)) >= n, { timeout: 15_000, interval: 5 }).toBe(true);
     }
     await report.end();
     const { lines, dropped } = await linesOf(id);
@@ -183,7 +194,10 @@ describe('the log of a job', () => {
   it('is left alone when it cannot be read', async () => {
     const { reporter } = await start('n1');
     const id = newId();
-    await server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.jobs.logChunk(id, 1), value: new TextEncoder().encode('{') }] });
+    await server.client.txn({
+      compares: [],
+      then: [{ kind: 'put', key: keys.jobs.logChunk(id, 1), value: new TextEncoder().encode('{') }],
+    });
     const report = reporter.open({ id, number: 2, isFirst: false });
     report.log('nowhere to go');
     await report.end();

@@ -77,7 +77,12 @@ type Entry = {
   isBusy: boolean;
   end: (() => void) | null;
 };
-type Part = { readonly entry: Entry; readonly lines: readonly LogLine[]; readonly lost: number; readonly progress: Progress | null };
+type Part = {
+  readonly entry: Entry;
+  readonly lines: readonly LogLine[];
+  readonly lost: number;
+  readonly progress: Progress | null;
+};
 
 export const createReporter = (deps: ReportDeps, signal: AbortSignal): Reporter => {
   const { clock, lane } = deps;
@@ -110,7 +115,10 @@ export const createReporter = (deps: ReportDeps, signal: AbortSignal): Reporter 
       if (!allowance.has()) break;
       if (entry.isBusy || !isDue(entry, now)) continue;
       // The chunks, one that grows, how far the job is, and what may have to go.
-      ops += Math.ceil(entry.pending.bytes() / LOG_CHUNK_BYTES) + 3 + (entry.tail !== null && isFarFromBound(entry.tail) ? 0 : LOG_TRIM_MAX);
+      ops +=
+        Math.ceil(entry.pending.bytes() / LOG_CHUNK_BYTES) +
+        3 +
+        (entry.tail !== null && isFarFromBound(entry.tail) ? 0 : LOG_TRIM_MAX);
       size += entry.pending.bytes();
       if (parts.length > 0 && (ops > LANE_OPS_MAX || size > LANE_BYTES_MAX / 2)) break;
       const { lines, lost, bytes } = entry.pending.take(PENDING_MAX_BYTES, clock.now());
@@ -134,7 +142,8 @@ export const createReporter = (deps: ReportDeps, signal: AbortSignal): Reporter 
       await write({ ...deps, lane }, parts, signal);
     } catch (error) {
       isWritten = false;
-      if (!signal.aborted) deps.logger.warn({ err: error, jobs: parts.length }, 'failed to store job progress and logs');
+      if (!signal.aborted)
+        deps.logger.warn({ err: error, jobs: parts.length }, 'failed to store job progress and logs');
     }
     const now = clock.monotonic();
     for (const { entry, lines, lost, progress } of parts) {
@@ -144,7 +153,8 @@ export const createReporter = (deps: ReportDeps, signal: AbortSignal): Reporter 
       if (progress !== null) entry.wroteProgressAt = now;
       // What is left goes behind what others have to say.
       dirty.delete(entry);
-      const isLeft = entry.pending.bytes() > 0 || entry.progress !== null || (entry.end !== null && entry.hasProgress && isWritten);
+      const isLeft =
+        entry.pending.bytes() > 0 || entry.progress !== null || (entry.end !== null && entry.hasProgress && isWritten);
       if (isLeft && !signal.aborted) dirty.add(entry);
       else finish(entry);
     }
@@ -161,13 +171,23 @@ export const createReporter = (deps: ReportDeps, signal: AbortSignal): Reporter 
 
 type Opened = { readonly clock: Clock; readonly signal: AbortSignal; readonly touched: (entry: Entry) => void };
 
-const openReport = ({ id, number, isFirst }: Parameters<Reporter['open']>[0], { clock, signal, touched }: Opened): OpenReport => {
+const openReport = (
+  { id, number, isFirst }: Parameters<Reporter['open']>[0],
+  { clock, signal, touched }: Opened,
+): OpenReport => {
   // Most jobs say nothing: then this costs nothing.
   let entry: Entry | null = null;
   let isEnded = false;
   const own = (): Entry => {
     entry ??= {
-      ...{ id, attempt: number, pending: createPendingLines(), tail: isFirst ? EMPTY_LOG : null, progress: null, hasProgress: false },
+      ...{
+        id,
+        attempt: number,
+        pending: createPendingLines(),
+        tail: isFirst ? EMPTY_LOG : null,
+        progress: null,
+        hasProgress: false,
+      },
       ...{ wroteLinesAt: null, wroteProgressAt: -PROGRESS_EVERY_MS, oldestAt: 0, isBusy: false, end: null },
     };
     return entry;
@@ -219,7 +239,11 @@ const write = async (deps: ReportDeps, parts: readonly Part[], signal: AbortSign
   throw new Error("the worker is no longer registered, or another worker is writing the job's log");
 };
 
-const writeOnce = async ({ etcd, lane, worker, buckets, clock }: ReportDeps, parts: readonly Part[], signal: AbortSignal): Promise<LaneResult> => {
+const writeOnce = async (
+  { etcd, lane, worker, buckets, clock }: ReportDeps,
+  parts: readonly Part[],
+  signal: AbortSignal,
+): Promise<LaneResult> => {
   const { lease } = await buckets('log', clock.now(), signal);
   const plans = await Promise.all(
     parts.map(async ({ entry, lines, lost, progress }) => {

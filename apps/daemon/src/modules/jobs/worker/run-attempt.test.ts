@@ -28,7 +28,11 @@ const jobOf = (part: Partial<JobRecord> = {}): RunningJob => ({
 const hearing = (hold: Promise<void> | null = null) => {
   const lines: string[] = [];
   const opened: { isFirst: boolean }[] = [];
-  const report: OpenReport = { log: (text, stream = 'out') => void lines.push(`${stream} ${text}`), progress: () => undefined, end: () => hold };
+  const report: OpenReport = {
+    log: (text, stream = 'out') => void lines.push(`${stream} ${text}`),
+    progress: () => undefined,
+    end: () => hold,
+  };
   return {
     lines,
     opened,
@@ -40,14 +44,16 @@ const hearing = (hold: Promise<void> | null = null) => {
     },
   };
 };
-const kindOf = (run: (at: JobRun) => Promise<unknown>) => anyKind({ kind: 'test.run', schema: z.object({}), run: async (_, at) => (await run(at)) as null });
+const kindOf = (run: (at: JobRun) => Promise<unknown>) =>
+  anyKind({ kind: 'test.run', schema: z.object({}), run: async (_, at) => (await run(at)) as null });
 /** One that says something: only then is there anything to write. */
 const talking = kindOf(async ({ log }) => {
   log('5');
   return 5;
 });
 const forever = () => new Promise<never>(() => undefined);
-const heedful = ({ signal }: JobRun) => new Promise<never>((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
+const heedful = ({ signal }: JobRun) =>
+  new Promise<never>((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
 
 describe('an attempt', () => {
   it('succeeds with what its handler gives, and says whether the job has run before', async () => {
@@ -87,8 +93,16 @@ describe('an attempt', () => {
     const fail = kindOf(async () => {
       throw new AppError('HOST_REFUSED', { message: 'no', data: { isFinal: true } });
     });
-    expect(await runAttempt(fail, jobOf(), hearing())).toMatchObject({ kind: 'failed', isFinal: true, error: { code: 'HOST_REFUSED' } });
-    expect(await runAttempt(undefined, jobOf(), hearing())).toMatchObject({ kind: 'failed', isFinal: false, error: { code: 'UNSUPPORTED' } });
+    expect(await runAttempt(fail, jobOf(), hearing())).toMatchObject({
+      kind: 'failed',
+      isFinal: true,
+      error: { code: 'HOST_REFUSED' },
+    });
+    expect(await runAttempt(undefined, jobOf(), hearing())).toMatchObject({
+      kind: 'failed',
+      isFinal: false,
+      error: { code: 'UNSUPPORTED' },
+    });
   });
 
   it('whose result is too large has failed', async () => {
@@ -127,8 +141,14 @@ describe('a cancellation', () => {
     const { lines, reporter } = hearing();
     const over = runAttempt(kindOf(forever), job, { reporter, graceMs: 10 });
     job.stopper.abort(STOP.cancelled);
-    expect(await over).toEqual({ kind: 'cancelled', error: { code: 'CANCELLED', message: 'the job was canceled; the job handler did not stop within 10 ms' } });
-    expect(lines).toEqual(['note stopping the attempt: the job was canceled', 'note abandoning the job handler, which did not stop within 10 ms']);
+    expect(await over).toEqual({
+      kind: 'cancelled',
+      error: { code: 'CANCELLED', message: 'the job was canceled; the job handler did not stop within 10 ms' },
+    });
+    expect(lines).toEqual([
+      'note stopping the attempt: the job was canceled',
+      'note abandoning the job handler, which did not stop within 10 ms',
+    ]);
     expect(GRACE_MS).toBe(5_000);
   });
 

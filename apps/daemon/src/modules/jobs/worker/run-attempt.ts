@@ -5,8 +5,8 @@ import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/erro
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import type { JobRecord } from '@quorate/core/jobs/job-record';
 import { formatBytes, formatElapsed } from '@quorate/core/text/format';
-import type { AnyJobKind, JobResult, JobRun } from '../job-kind';
 import { retryAfterMsOf } from '@quorate/kit/retry-after';
+import type { AnyJobKind, JobResult, JobRun } from '../job-kind';
 import { openVault, type PayloadVault } from '../queue/payload-vault';
 import type { AttemptReport, OpenReport, Reporter } from './report';
 import type { Stopper } from './stopper';
@@ -62,13 +62,24 @@ export const runAttempt = async (
 
 const UNHEARD: AttemptReport = { progress: () => undefined, log: () => undefined };
 
-type Handling = { readonly report: () => AttemptReport; readonly vault: Pick<PayloadVault, 'open'>; readonly graceMs: number };
+type Handling = {
+  readonly report: () => AttemptReport;
+  readonly vault: Pick<PayloadVault, 'open'>;
+  readonly graceMs: number;
+};
 
 /** Resolves when the handler has ended, or goes on for too long after it was told to. Made for tens of thousands a second. */
-const runHandler = (kind: AnyJobKind | undefined, job: RunningJob, { report, vault, graceMs }: Handling): Promise<AttemptEnd | null> =>
+const runHandler = (
+  kind: AnyJobKind | undefined,
+  job: RunningJob,
+  { report, vault, graceMs }: Handling,
+): Promise<AttemptEnd | null> =>
   new Promise((resolve) => {
     const { stopper, record } = job;
-    if (kind === undefined) return resolve(failed(new AppError('UNSUPPORTED', { message: `this replica has no handler for ${record.kind} jobs` }), false));
+    if (kind === undefined)
+      return resolve(
+        failed(new AppError('UNSUPPORTED', { message: `this replica has no handler for ${record.kind} jobs` }), false),
+      );
     // Told to end before it began: its handler hears nothing of it.
     const told = stopper.reason();
     if (told !== null) return resolve(endOf(told, told));
@@ -77,7 +88,13 @@ const runHandler = (kind: AnyJobKind | undefined, job: RunningJob, { report, vau
     let timer =
       timeoutMs === null
         ? null
-        : setTimeout(() => stopper.abort(new AppError('TIMEOUT', { message: `the attempt exceeded its timeout of ${formatElapsed(timeoutMs)}` })), timeoutMs);
+        : setTimeout(
+            () =>
+              stopper.abort(
+                new AppError('TIMEOUT', { message: `the attempt exceeded its timeout of ${formatElapsed(timeoutMs)}` }),
+              ),
+            timeoutMs,
+          );
     const over = (end: AttemptEnd | null): void => {
       // Also for the collector: a stopper lies on in what a Map has left behind, and would keep all of its job alive.
       stopper.onAbort(null);
@@ -111,7 +128,12 @@ const runHandler = (kind: AnyJobKind | undefined, job: RunningJob, { report, vau
 const endWith = (result: JobResult): AttemptEnd => {
   try {
     if (result === null || JSON.stringify(result).length <= JOB_RESULT_MAX_BYTES) return { kind: 'succeeded', result };
-    return failed(new AppError('PAYLOAD_TOO_LARGE', { message: `the job result exceeds the limit of ${formatBytes(JOB_RESULT_MAX_BYTES)}` }), true);
+    return failed(
+      new AppError('PAYLOAD_TOO_LARGE', {
+        message: `the job result exceeds the limit of ${formatBytes(JOB_RESULT_MAX_BYTES)}`,
+      }),
+      true,
+    );
   } catch (error) {
     return failed(toAppError(error), false);
   }
@@ -143,7 +165,10 @@ const endOf = (told: Error | null, error: unknown): AttemptEnd | null => {
   if (told === STOP.stopping || told === STOP.unsure) return { kind: 'handed-back' };
   if (told === STOP.cancelled) {
     const isLeft = isAppError(error, 'TIMEOUT') && error.data.isLeft === true;
-    return { kind: 'cancelled', error: { code: 'CANCELLED', message: isLeft ? error.message : STOP.cancelled.message } };
+    return {
+      kind: 'cancelled',
+      error: { code: 'CANCELLED', message: isLeft ? error.message : STOP.cancelled.message },
+    };
   }
   const reason = toAppError(told ?? error);
   return failed(reason, reason.data.isFinal === true);

@@ -1,13 +1,13 @@
 /** The ends of a built-in worker on their way into etcd: the writer takes them along, those of one claim in one transaction at a time. */
 import { isRetryableEtcdWrite } from '@quorate/etcd/errors';
 import type { Clock } from '@quorate/kit/clock';
+import { keys } from '../../../platform/store/keys';
+import type { Limits } from '../queue/limits';
 import { type EndDeps, type Ended, type Ending, endJobs, fitEndings, type Room } from '../store/end-store';
 import type { Lane, LaneWrite } from '../store/lane';
 import { joinWrites } from '../store/records';
 import { type FoundClaim, type JobsEtcd, type Registration, registered } from '../store/worker-store';
-import { keys } from '../../../platform/store/keys';
 import type { JobNotes } from './job-notes';
-import type { Limits } from '../queue/limits';
 import { createTurns } from './turns';
 
 /** Some ends that the writer has taken; `written` or `alone` follows. */
@@ -46,7 +46,10 @@ export const createSettler = (deps: SettleDeps) => {
 
   /** Nobody else changes the claims of a built-in worker while it is registered. So a refusal means that it is not, or that an earlier copy was written. */
   const writtenBefore = async (parts: readonly Part[]): Promise<bigint> => {
-    const then = [keys.jobs.worker(worker.id), ...parts.map(({ holding }) => holding.claim.key)].map((key) => ({ kind: 'get' as const, key }));
+    const then = [keys.jobs.worker(worker.id), ...parts.map(({ holding }) => holding.claim.key)].map((key) => ({
+      kind: 'get' as const,
+      key,
+    }));
     const [registration, ...claims] = (await etcd.txn({ compares: [], then }, { signal })).gets;
     if (registration?.createRevision !== worker.fence) throw new Error('the worker is no longer registered');
     return claims.find((kv) => kv !== null)?.modRevision ?? 0n;
@@ -58,7 +61,11 @@ export const createSettler = (deps: SettleDeps) => {
       ended ??= await Promise.all(parts.map(({ holding, endings }) => endJobs(deps, holding.claim, endings)));
       const queues = new Set<string>();
       for (const { endings } of parts) for (const { job } of endings) queues.add(job.record?.queue ?? '');
-      return joinWrites([{ compares: [registered(worker)] }, ...ended.map(({ write }) => write), deps.limits.freed(queues)]);
+      return joinWrites([
+        { compares: [registered(worker)] },
+        ...ended.map(({ write }) => write),
+        deps.limits.freed(queues),
+      ]);
     };
     const written = (modRevision: bigint): void => {
       for (const [at, { holding, endings }] of parts.entries()) {

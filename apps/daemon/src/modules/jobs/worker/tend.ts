@@ -2,20 +2,21 @@
 import { jobCan } from '@quorate/core/jobs/phase';
 import { chooseByWeight } from '@quorate/core/jobs/rendezvous';
 import { type Loop, runLoop } from '@quorate/kit/loop';
+import { keys } from '../../../platform/store/keys';
+import { readingNear } from '../../../platform/store/near-reads';
+import { isExternalId } from '../external-workers/external-registry';
 import { cancelResting } from '../store/changes-store';
 import { createLane, type Lane, type LaneWrite } from '../store/lane';
 import { findJob } from '../store/read-store';
 import { drop, joinWrites, unchanged } from '../store/records';
 import { followDue, readLostClaims, recoverClaim, releaseDue, sweepPages } from '../store/tend-store';
 import { readClaims } from '../store/worker-store';
-import { keys } from '../../../platform/store/keys';
-import { readingNear } from '../../../platform/store/near-reads';
-import { isExternalId } from '../external-workers/external-registry';
 import { createTurns } from './turns';
 import type { Life, WorkerDeps } from './worker-deps';
 
 /** `withLane` runs with the lane to itself. */
-type TendDeps = WorkerDeps & Life & { readonly withLane: <T>(work: (lane: Lane) => Promise<T>) => Promise<T>; readonly isFirst: () => boolean };
+type TendDeps = WorkerDeps &
+  Life & { readonly withLane: <T>(work: (lane: Lane) => Promise<T>) => Promise<T>; readonly isFirst: () => boolean };
 
 /** Watches say when to look; this is for what they could miss. */
 const LOOK_EVERY_MS = 5_000;
@@ -62,13 +63,16 @@ export const startTending = (parts: WorkerDeps, life: Life): readonly Loop[] => 
     () => (board.wishes().size > 0 ? WISHES_EVERY_MS : SWEEP_EVERY_MS),
     () => carryOutWishes(deps, write),
   );
-  const sweeping = asFirst('job storage cleanup', SWEEP_EVERY_MS, () => sweepPages(etcd, { beforeMs: clock.now() - PAGE_AGE_MS, write }, signal));
+  const sweeping = asFirst('job storage cleanup', SWEEP_EVERY_MS, () =>
+    sweepPages(etcd, { beforeMs: clock.now() - PAGE_AGE_MS, write }, signal),
+  );
   let crew = board.crew();
   let wasFirst = isFirst();
   let wishes = 0;
   const unlisten = board.listen(() => {
     const now = board.crew();
-    const isGone = (id: string): boolean => !now.external.has(id) && !now.workers.includes(id) && !now.older.includes(id);
+    const isGone = (id: string): boolean =>
+      !now.external.has(id) && !now.workers.includes(id) && !now.older.includes(id);
     if (now !== crew && [...crew.workers, ...crew.older, ...crew.external.keys()].some(isGone)) recovering.wake();
     if (isFirst() && !wasFirst) for (const loop of [releasing, wishing, sweeping]) loop.wake();
     if (board.wishes().size > wishes) wishing.wake();
@@ -88,7 +92,10 @@ export const startTending = (parts: WorkerDeps, life: Life): readonly Loop[] => 
 };
 
 /** A job that runs is told by its worker. One that has come to rest is cancelled there, and the wish for one that is over goes. */
-const carryOutWishes = async ({ etcd, board, buckets, clock, dependents, signal }: TendDeps, write: (change: LaneWrite) => Promise<unknown>): Promise<void> => {
+const carryOutWishes = async (
+  { etcd, board, buckets, clock, dependents, signal }: TendDeps,
+  write: (change: LaneWrite) => Promise<unknown>,
+): Promise<void> => {
   if (board.wishes().size === 0) return;
   const running = new Set((await readClaims(etcd, {}, signal)).claims.flatMap(({ jobs }) => jobs.map(({ id }) => id)));
   for (const [id, modRevision] of [...board.wishes()].filter(([wished]) => !running.has(wished))) {
@@ -97,7 +104,9 @@ const carryOutWishes = async ({ etcd, board, buckets, clock, dependents, signal 
     const key = keys.jobs.cancel(id);
     if (job?.phase === 'running') continue;
     const isAlive = job !== null && jobCan.cancel.some((phase) => phase === job.phase);
-    const step = isAlive ? cancelResting(job, { nowMs, bucket: await buckets('cancelled', nowMs, signal) }) : { ops: [drop(key)] };
+    const step = isAlive
+      ? cancelResting(job, { nowMs, bucket: await buckets('cancelled', nowMs, signal) })
+      : { ops: [drop(key)] };
     await write(joinWrites([{ compares: [unchanged({ key, modRevision })] }, step]));
     dependents.over([id]);
   }
@@ -114,7 +123,16 @@ type Recovery = {
   readonly isUnderWay: () => boolean;
 };
 
-const createRecovery = ({ etcd, worker, mayHaveMissed, clock, logger, withLane, buckets, random }: TendDeps): Recovery => {
+const createRecovery = ({
+  etcd,
+  worker,
+  mayHaveMissed,
+  clock,
+  logger,
+  withLane,
+  buckets,
+  random,
+}: TendDeps): Recovery => {
   let seen = new Map<string, number>();
   const turn = async (signal: AbortSignal): Promise<void> => {
     const { lost, workers } = await readLostClaims(etcd, signal);
@@ -123,8 +141,11 @@ const createRecovery = ({ etcd, worker, mayHaveMissed, clock, logger, withLane, 
       if (chooseByWeight(claim.worker, workers) !== worker.id && (seen.get(claim.key) ?? 0) <= PATIENCE) continue;
       // Those outside are well most of the time, and could not reach anybody.
       const wasClusterAway = isExternalId(claim.worker) && mayHaveMissed(claim.createRevision, AWAY_MS);
-      const recovered = await withLane((lane) => recoverClaim({ etcd, lane, buckets, random, signal }, claim, { nowMs: clock.now(), wasClusterAway }));
-      if (recovered > 0) logger.info({ worker: claim.worker, jobs: recovered }, 'released the jobs of a worker whose lease expired');
+      const recovered = await withLane((lane) =>
+        recoverClaim({ etcd, lane, buckets, random, signal }, claim, { nowMs: clock.now(), wasClusterAway }),
+      );
+      if (recovered > 0)
+        logger.info({ worker: claim.worker, jobs: recovered }, 'released the jobs of a worker whose lease expired');
     }
   };
   return { turn, isUnderWay: () => seen.size > 0 };
@@ -140,13 +161,17 @@ const createDue = ({ etcd, clock, withLane, home, isFirst }: TendDeps) => {
     turn: async (signal: AbortSignal): Promise<void> => {
       nextAtMs = null;
       if (!isFirst()) return;
-      do nextAtMs = await withLane((lane) => releaseDue({ etcd: near, lane }, { nowMs: clock.now(), home: home(), signal }));
+      do
+        nextAtMs = await withLane((lane) =>
+          releaseDue({ etcd: near, lane }, { nowMs: clock.now(), home: home(), signal }),
+        );
       while (nextAtMs !== null && nextAtMs <= clock.now() && !signal.aborted);
     },
     earlier: async function* (signal: AbortSignal): AsyncGenerator<void> {
       while (!signal.aborted) {
         try {
-          for await (const atMs of followDue(etcd, signal)) if (isFirst() && atMs < (nextAtMs ?? Number.POSITIVE_INFINITY)) yield;
+          for await (const atMs of followDue(etcd, signal))
+            if (isFirst() && atMs < (nextAtMs ?? Number.POSITIVE_INFINITY)) yield;
         } catch {
           // What was written while nobody followed is found by looking.
           yield;

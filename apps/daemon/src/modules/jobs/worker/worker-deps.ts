@@ -1,15 +1,15 @@
 /** What a worker is made of. */
 import type { Clock } from '@quorate/kit/clock';
-import type { AnyJobKind } from '../job-kind';
 import type { Logger } from '@quorate/kit/logger';
+import type { AnyJobKind } from '../job-kind';
+import type { Dependents } from '../queue/dependents';
+import type { Writer } from '../queue/enqueue';
+import type { PayloadVault } from '../queue/payload-vault';
 import type { Buckets } from '../store/buckets';
 import type { OwnHome } from '../store/records';
 import type { JobsEtcd, Registration } from '../store/worker-store';
 import type { Board } from './board';
-import type { Dependents } from '../queue/dependents';
-import type { Writer } from '../queue/enqueue';
 import type { JobNotes } from './job-notes';
-import type { PayloadVault } from '../queue/payload-vault';
 
 export type WorkerDeps = {
   readonly etcd: JobsEtcd;

@@ -28,7 +28,12 @@ const LOOK_FOR_LEADER_MS = 100;
 export const liveAsWorker = async (deps: WorkerDeps, options: WorkerOptions, stop: AbortSignal): Promise<void> => {
   const { etcd, clock, logger } = deps;
   const { replica, commands } = options;
-  const record = { v: 2 as const, replica, startedAtMs: clock.now(), ...(commands === undefined ? {} : { commands: [...commands] }) };
+  const record = {
+    v: 2 as const,
+    replica,
+    startedAtMs: clock.now(),
+    ...(commands === undefined ? {} : { commands: [...commands] }),
+  };
   const registration = { id: options.id, ttlSeconds: options.ttlSeconds, record };
   const worker = await registerWorker(etcd, registration, AbortSignal.any([stop, options.over]));
   const life = new AbortController();
@@ -36,14 +41,18 @@ export const liveAsWorker = async (deps: WorkerDeps, options: WorkerOptions, sto
   setMaxListeners(0, life.signal);
   const lost = (error: unknown): void => {
     if (life.signal.aborted) return;
-    logger.warn({ worker: worker.id, err: error }, 'the job worker lost its lease or a claimed job; restarting the worker');
+    logger.warn(
+      { worker: worker.id, err: error },
+      'the job worker lost its lease or a claimed job; restarting the worker',
+    );
     life.abort(STOP.lost);
   };
   const end = (): void => life.abort(STOP.lost);
   options.over.addEventListener('abort', end, { once: true });
   if (options.over.aborted) end();
   const back = { atMs: clock.monotonic(), wasAway: false };
-  const mayHaveMissed: Life['mayHaveMissed'] = (writtenAt, withinMs) => clock.monotonic() - back.atMs < withinMs && (back.wasAway || writtenAt < worker.fence);
+  const mayHaveMissed: Life['mayHaveMissed'] = (writtenAt, withinMs) =>
+    clock.monotonic() - back.atMs < withinMs && (back.wasAway || writtenAt < worker.fence);
   const crew = assembleCrew(deps, { options, worker, lost, mayHaveMissed, signal: life.signal });
   const changed = (isSure: boolean): void => {
     Object.assign(back, { atMs: clock.monotonic(), wasAway: true });
@@ -51,16 +60,24 @@ export const liveAsWorker = async (deps: WorkerDeps, options: WorkerOptions, sto
       logger.info({ worker: worker.id }, 'the job worker reconnected to the cluster and still holds its lease');
       return;
     }
-    logger.warn({ worker: worker.id }, 'the job worker cannot reach the cluster; stopping its running jobs and keeping the results of finished jobs');
+    logger.warn(
+      { worker: worker.id },
+      'the job worker cannot reach the cluster; stopping its running jobs and keeping the results of finished jobs',
+    );
     crew.end(STOP.unsure);
   };
-  const keeping = keepLease({ etcd, clock, worker, ttlMs: options.ttlSeconds * 1_000, changed }, life.signal).then(() => lost(STOP.lost));
+  const keeping = keepLease({ etcd, clock, worker, ttlMs: options.ttlSeconds * 1_000, changed }, life.signal).then(() =>
+    lost(STOP.lost),
+  );
   deps.writer.present(crew.hand);
   await Promise.race([untilAborted(stop), untilAborted(life.signal)]);
   const leaving = new AbortController();
   if (stop.aborted) void untilStranded(deps, crew, leaving.signal).then(() => leaving.abort());
   if (!life.signal.aborted)
-    await raceAbort(crew.handBack(), AbortSignal.any([life.signal, leaving.signal, AbortSignal.timeout(HAND_BACK_MS)])).catch(() => undefined);
+    await raceAbort(
+      crew.handBack(),
+      AbortSignal.any([life.signal, leaving.signal, AbortSignal.timeout(HAND_BACK_MS)]),
+    ).catch(() => undefined);
   deps.writer.present(null);
   crew.end(STOP.lost);
   life.abort(STOP.lost);
@@ -68,7 +85,11 @@ export const liveAsWorker = async (deps: WorkerDeps, options: WorkerOptions, sto
   await Promise.all(crew.loops.map(({ done }) => done));
   options.over.removeEventListener('abort', end);
   // What is left of it ends by itself with the lease.
-  await unregisterWorker(etcd, worker, AbortSignal.any([options.over, leaving.signal, AbortSignal.timeout(UNREGISTER_MS)])).catch(() => undefined);
+  await unregisterWorker(
+    etcd,
+    worker,
+    AbortSignal.any([options.over, leaving.signal, AbortSignal.timeout(UNREGISTER_MS)]),
+  ).catch(() => undefined);
   leaving.abort();
 };
 

@@ -20,7 +20,11 @@ export const countingEtcd = (client: EtcdClient) => {
 };
 
 /** Writes many keys in few transactions. */
-export const putAll = async (client: Pick<EtcdClient, 'txn'>, rows: readonly (readonly [key: string, value: unknown])[]): Promise<void> => {
+export const putAll = async (
+  client: Pick<EtcdClient, 'txn'>,
+  rows: readonly (readonly [key: string, value: unknown])[],
+): Promise<void> => {
   const ops = rows.map(([key, value]): Op => ({ kind: 'put', key, value: Buffer.from(JSON.stringify(value)) }));
-  for (let at = 0; at < ops.length; at += 500) await client.txn({ compares: [], then: ops.slice(at, at + 500) }, { timeoutMs: 30_000 });
+  for (let at = 0; at < ops.length; at += 500)
+    await client.txn({ compares: [], then: ops.slice(at, at + 500) }, { timeoutMs: 30_000 });
 };

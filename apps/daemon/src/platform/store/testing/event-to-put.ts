@@ -1,12 +1,18 @@
 import type { QuorateEvent } from '@quorate/core/events/event';
 import type { EtcdClient, Op } from '@quorate/etcd/api';
 import { createEventId } from '@quorate/kit/ids';
-import { createEventsStore } from '../../events/store';
 import { NOON_MS } from '../../../modules/cluster/join/testing/join-fixtures';
+import { createEventsStore } from '../../events/store';
 
 /** The write of an event, for what tells of itself in its own transaction. */
 export const createEventToPut = (etcd: EtcdClient) => {
   const store = createEventsStore(etcd);
   return (event: Pick<QuorateEvent, 'type' | 'subject' | 'detail'>): Promise<Op> =>
-    store.toPut({ v: 1, id: createEventId(NOON_MS), event_src_id: 'n1', at: new Date(NOON_MS).toISOString(), ...event });
+    store.toPut({
+      v: 1,
+      id: createEventId(NOON_MS),
+      event_src_id: 'n1',
+      at: new Date(NOON_MS).toISOString(),
+      ...event,
+    });
 };

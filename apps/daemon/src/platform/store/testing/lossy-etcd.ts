@@ -7,7 +7,11 @@ type Txn = Parameters<EtcdClient['txn']>;
 export type Fate = 'pass' | 'apply-and-lose' | 'lose' | AppError;
 
 /** A real etcd behind a wire that loses what the test says: one fate per transaction, in order; `pass` when none is left. */
-export const createLossyEtcd = (etcd: EtcdClient, fates: readonly Fate[], between: (call: number) => Promise<void> = async () => undefined) => {
+export const createLossyEtcd = (
+  etcd: EtcdClient,
+  fates: readonly Fate[],
+  between: (call: number) => Promise<void> = async () => undefined,
+) => {
   let calls = 0;
   const txn = async (...[transaction, options]: Txn) => {
     const fate = fates[calls] ?? 'pass';

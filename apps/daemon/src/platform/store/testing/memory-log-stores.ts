@@ -4,9 +4,9 @@ import { GENESIS, GENESIS_HASH, sealEntry } from '@quorate/core/audit/chain';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import type { Op } from '@quorate/etcd/api';
 import { createFeed } from '@quorate/kit/feed';
+import type { JoinTokenRow, JoinTokensStore } from '../../../modules/cluster/join/tokens-store';
 import { type AuditDraft, type AuditStore, sha256Hex } from '../../audit/store';
 import type { EventsStore } from '../../events/store';
-import type { JoinTokenRow, JoinTokensStore } from '../../../modules/cluster/join/tokens-store';
 import type { Stored } from '../records';
 import type { WriteOutcome } from '../txn';
 
@@ -29,8 +29,15 @@ export const createMemoryEventsStore = (): EventsStore => {
     },
     toPutAgain: async () => NOTHING_MORE,
     page: async ({ limit, before }) => {
-      const older = events.filter(({ id }) => before === undefined || id < before).sort((a, b) => (a.id < b.id ? 1 : -1));
-      return { events: older.slice(0, limit), more: older.length > limit, revision: BigInt(events.length), lastId: older.slice(0, limit).at(-1)?.id };
+      const older = events
+        .filter(({ id }) => before === undefined || id < before)
+        .sort((a, b) => (a.id < b.id ? 1 : -1));
+      return {
+        events: older.slice(0, limit),
+        more: older.length > limit,
+        revision: BigInt(events.length),
+        lastId: older.slice(0, limit).at(-1)?.id,
+      };
     },
     follow: async function* (fromRevision, signal) {
       let told = Number(fromRevision) - 1;
@@ -46,7 +53,14 @@ export const createMemoryAuditStore = (): Omit<AuditStore, 'trim' | 'noteOwed'> 
   const entries: AuditEntry[] = [];
   const add = (draft: AuditDraft): void => {
     // In the form and the order of the schema, as a stored one is read.
-    entries.push(AuditEntrySchema.parse(sealEntry({ v: 1, ...draft, seq: entries.length + 1, prevHash: entries.at(-1)?.hash ?? GENESIS_HASH }, sha256Hex)));
+    entries.push(
+      AuditEntrySchema.parse(
+        sealEntry(
+          { v: 1, ...draft, seq: entries.length + 1, prevHash: entries.at(-1)?.hash ?? GENESIS_HASH },
+          sha256Hex,
+        ),
+      ),
+    );
   };
   return {
     append: async (draft) => {

@@ -4,14 +4,21 @@ import type { BackupStatus, Snapshot } from '@quorate/core/api/backups';
 export type Copy = Snapshot['copies'][number];
 export type ReplicaStatus = BackupStatus['replicas'][number];
 
-export const copyOf = (replica: string, part: Partial<Copy> = {}, state: Copy['verification']['state'] = 'verified'): Copy => ({
+export const copyOf = (
+  replica: string,
+  part: Partial<Copy> = {},
+  state: Copy['verification']['state'] = 'verified',
+): Copy => ({
   replica,
   copiedFrom: null,
   isReachable: true,
   verification: {
     state,
     at: state === 'not-yet' ? null : '2026-11-21T03:16:00.000Z',
-    checks: state === 'failed' ? [{ check: 'footer', outcome: 'failed', detail: 'the last 32 bytes are not the hash of the rest' }] : [],
+    checks:
+      state === 'failed'
+        ? [{ check: 'footer', outcome: 'failed', detail: 'the last 32 bytes are not the hash of the rest' }]
+        : [],
     restoreMs: state === 'verified' ? 1_200 : null,
   },
   ...part,

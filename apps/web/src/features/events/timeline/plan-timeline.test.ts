@@ -17,7 +17,9 @@ const told = (lanes: readonly Lane[]): Record<string, string> =>
   Object.fromEntries(
     lanes.map(({ name, bands }) => [
       name,
-      bands.map(({ standing, fromMs, toMs }) => `${standing} ${(fromMs - T0) / 60_000}-${(toMs - T0) / 60_000}`).join(', '),
+      bands
+        .map(({ standing, fromMs, toMs }) => `${standing} ${(fromMs - T0) / 60_000}-${(toMs - T0) / 60_000}`)
+        .join(', '),
     ]),
   );
 const three = { members: ['r1', 'r2', 'r3'].map((name) => ({ name, role: 'voter' as const })), leader: 'r2' };
@@ -32,7 +34,10 @@ describe('the timeline', () => {
       event(40, 'leader.changed', 'r2', 'r2'),
     ];
     const present = { members: three.members.slice(0, 2), leader: 'r2' };
-    expect(told(planTimeline(events, present, range))).toEqual({ r1: 'leader 1-40, voter 40-60', r2: 'learner 10-20, voter 20-40, leader 40-60' });
+    expect(told(planTimeline(events, present, range))).toEqual({
+      r1: 'leader 1-40, voter 40-60',
+      r2: 'learner 10-20, voter 20-40, leader 40-60',
+    });
   });
 
   it('works out what was before the first event that is known', () => {
@@ -64,7 +69,11 @@ describe('the timeline', () => {
   });
 
   it('ends the band of a learner whose join was undone, and begins another when it comes back', () => {
-    const events = [event(5, 'join.admitted', 'r3'), event(10, 'join.rolled-back', 'r3'), event(20, 'join.admitted', 'r3')];
+    const events = [
+      event(5, 'join.admitted', 'r3'),
+      event(10, 'join.rolled-back', 'r3'),
+      event(20, 'join.admitted', 'r3'),
+    ];
     const present = { members: [{ name: 'r3', role: 'learner' as const }], leader: null };
     expect(told(planTimeline(events, present, range))).toEqual({ r3: 'learner 5-10, learner 20-60' });
   });
@@ -103,7 +112,15 @@ describe('the axis of time', () => {
 
   it('has round times, in the zone of the reader', () => {
     const day = { fromMs: T0, toMs: T0 + 24 * 3_600_000 };
-    expect(ticksOf(day, 4, 0).map((at) => new Date(at).toISOString().slice(11, 13))).toEqual(['12', '18', '00', '06', '12']);
-    expect(ticksOf(day, 1, 5.5 * 3_600_000).map((at) => new Date(at + 5.5 * 3_600_000).toISOString().slice(11, 16))).toEqual(['00:00']);
+    expect(ticksOf(day, 4, 0).map((at) => new Date(at).toISOString().slice(11, 13))).toEqual([
+      '12',
+      '18',
+      '00',
+      '06',
+      '12',
+    ]);
+    expect(
+      ticksOf(day, 1, 5.5 * 3_600_000).map((at) => new Date(at + 5.5 * 3_600_000).toISOString().slice(11, 16)),
+    ).toEqual(['00:00']);
   });
 });

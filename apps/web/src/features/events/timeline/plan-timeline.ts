@@ -8,10 +8,17 @@ import { inNaturalOrder } from '@quorate/core/cluster/natural-order';
 import type { EventType, QuorateEvent } from '@quorate/core/events/event';
 
 export type Standing = 'learner' | 'voter' | 'leader';
-export type Band = { readonly standing: Standing; readonly fromMs: number /** The end of the range for what still holds. */; readonly toMs: number };
+export type Band = {
+  readonly standing: Standing;
+  readonly fromMs: number /** The end of the range for what still holds. */;
+  readonly toMs: number;
+};
 export type Mark = { readonly atMs: number; readonly type: EventType; readonly detail: string };
 export type Lane = { readonly name: string; readonly bands: readonly Band[]; readonly marks: readonly Mark[] };
-export type Present = { readonly members: readonly { readonly name: string; readonly role: 'learner' | 'voter' }[]; readonly leader: string | null };
+export type Present = {
+  readonly members: readonly { readonly name: string; readonly role: 'learner' | 'voter' }[];
+  readonly leader: string | null;
+};
 export type Range = { readonly fromMs: number; readonly toMs: number };
 
 type Role = 'absent' | 'learner' | 'voter';
@@ -42,7 +49,9 @@ const aboutReplicas = (events: readonly QuorateEvent[]): readonly QuorateEvent[]
   return events.filter(({ type, subject }) => {
     if (type === 'join.admitted') joining.add(subject);
     if (type === 'member.promoted' || type === 'member.standby-ready') joining.delete(subject);
-    return type === 'cluster.created' || (type === 'join.rolled-back' ? joining.delete(subject) : ABOUT_REPLICAS.has(type));
+    return (
+      type === 'cluster.created' || (type === 'join.rolled-back' ? joining.delete(subject) : ABOUT_REPLICAS.has(type))
+    );
   });
 };
 
@@ -68,12 +77,16 @@ type LaneInput = {
 
 const laneOf = (name: string, { events, present, range, leaders }: LaneInput): Lane => {
   const own = events.filter(({ subject }) => subject === name);
-  const roles = bandsOf(rolesOf(name, events, present), range).filter((band): band is Band & { value: 'learner' | 'voter' } => band.value !== 'absent');
+  const roles = bandsOf(rolesOf(name, events, present), range).filter(
+    (band): band is Band & { value: 'learner' | 'voter' } => band.value !== 'absent',
+  );
   const led = bandsOf(leaders, range).filter(({ value }) => value === name);
   const bands = roles.flatMap(({ value, fromMs, toMs }) =>
     value === 'learner' ? [{ standing: value, fromMs, toMs } as Band] : splitByLead({ fromMs, toMs }, led),
   );
-  const marks = own.map(({ at, type, detail }) => ({ atMs: Date.parse(at), type, detail })).filter(({ atMs }) => atMs >= range.fromMs && atMs <= range.toMs);
+  const marks = own
+    .map(({ at, type, detail }) => ({ atMs: Date.parse(at), type, detail }))
+    .filter(({ atMs }) => atMs >= range.fromMs && atMs <= range.toMs);
   return { name, bands, marks };
 };
 
@@ -102,7 +115,8 @@ const rolesOf = (name: string, events: readonly QuorateEvent[], present: Present
     const change = event.subject === name ? roleChanges[event.type] : undefined;
     const isFounding = event === created && event.event_src_id === name;
     if (change === undefined && !isFounding) continue;
-    if (steps.length === 0) steps.push({ atMs: Number.NEGATIVE_INFINITY, value: isFounding ? 'absent' : (change?.before ?? 'absent') });
+    if (steps.length === 0)
+      steps.push({ atMs: Number.NEGATIVE_INFINITY, value: isFounding ? 'absent' : (change?.before ?? 'absent') });
     steps.push({ atMs, value: change?.to ?? 'voter' });
   }
   if (steps.length > 0) return steps;
@@ -112,18 +126,28 @@ const rolesOf = (name: string, events: readonly QuorateEvent[], present: Present
   if (created === undefined) return [{ atMs: Number.NEGATIVE_INFINITY, value: role }];
   return [
     { atMs: Number.NEGATIVE_INFINITY, value: 'absent' },
-    { atMs: Date.parse(events.find(({ subject, event_src_id }) => subject === name || event_src_id === name)?.at ?? created.at), value: role },
+    {
+      atMs: Date.parse(
+        events.find(({ subject, event_src_id }) => subject === name || event_src_id === name)?.at ?? created.at,
+      ),
+      value: role,
+    },
   ];
 };
 
 const leadersOf = (events: readonly QuorateEvent[], present: Present): readonly Step<string | null>[] => {
-  const changes = events.filter(({ type }) => type === 'leader.changed').map(({ at, subject }) => ({ atMs: Date.parse(at), value: subject }));
+  const changes = events
+    .filter(({ type }) => type === 'leader.changed')
+    .map(({ at, subject }) => ({ atMs: Date.parse(at), value: subject }));
   // Without a single change the present leader has led all along, as far as anybody knows.
   return [{ atMs: Number.NEGATIVE_INFINITY, value: changes.length === 0 ? present.leader : null }, ...changes];
 };
 
 /** Steps as spans inside the range; neighbours that are the same become one. */
-const bandsOf = <Value>(steps: readonly Step<Value>[], range: Range): readonly (Range & { readonly value: Value })[] => {
+const bandsOf = <Value>(
+  steps: readonly Step<Value>[],
+  range: Range,
+): readonly (Range & { readonly value: Value })[] => {
   const spans: { fromMs: number; toMs: number; value: Value }[] = [];
   for (const [index, { atMs, value }] of steps.entries()) {
     const fromMs = Math.max(atMs, range.fromMs);
@@ -137,7 +161,11 @@ const bandsOf = <Value>(steps: readonly Step<Value>[], range: Range): readonly (
 };
 
 /** Who led from when to when, newest first; for the table. */
-export const leaderSpans = (events: readonly QuorateEvent[], present: Present, range: Range): readonly (Range & { readonly name: string })[] =>
+export const leaderSpans = (
+  events: readonly QuorateEvent[],
+  present: Present,
+  range: Range,
+): readonly (Range & { readonly name: string })[] =>
   bandsOf(leadersOf(events, present), range)
     .flatMap(({ value, fromMs, toMs }) => (value === null ? [] : [{ name: value, fromMs, toMs }]))
     .reverse();
@@ -153,7 +181,9 @@ export const fittingSpan = (oldestMs: number | undefined, nowMs: number): Span =
 };
 
 /** Steps that a person counts in. */
-const TICK_STEPS_MS = [1, 2, 5, 10, 15, 30].map((minutes) => minutes * 60_000).concat([1, 2, 3, 6, 12, 24, 48, 96, 168].map((hours) => hours * HOUR_MS));
+const TICK_STEPS_MS = [1, 2, 5, 10, 15, 30]
+  .map((minutes) => minutes * 60_000)
+  .concat([1, 2, 3, 6, 12, 24, 48, 96, 168].map((hours) => hours * HOUR_MS));
 
 /** At most `most` round times inside the range; `offsetMs` is what the zone is ahead of UTC, so that midnight is one of them. */
 export const ticksOf = ({ fromMs, toMs }: Range, most: number, offsetMs: number): readonly number[] => {

@@ -72,9 +72,17 @@ export const TimelineDrawing = ({ lanes, range, zone }: TimelineDrawingProps) =>
                 const { icon: Icon, before = '', after } = eventLooks[mark.type];
                 return (
                   // biome-ignore lint/suspicious/noArrayIndexKey: two marks may share their time and type
-                  <g key={place} transform={`translate(${Math.min(Math.max(x(mark.atMs) - MARK_SIZE / 2, 0), width - MARK_SIZE)} ${LANE_HEIGHT - 21})`}>
+                  <g
+                    key={place}
+                    transform={`translate(${Math.min(Math.max(x(mark.atMs) - MARK_SIZE / 2, 0), width - MARK_SIZE)} ${LANE_HEIGHT - 21})`}
+                  >
                     <title>{`${formatTimestamp(mark.atMs, zone)}: ${before} ${lane.name} ${after}. ${formatRawAmounts(mark.detail)}`}</title>
-                    <circle cx={MARK_SIZE / 2} cy={MARK_SIZE / 2} r={MARK_SIZE / 2 + 2} className="fill-surface stroke-field" />
+                    <circle
+                      cx={MARK_SIZE / 2}
+                      cy={MARK_SIZE / 2}
+                      r={MARK_SIZE / 2 + 2}
+                      className="fill-surface stroke-field"
+                    />
                     <Icon width={MARK_SIZE} height={MARK_SIZE} className="text-ink" />
                   </g>
                 );

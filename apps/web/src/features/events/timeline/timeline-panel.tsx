@@ -28,16 +28,23 @@ export const TimelinePanel = () => {
   const zone = usePreference(timeZonePreference);
   const { query, span, setSpan, range, lanes, leads, inRange } = useTimeline();
   return (
-    <Panel title="Membership and leadership" actions={<Segmented label="Time range" segments={spanSegments} value={span} onChange={setSpan} />}>
+    <Panel
+      title="Membership and leadership"
+      actions={<Segmented label="Time range" segments={spanSegments} value={span} onChange={setSpan} />}
+    >
       {query.isPending ? (
         <Skeleton className="h-40" />
       ) : (
         <div className="flex flex-col gap-3">
           <ReadFailure error={query.error} what="The event history" />
           <p className="text-soft">
-            {formatPlural(leads.length, 'leadership period')}, {formatPlural(inRange.filter(({ type }) => type === 'replica.started').length, 'replica start')}{' '}
-            and {formatPlural(inRange.filter(({ type }) => /^(member|learner|join)\./.test(type)).length, 'membership change')} since{' '}
-            <TimeText at={new Date(range.fromMs).toISOString()} />.
+            {formatPlural(leads.length, 'leadership period')},{' '}
+            {formatPlural(inRange.filter(({ type }) => type === 'replica.started').length, 'replica start')} and{' '}
+            {formatPlural(
+              inRange.filter(({ type }) => /^(member|learner|join)\./.test(type)).length,
+              'membership change',
+            )}{' '}
+            since <TimeText at={new Date(range.fromMs).toISOString()} />.
           </p>
           <ul className="flex flex-wrap gap-x-5 gap-y-1 text-xs text-soft">
             {(['leader', 'voter', 'learner'] as const).map((standing) => {
@@ -45,7 +52,15 @@ export const TimelinePanel = () => {
               return (
                 <li key={standing} className="flex items-center gap-1.5">
                   <svg aria-hidden="true" width="22" height="20">
-                    <rect x="1" y={19 - look.height} width="20" height={look.height - 1} rx="2" strokeDasharray={look.dash} className={look.className} />
+                    <rect
+                      x="1"
+                      y={19 - look.height}
+                      width="20"
+                      height={look.height - 1}
+                      rx="2"
+                      strokeDasharray={look.dash}
+                      className={look.className}
+                    />
                   </svg>
                   {look.label}
                 </li>
@@ -99,7 +114,9 @@ const useTimeline = () => {
   const fromMs = Math.max(toMs - SPANS[span], query.data?.knownFromMs ?? 0, birthOf(events, toMs));
   const range = { fromMs, toMs };
   const present = {
-    members: status.members.filter(({ name }) => name !== '').map(({ name, role }) => ({ name, role: role === 'voter' ? role : ('learner' as const) })),
+    members: status.members
+      .filter(({ name }) => name !== '')
+      .map(({ name, role }) => ({ name, role: role === 'voter' ? role : ('learner' as const) })),
     leader: status.members.find(({ id }) => id === status.leaderId)?.name ?? null,
   };
   const lanes = planTimeline(events, present, range);

@@ -9,7 +9,10 @@ const PAGE = 200;
 const PAGES = 10;
 
 /** Events of membership and leadership, oldest first, and from when on they are all known. */
-export type History = { readonly events: readonly QuorateEvent[] /** Null: from the beginning of what is kept. */; readonly knownFromMs: number | null };
+export type History = {
+  readonly events: readonly QuorateEvent[] /** Null: from the beginning of what is kept. */;
+  readonly knownFromMs: number | null;
+};
 
 /** What the timeline is drawn from. New events are added by the stream. */
 export const timelineQuery = (trpc: Trpc, api: ApiClient) =>
@@ -25,7 +28,10 @@ export const timelineQuery = (trpc: Trpc, api: ApiClient) =>
         if (cursor === undefined) break;
       }
       const oldest = events.at(-1);
-      return { events: events.reverse(), knownFromMs: cursor === undefined || oldest === undefined ? null : Date.parse(oldest.at) };
+      return {
+        events: events.reverse(),
+        knownFromMs: cursor === undefined || oldest === undefined ? null : Date.parse(oldest.at),
+      };
     },
     staleTime: Number.POSITIVE_INFINITY,
     gcTime: 0,

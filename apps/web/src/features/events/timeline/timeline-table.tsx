@@ -24,7 +24,9 @@ export const TimelineTable = ({ leads, changes, range }: TimelineTableProps) => 
   const [isOpen, setIsOpen] = useState(false);
   return (
     <details onToggle={(event) => setIsOpen(event.currentTarget.open)}>
-      <summary className="w-fit rounded-sm text-soft underline-offset-4 select-none hover:underline">Show the timeline as tables</summary>
+      <summary className="w-fit rounded-sm text-soft underline-offset-4 select-none hover:underline">
+        Show the timeline as tables
+      </summary>
       {isOpen && (
         <div className="mt-3 grid grid-cols-1 items-start gap-4 2xl:grid-cols-2">
           <div className="min-w-0 rounded-lg border border-line">
@@ -42,7 +44,13 @@ export const TimelineTable = ({ leads, changes, range }: TimelineTableProps) => 
               {leads.slice(0, ROWS).map((lead) => (
                 <tr key={lead.fromMs}>
                   <RowHead>{lead.name}</RowHead>
-                  <Cell>{lead.fromMs === range.fromMs ? 'before this time range' : <TimeText at={new Date(lead.fromMs).toISOString()} />}</Cell>
+                  <Cell>
+                    {lead.fromMs === range.fromMs ? (
+                      'before this time range'
+                    ) : (
+                      <TimeText at={new Date(lead.fromMs).toISOString()} />
+                    )}
+                  </Cell>
                   <Cell>{lead.toMs === range.toMs ? 'now' : <TimeText at={new Date(lead.toMs).toISOString()} />}</Cell>
                   <Cell align="right">{formatSpan(lead.toMs - lead.fromMs)}</Cell>
                 </tr>
@@ -74,7 +82,11 @@ export const TimelineTable = ({ leads, changes, range }: TimelineTableProps) => 
                 </tr>
               ))}
             </Table>
-            {changes.length > ROWS && <p className="px-4 py-2 text-xs text-faint">Showing the latest {ROWS} changes. See the event log for older changes.</p>}
+            {changes.length > ROWS && (
+              <p className="px-4 py-2 text-xs text-faint">
+                Showing the latest {ROWS} changes. See the event log for older changes.
+              </p>
+            )}
           </div>
         </div>
       )}

@@ -5,7 +5,11 @@ import type { RestorePhase } from '@quorate/core/restore/operation';
 export const SNAPSHOT = 'quorate-20261121T031500Z.db';
 
 /** As r1 tells it; each other replica by its phase, or "silent". */
-export const restoreOf = (phase: RestorePhase, others: readonly (RestorePhase | 'silent' | null)[], part: Partial<RestoreStatus> = {}): RestoreStatus => ({
+export const restoreOf = (
+  phase: RestorePhase,
+  others: readonly (RestorePhase | 'silent' | null)[],
+  part: Partial<RestoreStatus> = {},
+): RestoreStatus => ({
   id: '00112233445566aa',
   kind: 'restore',
   name: SNAPSHOT,
@@ -25,7 +29,11 @@ export const restoreOf = (phase: RestorePhase, others: readonly (RestorePhase | 
   ],
   replicas: [
     { name: 'r1', isReachable: true, phase },
-    ...others.map((one, at) => ({ name: `r${at + 2}`, isReachable: one !== 'silent', phase: one === 'silent' ? null : one })),
+    ...others.map((one, at) => ({
+      name: `r${at + 2}`,
+      isReachable: one !== 'silent',
+      phase: one === 'silent' ? null : one,
+    })),
   ],
   ...part,
 });

@@ -39,7 +39,10 @@ export const startTestProvider = async ({
   const provider = new Provider(issuer, {
     clients: [CLIENT, OTHER_CLIENT].map((client) => ({ ...client, redirect_uris: redirectUris })),
     claims: { openid: ['sub'], email: ['email'], profile: ['name', 'preferred_username', 'groups'] },
-    findAccount: async (_ctx: unknown, sub: string) => ({ accountId: sub, claims: async () => ({ ...people.get(sub), sub }) }),
+    findAccount: async (_ctx: unknown, sub: string) => ({
+      accountId: sub,
+      claims: async () => ({ ...people.get(sub), sub }),
+    }),
     features: { rpInitiatedLogout: { enabled: endsSessions } },
     pkce: { required: () => true },
     cookies: { keys: ['for these tests alone'] },
@@ -74,7 +77,12 @@ const walk = async (start: string, login: string, ends: readonly string[]): Prom
   let form: URLSearchParams | null = null;
   for (let step = 0; step < 20; step += 1) {
     const cookie = [...cookies].map(([name, value]) => `${name}=${value}`).join('; ');
-    const answer: Response = await fetch(url, { method: form ? 'POST' : 'GET', body: form, headers: { cookie }, redirect: 'manual' });
+    const answer: Response = await fetch(url, {
+      method: form ? 'POST' : 'GET',
+      body: form,
+      headers: { cookie },
+      redirect: 'manual',
+    });
     for (const line of answer.headers.getSetCookie()) {
       const [, name = '', value = ''] = /^([^=]+)=([^;]*)/.exec(line) ?? [];
       cookies.set(name, value);
@@ -89,7 +97,8 @@ const walk = async (start: string, login: string, ends: readonly string[]): Prom
     const page = await answer.text();
     const action = /<form[^>]* action="([^"]+)"/.exec(page)?.[1];
     const prompt = /name="prompt" value="(\w+)"/.exec(page)?.[1];
-    if (action === undefined || prompt === undefined) throw new Error(`the provider answered ${answer.status}: ${page.slice(0, 500)}`);
+    if (action === undefined || prompt === undefined)
+      throw new Error(`the provider answered ${answer.status}: ${page.slice(0, 500)}`);
     url = new URL(action, url).href;
     form = new URLSearchParams(prompt === 'login' ? { prompt, login, password: 'anything' } : { prompt });
   }

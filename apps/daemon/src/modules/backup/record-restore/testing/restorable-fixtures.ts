@@ -1,7 +1,7 @@
 /** Rows of the kinds that may be put back. */
 import type { QueueRecord } from '@quorate/core/jobs/job-record';
-import type { ScheduleRow } from '../../../jobs/schedules/store';
 import type { CredentialsRow, UserRow } from '../../../access/users/store';
+import type { ScheduleRow } from '../../../jobs/schedules/store';
 
 export const scheduleRow = (name: string, part: Partial<ScheduleRow> = {}): ScheduleRow => ({
   v: 1,

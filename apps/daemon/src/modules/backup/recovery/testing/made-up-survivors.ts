@@ -36,7 +36,12 @@ export const makeOther = (name: string, part: Partial<Other> = {}): Other => ({
 
 /** One that runs without a quorum, as this replica does. */
 export const makeRunning = (name: string, part: Partial<Other> = {}): Other =>
-  makeOther(name, { report: makeReport(name), answersAt: [`https://${name}:2380`, `https://${name}:8443`], generation: 1, ...part });
+  makeOther(name, {
+    report: makeReport(name),
+    answersAt: [`https://${name}:2380`, `https://${name}:8443`],
+    generation: 1,
+    ...part,
+  });
 
 /** What n1 sees of five. */
 export const makeGathered = (others: readonly Other[] = [], part: Partial<Gathered> = {}): Gathered => {

@@ -12,14 +12,21 @@ export const restoreOperation = (part: Partial<RestoreOperation> = {}): RestoreO
   asker: null,
   beganAtMs: 1,
   source: { name: 'quorate-20260606T031500Z.db', sha256: 'ab'.repeat(32), sizeBytes: 1, revision: '7', keys: null },
-  voters: ['n0', 'n1', 'n2'].map((name) => ({ name, peerUrl: `https://${name}:2380`, replicaUrl: `https://${name}:8443` })),
+  voters: ['n0', 'n1', 'n2'].map((name) => ({
+    name,
+    peerUrl: `https://${name}:2380`,
+    replicaUrl: `https://${name}:8443`,
+  })),
   clusterToken: 'token',
   fromGeneration: 1,
   toGeneration: 2,
   ...part,
 });
 
-export const restoreRecord = (part: Partial<RestoreOperation> = {}, more: Partial<RestoreRecord> = {}): RestoreRecord => ({
+export const restoreRecord = (
+  part: Partial<RestoreOperation> = {},
+  more: Partial<RestoreRecord> = {},
+): RestoreRecord => ({
   v: 1,
   operation: restoreOperation(part),
   phase: 'prepared',

@@ -7,7 +7,10 @@ import { anyKind, type DeclaredJobKind } from '../../../jobs/job-kind';
 type FetchKindDeps = {
   readonly fetch: (
     name: string,
-    options: { readonly onProgress: (at: { readonly bytes: number; readonly ofBytes: number }) => void; readonly signal: AbortSignal },
+    options: {
+      readonly onProgress: (at: { readonly bytes: number; readonly ofBytes: number }) => void;
+      readonly signal: AbortSignal;
+    },
   ) => Promise<{ readonly name: string; readonly bytes: number; readonly isNew: boolean }>;
 };
 
@@ -17,13 +20,18 @@ export const backupFetchKind = ({ fetch }: FetchKindDeps): DeclaredJobKind =>
   anyKind({
     kind: 'backup.fetch',
     isInward: true,
-    schema: z.strictObject({ name: SnapshotNameSchema.describe('The name of the cluster backup to download from the object store.') }),
+    schema: z.strictObject({
+      name: SnapshotNameSchema.describe('The name of the cluster backup to download from the object store.'),
+    }),
     concurrency: 1,
     timeoutMs: TIMEOUT_MS,
     retry: { attempts: 3, first: 5_000, factor: 4, cap: 60_000 },
     run: async ({ name }, { signal, progress, log }) => {
       const onProgress = ({ bytes, ofBytes }: { bytes: number; ofBytes: number }) =>
-        progress({ percent: Math.min(99, Math.floor((100 * bytes) / Math.max(1, ofBytes))), words: `${mebibytes(bytes)} of ${mebibytes(ofBytes)} MiB` });
+        progress({
+          percent: Math.min(99, Math.floor((100 * bytes) / Math.max(1, ofBytes))),
+          words: `${mebibytes(bytes)} of ${mebibytes(ofBytes)} MiB`,
+        });
       const fetched = await fetch(name, { onProgress, signal });
       log(
         fetched.isNew

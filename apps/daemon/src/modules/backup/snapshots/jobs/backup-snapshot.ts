@@ -5,7 +5,9 @@ import { formatBytes, formatElapsed } from '@quorate/core/text/format';
 import { z } from 'zod';
 import { anyKind, type DeclaredJobKind } from '../../../jobs/job-kind';
 
-export const BackupSnapshotSchema = z.strictObject({ origin: z.enum(['on-demand', 'scheduled', 'safety']).default('on-demand') });
+export const BackupSnapshotSchema = z.strictObject({
+  origin: z.enum(['on-demand', 'scheduled', 'safety']).default('on-demand'),
+});
 
 type SnapshotKindDeps = {
   /** Throws CONFLICT for one that was asked for before a restore, and what the taking throws. */
@@ -32,8 +34,16 @@ export const backupSnapshotKind = ({ take }: SnapshotKindDeps): DeclaredJobKind 
     run: async ({ origin }, { id, signal, progress, log }) => {
       progress({ percent: null, words: 'waiting for other backups to finish' });
       const onProgress = ({ bytes, ofBytes }: { bytes: number; ofBytes: number }) =>
-        progress({ percent: Math.min(99, Math.floor((100 * bytes) / ofBytes)), words: `${mebibytes(bytes)} of ${mebibytes(ofBytes)} MiB` });
-      const { name, sizeBytes: bytes, durationMs: ms, sha256 } = await take({ origin, askedAtMs: enqueuedAtOf(id), onProgress, signal });
+        progress({
+          percent: Math.min(99, Math.floor((100 * bytes) / ofBytes)),
+          words: `${mebibytes(bytes)} of ${mebibytes(ofBytes)} MiB`,
+        });
+      const {
+        name,
+        sizeBytes: bytes,
+        durationMs: ms,
+        sha256,
+      } = await take({ origin, askedAtMs: enqueuedAtOf(id), onProgress, signal });
       log(`created ${name} (${formatBytes(bytes)}) in ${formatElapsed(ms)}`, 'note');
       return { name, bytes, ms, sha256 };
     },

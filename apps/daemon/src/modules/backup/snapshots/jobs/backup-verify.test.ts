@@ -11,7 +11,12 @@ const passed: Verification = {
   found: { revision: '7', keys: {}, caFingerprint: null, dbSizeBytes: 1 },
   restoreMs: 80,
 };
-const broken: Verification = { ...passed, checks: [{ check: 'footer', outcome: 'failed', detail: 'cut' }], found: null, restoreMs: null };
+const broken: Verification = {
+  ...passed,
+  checks: [{ check: 'footer', outcome: 'failed', detail: 'cut' }],
+  found: null,
+  restoreMs: null,
+};
 
 const run = async (verification: Verification) => {
   const lines: string[] = [];

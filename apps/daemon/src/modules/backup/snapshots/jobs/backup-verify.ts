@@ -19,7 +19,11 @@ export const backupVerifyKind = ({ verify }: BackupVerifyDeps): DeclaredJobKind 
   anyKind({
     kind: 'backup.verify',
     isInward: true,
-    schema: z.strictObject({ name: SnapshotNameSchema.describe('The name of the cluster backup to verify. The replica that runs the job must have a copy.') }),
+    schema: z.strictObject({
+      name: SnapshotNameSchema.describe(
+        'The name of the cluster backup to verify. The replica that runs the job must have a copy.',
+      ),
+    }),
     concurrency: 1,
     timeoutMs: TIMEOUT_MS,
     run: async ({ name }, { signal, progress, log }) => {
@@ -27,9 +31,18 @@ export const backupVerifyKind = ({ verify }: BackupVerifyDeps): DeclaredJobKind 
         signal,
         onProgress: progress,
         onCheck: ({ check, outcome, detail, tookMs }) =>
-          log(`${check} check ${outcome} in ${formatElapsed(tookMs)}: ${detail}`, outcome === 'failed' ? 'err' : 'note'),
+          log(
+            `${check} check ${outcome} in ${formatElapsed(tookMs)}: ${detail}`,
+            outcome === 'failed' ? 'err' : 'note',
+          ),
       });
       const failed = verification.checks.find(({ outcome }) => outcome === 'failed');
-      return { name, verified: isVerified(verification), failed: failed?.check ?? null, detail: failed?.detail ?? null, restoreMs: verification.restoreMs };
+      return {
+        name,
+        verified: isVerified(verification),
+        failed: failed?.check ?? null,
+        detail: failed?.detail ?? null,
+        restoreMs: verification.restoreMs,
+      };
     },
   });

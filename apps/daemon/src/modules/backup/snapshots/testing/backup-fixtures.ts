@@ -19,7 +19,10 @@ export const makeManifest = (part: Partial<Manifest> & Pick<Manifest, 'name'>): 
 });
 
 /** The record of such a snapshot, neither verified nor copied. */
-export const makeCatalogueRecord = (manifest: Parameters<typeof makeManifest>[0], part: Partial<CatalogueRecord> = {}): CatalogueRecord => {
+export const makeCatalogueRecord = (
+  manifest: Parameters<typeof makeManifest>[0],
+  part: Partial<CatalogueRecord> = {},
+): CatalogueRecord => {
   const made = makeManifest(manifest);
   return { v: 1, manifest: made, verification: null, copiedFrom: null, currentAtMs: made.takenAtMs, ...part };
 };

@@ -23,10 +23,19 @@ export const takingFrom = (etcd: TestEtcd): TakeDeps => ({
   quorateVersion: '0.0.0-test',
 });
 
-export type UpstreamStatus = { readonly hash: number; readonly revision: number; readonly totalKey: number; readonly totalSize: number };
+export type UpstreamStatus = {
+  readonly hash: number;
+  readonly revision: number;
+  readonly totalKey: number;
+  readonly totalSize: number;
+};
 
 /** What etcd's own tool finds in a snapshot. Throws when it refuses the file. */
 export const upstreamStatus = (file: string): UpstreamStatus =>
   JSON.parse(
-    execFileSync(findEtcdTool('etcdutl'), ['snapshot', 'status', file, '-w', 'json'], { encoding: 'utf8', env: {}, stdio: ['ignore', 'pipe', 'pipe'] }),
+    execFileSync(findEtcdTool('etcdutl'), ['snapshot', 'status', file, '-w', 'json'], {
+      encoding: 'utf8',
+      env: {},
+      stdio: ['ignore', 'pipe', 'pipe'],
+    }),
   ) as UpstreamStatus;

@@ -5,10 +5,10 @@ import { silentLogger } from '@quorate/kit/logger';
 import type { ClusterCa } from '@quorate/pki/api';
 import { type CaFiles, readClusterCa, writeClusterCa } from '@quorate/pki/ca-files';
 import { type CaTrust, readTrust } from '@quorate/pki/ca-trust';
-import { createCaRotationStore } from '../ca-rotation-store';
-import { createCaStore } from '../ca-store';
 import type { RecordsEtcd } from '../../../../platform/store/records';
 import { createCaRotation, type LeadMember } from '../ca-rotation';
+import { createCaRotationStore } from '../ca-rotation-store';
+import { createCaStore } from '../ca-store';
 import { followCaRotation, readCaKey } from '../own-ca-rotation';
 
 const NEVER = new AbortController().signal;
@@ -48,7 +48,11 @@ type Options = {
 };
 
 /** Replicas that share one real etcd and hold one CA, each on a disk of its own. The first of them leads. */
-export const createRotatingCluster = async (etcd: RecordsEtcd, names: readonly string[], { cas, failpoint }: Options): Promise<RotatingCluster> => {
+export const createRotatingCluster = async (
+  etcd: RecordsEtcd,
+  names: readonly string[],
+  { cas, failpoint }: Options,
+): Promise<RotatingCluster> => {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-rotating-'));
   const [first, ...spare] = cas;
   if (first === undefined) throw new Error('a cluster needs a CA');
@@ -61,7 +65,10 @@ export const createRotatingCluster = async (etcd: RecordsEtcd, names: readonly s
   const members = () => replicas.map(toMember);
 
   const createReplica = async (name: string, index: number): Promise<RotatingReplica> => {
-    const files = { certFile: join(dir, name, 'ca', 'cluster-ca.crt'), keyFile: join(dir, name, 'ca', 'cluster-ca.key') };
+    const files = {
+      certFile: join(dir, name, 'ca', 'cluster-ca.crt'),
+      keyFile: join(dir, name, 'ca', 'cluster-ca.key'),
+    };
     await writeClusterCa(files, first);
     let ca = first;
     let issuer = first.fingerprint;

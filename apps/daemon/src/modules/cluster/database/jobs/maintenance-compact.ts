@@ -3,8 +3,8 @@
  * great many writes this does it sooner. Free space is used again; `maintenance.defragment` gives it back to the file system.
  */
 import { formatBytes } from '@quorate/core/text/format';
-import { z } from 'zod';
 import type { EtcdClient } from '@quorate/etcd/api';
+import { z } from 'zod';
 import { anyKind, type DeclaredJobKind } from '../../../jobs/job-kind';
 
 /** Whoever follows records and is not further behind than this goes on without reading everything anew. */
@@ -12,7 +12,13 @@ const KEEP = { min: 1_000, default: 10_000, max: 100_000_000 } as const;
 const TIMEOUT_MS = 10 * 60_000;
 
 const CompactSchema = z.strictObject({
-  keep: z.number().int().min(KEEP.min).max(KEEP.max).default(KEEP.default).describe('The number of recent etcd revisions to keep.'),
+  keep: z
+    .number()
+    .int()
+    .min(KEEP.min)
+    .max(KEEP.max)
+    .default(KEEP.default)
+    .describe('The number of recent etcd revisions to keep.'),
 });
 
 export const compactKind = ({ etcd }: { readonly etcd: Pick<EtcdClient, 'status' | 'compact'> }): DeclaredJobKind =>
@@ -26,8 +32,16 @@ export const compactKind = ({ etcd }: { readonly etcd: Pick<EtcdClient, 'status'
       const before = await etcd.status({ signal });
       const upTo = before.revision - BigInt(keep);
       if (upTo <= 0n) {
-        log(`nothing to compact: etcd is at revision ${before.revision}, and the latest ${keep} revisions are kept`, 'note');
-        return { revision: Number(before.revision), compactedTo: null, bytes: sizesOf(before), bytesBefore: sizesOf(before) };
+        log(
+          `nothing to compact: etcd is at revision ${before.revision}, and the latest ${keep} revisions are kept`,
+          'note',
+        );
+        return {
+          revision: Number(before.revision),
+          compactedTo: null,
+          bytes: sizesOf(before),
+          bytesBefore: sizesOf(before),
+        };
       }
       await etcd.compact(upTo, { signal, timeoutMs: TIMEOUT_MS });
       const after = await etcd.status({ signal });
@@ -35,7 +49,12 @@ export const compactKind = ({ etcd }: { readonly etcd: Pick<EtcdClient, 'status'
         `compacted the history before revision ${upTo}; ${formatBytes(Number(after.dbInUseBytes))} of ${formatBytes(Number(after.dbSizeBytes))} is in use`,
         'note',
       );
-      return { revision: Number(before.revision), compactedTo: Number(upTo), bytes: sizesOf(after), bytesBefore: sizesOf(before) };
+      return {
+        revision: Number(before.revision),
+        compactedTo: Number(upTo),
+        bytes: sizesOf(after),
+        bytesBefore: sizesOf(before),
+      };
     },
   });
 

@@ -5,11 +5,11 @@
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes, formatElapsed } from '@quorate/core/text/format';
-import { z } from 'zod';
 import type { EtcdClient } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
-import { anyKind, type DeclaredJobKind, type JobRun } from '../../../jobs/job-kind';
+import { z } from 'zod';
 import type { Held } from '../../../../platform/store/held-key';
+import { anyKind, type DeclaredJobKind, type JobRun } from '../../../jobs/job-kind';
 import type { MaintenanceStore } from '../store';
 
 /** Votes of the cluster as this replica sees them. */
@@ -61,7 +61,12 @@ const defragment = async ({ etcd, clock }: DefragmentDeps, { signal, progress, l
     `defragmented the database from ${formatBytes(Number(before.dbSizeBytes))} to ${formatBytes(Number(after.dbSizeBytes))} in ${formatElapsed(tookMs)}`,
     'note',
   );
-  return { member: before.memberId.toString(16), bytesBefore: Number(before.dbSizeBytes), bytesAfter: Number(after.dbSizeBytes), tookMs };
+  return {
+    member: before.memberId.toString(16),
+    bytesBefore: Number(before.dbSizeBytes),
+    bytesAfter: Number(after.dbSizeBytes),
+    tookMs,
+  };
 };
 
 /** Waits until it is this member's turn; the lock is then ours. */
@@ -71,7 +76,8 @@ const takeTurn = async ({ etcd, store, clock, votes }: DefragmentDeps, run: JobR
   requireSpare(votes());
   const own = (await etcd.status({ signal })).memberId.toString(16);
   const wish = await store.wish(own, { ttlSeconds: WISH_SECONDS, by }, signal);
-  if (wish === null) throw new AppError('CONFLICT', { message: 'another job is already waiting to defragment this member' });
+  if (wish === null)
+    throw new AppError('CONFLICT', { message: 'another job is already waiting to defragment this member' });
   const startedAt = clock.monotonic();
   try {
     for (;;) {
@@ -88,7 +94,8 @@ const takeTurn = async ({ etcd, store, clock, votes }: DefragmentDeps, run: JobR
           : 'waiting for another member to finish defragmenting',
       });
       await clock.sleep(LOOK_MS, signal);
-      if (!(await wish.keep(signal))) throw new AppError('CONFLICT', { message: 'the job lost its position in the defragmentation queue' });
+      if (!(await wish.keep(signal)))
+        throw new AppError('CONFLICT', { message: 'the job lost its position in the defragmentation queue' });
     }
   } finally {
     await wish.release();

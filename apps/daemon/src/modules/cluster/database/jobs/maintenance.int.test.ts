@@ -1,9 +1,10 @@
 // @module-tag extended
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+
 import type { EtcdClient } from '@quorate/etcd/api';
 import { bytes } from '@quorate/etcd/testing/bytes';
 import { startTestCluster, type TestCluster } from '@quorate/etcd/testing/test-cluster';
 import { systemClock } from '@quorate/kit/clock';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { JobRun } from '../../../jobs/job-kind';
 import { createMaintenanceStore } from '../store';
 import { compactKind } from './maintenance-compact';
@@ -25,14 +26,25 @@ const memberAt = (at: number): EtcdClient => {
   return found.client;
 };
 const run = (id: string, part: Partial<JobRun> = {}): JobRun => ({
-  ...{ id, fence: '41', attempt: 1, signal: new AbortController().signal, progress: () => undefined, log: () => undefined },
+  ...{
+    id,
+    fence: '41',
+    attempt: 1,
+    signal: new AbortController().signal,
+    progress: () => undefined,
+    log: () => undefined,
+  },
   ...part,
 });
 const fill = async (rounds: number): Promise<void> => {
   for (let round = 0; round < rounds; round += 1)
     await client.txn({
       compares: [],
-      then: Array.from({ length: 100 }, (_, at) => ({ kind: 'put' as const, key: `fill/${at}`, value: bytes('x'.repeat(2_000) + round) })),
+      then: Array.from({ length: 100 }, (_, at) => ({
+        kind: 'put' as const,
+        key: `fill/${at}`,
+        value: bytes('x'.repeat(2_000) + round),
+      })),
     });
 };
 const SPARE: Votes = { voters: 3, toleranceNow: 1 };
@@ -49,7 +61,11 @@ describe('maintenance.compact', () => {
     const kind = compactKind({ etcd: client });
     expect(await kind.run({}, run('c0'))).toMatchObject({ compactedTo: null });
     for (let at = 0; at < 30; at += 1)
-      await Promise.all(Array.from({ length: 50 }, (_, n) => client.txn({ compares: [], then: [{ kind: 'put', key: `count/${n}`, value: bytes('1') }] })));
+      await Promise.all(
+        Array.from({ length: 50 }, (_, n) =>
+          client.txn({ compares: [], then: [{ kind: 'put', key: `count/${n}`, value: bytes('1') }] }),
+        ),
+      );
     const revision = Number((await client.status()).revision);
     const result = await kind.run({ keep: 1_000 }, run('c1'));
     expect(result).toMatchObject({ revision, compactedTo: revision - 1_000 });
@@ -74,7 +90,11 @@ describe('maintenance.defragment', () => {
           together += 1;
           most = Math.max(most, together);
         };
-        const result = (await defragment(at).run({}, run(`d${at}`, { progress }))) as { member: string; bytesBefore: number; bytesAfter: number };
+        const result = (await defragment(at).run({}, run(`d${at}`, { progress }))) as {
+          member: string;
+          bytesBefore: number;
+          bytesAfter: number;
+        };
         together -= 1;
         ended.push(result.member);
         return result;
@@ -83,12 +103,19 @@ describe('maintenance.defragment', () => {
     for (const { bytesBefore, bytesAfter } of results) expect(bytesAfter).toBeLessThan(bytesBefore / 2);
     expect([most, ended.at(-1)]).toEqual([1, before.leaderId.toString(16)]);
     expect((await client.status()).dbSizeBytes).toBeLessThan(before.dbSizeBytes);
-    expect(await createMaintenanceStore(client).state(new AbortController().signal)).toEqual({ busy: false, wishes: [] });
+    expect(await createMaintenanceStore(client).state(new AbortController().signal)).toEqual({
+      busy: false,
+      wishes: [],
+    });
   });
 
   it('waits while no vote can be spared, and is not refused where there is one voter only', async () => {
-    await expect(defragment(1, () => ({ voters: 3, toleranceNow: 0 })).run({}, run('e1'))).rejects.toMatchObject({ code: 'MEMBERSHIP_NOT_STABLE' });
-    expect(await defragment(1, () => ({ voters: 1, toleranceNow: 0 })).run({}, run('e2'))).toMatchObject({ bytesAfter: expect.any(Number) });
+    await expect(defragment(1, () => ({ voters: 3, toleranceNow: 0 })).run({}, run('e1'))).rejects.toMatchObject({
+      code: 'MEMBERSHIP_NOT_STABLE',
+    });
+    expect(await defragment(1, () => ({ voters: 1, toleranceNow: 0 })).run({}, run('e2'))).toMatchObject({
+      bytesAfter: expect.any(Number),
+    });
   });
 
   it('waits for a member that is at it, and gives its place back when it is cancelled', async () => {

@@ -39,7 +39,11 @@ export const makeMember = (id: string, part: Partial<CachedMember> = {}): Cached
 });
 
 /** What a replica told just now. */
-export const makeHeard = (id: string, part: Partial<Heard> = {}, told: Partial<ReplicaStatus> = {}): readonly [string, Heard] => [
+export const makeHeard = (
+  id: string,
+  part: Partial<Heard> = {},
+  told: Partial<ReplicaStatus> = {},
+): readonly [string, Heard] => [
   id,
   {
     atMs: NOON_MS,
@@ -98,7 +102,13 @@ export const makeFacts = (part: Partial<ClusterFacts> = {}): ClusterFacts => ({
   nowMs: NOON_MS,
   clocks: [],
   ca: { validFromMs: 0, validToMs: NOON_MS * 2 },
-  self: { memberId: 'a', name: 'n-a', replicaUrl: 'https://a:8443', publicUrl: 'https://a:8080', quorateVersion: VERSIONS.quorate },
+  self: {
+    memberId: 'a',
+    name: 'n-a',
+    replicaUrl: 'https://a:8443',
+    publicUrl: 'https://a:8080',
+    quorateVersion: VERSIONS.quorate,
+  },
   clusterId: '0123456789abcdef',
   caFingerprint: `sha256:${'ab'.repeat(32)}`,
   generation: 1,

@@ -8,15 +8,15 @@ import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-e
 import { silentLogger } from '@quorate/kit/logger';
 import { createFakeClock, type FakeClock } from '@quorate/kit/testing/fake-clock';
 import { createEventsStore } from '../../../../platform/events/store';
-import { createJoinTokensStore, type JoinTokenRow, type JoinTokensStore } from '../tokens-store';
-import { createJoinsStore, type JoinsStore } from '../store';
 import { keys } from '../../../../platform/store/keys';
 import type { Stored } from '../../../../platform/store/records';
 import { createEventToPut } from '../../../../platform/store/testing/event-to-put';
-import { NOON_MS } from './join-fixtures';
 import type { AuditedChange } from '../../../../platform/store/txn';
 import { createClusterSide, undoJoin } from '../cluster-side';
+import { createJoinsStore, type JoinsStore } from '../store';
 import { createJoinTokens } from '../tokens';
+import { createJoinTokensStore, type JoinTokenRow, type JoinTokensStore } from '../tokens-store';
+import { NOON_MS } from './join-fixtures';
 
 export const NEVER = new AbortController().signal;
 /** A change by the administrator that is asked for once. */
@@ -100,7 +100,9 @@ export const startAdmittingReplica = async (address: string): Promise<AdmittingR
       crashPoint = null;
       throw new Crash(`died at ${point}`);
     },
-    runChecks: async () => [checksFail ? failCheck({ ...CHECK, fix: 'open the port', code: 'JOIN_CHECK_FAILED' }) : passCheck(CHECK)],
+    runChecks: async () => [
+      checksFail ? failCheck({ ...CHECK, fix: 'open the port', code: 'JOIN_CHECK_FAILED' }) : passCheck(CHECK),
+    ],
   };
   const side = createClusterSide(deps);
   const tokenService = createJoinTokens({
@@ -123,7 +125,12 @@ export const startAdmittingReplica = async (address: string): Promise<AdmittingR
     undo: (joinId, reason, part = {}) => undoJoin({ ...deps, ...part }, { joinId, reason }, NEVER),
     tokenService,
     events,
-    tokenEvents: async () => (await createEventsStore(etcd).page({ limit: 100 })).events.map(({ type, subject, detail }) => ({ type, subject, detail })),
+    tokenEvents: async () =>
+      (await createEventsStore(etcd).page({ limit: 100 })).events.map(({ type, subject, detail }) => ({
+        type,
+        subject,
+        detail,
+      })),
     passed,
     wakes: () => wakes,
     crashAt: (point) => {
@@ -140,10 +147,14 @@ export const startAdmittingReplica = async (address: string): Promise<AdmittingR
     admit: (joiner, token) => side.admit(commitRequest(joiner, token), FROM, NEVER),
     record: async (joiner) => found(await joins.get(joiner.joinId)),
     token: async (id) => found(await tokens.get(id)).value,
-    learners: async () => (await etcd.memberList()).filter((member) => member.isLearner).flatMap((member) => [...member.peerUrls]),
+    learners: async () =>
+      (await etcd.memberList()).filter((member) => member.isLearner).flatMap((member) => [...member.peerUrls]),
     reset: async () => {
       for (const member of await etcd.memberList()) if (member.isLearner) await etcd.memberRemove(member.id);
-      for (const { kvs } of [await etcd.range({ prefix: '/quorate/v1/join', keysOnly: true }), await etcd.range({ prefix: keys.events, keysOnly: true })])
+      for (const { kvs } of [
+        await etcd.range({ prefix: '/quorate/v1/join', keysOnly: true }),
+        await etcd.range({ prefix: keys.events, keysOnly: true }),
+      ])
         for (const { key } of kvs) await etcd.txn({ compares: [], then: [{ kind: 'delete', key }] });
       events.length = 0;
       passed.length = 0;
@@ -164,7 +175,12 @@ export const prepareRequest = (joiner: Joiner, token: string): PrepareRequest =>
   sentAt: new Date(NOON_MS).toISOString(),
 });
 
-export const commitRequest = (joiner: Joiner, token: string): CommitRequest => ({ v: 1, token, joiner, csrPem: 'not looked at here' });
+export const commitRequest = (joiner: Joiner, token: string): CommitRequest => ({
+  v: 1,
+  token,
+  joiner,
+  csrPem: 'not looked at here',
+});
 
 const found = <T>(value: T | null): T => {
   if (value === null) throw new Error('there is no such record');

@@ -8,7 +8,13 @@ export type HastyClock = Clock & {
 const NOON_MS = Date.UTC(2026, 0, 15, 12);
 
 /** A clock on which every sleep is over at once and takes `factor` times its time: patience of minutes ends within a test. */
-export const createHastyClock = ({ startMs = NOON_MS, factor = 1 }: { readonly startMs?: number; readonly factor?: number } = {}): HastyClock => {
+export const createHastyClock = ({
+  startMs = NOON_MS,
+  factor = 1,
+}: {
+  readonly startMs?: number;
+  readonly factor?: number;
+} = {}): HastyClock => {
   let elapsed = 0;
   return Object.freeze({
     now: () => startMs + elapsed,

@@ -23,7 +23,8 @@ export const removeDataDir = (dataDir: string): Promise<void> => rm(dataDir, { r
 
 /** Files of a replica that was a cluster of its own. */
 const OLD_FILES: Readonly<Record<string, string>> = {
-  'identity.json': '{"v":1,"clusterId":"0123456789abcdef","memberName":"old","generation":1,"peerUrl":"https://127.0.24.200:2380","joinId":null}',
+  'identity.json':
+    '{"v":1,"clusterId":"0123456789abcdef","memberName":"old","generation":1,"peerUrl":"https://127.0.24.200:2380","joinId":null}',
   'etcd/member/wal/0.wal': 'old wal',
   'etcd/member/snap/db': 'old db',
   'pki/peer.crt': 'old peer',
@@ -54,7 +55,11 @@ export const filesOf = async (dataDir: string): Promise<Record<string, string>> 
 };
 
 /** What a cluster answers a joiner called n1 whose key this is. */
-export const makeAnswer = async (): Promise<{ readonly answer: CommitResponse; readonly keyPem: string; readonly publicKeySha256: string }> => {
+export const makeAnswer = async (): Promise<{
+  readonly answer: CommitResponse;
+  readonly keyPem: string;
+  readonly publicKeySha256: string;
+}> => {
   const [ca, key] = await Promise.all([createClusterCa({ now: Date.now }), generateKey('ec')]);
   const subject = { clusterId: ca.clusterId, generation: 3, memberName: 'n1', hosts: ['127.0.24.200'] };
   const leaf = (kind: 'peer' | 'replica' | 'server') => issueLeaf(ca, { ...subject, kind }, key.publicKeyPem);
@@ -67,7 +72,16 @@ export const makeAnswer = async (): Promise<{ readonly answer: CommitResponse; r
     certificates: { peerPem: await leaf('peer'), replicaPem: await leaf('replica'), serverPem: await leaf('server') },
     initialCluster: 'n0=https://127.0.24.199:2380,n1=https://127.0.24.200:2380',
     replicaUrls: ['https://127.0.24.199:8443'],
-    members: [{ id: 'a1', name: 'n0', peerUrls: ['https://127.0.24.199:2380'], role: 'voter', replicaUrl: 'https://127.0.24.199:8443', publicUrl: null }],
+    members: [
+      {
+        id: 'a1',
+        name: 'n0',
+        peerUrls: ['https://127.0.24.199:2380'],
+        role: 'voter',
+        replicaUrl: 'https://127.0.24.199:8443',
+        publicUrl: null,
+      },
+    ],
   };
   return { answer, keyPem: key.keyPem, publicKeySha256: publicKeySha256(key.keyPem) };
 };

@@ -57,19 +57,32 @@ const listen = async (ca: ClusterCa, pair: KeyAndCert, address: string): Promise
   const asked: Asked[] = [];
   const unscripted = () => new AppError('INTERNAL', { message: 'nothing is scripted' });
   let answerOf: (asked: Asked, count: number) => Answer | Promise<Answer> = unscripted;
-  const tls = { key: pair.keyPem, cert: `${pair.certPem}\n${ca.certPem}`, ca: ca.certPem, requestCert: true, rejectUnauthorized: false, minVersion: 'TLSv1.3' };
+  const tls = {
+    key: pair.keyPem,
+    cert: `${pair.certPem}\n${ca.certPem}`,
+    ca: ca.certPem,
+    requestCert: true,
+    rejectUnauthorized: false,
+    minVersion: 'TLSv1.3',
+  };
   const server = createServer(tls as object, (request, response) => {
     const chunks: Buffer[] = [];
     request.on('data', (chunk: Buffer) => chunks.push(chunk));
     request.on('end', async () => {
       const text = Buffer.concat(chunks).toString('utf8');
       const by = (request.socket as TLSSocket).getPeerCertificate().subject?.CN ?? null;
-      const question: Asked = { what: `${request.method} ${request.url}`, body: text === '' ? null : JSON.parse(text), by: by as string | null };
+      const question: Asked = {
+        what: `${request.method} ${request.url}`,
+        body: text === '' ? null : JSON.parse(text),
+        by: by as string | null,
+      };
       asked.push(question);
       const answer = await answerOf(question, asked.filter(({ what }) => what === question.what).length);
       if (answer === 'cut') return request.socket.destroy();
       const problem = answer instanceof AppError ? toProblem(answer, 'request-1') : null;
-      response.writeHead(problem?.status ?? 200, { 'content-type': problem ? 'application/problem+json' : 'application/json' });
+      response.writeHead(problem?.status ?? 200, {
+        'content-type': problem ? 'application/problem+json' : 'application/json',
+      });
       response.end(JSON.stringify(problem ?? answer));
     });
   });

@@ -6,11 +6,11 @@ import { startTestCluster, type TestCluster } from '@quorate/etcd/testing/test-c
 import type { TestMember } from '@quorate/etcd/testing/test-member';
 import { silentLogger } from '@quorate/kit/logger';
 import { createFakeClock, type FakeClock } from '@quorate/kit/testing/fake-clock';
-import { createJoinTokensStore, type JoinTokensStore } from '../../join/tokens-store';
-import { createJoinsStore, type JoinsStore } from '../../join/store';
 import type { Stored } from '../../../../platform/store/records';
-import { joinIdOf, makeJoin, makeJoiner, makeToken, NOON_MS } from '../../join/testing/join-fixtures';
 import { undoJoin } from '../../join/cluster-side';
+import { createJoinsStore, type JoinsStore } from '../../join/store';
+import { joinIdOf, makeJoin, makeJoiner, makeToken, NOON_MS } from '../../join/testing/join-fixtures';
+import { createJoinTokensStore, type JoinTokensStore } from '../../join/tokens-store';
 import type { MembershipDeps } from '../membership';
 
 export const NEVER = new AbortController().signal;
@@ -41,7 +41,10 @@ export type GrowingCluster = {
 };
 
 /** Voters on real etcd, and the stores that the membership room works with. `spare` are addresses of newcomers. */
-export const startGrowingCluster = async (addresses: readonly string[], spare: readonly string[] = []): Promise<GrowingCluster> => {
+export const startGrowingCluster = async (
+  addresses: readonly string[],
+  spare: readonly string[] = [],
+): Promise<GrowingCluster> => {
   const cluster = await startTestCluster(addresses, spare);
   const etcd = cluster.members[0]?.client;
   if (!etcd) throw new Error('a cluster has a member');
@@ -61,7 +64,11 @@ export const startGrowingCluster = async (addresses: readonly string[], spare: r
     failpoint: () => undefined,
   };
 
-  const admit = async (number: number, peerUrl: string, part: Partial<JoinRecord> = {}): Promise<Stored<JoinRecord>> => {
+  const admit = async (
+    number: number,
+    peerUrl: string,
+    part: Partial<JoinRecord> = {},
+  ): Promise<Stored<JoinRecord>> => {
     const tokenId = `token-${number}`;
     await tokens.create(makeToken(tokenId));
     const record = makeJoin(number, { tokenId, joiner: makeJoiner(number, { peerUrl }) });
@@ -71,7 +78,8 @@ export const startGrowingCluster = async (addresses: readonly string[], spare: r
     if (!stored || !token) throw new Error('both were just written');
     const use = { joinId: record.id, memberName: record.joiner.name, atMs: clock.now(), from: record.from };
     const admitted = { ...record, admittedAtMs: clock.now(), progressedAtMs: clock.now(), ...part };
-    if (!(await joins.admit({ join: stored, record: admitted, token, tokenRow: { ...token.value, uses: [use] } }))) throw new Error('another join is admitted');
+    if (!(await joins.admit({ join: stored, record: admitted, token, tokenRow: { ...token.value, uses: [use] } })))
+      throw new Error('another join is admitted');
     const fresh = await joins.get(record.id);
     if (!fresh) throw new Error('it was just written');
     return fresh;
@@ -109,7 +117,12 @@ export const startGrowingCluster = async (addresses: readonly string[], spare: r
     admitLearner: async (number, peerUrl, part = {}) => {
       const stored = await admit(number, peerUrl);
       const member = await etcd.memberAddLearner(peerUrl);
-      await joins.replace(stored, { ...stored.value, phase: 'learner-added', memberId: member.id.toString(16), ...part });
+      await joins.replace(stored, {
+        ...stored.value,
+        phase: 'learner-added',
+        memberId: member.id.toString(16),
+        ...part,
+      });
       return member;
     },
     record: async (number) => {
@@ -118,7 +131,8 @@ export const startGrowingCluster = async (addresses: readonly string[], spare: r
       return found.value;
     },
     uses: async (number) => (await tokens.get(`token-${number}`))?.value.uses.length ?? -1,
-    learners: async () => (await etcd.memberList()).filter((member) => member.isLearner).flatMap((member) => [...member.peerUrls]),
+    learners: async () =>
+      (await etcd.memberList()).filter((member) => member.isLearner).flatMap((member) => [...member.peerUrls]),
     stop: cluster.stop,
   };
 };

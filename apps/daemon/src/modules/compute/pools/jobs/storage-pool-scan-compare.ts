@@ -60,10 +60,17 @@ const removeBefore = async ({ last, tally, tell }: CompareDeps, order: string | 
 };
 
 /** What cannot be looked at stays in the inventory as it was: it is not known to be gone. */
-const keepUnreadable = async ({ last, next, tally, tell }: CompareDeps, { path, isTree, reason }: Extract<Seen, { kind: 'unreadable' }>): Promise<void> => {
+const keepUnreadable = async (
+  { last, next, tally, tell }: CompareDeps,
+  { path, isTree, reason }: Extract<Seen, { kind: 'unreadable' }>,
+): Promise<void> => {
   tally.unreadable += 1;
   tell('unreadable', path, reason);
-  for (let line = last.line(); line !== null && (line.p === path || (isTree && line.p.startsWith(`${path}/`))); line = last.line()) {
+  for (
+    let line = last.line();
+    line !== null && (line.p === path || (isTree && line.p.startsWith(`${path}/`)));
+    line = last.line()
+  ) {
     await keep({ next, tally }, line);
     await last.next();
   }

@@ -3,8 +3,8 @@ import { createReadStream } from 'node:fs';
 import { mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { z } from 'zod';
 import { syncDirectory } from '@quorate/kit/atomic-file';
+import { z } from 'zod';
 
 /** Path, size in bytes, time of the last change in nanoseconds, SHA-256 in hex. */
 const LineSchema = z.object({ p: z.string(), s: z.number(), m: z.string(), h: z.string() });
@@ -28,7 +28,14 @@ export const readInventory = async (path: string, pool: string): Promise<Invento
     (found) => found.size,
     () => null,
   );
-  if (size === null) return { line: () => null, next: async () => undefined, share: () => null, isSound: () => true, close: () => undefined };
+  if (size === null)
+    return {
+      line: () => null,
+      next: async () => undefined,
+      share: () => null,
+      isSound: () => true,
+      close: () => undefined,
+    };
   const stream = createReadStream(path, { encoding: 'utf8' });
   const lines = createInterface({ input: stream, crlfDelay: Number.POSITIVE_INFINITY })[Symbol.asyncIterator]();
   let line: InventoryLine | null = null;
@@ -47,7 +54,13 @@ export const readInventory = async (path: string, pool: string): Promise<Invento
   const head = await read(HeadSchema);
   if (head?.pool !== pool) isSound = false;
   await next();
-  return { line: () => line, next, share: () => (size === 0 ? 1 : stream.bytesRead / size), isSound: () => isSound, close: () => stream.destroy() };
+  return {
+    line: () => line,
+    next,
+    share: () => (size === 0 ? 1 : stream.bytesRead / size),
+    isSound: () => isSound,
+    close: () => stream.destroy(),
+  };
 };
 
 export type InventoryWriter = {
@@ -61,11 +74,15 @@ export type InventoryWriter = {
 const CHUNK_CHARS = 64 * 1024;
 
 /** `by` tells this try from others; what they left behind is removed. */
-export const writeInventory = async (path: string, { pool, by }: { readonly pool: string; readonly by: string }): Promise<InventoryWriter> => {
+export const writeInventory = async (
+  path: string,
+  { pool, by }: { readonly pool: string; readonly by: string },
+): Promise<InventoryWriter> => {
   const directory = dirname(path);
   await mkdir(directory, { recursive: true, mode: 0o700 });
   const prefix = `.${basename(path)}.`;
-  for (const name of await readdir(directory)) if (name.startsWith(prefix)) await rm(join(directory, name), { force: true });
+  for (const name of await readdir(directory))
+    if (name.startsWith(prefix)) await rm(join(directory, name), { force: true });
   const temporary = join(directory, `${prefix}${by}.tmp`);
   const file = await open(temporary, 'wx', 0o600);
   let pending = `${JSON.stringify({ v: 1, pool })}\n`;

@@ -18,7 +18,8 @@ export type Seen =
 export const orderOf = (path: string): string => path.replaceAll('/', '\0');
 
 /** What a file system said: ENOENT, EACCES … */
-export const reasonOf = (error: unknown): string => (error instanceof Error && 'code' in error ? String(error.code) : 'unknown');
+export const reasonOf = (error: unknown): string =>
+  error instanceof Error && 'code' in error ? String(error.code) : 'unknown';
 
 /** Everything below `root`, in the order of `orderOf`. Throws when the root itself cannot be read. */
 export async function* walkTree(root: string, signal: AbortSignal): AsyncGenerator<Seen> {
@@ -58,7 +59,9 @@ const look = async (root: string, path: string): Promise<Seen> => {
 
 /** A directory that became something else in between is gone, too. */
 export const lostOf = (path: string, reason: string, isTree: boolean): Seen =>
-  reason === 'ENOENT' || reason === 'ENOTDIR' ? { kind: 'vanished', path } : { kind: 'unreadable', path, isTree, reason };
+  reason === 'ENOENT' || reason === 'ENOTDIR'
+    ? { kind: 'vanished', path }
+    : { kind: 'unreadable', path, isTree, reason };
 
 const namesIn = async (directory: string): Promise<readonly Name[]> => {
   const found = await readdir(directory, { encoding: 'buffer' });

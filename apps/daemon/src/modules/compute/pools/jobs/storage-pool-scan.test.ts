@@ -2,13 +2,25 @@ import { execFileSync } from 'node:child_process';
 import { chmod, mkdir, mkdtemp, readdir, readFile, rename, rm, symlink, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { systemClock } from '@quorate/kit/clock';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { JobRun } from '../../../jobs/job-kind';
 import { inventoryPath, storagePoolScanKind } from './storage-pool-scan';
 import { orderOf } from './storage-pool-scan-walk';
 
-type Result = Record<'files' | 'bytes' | 'directories' | 'hashedFiles' | 'added' | 'changed' | 'removed' | 'unreadable' | 'vanished' | 'others', number> & {
+type Result = Record<
+  | 'files'
+  | 'bytes'
+  | 'directories'
+  | 'hashedFiles'
+  | 'added'
+  | 'changed'
+  | 'removed'
+  | 'unreadable'
+  | 'vanished'
+  | 'others',
+  number
+> & {
   readonly isFirst: boolean;
   readonly first: Record<'added' | 'changed' | 'removed' | 'unreadable', readonly string[]>;
 };
@@ -29,11 +41,21 @@ const put = async (path: string, text: string): Promise<void> => {
   await writeFile(join(pool, path), text);
 };
 const run = (part: Partial<JobRun> = {}): JobRun => ({
-  ...{ id: 'job1', fence: '41', attempt: 1, signal: new AbortController().signal, progress: () => undefined, log: () => undefined },
+  ...{
+    id: 'job1',
+    fence: '41',
+    attempt: 1,
+    signal: new AbortController().signal,
+    progress: () => undefined,
+    log: () => undefined,
+  },
   ...part,
 });
 const scan = async (part: Partial<JobRun> = {}): Promise<Result> =>
-  (await storagePoolScanKind({ pools: [pool], directory: scans, clock: systemClock }).run({ pool }, run(part))) as unknown as Result;
+  (await storagePoolScanKind({ pools: [pool], directory: scans, clock: systemClock }).run(
+    { pool },
+    run(part),
+  )) as unknown as Result;
 const inventory = async () =>
   (await readFile(inventoryPath(scans, pool), 'utf8'))
     .trimEnd()
@@ -46,7 +68,16 @@ describe('a scan', () => {
     await put('b/2', 'two');
     await put('b-1', 'x');
     await put('a', '');
-    expect(await scan()).toMatchObject({ isFirst: true, files: 3, bytes: 4, directories: 1, hashedFiles: 3, added: 3, changed: 0, removed: 0 });
+    expect(await scan()).toMatchObject({
+      isFirst: true,
+      files: 3,
+      bytes: 4,
+      directories: 1,
+      hashedFiles: 3,
+      added: 3,
+      changed: 0,
+      removed: 0,
+    });
     const lines = await inventory();
     expect(lines.map(({ p }) => p)).toEqual(['a', 'b/2', 'b-1']);
     expect(lines[1]).toMatchObject({ s: 3, h: '3fc4ccfe745870e2c0d99f71f30ff0656c8dedd41cc1d7d3d376b0dbe685e2f3' });
@@ -62,13 +93,29 @@ describe('a scan', () => {
     await rm(join(pool, 'd2'), { recursive: true });
     await utimes(join(pool, 'd1/f1'), 1, 1);
     const third = await scan();
-    expect(third).toMatchObject({ files: 21, hashedFiles: 3, added: 1, changed: 1, removed: 10, first: { added: ['d1/new'], changed: ['d0/f3'] } });
+    expect(third).toMatchObject({
+      files: 21,
+      hashedFiles: 3,
+      added: 1,
+      changed: 1,
+      removed: 10,
+      first: { added: ['d1/new'], changed: ['d0/f3'] },
+    });
     expect(third.first.removed.every((path) => path.startsWith('d2/'))).toBe(true);
     expect(await scan()).toMatchObject({ files: 21, hashedFiles: 0, removed: 0 });
   });
 
   it('takes names of every alphabet, and tells of one that is no text', async () => {
-    const names = ['Ünïcødé', 'файл', '日本語/ファイル', 'emoji 🦆', 'new\nline', '"quoted"', 'a\u0301 composed', '\u00e1 composed'];
+    const names = [
+      'Ünïcødé',
+      'файл',
+      '日本語/ファイル',
+      'emoji 🦆',
+      'new\nline',
+      '"quoted"',
+      'a\u0301 composed',
+      '\u00e1 composed',
+    ];
     for (const name of names) await put(name, name);
     await writeFile(Buffer.concat([Buffer.from(`${pool}/bad-`), Buffer.from([0xff, 0xfe])]), 'x');
     const first = await scan();
@@ -168,7 +215,12 @@ describe('a scan', () => {
     await writeFile(path, [...lines.slice(0, 4), 'garbage', ...lines.slice(5)].join('\n'));
     await writeFile(join(scans, `.${path.split('/').at(-1)}.job0-1.tmp`), 'half');
     const logged: string[] = [];
-    expect(await scan({ log: (text) => logged.push(text) })).toMatchObject({ files: 10, hashedFiles: 7, added: 7, removed: 0 });
+    expect(await scan({ log: (text) => logged.push(text) })).toMatchObject({
+      files: 10,
+      hashedFiles: 7,
+      added: 7,
+      removed: 0,
+    });
     expect(logged[0]).toContain('corrupt');
     expect(await readdir(scans)).toHaveLength(1);
     expect(await scan()).toMatchObject({ hashedFiles: 0 });

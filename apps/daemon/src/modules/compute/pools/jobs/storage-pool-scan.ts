@@ -7,8 +7,8 @@ import { opendir, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes, pluralize } from '@quorate/core/text/format';
-import { z } from 'zod';
 import type { Clock } from '@quorate/kit/clock';
+import { z } from 'zod';
 import { anyKind, type DeclaredJobKind, type JobResult, type JobRun } from '../../../jobs/job-kind';
 import { type CompareDeps, compareRest, compareSeen, emptyTally, type Told } from './storage-pool-scan-compare';
 import { type InventoryReader, readInventory, writeInventory } from './storage-pool-scan-inventory';
@@ -29,7 +29,11 @@ const PoolScanSchema = z.strictObject({
 });
 
 /** `pools` are full paths, as the configuration of this replica names them; `directory` is where inventories are kept. */
-type ScanDeps = { readonly pools: readonly string[]; readonly directory: string; readonly clock: Pick<Clock, 'monotonic'> };
+type ScanDeps = {
+  readonly pools: readonly string[];
+  readonly directory: string;
+  readonly clock: Pick<Clock, 'monotonic'>;
+};
 
 export const storagePoolScanKind = (deps: ScanDeps): DeclaredJobKind =>
   anyKind({
@@ -53,14 +57,22 @@ export const withDirectoryScans = (kinds: readonly DeclaredJobKind[]): readonly 
   const [byPath, byName] = kinds.filter(({ kind }) => kind === KIND);
   if (byPath === undefined || byName === undefined) return kinds;
   const kindOf = (payload: unknown): DeclaredJobKind => (byName.problem(payload) === null ? byName : byPath);
-  const both: DeclaredJobKind = { ...byPath, problem: (payload) => kindOf(payload).problem(payload), run: (payload, run) => kindOf(payload).run(payload, run) };
+  const both: DeclaredJobKind = {
+    ...byPath,
+    problem: (payload) => kindOf(payload).problem(payload),
+    run: (payload, run) => kindOf(payload).run(payload, run),
+  };
   return [...kinds.filter(({ kind }) => kind !== KIND), both];
 };
 
 /** Where the inventory of a pool is kept. */
-export const inventoryPath = (directory: string, pool: string): string => join(directory, `${createHash('sha256').update(pool).digest('hex')}.jsonl`);
+export const inventoryPath = (directory: string, pool: string): string =>
+  join(directory, `${createHash('sha256').update(pool).digest('hex')}.jsonl`);
 
-const scan = async ({ directory, clock }: ScanDeps, { pool, run }: { readonly pool: string; readonly run: JobRun }): Promise<JobResult> => {
+const scan = async (
+  { directory, clock }: ScanDeps,
+  { pool, run }: { readonly pool: string; readonly run: JobRun },
+): Promise<JobResult> => {
   const startedAt = clock.monotonic();
   const root = await rootOf(pool);
   const path = inventoryPath(directory, pool);
@@ -71,7 +83,11 @@ const scan = async ({ directory, clock }: ScanDeps, { pool, run }: { readonly po
     const { tell, told } = createTelling(run);
     const compare: CompareDeps = { root, last, next, tally: emptyTally(), tell, signal: run.signal };
     await scanAll(compare, { run, last });
-    if (!last.isSound()) run.log('the inventory from the previous scan is partly corrupt, so some existing files are reported as added', 'err');
+    if (!last.isSound())
+      run.log(
+        'the inventory from the previous scan is partly corrupt, so some existing files are reported as added',
+        'err',
+      );
     await next.finish();
     const { tally } = compare;
     run.log(

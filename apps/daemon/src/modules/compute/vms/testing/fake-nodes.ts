@@ -4,24 +4,24 @@
  */
 import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
+import { createLinks } from '@quorate/agent/client/links';
+import { linkInMemory } from '@quorate/agent/testing/link-in-memory';
 import { claimAsks } from '@quorate/core/compute/claims';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { ProcessState, VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
-import { onTestFinished } from 'vitest';
-import { linkInMemory } from '@quorate/agent/testing/link-in-memory';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { systemClock } from '@quorate/kit/clock';
 import { createEventId } from '@quorate/kit/ids';
 import { silentLogger } from '@quorate/kit/logger';
 import { createOutwardGate } from '@quorate/kit/outward-gate';
+import { onTestFinished } from 'vitest';
 import { createEventsStore } from '../../../../platform/events/store';
 import { createJobsEngine } from '../../../jobs/queue/engine';
 import { createJobMaker } from '../../../jobs/queue/job-maker';
 import { createJobsService } from '../../../jobs/queue/jobs-service';
-import { createLinks } from '@quorate/agent/client/links';
 import type { Neighbours, VmsHere } from '../deps';
 import { openVmsRoom } from '../service';
 
@@ -30,7 +30,12 @@ export const SHARED_POOL = { name: 'nas', type: 'dir', path: '/srv/nas' } as con
 export const LEASE_SECONDS = 120;
 
 type KeptVm = { readonly spec: VmSpec; readonly fence: string; state: ProcessState };
-export type FakeNode = { readonly name: string; isAlive: boolean; memoryBytes: number; readonly vms: Map<string, KeptVm> };
+export type FakeNode = {
+  readonly name: string;
+  isAlive: boolean;
+  memoryBytes: number;
+  readonly vms: Map<string, KeptVm>;
+};
 
 export const fakeNode = (name: string): FakeNode => ({ name, isAlive: true, memoryBytes: 2 ** 32, vms: new Map() });
 
@@ -48,13 +53,23 @@ export const startReplica = (etcd: EtcdClient, { nodes, generation = 1, beforeCo
   const { signal } = stopping;
   setMaxListeners(0, signal);
   let skippedMs = 0;
-  const clock = { ...systemClock, now: () => systemClock.now() + skippedMs, monotonic: () => systemClock.monotonic() + skippedMs };
+  const clock = {
+    ...systemClock,
+    now: () => systemClock.now() + skippedMs,
+    monotonic: () => systemClock.monotonic() + skippedMs,
+  };
   const gate = createOutwardGate();
   gate.set(true);
   const events = createEventsStore(etcd);
   const name = `replica-${randomUUID().slice(0, 8)}`;
   const toPut: VmsHere['events']['toPut'] = (event) =>
-    events.toPut({ v: 1, id: createEventId(clock.now()), event_src_id: name, at: new Date(clock.now()).toISOString(), ...event });
+    events.toPut({
+      v: 1,
+      id: createEventId(clock.now()),
+      event_src_id: name,
+      at: new Date(clock.now()).toISOString(),
+      ...event,
+    });
   const here = {
     ...{ etcd, clock, gate, generation, signal },
     config: ConfigSchema.parse({ node: { lease: `${LEASE_SECONDS}s` } }),
@@ -110,16 +125,28 @@ export const startReplica = (etcd: EtcdClient, { nodes, generation = 1, beforeCo
       skippedMs += ms;
     },
     /** Takes or renews a lease on behalf of a node. */
-    hold: (node: string, input: { readonly id: string; readonly run: string; readonly isHeld: boolean }) => agentOf(node).ask(claimAsks.hold, input, signal),
-    release: (node: string, input: { readonly id: string; readonly run: string }) => agentOf(node).ask(claimAsks.release, input, signal),
+    hold: (node: string, input: { readonly id: string; readonly run: string; readonly isHeld: boolean }) =>
+      agentOf(node).ask(claimAsks.hold, input, signal),
+    release: (node: string, input: { readonly id: string; readonly run: string }) =>
+      agentOf(node).ask(claimAsks.release, input, signal),
   };
 };
 
 /** What the node, pool and network services would report. Every node has the shared pool. */
 const inventoryOf = (nodes: readonly FakeNode[]) => ({
   nodes: async () =>
-    nodes.map(({ name, isAlive, memoryBytes }) => ({ name, isAlive, memoryBytes, state: isAlive ? 'ready' : 'not-ready', qemuVersion: '7.2.0' })),
-  pools: { usable: async () => [{ place: SHARED_POOL, isShared: true, nodes: nodes.map(({ name }) => ({ node: name, freeBytes: null })) }] },
+    nodes.map(({ name, isAlive, memoryBytes }) => ({
+      name,
+      isAlive,
+      memoryBytes,
+      state: isAlive ? 'ready' : 'not-ready',
+      qemuVersion: '7.2.0',
+    })),
+  pools: {
+    usable: async () => [
+      { place: SHARED_POOL, isShared: true, nodes: nodes.map(({ name }) => ({ node: name, freeBytes: null })) },
+    ],
+  },
   networks: { planNics: async () => [], lacks: async () => null, places: async () => [] },
 });
 
@@ -129,7 +156,14 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
   const requireAlive = (): void => {
     if (!node.isAlive) throw new AppError('NODE_UNREACHABLE', { message: `${node.name} is down` });
   };
-  const statusOf = ({ spec, state }: KeptVm) => ({ id: spec.id, state, since: '', pid: null, detail: null, isRestartNeeded: false });
+  const statusOf = ({ spec, state }: KeptVm) => ({
+    id: spec.id,
+    state,
+    since: '',
+    pid: null,
+    detail: null,
+    isRestartNeeded: false,
+  });
   handle(vmCalls.list, async () => {
     requireAlive();
     return { vms: [...node.vms.values()].map(statusOf) };
